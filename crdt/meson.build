@@ -9,7 +9,7 @@ crdt_lib = static_library('crdt',
   'memory/limbo.cpp', 'memory/epoch_domain.cpp', 'memory/thread_number.cpp',
   'store/shard.cpp', 'store/shard_bounds.cpp', 'store/shard_walk.cpp', 'store/store.cpp', 'store/store_load.cpp',
   'store/store_replication.cpp', 'store/store_room.cpp',
-  'stubs/stub_bucket.cpp', 'stubs/stub_chapter.cpp', 'stubs/stub_table.cpp',
+  'stubs/stub_bucket.cpp', 'stubs/stub_table.cpp',
   'table/index.cpp',
   dependencies : [xxhash_dep, threads_dep], include_directories : root_inc, implicit_include_directories : false,
   pic : true, override_options : as_one)

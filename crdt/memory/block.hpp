@@ -25,6 +25,9 @@ struct Use {
 
 class Block {
  public:
+  /// Expiry and use end within so many bytes from the beginning.
+  static constexpr std::size_t use_bytes = 23;
+
   /// A block with one reference, which the caller owns. One for the result of a load has room for its stamp. Throws
   /// std::bad_alloc.
   [[nodiscard]] static Block* make(Arena& arena, std::string_view key, std::string_view value,

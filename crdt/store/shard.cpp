@@ -363,7 +363,7 @@ std::string_view Shard::check() const {
       ++held[block.origin()];
       bytes += block.footprint();
       is_sound =
-          is_sound && !stubs_.find(place_of(block)) && block.stamp() <= origins_[block.origin()].newest;
+          is_sound && !stubs_.locate(place_of(block)).is_taken && block.stamp() <= origins_[block.origin()].newest;
     });
   }
   if (!is_sound) return "an entry that is a stub, too, or later than its origin's newest";
@@ -375,18 +375,13 @@ std::string_view Shard::check() const {
   }
   if (bytes != block_bytes_) return "the bytes of blocks";
   if (dropped != dropped_bytes_) return "the bytes of tables that were dropped";
-  std::size_t stubs = 0;
-  Place last{};
-  stubs_.visit(Place{}, [&](const Stub& stub) {
-    is_sound =
-        is_sound && (stubs == 0 || stub.place > last) && stub.stamp <= origins_[stub.origin].newest_stub;
-    last = stub.place;
+  if (!stubs_.is_sound()) return "the table of stubs";
+  stubs_.visit({}, [&](const Stub& stub) {
+    is_sound = is_sound && stub.stamp <= origins_[stub.origin].newest_stub;
     ++held[stub.origin];
-    ++stubs;
-    return true;
   });
-  if (!is_sound) return "the order of stubs";
-  if (stubs != stubs_.size() || stubs != ages_.size() + unclosed_) return "the number of stubs";
+  if (!is_sound) return "a stub that is later than its origin's newest";
+  if (stubs_.size() != ages_.size() + unclosed_) return "the number of stubs";
   if (clear_) ++held[clear_->origin];
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (held[i] != origins_.rows()[i].held) return "what is held of an origin";

@@ -248,7 +248,7 @@ class Shard {
   /// No stub is older but for unclosed ones; zero: there is none.
   [[nodiscard]] Hlc oldest_stub() const { return ages_.begin_of_oldest(); }
   [[nodiscard]] const Origins& origins() const { return origins_; }
-  static constexpr std::size_t buckets_per_call = 2;
+  static constexpr std::size_t buckets_per_call = 1;
   static constexpr std::size_t write_lines = 3;
 
   // -- Streaming -------------------------------------------------------------------------------------
@@ -263,8 +263,8 @@ class Shard {
     Meta meta;
     Index::Cell cell{};
   };
-  /// Puts the slots from a place on into `slots`: about `count`, group by group. The place to go on from; Place{}: that was
-  /// all.
+  /// Puts the slots from a place on into `slots`: the entries of about `count` cells, and stubs of one bucket. Returns the
+  /// place to go on from; Place{}: that was all.
   Place scan(Place from, std::size_t count, std::vector<Slot>& slots) const;
 
   /// One call of `Store::walk`.

@@ -304,9 +304,8 @@ Hlc Shard::drop_origins(std::size_t count, const WorthOf& worth_of) {
     highest = std::max({highest, origins_[number].floor, origins_[number].newest});
   }
   std::vector<Stub> stubs;
-  stubs_.visit(Place{}, [&](const Stub& stub) {
+  stubs_.visit({}, [&](const Stub& stub) {
     if (goes[stub.origin]) stubs.push_back(stub);
-    return true;
   });
   // Nothing fails from here on.
   for (std::size_t group = 0; group < index_.groups(); ++group) {

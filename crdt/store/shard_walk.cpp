@@ -11,7 +11,7 @@ namespace {
 /// Bytes of a register on the wire besides its key and value, roughly; keeps frames near their target.
 constexpr std::size_t record_overhead_bytes = 32;
 /// Slots that a walk looks at together. Where its room ends among them, it looks at the others again.
-constexpr std::size_t slots_per_step = 32;
+constexpr std::size_t slots_per_step = 64;
 
 void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
   const BlockRef& block = record.block;
@@ -167,8 +167,9 @@ bool Shard::walk_changes(const WalkFilter& filter, Walk::Visit& visit, WalkStep&
 }
 
 bool Shard::walk_slots(const WalkFilter& filter, Walk::Visit& visit, WalkStep& step) const {
-  for (; step.looks < limits::slots_per_hold_max; step.looks += slots_per_step) {
+  while (step.looks < limits::slots_per_hold_max) {
     const Place end = scan(visit.next, slots_per_step, step.slots);
+    step.looks += std::max(slots_per_step, step.slots.size());
     std::ranges::sort(step.slots, {}, &Slot::place);
     for (const Slot& slot : step.slots) {
       visit.next = slot.place;
@@ -195,30 +196,19 @@ void Shard::emit_walked(const WalkFilter& filter, const Meta& meta, const Block*
 Place Shard::scan(Place from, std::size_t count, std::vector<Slot>& slots) const {
   slots.clear();
   if (from == Place{} && clear_) slots.push_back({from, meta_of(*clear_)});
-  for (std::size_t groups = 1;; ++groups) {
-    const std::size_t group = index_.home_of(from);
-    Place end = index_.begin_of(group + 1);
-    index_.prefetch_blocks_of(group + 2);
-    index_.visit_home(group, [&](const Index::Cell& cell) {
-      const KeyHash hash = hash_of(*cell.block());
-      const Place place = options_.placement.place_of(hash);
-      if (index_.home_of(place) == group && place >= from)
-        slots.push_back({place, meta_of(*cell.block(), hash), cell});
-    });
-    std::size_t stubs = 0;
-    stubs_.visit(from, [&](const Stub& stub) {
-      if (end != Place{} && stub.place >= end) return false;
-      if (stubs++ == count) {  // a group may have any number
-        end = stub.place;
-        std::erase_if(slots, [&](const Slot& slot) { return slot.place >= end; });
-        return false;
-      }
-      if (!is_forgotten(stub)) slots.push_back({stub.place, meta_of(stub)});
-      return true;
-    });
-    from = end;
-    if (from == Place{} || slots.size() + groups >= count) return from;
-  }
+  PlaceRange range{from, stubs_.end_of_bucket(from)};
+  const std::size_t first = index_.home_of(from);
+  const Place enough = index_.begin_of(first + count / Index::cells_of(1) + 1);
+  if (enough != Place{} && range.holds(enough)) range.end = enough;
+  index_.visit_range(range, [&](const Index::Cell& cell) {
+    const KeyHash hash = hash_of(*cell.block());
+    const Place place = options_.placement.place_of(hash);
+    if (range.holds(place)) slots.push_back({place, meta_of(*cell.block(), hash), cell});
+  });
+  stubs_.visit(range, [&](const Stub& stub) {
+    if (!is_forgotten(stub)) slots.push_back({stub.place, meta_of(stub)});
+  });
+  return range.end;
 }
 
 }  // namespace geolru::crdt

@@ -103,9 +103,9 @@ bool Store::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
   while (at.shard < shards_.size()) {
     if (slots == 0) return false;
     const std::size_t step = std::min(slots, limits::slots_per_hold_max);
-    slots -= step;
     const Hold shard{*this, at.shard};
     at.from = shard->scan(at.from, step, some);
+    slots -= std::min(slots, std::max(step, some.size()));
     visit(*shard, some);
     if (at.from == Place{}) ++at.shard;
   }

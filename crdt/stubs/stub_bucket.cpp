@@ -5,237 +5,172 @@
 #include <bit>
 #include <cstring>
 #include <new>
-#include <utility>
+
+#include "crdt/limits.hpp"
+#include "crdt/prefetch.hpp"
 
 namespace geolru::crdt {
 namespace {
 
-using Words = std::array<std::uint64_t, 4>;
+/// The tag lies above the bits of a place that name its shard, which all rows share.
+constexpr unsigned tag_shift = std::countr_zero(limits::shards_max);
+constexpr unsigned high_shift = tag_shift + 16;
 
-constexpr std::uint64_t mask_of(unsigned bits) {
-  return bits == 64 ? ~std::uint64_t{0} : (std::uint64_t{1} << bits) - 1;
+std::uint8_t tag_of(Place place, unsigned half) {
+  return static_cast<std::uint8_t>(static_cast<std::uint64_t>(place) >> (tag_shift + 8 * half));
 }
 
-/// The first byte of a row holds the lowest bits of its first word.
-void load(Words& words, const std::byte* from, std::size_t bytes) {
-  if constexpr (std::endian::native == std::endian::little) {
-    std::memcpy(words.data(), from, bytes);
-  } else {
-    for (std::size_t i = 0; i < bytes; ++i)
-      words[i / 8] |= std::to_integer<std::uint64_t>(from[i]) << (i % 8 * 8);
-  }
+std::uint64_t little_endian(std::uint64_t word) {
+  return std::endian::native == std::endian::little ? word : __builtin_bswap64(word);
 }
 
-void store(std::byte* to, const Words& words, std::size_t bytes) {
-  if constexpr (std::endian::native == std::endian::little) {
-    std::memcpy(to, words.data(), bytes);
-  } else {
-    for (std::size_t i = 0; i < bytes; ++i) to[i] = static_cast<std::byte>(words[i / 8] >> (i % 8 * 8));
-  }
-}
-
-std::uint64_t bits_at(const Words& words, unsigned at, unsigned bits) {
-  if (bits == 0) return 0;
-  const unsigned shift = at % 64;
-  std::uint64_t value = words[at / 64] >> shift;
-  if (shift + bits > 64) value |= words[at / 64 + 1] << (64 - shift);
-  return value & mask_of(bits);
-}
-
-void put_bits(Words& words, unsigned at, unsigned bits, std::uint64_t value) {
-  if (bits == 0) return;
-  const unsigned shift = at % 64;
-  words[at / 64] |= value << shift;
-  if (shift + bits > 64) words[at / 64 + 1] |= value >> (64 - shift);
-}
-
-/// Bytes that glibc takes for an allocation, its header and rounding included.
-constexpr std::size_t heap_bytes(std::size_t bytes) {
-  return bytes == 0 ? 0 : std::max<std::size_t>((bytes + 8 + 15) & ~std::size_t{15}, 32);
-}
-
-/// By which a distance becomes one in 16 bits, of those that have so many.
-constexpr unsigned spread_shift(unsigned bits) { return bits > 16 ? bits - 16 : 0; }
+std::size_t with_room(std::size_t rows) { return rows + rows / 8 + 2; }
 
 }  // namespace
 
-bool StubBucket::RowLayout::fits(const Values& values) const {
-  for (std::size_t f = 0; f < fields; ++f) {
-    if (values[f] < base[f] || values[f] - base[f] > mask_of(bits[f])) return false;
-  }
-  return true;
+StubBucket::StubBucket(Place first, std::span<const Stub> stubs, const Stub& next) : first_{first} {
+  const Layout layout = layout_for(stubs, next);
+  row_bytes_ = static_cast<std::uint8_t>((layout.offset.back() + 7) / 8);
+  reallocate(layout, with_room(stubs.size()));
+  for (const Stub& stub : stubs) put(size_, stub);
 }
 
-void StubBucket::RowLayout::widen(const Values& values, const Values& lowest, const Values& highest) {
-  for (std::size_t f = 0; f < fields; ++f) {
-    const std::uint64_t low = std::min(values[f], lowest[f]);
-    const std::uint64_t high = std::max(values[f], highest[f]);
-    bits[f] = static_cast<std::uint8_t>(std::bit_width(high - low));
-    // The codes left over lie on the side on which the range has grown, where it may grow again.
-    const std::uint64_t span = mask_of(bits[f]);
-    base[f] = values[f] < lowest[f] ? high - std::min(high, span) : low;
-  }
-}
-
-std::uint8_t StubBucket::RowLayout::row_bytes() const {
-  unsigned sum = 0;
-  for (const unsigned each : bits) sum += each;
-  return static_cast<std::uint8_t>((sum + 7) / 8);
-}
-
+/// No value has more than 48 bits, so that one word holds a field at any offset.
 StubBucket::Values StubBucket::values_of(const Stub& stub) {
-  const unsigned flag_bits = static_cast<unsigned>(stub.provenance) |
-                             static_cast<unsigned>(stub.absence) << 3 |
-                             static_cast<unsigned>(stub.deleted) << 6;
-  return {static_cast<std::uint64_t>(stub.place),
-          stub.stamp.raw,
-          stub.stamp.raw - stub.as_of.raw,
+  const auto place = static_cast<std::uint64_t>(stub.place);
+  return {place >> high_shift,
+          place % limits::shards_max,
+          stub.stamp.raw >> 16,
+          stub.stamp.counter(),
+          ((stub.stamp.raw | 0xffff) - stub.as_of.raw) >> 16,
+          (stub.stamp.raw ^ stub.as_of.raw) & 0xffff,
           stub.ttl_ms,
           stub.origin,
           stub.arrived_after.code(),
-          flag_bits};
+          static_cast<unsigned>(stub.provenance) | static_cast<unsigned>(stub.absence) << 3 |
+              static_cast<unsigned>(stub.deleted) << 6};
 }
 
-void StubBucket::write_row(std::byte* row, const RowLayout& layout, const Values& values) {
-  Words words{};
-  unsigned at = 0;
-  for (std::size_t f = 0; f < fields; ++f) {
-    put_bits(words, at, layout.bits[f], values[f] - layout.base[f]);
-    at += layout.bits[f];
-  }
-  store(row, words, layout.row_bytes());
-}
-
-StubBucket::Values StubBucket::values(std::size_t i) const {
-  Words words{};
-  load(words, row_at(i), row_bytes_);
-  Values values{};
-  unsigned at = 0;
-  for (std::size_t f = 0; f < fields; ++f) {
-    values[f] = layout_.base[f] + bits_at(words, at, layout_.bits[f]);
-    at += layout_.bits[f];
-  }
-  return values;
-}
-
-Stub StubBucket::at(std::size_t i) const {
-  const Values v = values(i);
-  return {.place = Place{v[place_]},
-          .stamp = Hlc{v[stamp_]},
-          .as_of = Hlc{v[stamp_] - v[gap]},
-          .ttl_ms = static_cast<std::uint32_t>(v[ttl]),
-          .origin = static_cast<std::uint16_t>(v[origin]),
-          .deleted = (v[flags] >> 6) != 0,
-          .provenance = static_cast<Provenance>(v[flags] & 7),
-          .absence = static_cast<Absence>(v[flags] >> 3 & 7),
-          .arrived_after = CoarseMs::from_code(static_cast<std::uint8_t>(v[arrived_after]))};
-}
-
-Place StubBucket::place(std::size_t i) const {
-  static_assert(place_ == 0, "which a row begins with");
-  Words words{};
-  load(words, row_at(i), sizeof words[0]);
-  return Place{layout_.base[place_] + (words[0] & mask_of(layout_.bits[place_]))};
-}
-
-Hlc StubBucket::stamp(std::size_t i) const {
-  static_assert(stamp_ == 1, "which follows the place");
-  Words words{};
-  load(words, row_at(i), std::min<std::size_t>(row_bytes_, 2 * sizeof words[0]));
-  return Hlc{layout_.base[stamp_] + bits_at(words, layout_.bits[place_], layout_.bits[stamp_])};
-}
-
-std::size_t StubBucket::lower_bound(Place wanted) const {
-  if (count_ == 0) return 0;
-  const std::uint64_t lowest = layout_.base[place_];
-  const std::uint64_t distance = std::max(static_cast<std::uint64_t>(wanted), lowest) - lowest;
-  const auto far = static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(distance >> spread_shift(layout_.bits[place_]), spread_));
-  std::size_t i = far * count_ / (spread_ + 1U);
-  while (i < count_ && place(i) < wanted) ++i;
-  while (i > 0 && place(i - 1) >= wanted) --i;
-  return i;
-}
-
-/// Makes these rows all there is, in a shape that has room for `with` as well.
-void StubBucket::assign(const Values* rows, std::size_t count, const Values& with, std::size_t capacity) {
-  Values lowest = with;
-  Values highest = with;
-  for (std::size_t i = 0; i < count; ++i) {
+/// Each range gets a quarter more on both sides, as a stub that does not fit costs a copy of all.
+StubBucket::Layout StubBucket::layout_for(std::span<const Stub> stubs, const Stub& next) {
+  Values lowest = values_of(next);
+  Values highest = lowest;
+  for (const Stub& stub : stubs) {
+    const Values values = values_of(stub);
     for (std::size_t f = 0; f < fields; ++f) {
-      lowest[f] = i == 0 ? rows[i][f] : std::min(lowest[f], rows[i][f]);
-      highest[f] = i == 0 ? rows[i][f] : std::max(highest[f], rows[i][f]);
+      lowest[f] = std::min(lowest[f], values[f]);
+      highest[f] = std::max(highest[f], values[f]);
     }
   }
-  RowLayout layout;
-  layout.widen(with, lowest, highest);
-  const std::uint8_t row = layout.row_bytes();
-  std::unique_ptr<std::byte[]> bytes{new std::byte[capacity * row + padding]};
-  for (std::size_t i = 0; i < count; ++i) write_row(bytes.get() + i * row, layout, rows[i]);
-  bytes_ = std::move(bytes);
-  layout_ = layout;
-  spread_ = static_cast<std::uint16_t>((std::max(highest[place_], with[place_]) - layout.base[place_]) >>
-                                       spread_shift(layout.bits[place_]));
-  row_bytes_ = row;
-  count_ = static_cast<std::uint8_t>(count);
-  capacity_ = static_cast<std::uint8_t>(capacity);
+  Layout layout;
+  for (std::size_t f = 0; f < fields; ++f) {
+    const std::uint64_t margin = (highest[f] - lowest[f]) / 4;
+    layout.base[f] = lowest[f] - std::min(lowest[f], margin);
+    layout.offset[f + 1] =
+        static_cast<std::uint16_t>(layout.offset[f] + std::bit_width(highest[f] + margin - layout.base[f]));
+  }
+  return layout;
+}
+
+std::uint64_t StubBucket::value(std::size_t row, Field field) const {
+  const unsigned at = layout_->offset[field];
+  std::uint64_t word = 0;
+  std::memcpy(&word, row_at(row) + at / 8, sizeof word);
+  return layout_->base[field] + (little_endian(word) >> at % 8 & ~(~std::uint64_t{0} << layout_->bits(field)));
+}
+
+Place StubBucket::place(std::size_t row) const {
+  const std::uint64_t tag = tags(0)[row] | std::uint64_t{tags(1)[row]} << 8;
+  return Place{value(row, high) << high_shift | tag << tag_shift | value(row, low)};
+}
+
+Hlc StubBucket::stamp(std::size_t row) const { return Hlc{value(row, ms) << 16 | value(row, counter)}; }
+
+Stub StubBucket::at(std::size_t row) const {
+  const Hlc stamped = stamp(row);
+  const std::uint64_t flag_bits = value(row, flags);
+  return {.place = place(row),
+          .stamp = stamped,
+          .as_of = Hlc{(stamped.raw - (value(row, ms_gap) << 16)) ^ value(row, counter_gap)},
+          .ttl_ms = static_cast<std::uint32_t>(value(row, ttl)),
+          .origin = static_cast<std::uint16_t>(value(row, origin)),
+          .deleted = (flag_bits >> 6) != 0,
+          .provenance = static_cast<Provenance>(flag_bits & 7),
+          .absence = static_cast<Absence>(flag_bits >> 3 & 7),
+          .arrived_after = CoarseMs::from_code(static_cast<std::uint8_t>(value(row, delay)))};
+}
+
+void StubBucket::unpack(std::vector<Stub>& out) const {
+  out.reserve(out.size() + size_);
+  for (std::size_t row = 0; row < size_; ++row) out.push_back(at(row));
+}
+
+std::size_t StubBucket::find(Place wanted) const {
+  prefetch(layout_.get(), sizeof(Layout) + capacity_ + size_);
+  prefetch(row_at(size_) - row_bytes_, row_bytes_);  // for `erase`
+  for (std::size_t row = 0; row < size_; ++row) {
+    const void* const alike = std::memchr(tags(0) + row, tag_of(wanted, 0), size_ - row);
+    if (alike == nullptr) break;
+    row = static_cast<std::size_t>(static_cast<const std::uint8_t*>(alike) - tags(0));
+    if (tags(1)[row] == tag_of(wanted, 1) && place(row) == wanted) return row;
+  }
+  return size_;
 }
 
 void StubBucket::prepare(const Stub& stub) {
-  const Values added = values_of(stub);
-  const bool has_room = count_ < capacity_;
-  if (layout_.fits(added)) {
-    if (!has_room && !resize(std::min(capacity_ + step, rows_max))) throw std::bad_alloc{};
-    return;
+  const Values values = values_of(stub);
+  std::uint64_t beyond = 0;  // A value below its base wraps round.
+  for (std::size_t f = 0; f < fields; ++f) beyond |= (values[f] - layout_->base[f]) >> layout_->bits(f);
+  if (beyond != 0) {
+    std::vector<Stub> stubs;
+    unpack(stubs);
+    *this = StubBucket{first_, stubs, stub};
   }
-  std::array<Values, rows_max> rows;
-  for (std::size_t i = 0; i < count_; ++i) rows[i] = values(i);
-  assign(rows.data(), count_, added, has_room ? capacity_ : std::min(capacity_ + step, rows_max));
+  if (size_ == capacity_) reallocate(*layout_, with_room(size_));
 }
 
-void StubBucket::insert(std::size_t i, const Stub& stub) {
-  std::memmove(row_at(i + 1), row_at(i), (count_ - i) * std::size_t{row_bytes_});
-  write_row(row_at(i), layout_, values_of(stub));
-  ++count_;
+void StubBucket::put(std::size_t row, const Stub& stub) {
+  const Values values = values_of(stub);
+  std::array<std::uint8_t, sizeof values> packed;
+  std::uint64_t pending = 0;  // bits of the byte in which the next field begins
+  for (std::size_t f = 0; f < fields; ++f) {
+    const unsigned at = layout_->offset[f];
+    pending |= (values[f] - layout_->base[f]) << at % 8;
+    const std::uint64_t word = little_endian(pending);
+    std::memcpy(&packed[at / 8], &word, sizeof word);
+    pending >>= (at % 8 + layout_->bits(f)) / 8 * 8;
+  }
+  std::memcpy(row_at(row), packed.data(), row_bytes_);
+  for (const unsigned half : {0, 1}) tags(half)[row] = tag_of(stub.place, half);
+  if (row == size_) ++size_;
 }
 
-/// False, changing nothing: there is no memory.
-bool StubBucket::resize(std::size_t capacity) noexcept {
-  auto* bytes = new (std::nothrow) std::byte[capacity * row_bytes_ + padding];
-  if (bytes == nullptr) return false;
-  std::memcpy(bytes, bytes_.get(), count_ * std::size_t{row_bytes_});
-  bytes_.reset(bytes);
-  capacity_ = static_cast<std::uint8_t>(capacity);
-  return true;
+void StubBucket::erase(std::size_t row) {
+  --size_;
+  std::memmove(row_at(row), row_at(size_), row_bytes_);
+  for (const unsigned half : {0, 1}) tags(half)[row] = tags(half)[size_];
 }
 
-bool StubBucket::replace(std::size_t i, const Stub& stub) {
-  const Values changed = values_of(stub);
-  if (!layout_.fits(changed)) return false;
-  write_row(row_at(i), layout_, changed);
-  return true;
+void StubBucket::shrink(std::size_t spare) {
+  if (capacity_ > size_ + spare) reallocate(*layout_, size_ + spare / 2);
 }
 
-void StubBucket::erase(std::size_t i) {
-  --count_;
-  std::memmove(row_at(i), row_at(i + 1), (count_ - i) * std::size_t{row_bytes_});
-  // If the smaller copy cannot be allocated, the rows stay where they are.
-  if (capacity_ >= count_ + 2 * step) static_cast<void>(resize(count_ + step));
+/// A word may be read at the end of the last row.
+std::size_t StubBucket::bytes_for(std::size_t rows) const {
+  return sizeof(Layout) + rows * (2U + row_bytes_) + sizeof(std::uint64_t);
 }
 
-StubBucket StubBucket::split() {
-  std::array<Values, rows_max> rows;
-  for (std::size_t i = 0; i < count_; ++i) rows[i] = values(i);
-  const std::size_t first = count_ / 2;
-  const std::size_t rest = count_ - first;
-  StubBucket second;
-  second.assign(&rows[first], rest, rows[first], rest + step);
-  assign(rows.data(), first, rows[0], first + step);
-  return second;
-}
+std::size_t StubBucket::footprint() const { return (bytes_for(capacity_) + 8 + 15) / 16 * 16; }  // as by glibc
 
-std::size_t StubBucket::footprint() const {
-  return bytes_ ? heap_bytes(capacity_ * std::size_t{row_bytes_} + padding) : 0;
+void StubBucket::reallocate(const Layout& layout, std::size_t rows) {
+  std::unique_ptr<Layout, Free> other{new (::operator new(bytes_for(rows))) Layout{layout}};
+  if (layout_) {
+    auto* const to = reinterpret_cast<std::uint8_t*>(other.get() + 1);
+    for (const unsigned half : {0, 1}) std::memcpy(to + half * rows, tags(half), size_);
+    std::memcpy(to + 2 * rows, row_at(0), std::size_t{size_} * row_bytes_);
+  }
+  layout_ = std::move(other);
+  capacity_ = static_cast<std::uint16_t>(rows);
 }
 
 }  // namespace geolru::crdt

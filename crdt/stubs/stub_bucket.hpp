@@ -1,13 +1,15 @@
-// crdt/stubs/stub_bucket.hpp – up to 64 stubs of neighbouring places, packed into rows of bits.
-// Serialised by the shard's lock.
-// A bucket keeps one row of bits per stub: each field as its distance from the lowest in the bucket, in as many bits as
-// the widest needs ("frame of reference": Goldstein, Ramakrishnan and Shaft 1998).
+// crdt/stubs/stub_bucket.hpp – the stubs of one range of places, packed into rows of bits. Serialised by the shard's lock.
+// A row holds each field as its distance from a base, in as many bits as the bucket needs ("frame of reference": Goldstein,
+// Ramakrishnan and Shaft 1998). Rows are in no order, so that a change moves one row at most. A search goes over 16 bits of
+// each place, the tag, which lie apart from the rows (Oukid et al., "FPTree", 2016).
 #pragma once
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
+#include <vector>
 
 #include "crdt/stubs/stub.hpp"
 
@@ -15,64 +17,64 @@ namespace geolru::crdt {
 
 class StubBucket {
  public:
-  static constexpr std::size_t rows_max = 64;
+  static constexpr std::size_t rows_max = 256;
 
-  [[nodiscard]] std::size_t size() const { return count_; }
-  [[nodiscard]] bool is_full() const { return count_ == rows_max; }
-  [[nodiscard]] Stub at(std::size_t i) const;
-  [[nodiscard]] Place place(std::size_t i) const;
-  /// Of stubs that there are.
-  [[nodiscard]] Place first() const { return place(0); }
-  [[nodiscard]] Hlc stamp(std::size_t i) const;
-  /// The first row that is not before a place. Begins where it would be if places were spread evenly, as they are
-  /// (interpolation search: Peterson 1957).
-  [[nodiscard]] std::size_t lower_bound(Place place) const;
+  /// Holds `stubs`, and has room for `next` as well. Throws std::bad_alloc.
+  StubBucket(Place first, std::span<const Stub> stubs, const Stub& next);
 
-  /// Makes room for one that is not there yet, in a bucket that is not full: `insert` of it cannot fail then. Throws
-  /// std::bad_alloc, changing no row.
-  void prepare(const Stub& stub);
-  /// `i` is the `lower_bound` of its place.
-  void insert(std::size_t i, const Stub& stub);
-  /// Makes a row that of another stub at the same place, for which there is room. False, changing nothing: there is none.
-  [[nodiscard]] bool replace(std::size_t i, const Stub& stub);
-  void erase(std::size_t i);
-  /// A bucket with the second half of the rows, and this one without them. Throws std::bad_alloc, changing nothing.
-  [[nodiscard]] StubBucket split();
-
-  /// Bytes that its rows take up, the allocator's rounding included.
+  /// The first place of its range.
+  [[nodiscard]] Place first() const { return first_; }
+  [[nodiscard]] std::size_t size() const { return size_; }
+  /// Bytes of its allocation, the allocator's header and rounding included.
   [[nodiscard]] std::size_t footprint() const;
 
- private:
-  enum Field : std::uint8_t { place_, stamp_, gap, ttl, origin, arrived_after, flags, fields };
-  using Values = std::array<std::uint64_t, fields>;
+  /// The row of a place; `size()`: there is none.
+  [[nodiscard]] std::size_t find(Place place) const;
+  [[nodiscard]] Stub at(std::size_t row) const;
+  [[nodiscard]] Place place(std::size_t row) const;
+  [[nodiscard]] Hlc stamp(std::size_t row) const;
+  /// Appends all stubs to `out`. Throws std::bad_alloc.
+  void unpack(std::vector<Stub>& out) const;
 
-  /// Bases and widths of the fields. A field's value is its base plus its bits in the row.
-  struct RowLayout {
-    std::array<std::uint64_t, fields> base{};
-    std::array<std::uint8_t, fields> bits{};
-    [[nodiscard]] bool fits(const Values& values) const;
-    /// Makes room for `values` beside those from `lowest` to `highest`.
-    void widen(const Values& values, const Values& lowest, const Values& highest);
-    [[nodiscard]] std::uint8_t row_bytes() const;
+  /// Makes room for a stub in any row, also in a new one. Throws std::bad_alloc, changing nothing.
+  void prepare(const Stub& stub);
+  /// Writes a stub for which there is room. Row `size()` is a new one.
+  void put(std::size_t row, const Stub& stub);
+  /// The last row takes the place of this one.
+  void erase(std::size_t row);
+  /// Gives back memory if more than `spare` rows are free. Throws std::bad_alloc, changing nothing.
+  void shrink(std::size_t spare);
+
+ private:
+  enum Field : std::uint8_t { high, low, ms, counter, ms_gap, counter_gap, ttl, origin, delay, flags, fields };
+  using Values = std::array<std::uint64_t, fields>;
+  /// A field's value is its base plus the bits of the row from its offset to the next.
+  struct Layout {
+    Values base{};
+    std::array<std::uint16_t, fields + 1> offset{};
+
+    [[nodiscard]] unsigned bits(std::size_t field) const { return offset[field + 1] - offset[field]; }
+  };
+  struct Free {
+    void operator()(Layout* layout) const { ::operator delete(layout); }
   };
 
-  static constexpr std::size_t step = 4;     // rows by which the memory grows
-  static constexpr std::size_t padding = 8;  // so that the first fields of a row are one load
+  [[nodiscard]] static Values values_of(const Stub& stub);
+  [[nodiscard]] static Layout layout_for(std::span<const Stub> stubs, const Stub& next);
+  [[nodiscard]] std::uint64_t value(std::size_t row, Field field) const;
+  [[nodiscard]] std::size_t bytes_for(std::size_t rows) const;
+  void reallocate(const Layout& layout, std::size_t rows);
+  [[nodiscard]] std::uint8_t* tags(std::size_t half) const {
+    return reinterpret_cast<std::uint8_t*>(layout_.get() + 1) + half * capacity_;
+  }
+  [[nodiscard]] std::uint8_t* row_at(std::size_t row) const { return tags(2) + row * row_bytes_; }
 
-  static Values values_of(const Stub& stub);
-  static void write_row(std::byte* row, const RowLayout& layout, const Values& values);
-  [[nodiscard]] Values values(std::size_t i) const;
-  void assign(const Values* rows, std::size_t count, const Values& with, std::size_t capacity);
-  [[nodiscard]] bool resize(std::size_t capacity) noexcept;
-  [[nodiscard]] std::byte* row_at(std::size_t i) const { return bytes_.get() + i * row_bytes_; }
-
-  RowLayout layout_;
-  std::uint16_t spread_ =
-      0;  // from the lowest place to the highest, in the highest bits of what rows have for it
+  Place first_;
+  // One allocation: the layout, the low bytes of the tags, their high bytes, the rows.
+  std::unique_ptr<Layout, Free> layout_;
+  std::uint16_t size_ = 0;
+  std::uint16_t capacity_ = 0;
   std::uint8_t row_bytes_ = 0;
-  std::uint8_t count_ = 0;
-  std::uint8_t capacity_ = 0;
-  std::unique_ptr<std::byte[]> bytes_;  // `capacity_` rows, those in use in the order of their places
 };
 
 }  // namespace geolru::crdt

@@ -1,76 +1,93 @@
-// crdt/stubs/stub_table.hpp – a shard's stubs in the order of their places, in chapters: however many there are, another bucket
-// moves only those of its chapter. Serialised by the shard's lock.
+// crdt/stubs/stub_table.hpp – a shard's stubs, in buckets that divide the places into ranges. Serialised by the shard's lock.
 #pragma once
 
 #include <cstddef>
-#include <optional>
+#include <cstdint>
+#include <vector>
 
-#include "crdt/stubs/by_place.hpp"
-#include "crdt/stubs/stub_chapter.hpp"
+#include "crdt/stubs/stub_bucket.hpp"
 
 namespace geolru::crdt {
 
 class StubTable {
  public:
-  using Spot = StubChapter::Spot;
+  /// Where the stub of a place is, or belongs. Good until a call that is not const.
+  struct Spot {
+    std::uint32_t bucket = 0;
+    std::uint16_t row = 0;
+    bool is_taken = false;
+  };
 
-  [[nodiscard]] Spot locate(Place place) const {
-    if (size() == 0) return {};
-    const std::size_t c = chapters_.packet_of(place);
-    return with_chapter(c, chapters_[c].locate(place));
-  }
+  [[nodiscard]] Spot locate(Place place) const { return size_ == 0 ? Spot{} : spot_in(bucket_of(place), place); }
   /// At a spot that is taken.
-  [[nodiscard]] Stub at(const Spot& spot) const { return chapters_[spot.chapter].at(spot); }
-  [[nodiscard]] std::optional<Stub> find(Place place) const {
-    const Spot spot = locate(place);
-    return spot.is_taken ? std::optional{at(spot)} : std::nullopt;
-  }
+  [[nodiscard]] Stub at(const Spot& spot) const { return buckets_[spot.bucket].at(spot.row); }
 
   /// Makes room for a stub, whether or not there is one at its place. Throws std::bad_alloc, changing no stub. Returns its
   /// spot, for `put`.
   [[nodiscard]] Spot prepare(const Stub& stub);
-  /// Adds the stub that the spot was prepared for, or makes the one there this one.
+  /// Adds the stub that the spot was prepared for, or replaces the one there by it.
   void put(const Spot& spot, const Stub& stub) {
-    chapters_.change(spot.chapter, [&](StubChapter& own) { own.put(spot, stub); });
+    buckets_[spot.bucket].put(spot.row, stub);
+    if (!spot.is_taken) ++size_;
   }
   /// At a spot that is taken.
   void erase(const Spot& spot);
-  /// Erases all in the last bucket, of which there is one. How many it was.
+  /// Erases the last bucket of a table that is not empty. Returns the number of its stubs.
   std::size_t pop_bucket() noexcept;
 
-  [[nodiscard]] std::size_t size() const { return chapters_.size(); }
-  [[nodiscard]] std::size_t bytes() const { return chapters_.footprint(); }
+  [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] std::size_t bytes() const { return footprints_ + buckets_.capacity() * sizeof(StubBucket); }
 
-  /// Calls `visit(stub)` for the stubs at `from` and behind, in order, while it returns true.
+  /// The first place behind the bucket of a place; Place{}: that bucket is the last.
+  [[nodiscard]] Place end_of_bucket(Place place) const {
+    const std::size_t next = bucket_of(place) + 1;
+    return next < buckets_.size() ? buckets_[next].first() : Place{};
+  }
+  /// Calls `visit(stub)` for the stubs in a range, in no order.
   template <typename Visit>
-  void visit(Place from, Visit visit) const {
-    for (std::size_t c = chapters_.packet_of(from); c < chapters_.count(); ++c) {
-      if (!chapters_[c].visit(from, visit)) return;
+  void visit(PlaceRange range, Visit visit) const {
+    for (std::size_t b = bucket_of(range.from); b < buckets_.size(); ++b) {
+      const StubBucket& bucket = buckets_[b];
+      if (bucket.first() > range.from && !range.holds(bucket.first())) return;
+      for (std::size_t row = 0; row < bucket.size(); ++row) {
+        if (range.holds(bucket.place(row))) visit(bucket.at(row));
+      }
     }
   }
 
-  /// Erases the stubs of one bucket, that of `from`, for which `may_go(stamp)` holds, and then `goes(stub)`. The first place
-  /// of the next bucket; Place{}: that was the last.
+  /// Erases the stubs of one bucket, that of `from`, for which `may_go(stamp)` holds, and then `goes(stub)`. Returns the end
+  /// of that bucket.
   template <typename MayGo, typename Goes>
   Place sift(Place from, MayGo may_go, Goes goes) {
-    if (size() == 0) return Place{};
-    const std::size_t c = chapters_.packet_of(from);
-    Place next = chapters_.change(c, [&](StubChapter& own) { return own.sift(from, may_go, goes); });
-    if (next == Place{}) next = chapters_.end_of(c);
-    drop_if_empty(c);
-    return next;
+    if (size_ == 0) return Place{};
+    const std::size_t b = bucket_of(from);
+    StubBucket& bucket = buckets_[b];
+    for (std::size_t row = bucket.size(); row-- > 0;) {
+      if (!may_go(bucket.stamp(row)) || !goes(bucket.at(row))) continue;
+      bucket.erase(row);
+      --size_;
+    }
+    const Place end = end_of_bucket(from);
+    tidy(b, bucket.size() / 8);
+    return end;
   }
+
+  /// Whether each stub is found where it lies, and the sums are right; for `check`.
+  [[nodiscard]] bool is_sound() const;
 
  private:
-  [[nodiscard]] static Spot with_chapter(std::size_t c, Spot spot) {
-    spot.chapter = static_cast<std::uint32_t>(c);
-    return spot;
-  }
-  void drop_if_empty(std::size_t c) {
-    if (chapters_[c].size() == 0 && chapters_.count() > 1) chapters_.erase(c);
-  }
+  [[nodiscard]] std::size_t bucket_of(Place place) const;
+  [[nodiscard]] Spot spot_in(std::size_t b, Place place) const;
+  template <typename Change>
+  void change(std::size_t b, Change change);
+  void insert(std::size_t b, StubBucket bucket);
+  void split(std::size_t b);
+  void join(std::size_t b);
+  void tidy(std::size_t b, std::size_t spare_rows) noexcept;
 
-  ByPlace<StubChapter> chapters_;
+  std::vector<StubBucket> buckets_;  // Invariant: their first places ascend from Place{}.
+  std::size_t size_ = 0;
+  std::size_t footprints_ = 0;  // of the buckets
 };
 
 }  // namespace geolru::crdt

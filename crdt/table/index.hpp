@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "crdt/memory/block.hpp"
+#include "crdt/prefetch.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {
@@ -235,12 +236,16 @@ class Index {
   [[nodiscard]] std::size_t home_of(Place place) const { return home(place, groups()); }
   /// The first place that belongs to a group; of the one behind the last, the first of all.
   [[nodiscard]] Place begin_of(std::size_t group) const;
-  /// Calls `visit(cell)` for each entry that belongs to a group and perhaps for others, that lie in its way.
+  /// Calls `visit(cell)` once for each entry in a range, and for some that lie beside these. Prefetches their keys.
   template <typename Visit>
-  void visit_home(std::size_t group, Visit visit) const {
-    for (std::size_t i = group, left = groups(); left > 0; --left, i = next(i, groups())) {
-      visit_group(i, visit);
-      if (passed_by(table().groups[i].tags.load(std::memory_order_relaxed)) == 0) break;
+  void visit_range(PlaceRange range, Visit visit) const {
+    const Table& t = table();
+    const std::size_t first = home_of(range.from);
+    const std::size_t last = home_of(Place{static_cast<std::uint64_t>(range.end) - 1});
+    for (std::size_t i = first; i < first + t.count; ++i) {
+      prefetch_blocks(t.groups[(i + prefetched_groups) % t.count], line_bytes);
+      visit_group(i % t.count, visit);
+      if (i >= last && passed_by(t.groups[i % t.count].tags.load(std::memory_order_relaxed)) == 0) break;
     }
   }
 
@@ -300,8 +305,10 @@ class Index {
     return (static_cast<std::uint64_t>(place) >> 32) * groups >> 32;
   }
   static std::size_t next(std::size_t i, std::size_t groups) { return i + 1 == groups ? 0 : i + 1; }
-  static void prefetch_blocks(const Group& group) {
-    for (unsigned at = 0; at < group_cells; ++at) __builtin_prefetch(group.block(at));
+  static void prefetch_blocks(const Group& group, std::size_t bytes = Block::use_bytes) {
+    const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
+    for (std::uint64_t taken = tags & high_bits; taken != 0; taken &= taken - 1)
+      prefetch(group.block(cell_at(taken)), bytes);
   }
   static std::uint64_t address_of(const Block* block) { return reinterpret_cast<std::uintptr_t>(block); }
   static Cell put(Table& table, std::size_t home, std::uint64_t tag, std::uint64_t link);

@@ -12,6 +12,14 @@ namespace geolru::crdt {
 /// The order of a shard's keys, and where they lie: a bijection of their hashes.
 enum class Place : std::uint64_t {};
 
+/// The places from `from` up to `end`, without that. An end of Place{} lies behind the last place.
+struct PlaceRange {
+  Place from{};
+  Place end{};
+
+  [[nodiscard]] bool holds(Place place) const { return place >= from && (place < end || end == Place{}); }
+};
+
 /// Two rounds of xor and multiplication by odd numbers, each of which can be undone.
 class Placement {
  public:

@@ -30,7 +30,36 @@ Stub stub_at(Random& random, std::uint64_t places) {
   return stub;
 }
 
-TEST_CASE("stub table: holds what was put, in the order of places", "[stubs]") {
+std::optional<Stub> find(const StubTable& table, Place place) {
+  const StubTable::Spot spot = table.locate(place);
+  return spot.is_taken ? std::optional{table.at(spot)} : std::nullopt;
+}
+
+TEST_CASE("stub bucket: each field comes back as it was, whatever the widths of the others", "[stubs]") {
+  for (std::uint64_t seed = 0; seed < 300; ++seed) {
+    INFO("seed " << seed);
+    Random random{seed};
+    const auto any = [&] { return random.one_in(8) ? ~std::uint64_t{0} : random.next() >> random.below(64); };
+    std::vector<Stub> stubs;
+    StubBucket bucket{Place{}, {}, {}};
+    while (stubs.size() < 6) {
+      const Hlc stamp{any()};
+      stubs.push_back({.place = Place{any()},
+                       .stamp = stamp,
+                       .as_of = Hlc{stamp.raw - std::min(stamp.raw, any())},
+                       .ttl_ms = static_cast<std::uint32_t>(any()),
+                       .origin = static_cast<std::uint16_t>(any()),
+                       .arrived_after = CoarseMs::from_code(static_cast<std::uint8_t>(any()))});
+      bucket.prepare(stubs.back());
+      bucket.put(bucket.size(), stubs.back());
+      std::vector<Stub> held;
+      bucket.unpack(held);
+      REQUIRE(held == stubs);
+    }
+  }
+}
+
+TEST_CASE("stub table: holds what was put, also where all tags are equal", "[stubs]") {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     INFO("seed " << seed);
     Random random{seed};
@@ -66,15 +95,14 @@ TEST_CASE("stub table: holds what was put, in the order of places", "[stubs]") {
                 gone.size());
       }
       REQUIRE(table.size() == model.size());
-      for (const auto& [place, stub] : model) REQUIRE(table.find(place) == stub);
-      const Place from{random.below(places) << 40};
-      auto next = model.lower_bound(from);
-      table.visit(from, [&](const Stub& stub) {
-        REQUIRE(next != model.end());
-        REQUIRE(stub == (next++)->second);
-        return true;
-      });
-      REQUIRE(next == model.end());
+      REQUIRE(table.is_sound());
+      for (const auto& [place, stub] : model) REQUIRE(find(table, place) == stub);
+      const std::uint64_t from = random.below(places);
+      const PlaceRange range{Place{from << 40}, Place{random.one_in(3) ? 0 : (from + 1 + random.below(places)) << 40}};
+      std::map<Place, Stub> met;
+      table.visit(range, [&](const Stub& stub) { REQUIRE(met.emplace(stub.place, stub).second); });
+      REQUIRE(met == std::map<Place, Stub>(model.lower_bound(range.from),
+                              range.end == Place{} ? model.end() : model.lower_bound(range.end)));
     }
     for (std::size_t left = table.size(); left != 0;) {
       const std::size_t bytes = table.bytes();
@@ -96,10 +124,10 @@ TEST_CASE("stub table: however many there are, all are found, and go again", "[s
     places.insert(stub.place);
     table.put(table.prepare(stub), stub);
   }
-  for (const Place place : places) REQUIRE(table.find(place));
-  auto next = places.begin();
-  table.visit(Place{}, [&](const Stub& stub) { return stub.place == *next && ++next != places.end(); });
-  REQUIRE(next == places.end());
+  for (const Place place : places) REQUIRE(find(table, place));
+  std::set<Place> met;
+  table.visit({}, [&](const Stub& stub) { met.insert(stub.place); });
+  REQUIRE(met == places);
   // All but a few, then those.
   for (const std::uint64_t left_of : {100, 1}) {
     const auto goes = [&](const Stub& stub) {
@@ -113,7 +141,7 @@ TEST_CASE("stub table: however many there are, all are found, and go again", "[s
     REQUIRE(table.size() < places.size() / 90);
   }
   REQUIRE(table.size() == 0);
-  REQUIRE(table.bytes() < 100'000);
+  REQUIRE(table.bytes() == 0);
 }
 
 TEST_CASE("stub table: a stub takes few bytes", "[stubs]") {
@@ -129,7 +157,7 @@ TEST_CASE("stub table: a stub takes few bytes", "[stubs]") {
                     .absence = Absence::evicted};
     table.put(table.prepare(stub), stub);
   }
-  CHECK(table.bytes() / table.size() <= 24);
+  CHECK(table.bytes() / table.size() <= 14);
   // Also the few that are left of many, once their buckets have been gone through again.
   const std::size_t most = table.size() / 20;
   const auto goes = [](const Stub& stub) { return stub.stamp.ms().time_since_epoch().count() % 20 != 0; };
@@ -139,7 +167,7 @@ TEST_CASE("stub table: a stub takes few bytes", "[stubs]") {
       from = table.sift(from, may_go, goes);
   }
   REQUIRE(table.size() == most);
-  CHECK(table.bytes() / table.size() <= 40);
+  CHECK(table.bytes() / table.size() <= 18);
 }
 
 TEST_CASE("stamp histogram: tells a time up to which so many are stamped", "[stubs]") {

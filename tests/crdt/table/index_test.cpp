@@ -102,7 +102,7 @@ TEST_CASE("index: groups are in the order of places, and each entry belongs to o
     const Place begin = index.begin_of(group);
     REQUIRE(index.home_of(begin) == group);
     if (group > 0) REQUIRE(index.home_of(Place{static_cast<std::uint64_t>(begin) - 1}) == group - 1);
-    index.visit_home(group, [&](const Index::Cell& cell) {
+    index.visit_range({begin, index.begin_of(group + 1)}, [&](const Index::Cell& cell) {
       if (index.home_of(entries.place_of(*cell.block())) == group) ++met;
     });
   }
