@@ -69,7 +69,8 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   check_key(key);
   check_value(value);
   const crdt::Ms ttl = impl().ttl_of(options);
-  const crdt::Written written = impl().store.set(key, value, ttl, impl().clock.now());
+  crdt::Store::Draft draft = impl().store.draft(key, value);
+  const crdt::Written written = impl().store.set(std::move(draft), ttl, impl().clock.now());
   impl().flights.written(key);
   return impl().wrote(written);
 }

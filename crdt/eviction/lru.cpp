@@ -43,11 +43,9 @@ class Lru : public EvictionPolicy {
   /// The oldest stay, in the order of their ages.
   static void offer(Pool& pool, const Candidate& candidate, std::uint32_t now) {
     const auto age = [&](const Candidate& each) { return age_of(each.tick, now); };
-    if (pool.is_full() && age(candidate) <= age(pool[0])) return;
-    if (pool.has(candidate.block)) pool.remove(candidate.block);
-    if (pool.is_full()) pool.remove(pool[0].block);
     std::size_t at = pool.size();
-    while (at > 0 && age(pool[at - 1]) > age(candidate)) --at;
+    if (pool.is_full() && age(candidate) <= age(pool[at - 1])) return;
+    while (at > 0 && age(pool[at - 1]) < age(candidate)) --at;
     pool.insert(at, candidate);
   }
 

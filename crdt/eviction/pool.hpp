@@ -20,34 +20,33 @@ struct Candidate {
   [[nodiscard]] bool holds() const { return cell.block() == block && block->use().tick == tick; }
 };
 
-/// A few candidates, the next to go last.
+/// A few candidates, in the order in which they go.
 class Pool {
  public:
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] bool is_full() const { return size_ == all_.size(); }
   [[nodiscard]] const Candidate& operator[](std::size_t i) const { return all_[i]; }
-  [[nodiscard]] bool has(const Block* block) const { return find(block) != size_; }
 
-  /// Into a pool that is not full.
+  /// Adds a candidate unless it is among those of its tick right before `at`. A full pool loses its last one.
   void insert(std::size_t at, const Candidate& candidate) {
-    std::copy_backward(all_.begin() + offset(at), all_.begin() + offset(size_),
-                       all_.begin() + offset(size_ + 1));
+    for (std::size_t i = at; i > 0 && all_[i - 1].tick == candidate.tick; --i) {
+      if (all_[i - 1].cell == candidate.cell && all_[i - 1].block == candidate.block) return;
+    }
+    size_ = std::min(size_ + 1, all_.size());
+    std::shift_right(all_.data() + at, all_.data() + size_, 1);
     all_[at] = candidate;
-    ++size_;
-  }
-  /// One that is there.
-  void remove(const Block* block) {
-    const std::size_t at = find(block);
-    std::copy(all_.begin() + offset(at + 1), all_.begin() + offset(size_), all_.begin() + offset(at));
-    --size_;
+    prefetch(candidate.block, line_bytes);  // Its key gives the place of its stub.
   }
   /// Removes and returns the next candidate that still holds and is not `spare`. Drops candidates that no longer hold.
   /// None: the pool has no such.
   [[nodiscard]] Index::Cell take(const Block* spare, bool unread_only) {
-    for (std::size_t i = size_; i-- > 0;) {
+    for (std::size_t i = 0; i < size_;) {
       const Candidate each = all_[i];
-      if (each.block == spare && each.holds()) continue;
-      remove(each.block);
+      if (each.block == spare && each.holds()) {
+        ++i;
+        continue;
+      }
+      std::shift_left(all_.data() + i, all_.data() + size_--, 1);
       if (each.holds() && !(unread_only && each.block->use().read)) return each.cell;
     }
     return {};
@@ -55,18 +54,7 @@ class Pool {
   void clear() { size_ = 0; }
 
  private:
-  static constexpr std::size_t candidates = 16;
-
-  static std::ptrdiff_t offset(std::size_t i) { return static_cast<std::ptrdiff_t>(i); }
-  /// `size_`: it is not there.
-  [[nodiscard]] std::size_t find(const Block* block) const {
-    const auto end = all_.begin() + offset(size_);
-    const auto at =
-        std::find_if(all_.begin(), end, [&](const Candidate& each) { return each.block == block; });
-    return static_cast<std::size_t>(at - all_.begin());
-  }
-
-  std::array<Candidate, candidates> all_;
+  std::array<Candidate, 16> all_;
   std::size_t size_ = 0;
 };
 

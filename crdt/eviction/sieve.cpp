@@ -30,7 +30,7 @@ class Sieve : public EvictionPolicy {
 
   /// The first that the hand met goes first.
   static void offer(Pool& pool, const Candidate& candidate) {
-    if (!pool.is_full() && !pool.has(candidate.block)) pool.insert(0, candidate);
+    if (!pool.is_full()) pool.insert(pool.size(), candidate);
   }
 
   Pool unvisited_;

@@ -10,12 +10,14 @@
 #include "crdt/check.hpp"
 #include "crdt/memory/poison.hpp"
 #include "crdt/memory/thread_number.hpp"
+#include "crdt/prefetch.hpp"
 
 namespace geolru::crdt {
 
 namespace {
 
 constexpr std::size_t link_bytes = 8;  // of a free block; its first two hold the offset of the next
+constexpr std::size_t prefetched_bytes_max = 1'280;
 constexpr unsigned range_log2_max = 42;
 
 unsigned range_log2_for(std::size_t capacity) {
@@ -119,16 +121,19 @@ void* Arena::take_roomy(Stripe& stripe, SizeClass size_class) noexcept {
   return nullptr;
 }
 
+std::byte* Arena::next_block(const Slab& slab) const {
+  return memory_of(slab) + (slab.free_block != Slab::none ? slab.free_block * link_bytes
+                                                          : slab.carved * SizeClass{slab.size_class}.bytes());
+}
+
 /// A block of a slab that is listed.
 void* Arena::take_block(Stripe& stripe, Slab& slab) noexcept {
   const SizeClass size_class{slab.size_class};
-  std::byte* const first = memory_of(slab);
-  std::byte* memory = nullptr;
+  std::byte* const memory = next_block(slab);
   if (slab.free_block != Slab::none) {
-    memory = first + slab.free_block * link_bytes;
     std::memcpy(&slab.free_block, memory, sizeof slab.free_block);
   } else {
-    memory = first + slab.carved++ * size_class.bytes();
+    ++slab.carved;
   }
   const auto used = static_cast<std::uint16_t>(slab.used.load(std::memory_order_relaxed) + 1);
   slab.used.store(used, std::memory_order_relaxed);
@@ -136,6 +141,9 @@ void* Arena::take_block(Stripe& stripe, Slab& slab) noexcept {
   stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) + size_class.bytes(),
                          std::memory_order_relaxed);
   unpoison(memory, size_class.bytes());
+  // The next block was last used long ago, and a lock that is taken after the copy waits for all of its lines.
+  if (const Slab* const next = stripe.roomy[slab.size_class].front())
+    prefetch(next_block(*next), std::min(size_class.bytes() - 1, prefetched_bytes_max));
   return memory;
 }
 

@@ -139,6 +139,7 @@ class Arena {
   [[nodiscard]] void* allocate(std::size_t bytes, Home& home, Mode mode) noexcept;
   [[nodiscard]] void* allocate_in_slab(SizeClass size_class, Mode mode) noexcept;
   [[nodiscard]] void* take_roomy(Stripe& stripe, SizeClass size_class) noexcept REQUIRES(stripe.mutex);
+  [[nodiscard]] std::byte* next_block(const Slab& slab) const;
   [[nodiscard]] void* take_block(Stripe& stripe, Slab& slab) noexcept REQUIRES(stripe.mutex);
   [[nodiscard]] void* allocate_slot(std::size_t bytes, Mode mode) noexcept;
   [[nodiscard]] void* allocate_mapped(std::size_t bytes, Mode mode) noexcept;

@@ -90,8 +90,8 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
   if (!confirmed_.empty()) confirmed.resize(Index::cells_of(groups));
   std::unique_ptr<Index::Table> outgrown = index_.rebuild(
       groups, [&](const Block& block) { return place_of(block); },
-      [&](const Index::Cell& from, const Index::Cell& to) {
-        if (!confirmed_.empty()) confirmed[to.number()] = confirmed_[from.number()];
+      [&](std::size_t from, std::size_t to) {
+        if (!confirmed_.empty()) confirmed[to] = confirmed_[from];
       });
   confirmed_ = std::move(confirmed);
   leave_table();
@@ -147,7 +147,7 @@ void Shard::add_stub(const StubTable::Spot& spot, const Stub& stub) {
 
 void Shard::drop_entry(const Index::Cell& cell, Place place) {
   Block* const block = cell.block();
-  if (!confirmed_.empty()) confirmed_[cell.number()] = {};
+  if (!confirmed_.empty()) confirmed_[index_.number_of(cell)] = {};
   index_.erase(cell, place);
   --origins_[block->origin()].held;
   retire(block);
@@ -220,7 +220,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
   ++origins_[put->origin()].held;
   if (known.cell) {
     Block* const old = known.block();
-    if (!confirmed_.empty()) confirmed_[known.cell.number()] = {};
+    if (!confirmed_.empty()) confirmed_[index_.number_of(known.cell)] = {};
     Index::replace(known.cell, put);
     --origins_[old->origin()].held;
     retire(old);

@@ -49,13 +49,6 @@ struct ShardOptions {
   Placement placement{0};
 };
 
-/// A key to look up. If `key` is known, it is compared itself, and the block that is found need not be hashed.
-struct LookupKey {
-  KeyHash hash{};
-  Place place{};
-  std::string_view key;
-};
-
 /// Result of a look-up under the lock: the cell of an entry, a stub, or neither.
 struct Known {
   Index::Cell cell;
@@ -102,7 +95,7 @@ class Shard {
       ticks_.store(next_tick(tick), std::memory_order_relaxed);
   }
   /// Prefetches the lock and the members that a write changes.
-  void prefetch_for_write() const {
+  [[gnu::always_inline]] void prefetch_for_write() const {
     __builtin_prefetch(&mutex, 1);
     index_.prefetch_size();
     for (std::size_t line = 0; line < write_lines; ++line)
@@ -161,11 +154,11 @@ class Shard {
 
   /// When a resync last confirmed the version that an entry holds; 0: never.
   [[nodiscard]] Confirming confirmed(const Index::Cell& cell) const {
-    return cell.number() < confirmed_.size() ? confirmed_[cell.number()] : Confirming{};
+    return index_.number_of(cell) < confirmed_.size() ? confirmed_[index_.number_of(cell)] : Confirming{};
   }
   void confirm(const Index::Cell& cell, Confirming part) {
     if (confirmed_.empty()) confirmed_.resize(index_.cells());
-    confirmed_[cell.number()] = part;
+    confirmed_[index_.number_of(cell)] = part;
   }
   void forget_confirmed() { confirmed_ = {}; }
 

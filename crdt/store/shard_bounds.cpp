@@ -18,8 +18,6 @@ constexpr std::size_t groups_far_ahead = 12;
 /// Groups that it goes over for a dead entry, while there may be some.
 constexpr std::size_t dead_reach_min = 1;
 constexpr std::size_t dead_reach_max = 32;
-/// Entries that a group holds, at most.
-constexpr std::size_t entries_per_group = 7;
 /// Groups that it goes over where nothing that was read may go.
 constexpr std::size_t groups_for_unread = 64;
 /// Beyond this part of the entries, those go first that are neither kept for others nor read here (2Q: Johnson and Shasha,
@@ -108,7 +106,7 @@ void Shard::prepare_evictions() const {
 
 void Shard::meet(const Index::Cell& cell, std::uint32_t tick) {
   unread_share_ -= unread_share_ >> share_memory_bits;
-  if (!cell.block()->use().read) unread_share_ += whole_share >> share_memory_bits;
+  unread_share_ += (whole_share >> share_memory_bits) * !cell.block()->use().read;
   policy_->meet(cell, tick);
 }
 
@@ -152,8 +150,8 @@ bool Shard::sweep(WallMs now, std::size_t looks) {
     clear_.reset();
   }
   const std::size_t due = index_.groups() - std::min(round_, index_.groups());
-  const std::size_t groups = std::min(std::max<std::size_t>(looks / entries_per_group, 1), due);
-  for (std::size_t i = 0; i < groups; ++i) advance_hand(nullptr, now, [](const Index::Cell&) {});
+  const std::size_t groups = std::min(std::max<std::size_t>(looks / Index::cells_of(1), 1), due);
+  for (std::size_t i = 0; i < groups && now >= due_; ++i) advance_hand(nullptr, now, [](const Index::Cell&) {});
   round_ += groups;
   const Hlc oldest =
       ages_.size() == 0 ? oldest_unclosed_ : std::min(Hlc::end_of(ages_.end_of_first(1)), oldest_unclosed_);

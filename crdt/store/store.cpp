@@ -121,10 +121,14 @@ BlockRef Store::get_unused(std::string_view key, WallMs wall) {
 
 /// The compiler inlines each call within, but of functions that are marked `noinline`. A write makes some thirty, and a
 /// third of its instructions went into entering and leaving them.
+[[gnu::flatten, gnu::noinline]] Written Store::set(Draft&& draft, Ms ttl, WallMs wall) {
+  return write(draft.key, std::move(draft.block), false, ttl, wall);
+}
+
 [[gnu::flatten]] Written Store::set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl,
                                     WallMs wall) {
-  Draft draft = make_draft(lookup_key(key_hash, key), value, false);
-  return write(draft.key, std::move(draft.block), false, ttl, wall);
+  const LookupKey wanted = lookup_key(key_hash, key);
+  return set({wanted, make_block(wanted, value, false)}, ttl, wall);
 }
 
 Written Store::erase(std::string_view key, KeyHash key_hash, WallMs wall) {
@@ -143,20 +147,24 @@ void Store::prepare_writes(std::span<const KeyHash> next) const {
     prepare(reading, placement_.place_of(key_hash)).shard->prefetch_for_write();
   for (const KeyHash key_hash : next) {
     const Place place = placement_.place_of(key_hash);
-    shards_[shard_of(place)]->probe_for(place).prefetch_block(place);
+    shards_[shard_of(place)]->probe_for(place).prefetch_block(place, line_bytes);
   }
 }
 
-/// Copies the value before the lock. Memory that the write looks at first comes into the cache meanwhile.
-Store::Draft Store::make_draft(const LookupKey& key, std::string_view value, bool is_load) const {
+/// No guard is held during the copy: a large one takes milliseconds, in which no thread could free a block.
+[[gnu::flatten]] Store::Draft Store::draft(std::string_view key, std::string_view value, bool is_load) const {
+  const LookupKey wanted = lookup_key(hash(key), key);
+  const Shard& shard = *prepare(begin_reading(), wanted.place).shard;
+  shard.prefetch_for_write();
+  Draft draft{wanted, make_block(wanted, value, is_load)};
   const EpochDomain::Guard reading = begin_reading();
-  const Lookup wanted = prepare(reading, key.place);
-  wanted.shard->prefetch_for_write();
-  Draft draft{key, {}};
-  if (why_no_room(key, key.key.size() + value.size())) return draft;
-  draft.block = BlockRef{Block::make(*arena_, key.key, value, is_load)};
-  wanted.prepare_block();
+  shard.probe_for(wanted.place).prefetch_block(wanted.place, line_bytes);
   return draft;
+}
+
+BlockRef Store::make_block(const LookupKey& key, std::string_view value, bool is_load) const {
+  if (why_no_room(key, key.key.size() + value.size())) return {};
+  return BlockRef{Block::make(*arena_, key.key, value, is_load)};
 }
 
 /// A write that neither deletes nor has a block is of a value that is too large.

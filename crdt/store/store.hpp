@@ -31,7 +31,6 @@
 namespace geolru::crdt {
 
 class Shard;
-struct LookupKey;
 
 struct StoreOptions {
   std::size_t capacity_bytes = std::size_t{64} << 20;  ///< Everything, stubs and bookkeeping included.
@@ -135,10 +134,18 @@ class Store {
   /// Writes. The TTL is positive and at most max_ttl; sizes are within limits. Throws std::bad_alloc. A value for which
   /// there would be no room if all others went is not held, and none goes for it: the write is one without a value.
   Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall) {
-    return set(key, hash(key), value, ttl, wall);
+    return set(draft(key, value), ttl, wall);
   }
   Written erase(std::string_view key, WallMs wall) { return erase(key, hash(key), wall); }
-  /// The same of keys whose hashes are known.
+  /// A key that is about to be written, and its new block; none: there is no room for it.
+  struct Draft {
+    LookupKey key;
+    BlockRef block;
+  };
+  /// A `set` in two steps. The first copies the value and prefetches for the second, so the caller reads its clock in between.
+  [[nodiscard]] Draft draft(std::string_view key, std::string_view value, bool is_load = false) const;
+  Written set(Draft&& draft, Ms ttl, WallMs wall);
+  /// The same of keys that `prepare_writes` was given.
   Written set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl, WallMs wall);
   Written erase(std::string_view key, KeyHash key_hash, WallMs wall);
   Written clear(WallMs wall);
@@ -298,8 +305,7 @@ class Store {
     return static_cast<std::uint64_t>(place) & (shards_.size() - 1);
   }
   [[nodiscard]] std::size_t shard_of(KeyHash hash) const { return shard_of(placement_.place_of(hash)); }
-  struct Draft;
-  [[nodiscard]] Draft make_draft(const LookupKey& key, std::string_view value, bool is_load) const;
+  [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load) const;
   Written write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall);
   [[nodiscard]] std::size_t bytes_alone(std::size_t bytes) const;
   [[nodiscard]] std::optional<Absence> why_no_room(const LookupKey& key, std::size_t bytes) const;

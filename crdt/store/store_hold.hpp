@@ -19,12 +19,6 @@ struct Store::Debt {
   bool reviews_memory = false;
 };
 
-/// A key that is about to be written, and its new block; none: there is no room for it.
-struct Store::Draft {
-  LookupKey key;
-  BlockRef block;
-};
-
 /// Holds a shard's lock. At its end it publishes the shard's changes, releases the lock, and frees retired blocks.
 class Store::Hold {
  public:

@@ -105,7 +105,7 @@ std::optional<Meta> Store::oversize_load(KeyHash key_hash, Version after, WallMs
 std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
                                          WallMs wall) {
   const Load::Begun& begun = load.begun_;
-  auto [wanted, block] = make_draft(lookup_key(begun.hash, key), value, true);
+  auto [wanted, block] = draft(key, value, true);
   if (!block) {
     const Ms life = std::min(clock_.now(wall) + ttl - begun.as_of.ms(), limits::ttl_max);
     note_oversize_load(

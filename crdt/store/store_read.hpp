@@ -14,7 +14,7 @@ struct Store::Lookup {
   Index::Probe probe;
 
   /// Second prefetch, to be called once the lines that `prepare` asked for have arrived.
-  void prepare_block() const { probe.prefetch_block(place); }
+  void prepare_block() const { probe.prefetch_block(place, 3 * line_bytes - 1); }
 };
 
 inline Store::Lookup Store::prepare(const EpochDomain::Guard& reading, std::string_view key) const {
@@ -25,7 +25,7 @@ inline Store::Lookup Store::prepare(const EpochDomain::Guard&, Place place) cons
   Shard& shard = *shards_[shard_of(place)];
   // The clear first: a life that begins from nothing forgets it after the entries.
   const Lookup wanted{place, &shard, shard.cleared_at(), shard.probe_for(place)};
-  wanted.probe.prefetch();
+  wanted.probe.prefetch_groups();
   return wanted;
 }
 

@@ -36,7 +36,7 @@ Index::Cell Index::put(Table& table, std::size_t home, std::uint64_t tag, std::u
       const unsigned at = cell_at(free);
       group.links[at].store(link, std::memory_order_release);
       group.tags.store(tags | tag << 8 * at, std::memory_order_release);
-      return {&group, i, at};
+      return {group, at};
     }
     if (passed_by(tags) != passed_max)
       group.tags.store(tags + (std::uint64_t{1} << passed_shift), std::memory_order_release);
@@ -45,11 +45,12 @@ Index::Cell Index::put(Table& table, std::size_t home, std::uint64_t tag, std::u
 
 void Index::erase(const Cell& cell, Place place) {
   --size_;
-  Group& group = *cell.group_;
-  group.links[cell.at_].store(0, std::memory_order_release);
-  const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
-  group.tags.store(tags & ~(std::uint64_t{0xff} << 8 * cell.at_), std::memory_order_release);
   Table& t = table();
+  const std::size_t number = number_in(t, cell);
+  Group& group = t.groups[number / group_cells];
+  cell.link_->store(0, std::memory_order_release);
+  const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
+  group.tags.store(tags & ~(std::uint64_t{0xff} << 8 * (number % group_cells)), std::memory_order_release);
   for (std::size_t i = home(place, t.count); &t.groups[i] != &group; i = next(i, t.count)) {
     const std::uint64_t passed = t.groups[i].tags.load(std::memory_order_relaxed);
     if (passed_by(passed) != passed_max)

@@ -29,9 +29,10 @@ class Index {
     /// larger table without a look at the block. Zero: the cell is free.
     std::array<std::atomic<std::uint64_t>, group_cells> links{};
 
+    /// The high bit of the tag of each cell that has an entry.
+    [[nodiscard]] std::uint64_t taken() const { return tags.load(std::memory_order_relaxed) & high_bits; }
     [[nodiscard]] Block* block(unsigned at, std::memory_order order = std::memory_order_relaxed) const {
-      const std::uint64_t address = links[at].load(order) & address_mask;
-      return reinterpret_cast<Block*>(address);  // NOLINT(performance-no-int-to-ptr)
+      return block_at(links[at].load(order));
     }
   };
 
@@ -67,24 +68,18 @@ class Index {
   /// Where `look_up` begins.
   class Probe {
    public:
-    /// Brings it into the cache.
-    void prefetch() const { __builtin_prefetch(group_); }
-    /// Brings the beginning of the block into the cache that is probably found there.
-    void prefetch_block(Place place) const {
+    /// Prefetches the group, and the next one, where a probe may go on.
+    [[gnu::always_inline]] void prefetch_groups() const { prefetch(group_, sizeof(Group)); }
+    /// Prefetches the first bytes of the block that is probably found there.
+    void prefetch_block(Place place, std::size_t bytes) const {
       const std::uint64_t alike = cells_alike(group_->tags.load(std::memory_order_acquire), place);
       if (alike == 0) return;
-      const auto* block =
-          reinterpret_cast<const char*>(group_->block(cell_at(alike), std::memory_order_acquire));
-      if (block == nullptr) return;  // It has gone since its tag was read.
-      for (std::size_t line = 0; line < prefetched_lines; ++line)
-        __builtin_prefetch(block + line * prefetched_line_bytes);
+      // It may have gone since its tag was read.
+      if (const Block* block = group_->block(cell_at(alike), std::memory_order_acquire)) prefetch(block, bytes);
     }
 
    private:
     friend class Index;
-    static constexpr std::size_t prefetched_lines = 3;
-    static constexpr std::size_t prefetched_line_bytes = 64;
-
     const Table* table_ = nullptr;
     const Group* group_ = nullptr;
   };
@@ -118,20 +113,17 @@ class Index {
   class Cell {
    public:
     Cell() = default;
-    explicit operator bool() const { return group_ != nullptr; }
-    [[nodiscard]] Block* block() const { return group_->block(at_); }
-    /// Its number among the `cells()` of the table.
-    [[nodiscard]] std::size_t number() const { return number_ + at_; }
+    explicit operator bool() const { return link_ != nullptr; }
+    [[nodiscard]] Block* block() const { return block_at(link_->load(std::memory_order_relaxed)); }
     friend bool operator==(const Cell&, const Cell&) = default;
 
    private:
     friend class Index;
-    Cell(Group* group, std::size_t group_number, unsigned at)
-        : group_{group}, number_{group_number * group_cells}, at_{at} {}
-    Group* group_ = nullptr;
-    std::size_t number_ = 0;
-    unsigned at_ = 0;
+    Cell(Group& group, unsigned at) : link_{&group.links[at]} {}
+    std::atomic<std::uint64_t>* link_ = nullptr;
   };
+  /// The number of a cell among the `cells()`.
+  [[nodiscard]] std::size_t number_of(Cell cell) const { return number_in(table(), cell); }
 
   /// The cell of the entry for whose block `matches(block)` holds among those at such places; or none.
   template <typename Matches>
@@ -143,7 +135,7 @@ class Index {
       Group& group = t.groups[i];
       const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
       for (std::uint64_t alike = cells_alike(tags, place); alike != 0; alike &= alike - 1) {
-        const Cell cell{&group, i, cell_at(alike)};
+        const Cell cell{group, cell_at(alike)};
         if (matches(*cell.block())) return cell;
       }
       if (passed_by(tags) == 0) return {};
@@ -160,7 +152,7 @@ class Index {
   [[nodiscard]] std::size_t groups_if_grown() const { return groups() + groups() / 4 + 1; }
   [[nodiscard]] std::size_t groups_if_shrunk() const { return size_ * 2 / group_cells + groups_min; }
   /// A table of so many groups for the same entries, of whose blocks `place_of(block)` gives the places; `moved(from, to)`
-  /// hears of each. Returns the one before: to be freed when nobody reads it any more. Throws std::bad_alloc, changing
+  /// hears the numbers of their cells. Returns the one before: to be freed when nobody reads it any more. Throws std::bad_alloc, changing
   /// nothing.
   template <typename PlaceOf, typename Moved>
   [[nodiscard]] std::unique_ptr<Table> rebuild(std::size_t count, PlaceOf place_of, Moved moved) {
@@ -178,7 +170,7 @@ class Index {
         std::size_t to = home(Place{first}, count);
         if (to != home(Place{first | ((std::uint64_t{1} << tag_shift) - 1)}, count))
           to = home(place_of(*group.block(at)), count);
-        moved(Cell{&group, i, at}, put(*grown, to, tag, link));
+        moved(cells_of(i) + at, number_in(*grown, put(*grown, to, tag, link)));
       }
     }
     return std::unique_ptr<Table>{table_.exchange(grown.release(), std::memory_order_acq_rel)};
@@ -199,7 +191,7 @@ class Index {
   }
   /// Shows readers another block of the same key, or hash.
   static void replace(const Cell& cell, Block* block) {
-    std::atomic<std::uint64_t>& link = cell.group_->links[cell.at_];
+    std::atomic<std::uint64_t>& link = *cell.link_;
     link.store((link.load(std::memory_order_relaxed) & ~address_mask) | address_of(block),
                std::memory_order_release);
   }
@@ -216,9 +208,7 @@ class Index {
   template <typename Visit>
   void visit_group(std::size_t number, Visit visit) const {
     Group& group = table().groups[number];
-    for (unsigned at = 0; at < group_cells; ++at) {
-      if (group.block(at) != nullptr) visit(Cell{&group, number, at});
-    }
+    for (std::uint64_t left = group.taken(); left != 0; left &= left - 1) visit(Cell{group, cell_at(left)});
   }
   /// Calls `visit(block)` for each entry in a group of a table that was left.
   template <typename Visit>
@@ -230,7 +220,7 @@ class Index {
   /// Brings a group into the cache.
   void prefetch_group(std::size_t number) const { __builtin_prefetch(&table().groups[number % groups()]); }
   /// Brings the beginnings of a group's blocks into the cache.
-  void prefetch_blocks_of(std::size_t number) const { prefetch_blocks(table().groups[number % groups()]); }
+  [[gnu::always_inline]] void prefetch_blocks_of(std::size_t number) const { prefetch_blocks(table().groups[number % groups()]); }
 
   /// The group where entries at a place belong; the groups are in the order of the places.
   [[nodiscard]] std::size_t home_of(Place place) const { return home(place, groups()); }
@@ -305,12 +295,18 @@ class Index {
     return (static_cast<std::uint64_t>(place) >> 32) * groups >> 32;
   }
   static std::size_t next(std::size_t i, std::size_t groups) { return i + 1 == groups ? 0 : i + 1; }
-  static void prefetch_blocks(const Group& group, std::size_t bytes = Block::use_bytes) {
-    const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
-    for (std::uint64_t taken = tags & high_bits; taken != 0; taken &= taken - 1)
-      prefetch(group.block(cell_at(taken)), bytes);
+  [[gnu::always_inline]] static void prefetch_blocks(const Group& group, std::size_t bytes = Block::use_bytes) {
+    for (std::uint64_t left = group.taken(); left != 0; left &= left - 1) prefetch(group.block(cell_at(left)), bytes);
   }
-  static std::uint64_t address_of(const Block* block) { return reinterpret_cast<std::uintptr_t>(block); }
+  static std::uint64_t address_of(const void* any) { return reinterpret_cast<std::uintptr_t>(any); }
+  static Block* block_at(std::uint64_t link) {
+    return reinterpret_cast<Block*>(link & address_mask);  // NOLINT(performance-no-int-to-ptr)
+  }
+  /// Each group is a word of tags, and a word for each cell.
+  static std::size_t number_in(const Table& t, Cell cell) {
+    const std::size_t word = (address_of(cell.link_) - address_of(t.groups)) / sizeof(std::uint64_t);
+    return word - word / (group_cells + 1) - 1;
+  }
   static Cell put(Table& table, std::size_t home, std::uint64_t tag, std::uint64_t link);
 
   [[nodiscard]] Table& table() const { return *table_.load(std::memory_order_relaxed); }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "crdt/mix.hpp"
 #include "crdt/stamp.hpp"
@@ -11,6 +12,13 @@ namespace geolru::crdt {
 
 /// The order of a shard's keys, and where they lie: a bijection of their hashes.
 enum class Place : std::uint64_t {};
+
+/// A key to look up. If `key` is known, it is compared itself, and the block that is found need not be hashed.
+struct LookupKey {
+  KeyHash hash{};
+  Place place{};
+  std::string_view key;
+};
 
 /// The places from `from` up to `end`, without that. An end of Place{} lies behind the last place.
 struct PlaceRange {

@@ -17,7 +17,7 @@ class Met {
     while (index_.cells() < 64)
       (void)index_.rebuild(
           index_.groups_if_grown(), [](const Block&) { return Place{}; },
-          [](const Index::Cell&, const Index::Cell&) {});
+          [](std::size_t, std::size_t) {});
   }
   ~Met() {
     for (const Block* block : blocks_) block->release();

@@ -44,7 +44,7 @@ class Entries {
   void rebuild(std::size_t groups) {
     (void)index.rebuild(
         groups, [&](const Block& block) { return place_of(block); },
-        [](const Index::Cell&, const Index::Cell&) {});
+        [](std::size_t, std::size_t) {});
   }
   void erase(const std::string& key) {
     const auto it = blocks_.find(key);
