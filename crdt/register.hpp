@@ -6,8 +6,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "crdt/limits.hpp"
-#include "crdt/memory/block.hpp"
 #include "crdt/stamp.hpp"
 
 namespace geolru::crdt {
@@ -45,18 +43,6 @@ struct Incoming {
   std::uint32_t large_bytes = 0;  ///< Of a value that the sender holds and that travels apart; 0: of none.
   bool is_held = false;           ///< A stub of a value that the sender holds.
 };
-
-/// A register on its way out. An empty block: a stub or a deletion.
-struct Outgoing {
-  Meta meta;
-  BlockRef block;
-  bool is_held = false;  ///< A stub of a value that is held here: the receiver may hold it, too.
-};
-
-/// Whether a value travels apart from its register, in pieces.
-[[nodiscard]] inline bool is_large(const Block& block) {
-  return block.value().size() > limits::whole_value_bytes_max;
-}
 
 /// Identifies one value, so that pieces of it may come from several senders. Never 0.
 [[nodiscard]] std::uint64_t hash_content(std::string_view content);

@@ -7,7 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "crdt/store/store.hpp"
+#include "crdt/stamps.hpp"
+#include "crdt/worth.hpp"
 #include "gossip/origins.hpp"
 #include "gossip/wire/message.hpp"
 

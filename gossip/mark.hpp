@@ -4,6 +4,7 @@
 // far it has got in the last. So the sender remembers nothing of the peer.
 #pragma once
 
+#include "crdt/store/walk.hpp"
 #include "gossip/wire/message.hpp"
 
 namespace geolru::gossip {

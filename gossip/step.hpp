@@ -5,6 +5,8 @@
 #include <span>
 #include <vector>
 
+#include "crdt/eviction/keepers.hpp"
+#include "crdt/store/walk.hpp"
 #include "gossip/wire/codec.hpp"
 
 namespace geolru::gossip {

@@ -243,31 +243,4 @@ void Store::sweep(std::size_t slots, WallMs wall) {
   }
 }
 
-StoreStats Store::stats() {
-  StoreStats sum;
-  sum.capacity_bytes = options_.capacity_bytes;
-  sum.too_large = too_large_.load(std::memory_order_relaxed);
-  sum.bytes = bytes_.load(std::memory_order_relaxed);
-  sum.resident_bytes = sum.bytes + arena_->held_bytes();
-  sum.pinned_bytes = arena_->pinned_bytes();
-  sum.hits = epochs_.hits();
-  WallMs oldest = WallMs::max();
-  for (const auto& shard : shards_) {
-    const std::lock_guard lock{shard->mutex};
-    sum.live += shard->live();
-    sum.resident_bytes -= shard->block_bytes();  // which the arena has counted
-    sum.stubs += shard->stubs();
-    sum.dropped += shard->slots_dropped();
-    sum.misses += shard->misses.load(std::memory_order_relaxed);
-    sum.evictions += shard->evictions;
-    sum.expirations += shard->expirations;
-    sum.stubs_dropped += shard->stubs_dropped;
-    sum.turned_away += shard->turned_away;
-    sum.shards_walked += shard->walked;
-    if (const Hlc stamp = shard->oldest_stub(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
-  }
-  if (oldest != WallMs::max()) sum.horizon = oldest;
-  return sum;
-}
-
 }  // namespace geolru::crdt

@@ -361,28 +361,6 @@ Hlc Store::newest(Origin origin) {
   return newest;
 }
 
-Fingerprint Store::fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key) {
-  Fingerprint sum;
-  for_each([&](const Outgoing& held) {
-    const Stamp& stamp = held.meta.stamp;
-    if (stamp.hlc > find_stamp(above, stamp.origin) && stamp.hlc <= find_stamp(up_to, stamp.origin))
-      sum.add(held.meta, key);
-  });
-  return sum;
-}
-
-void Store::for_each(const std::function<void(const Outgoing&)>& visit) {
-  each_shard([&](const Shard& shard) {
-    std::vector<Shard::Slot> some;
-    Place from{};
-    do {
-      from = shard.scan(from, limits::slots_per_hold_max, some);
-      for (const Shard::Slot& slot : some)
-        visit({slot.meta, BlockRef::share(slot.cell ? slot.cell.block() : nullptr)});
-    } while (from != Place{});
-  });
-}
-
 std::optional<Outgoing> Store::peek(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
   if (!locked.known) return std::nullopt;
@@ -401,14 +379,6 @@ bool Store::serves(const Outgoing& held, WallMs wall) {
   Shard& shard = *shards_[shard_of(held.meta.hash)];
   const std::lock_guard lock{shard.mutex};
   return held.block && held.meta.expires() > clock_.now(wall) && held.meta.version() > shard.cleared();
-}
-
-std::string_view Store::check() {
-  for (const auto& shard : shards_) {
-    const std::lock_guard lock{shard->mutex};
-    if (const std::string_view wrong = shard->check(); !wrong.empty()) return wrong;
-  }
-  return {};
 }
 
 }  // namespace geolru::crdt

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "crdt/register.hpp"
+#include "crdt/store/outgoing.hpp"
 #include "crdt/stamps.hpp"
 #include "crdt/table/placement.hpp"
 

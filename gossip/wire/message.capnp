@@ -232,7 +232,7 @@ struct Piece {
 }
 
 struct AuditRange {
-  # Some slots: see crdt/audit.hpp.
+  # Some slots: see crdt/store/audit.hpp.
 
   above @0 :UInt64;
   upTo @1 :UInt64;

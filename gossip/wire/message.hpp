@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "crdt/register.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/stamps.hpp"
+#include "crdt/store/audit.hpp"
+#include "crdt/store/outgoing.hpp"
 
 namespace geolru::gossip {
 

@@ -1,4 +1,4 @@
-#include "crdt/audit.hpp"
+#include "crdt/store/audit.hpp"
 
 #include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"

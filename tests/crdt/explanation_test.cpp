@@ -1,4 +1,4 @@
-#include "crdt/explanation.hpp"
+#include "crdt/store/explanation.hpp"
 
 #include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"

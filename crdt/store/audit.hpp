@@ -1,10 +1,10 @@
-// crdt/audit.hpp – which slots two nodes compare when they audit each other, and the sums they compare them by. Values.
+// crdt/store/audit.hpp – which slots two nodes compare when they audit each other, and the sums they compare them by. Values.
 #pragma once
 
 #include <cstdint>
 #include <vector>
 
-#include "crdt/register.hpp"
+#include "crdt/store/outgoing.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {

@@ -1,4 +1,4 @@
-// crdt/explanation.hpp – the state of one key: which write won here, how it came, or why it is not served. Values.
+// crdt/store/explanation.hpp – the state of one key: which write won here, how it came, or why it is not served. Values.
 #pragma once
 
 #include <cstdint>

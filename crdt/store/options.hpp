@@ -1,0 +1,33 @@
+// crdt/store/options.hpp – the settings of a store. Values.
+#pragma once
+
+#include <optional>
+
+#include "crdt/eviction/policy.hpp"
+#include "crdt/limits.hpp"
+#include "crdt/memory/epoch_domain.hpp"
+
+namespace geolru::crdt {
+
+struct StoreOptions {
+  std::size_t capacity_bytes = std::size_t{64} << 20;  ///< Everything, stubs and bookkeeping included.
+  std::size_t capacity_entries = 0;                    ///< Live entries; 0: bounded by bytes alone.
+  Ms max_ttl = std::chrono::hours{24};
+  Ms max_drift{500};
+  std::uint64_t hash_seed = 0;
+  std::uint64_t placement_secret =
+      0;                   ///< Random for each process, so that chosen keys cannot collide on purpose.
+  bool replicated = true;  ///< Keep change rings and the full stub budget.
+  std::size_t shards = 0;  ///< A power of two; 0: by capacity.
+  std::optional<std::size_t>
+      stub_slots;  ///< Stub budget as a number of stubs; unset: an eighth of the bytes.
+  Ms stub_age_min = limits::stub_age_min;  ///< Younger stubs stay, though values have to go for them.
+  Eviction eviction = Eviction::lru;
+  EpochDomain::FenceAll fence_all = nullptr;  ///< Null: each reader fences itself.
+
+  /// How long a slot is remembered after its stamp. After that no node can hold or send an older version that is alive,
+  /// though clocks differ by `max_drift` each way.
+  [[nodiscard]] Ms retention() const { return max_ttl + 2 * max_drift; }
+};
+
+}  // namespace geolru::crdt

@@ -1,0 +1,135 @@
+// crdt/store/store_inspect.cpp – calls that look at a store: audits, explanations, statistics, invariants.
+#include <algorithm>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "crdt/store/shard.hpp"
+#include "crdt/store/store.hpp"
+#include "crdt/store/store_hold.hpp"
+
+namespace geolru::crdt {
+
+void Fingerprint::add(const Meta& meta, std::uint64_t key) {
+  const std::uint64_t words[3] = {static_cast<std::uint64_t>(meta.hash), meta.as_of.raw,
+                                  static_cast<std::uint64_t>(meta.stamp.origin)};
+  const XXH128_hash_t hash = XXH3_128bits_withSeed(words, sizeof words, key);
+  low += hash.low64;
+  high += hash.high64 + (low < hash.low64 ? 1 : 0);
+  ++slots;
+}
+
+bool Store::go_on(AuditSums& sums, std::size_t slots) {
+  return scan_some(sums.at, slots, [&](const Shard&, const std::vector<Shard::Slot>& some) {
+    for (const Shard::Slot& slot : some) {
+      if (!sums.range.holds(slot.meta)) continue;
+      sums.of_parts[sums.range.part_of(slot.meta.hash)].add(slot.meta, sums.key);
+    }
+  });
+}
+
+bool Store::go_on(AuditList& list, std::size_t slots) {
+  return scan_some(list.at, slots, [&](const Shard&, const std::vector<Shard::Slot>& some) {
+    for (const Shard::Slot& slot : some) {
+      if (!list.range.holds(slot.meta) || list.records.size() == list.most) continue;
+      if (std::ranges::binary_search(list.parts, list.range.part_of(slot.meta.hash)))
+        list.records.push_back({slot.meta, {}});
+    }
+  });
+}
+
+bool Store::lose(KeyHash hash) {
+  const LookupKey key = lookup_key(hash);
+  const Hold shard{*this, shard_of(key.place)};
+  return shard->lose(key);
+}
+
+Fingerprint Store::fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key) {
+  Fingerprint sum;
+  for_each([&](const Outgoing& held) {
+    const Stamp& stamp = held.meta.stamp;
+    if (stamp.hlc > find_stamp(above, stamp.origin) && stamp.hlc <= find_stamp(up_to, stamp.origin))
+      sum.add(held.meta, key);
+  });
+  return sum;
+}
+
+void Store::for_each(const std::function<void(const Outgoing&)>& visit) {
+  each_shard([&](const Shard& shard) {
+    std::vector<Shard::Slot> some;
+    Place from{};
+    do {
+      from = shard.scan(from, limits::slots_per_hold_max, some);
+      for (const Shard::Slot& slot : some)
+        visit({slot.meta, BlockRef::share(slot.cell ? slot.cell.block() : nullptr)});
+    } while (from != Place{});
+  });
+}
+
+Explanation Store::explain(std::string_view key, WallMs wall) {
+  const WallMs now = clock_.now(wall);
+  const LockedKey locked{*this, lookup_key(hash(key), key)};
+  const Known& known = locked.known;
+  const bool is_served = known.cell && locked.shard.serves(*known.block(), now);
+  const Version last = std::max(locked.shard.cleared(), known ? locked.meta().version() : Version{});
+  if (const auto load = oversize_load(locked.key.hash, last, now); load && !is_served)
+    return {.state = Explanation::State::absent,
+            .absence = Absence::too_large,
+            .meta = *load,
+            .provenance = Provenance::loaded};
+  if (!known) return {};
+  Explanation explanation{.absence = known.absence(), .meta = locked.meta()};
+  explanation.provenance = known.cell ? known.block()->provenance() : known.stub->provenance;
+  explanation.arrived_after =
+      known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();
+  if (explanation.meta.deleted) {
+    explanation.state = Explanation::State::erased;
+  } else if (explanation.meta.version() <= locked.shard.cleared()) {
+    explanation.state = Explanation::State::cleared;
+  } else if (explanation.meta.expires() <= now) {
+    explanation.state = Explanation::State::expired;
+  } else if (!known.cell) {
+    explanation.state = Explanation::State::absent;
+  } else {
+    explanation.state =
+        known.block()->key() == key ? Explanation::State::served : Explanation::State::other_key;
+  }
+  return explanation;
+}
+
+StoreStats Store::stats() {
+  StoreStats sum;
+  sum.capacity_bytes = options_.capacity_bytes;
+  sum.too_large = too_large_.load(std::memory_order_relaxed);
+  sum.bytes = bytes_.load(std::memory_order_relaxed);
+  sum.resident_bytes = sum.bytes + arena_->held_bytes();
+  sum.pinned_bytes = arena_->pinned_bytes();
+  sum.hits = epochs_.hits();
+  WallMs oldest = WallMs::max();
+  for (const auto& shard : shards_) {
+    const std::lock_guard lock{shard->mutex};
+    sum.live += shard->live();
+    sum.resident_bytes -= shard->block_bytes();  // which the arena has counted
+    sum.stubs += shard->stubs();
+    sum.dropped += shard->slots_dropped();
+    sum.misses += shard->misses.load(std::memory_order_relaxed);
+    sum.evictions += shard->evictions;
+    sum.expirations += shard->expirations;
+    sum.stubs_dropped += shard->stubs_dropped;
+    sum.turned_away += shard->turned_away;
+    sum.shards_walked += shard->walked;
+    if (const Hlc stamp = shard->oldest_stub(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
+  }
+  if (oldest != WallMs::max()) sum.horizon = oldest;
+  return sum;
+}
+
+std::string_view Store::check() {
+  for (const auto& shard : shards_) {
+    const std::lock_guard lock{shard->mutex};
+    if (const std::string_view wrong = shard->check(); !wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+}  // namespace geolru::crdt
