@@ -24,9 +24,11 @@ std::byte* reserve(std::size_t bytes) {
 
 }  // namespace
 
-AddressRange::AddressRange(unsigned log2) : log2_{log2}, begin_{reserve(std::size_t{1} << log2)} {}
+AddressRange::AddressRange(unsigned log2) : log2_{log2}, begin_{log2 != 0 ? reserve(size()) : nullptr} {}
 
-AddressRange::~AddressRange() { munmap(begin_, std::size_t{1} << log2_); }
+AddressRange::~AddressRange() {
+  if (begin_ != nullptr) munmap(begin_, size());
+}
 
 std::byte* AddressRange::begin_of(const void* address, unsigned log2) {
   const auto beyond = reinterpret_cast<std::uintptr_t>(address) & ((std::uintptr_t{1} << log2) - 1);

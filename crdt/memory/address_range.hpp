@@ -10,7 +10,7 @@ inline constexpr std::size_t huge_page_bytes = 2 * 1024 * 1024;
 
 class AddressRange {
  public:
-  /// 2^`log2` addresses that begin at a multiple of that, and cost nothing as yet. Throws std::bad_alloc.
+  /// 2^`log2` addresses that begin at a multiple of that, and cost nothing as yet; none if `log2` is 0. Throws std::bad_alloc.
   explicit AddressRange(unsigned log2);
   ~AddressRange();
   AddressRange(const AddressRange&) = delete;
@@ -20,6 +20,7 @@ class AddressRange {
   [[nodiscard]] static std::byte* begin_of(const void* address, unsigned log2);
   [[nodiscard]] std::byte* begin() const { return begin_; }
   [[nodiscard]] unsigned log2() const { return log2_; }
+  [[nodiscard]] std::size_t size() const { return log2_ != 0 ? std::size_t{1} << log2_ : 0; }
 
   /// Lets some of it be used: the system gives memory as it is touched, a huge page at a time if `in_huge_pages` and it
   /// has such. False: it gives no more.

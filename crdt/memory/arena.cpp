@@ -20,7 +20,11 @@ constexpr std::size_t link_bytes = 8;  // of a free block; its first two hold th
 constexpr std::size_t prefetched_bytes_max = 1'280;
 constexpr unsigned range_log2_max = 42;
 
+/// A smaller cache takes its blocks from the heap: a slab for each size would be many times its capacity.
+constexpr std::size_t capacity_in_range_min = 1024 * 1024;
+
 unsigned range_log2_for(std::size_t capacity) {
+  if (capacity < capacity_in_range_min) return 0;
   const std::size_t least = 8 * huge_page_bytes;
   const std::size_t most = (std::size_t{1} << range_log2_max) / 4;
   return static_cast<unsigned>(std::bit_width(std::clamp(capacity, least, most) * 4 - 1));
@@ -40,14 +44,16 @@ Arena::Arena(std::size_t capacity_bytes)
       area_log2_{area_log2_for(capacity_bytes)},
       stripe_count_{std::clamp(std::bit_floor(capacity_bytes / stripe_share), std::size_t{1}, stripes_max)},
       stripes_{std::make_unique<Stripe[]>(stripe_count_)},
-      slabs_{std::make_unique<Slab[]>(std::size_t{1} << (range_.log2() - 1 - slab_log2))},
-      paged_{std::make_unique<Slab[]>(std::size_t{1} << (range_.log2() - 1 - paged_log2))},
-      areas_(std::size_t{1} << (range_.log2() - 1 - area_log2_)) {
+      slabs_{std::make_unique<Slab[]>(range_.size() / 2 >> slab_log2)},
+      paged_{std::make_unique<Slab[]>(range_.size() / 2 >> paged_log2)},
+      areas_(range_.size() / 2 >> area_log2_) {
+  if (range_.size() == 0) return;
   if (!AddressRange::open(range_.begin(), page_bytes, false)) throw std::bad_alloc{};
   new (range_.begin()) Owner{this};
 }
 
 Arena::~Arena() {
+  if (range_.size() == 0) return;
   unpoison(range_.begin(), areas_end_ * area_bytes());
   unpoison(first_paged(), paged_end_ << paged_log2);
 }
@@ -61,11 +67,11 @@ Arena& Arena::of(const void* block, Home home) {
 }
 
 void* Arena::allocate(std::size_t bytes, Home& home) {
-  void* const memory = allocate(bytes, home, Mode{});
+  void* const memory = range_.size() != 0 ? allocate(bytes, home, Mode{}) : nullptr;
   if (memory != nullptr) return memory;
-  // All addresses are in use, for blocks that others still refer to perhaps.
+  // There are no addresses, or all are in use, for blocks that others still refer to perhaps.
   home = Home::heap;
-  return ::operator new(bytes);
+  return ::operator new(std::max(bytes, SizeClass::bytes_min));
 }
 
 void* Arena::allocate(std::size_t bytes, Home& home, Mode mode) noexcept {
@@ -317,7 +323,7 @@ void Arena::add_paged(unsigned paged_class) noexcept {
   if (slab != nullptr) {
     free_paged_.remove(*slab);
   } else {
-    if (paged_end_ * paged_slab_bytes == (std::size_t{1} << (range_.log2() - 1))) return;
+    if (paged_end_ * paged_slab_bytes == range_.size() / 2) return;
     if (!AddressRange::open(memory_of_paged(paged_[paged_end_]), paged_slab_bytes, false)) return;
     slab = &paged_[paged_end_++];
     poison(memory_of_paged(*slab), paged_slab_bytes);

@@ -174,7 +174,7 @@ class Arena {
     return first_paged() + (static_cast<std::size_t>(&slab - paged_.get()) << paged_log2);
   }
   [[nodiscard]] std::byte* first_paged() const {
-    return range_.begin() + (std::size_t{1} << (range_.log2() - 1));
+    return range_.begin() + range_.size() / 2;
   }
   [[nodiscard]] std::size_t live_bytes(std::size_t area) const;
   [[nodiscard]] std::size_t excess_bytes() const;

@@ -67,6 +67,15 @@ TEST_CASE("memory: whatever sizes follow each other, no more than 1.15 times the
   CHECK(held == store.stats().live);
 }
 
+TEST_CASE("memory: a small cache holds no slab for each size", "[store][memory]") {
+  constexpr std::size_t capacity = mib / 2;
+  Store store{{.capacity_bytes = capacity}, self};
+  for (std::size_t size = 1; size < 16'000; size += size / 8 + 1)
+    store.set(std::to_string(size), std::string(size, 'v'), ttl, at(0));
+  CHECK(store.stats().resident_bytes >= store.stats().bytes);
+  CHECK(store.stats().resident_bytes <= capacity);
+}
+
 TEST_CASE("memory: room that many small entries took up is there for large ones", "[store][memory]") {
   constexpr std::size_t capacity = 32 * mib;
   Store store{{.capacity_bytes = capacity, .replicated = false}, self};
