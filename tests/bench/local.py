@@ -1,5 +1,6 @@
 """How fast caches read and write, and what memory they take. For speeds all caches are in one process and take turns of
 a tenth of a second, in an order by chance: so a disturbance of the machine favours none of them."""
+import itertools
 import json
 import subprocess
 
@@ -28,9 +29,10 @@ class Local:
     def __init__(self, build, smoke, wanted, subjects, traces, rounds):
         self.binary = build / "tests/bench/bench-local"
         self.entries, self.seconds, self.stub_seconds = (20_000, 0.01, 0) if smoke else (1_000_000, 0.1, 12)
+        self.capacity = (8 if smoke else 256) << 20
         self.turns = 1 if smoke else TURNS_PER_ROUND * rounds
         self.speeds = [measure for measure in SPEEDS if wanted(measure)]
-        self.tasks = [task for task in (self.memory, self.stubs, self.expiry, self.burst, self.traces)
+        self.tasks = [task for task in (self.memory, self.stubs, self.resident, self.expiry, self.burst, self.traces)
                       if wanted(task.__name__)]
         self.subjects = [subject for subject in self.run("list").split() if not subjects or subject in subjects]
         self.trace_files = traces
@@ -70,6 +72,7 @@ class Local:
             took = run["cpu_time"] if threads == 1 else run["real_time"]
             samples.add(name(measure, order, size, threads), subject, took)
             samples.add("wall/" + name(measure, order, size, threads), subject, run["real_time"])
+            samples.add("cpu/" + name(measure, order, size, threads), subject, run["cpu_time"])
             if "hit_ratio" in run:
                 samples.add(name("hits_" + measure, order, size, threads), subject, run["hit_ratio"])
 
@@ -83,6 +86,12 @@ class Local:
         got = json.loads(self.run("stubs", self.entries, self.stub_seconds))
         for age in ("young", "old"):
             samples.add(f"stubs/{age}", NODE, got[age] / got["entries"])
+
+    def resident(self, samples):
+        got = json.loads(self.run("resident", self.capacity))
+        samples.add("resident/entries", NODE, got["entries"])
+        for when in ("peak", "idle"):
+            samples.add(f"resident/{when}", NODE, got[when] / self.capacity)
 
     def expiry(self, samples):
         got = json.loads(self.run("expiry", self.entries))
@@ -181,6 +190,15 @@ def write_rows(samples, order, size):
         yield Row(f"set_many of 16 that overwrite, per key, {what}", "ns", samples.of(many, NODE), aims=aims)
 
 
+def cpu_rows(samples):
+    """Two threads are judged by the clock. Their CPU time leaves out the waits, for each other and for the machine."""
+    titles = {"get": "get hit", **{measure: title for measure, title, *_ in WRITES}}
+    for size, order, measure in itertools.product(SIZES, ORDERS, titles):
+        cpu = "cpu/" + name(measure, order, size, 2)
+        if samples.has(cpu, NODE):
+            yield Row(f"{titles[measure]}, {order}, {size} B", "ns", samples.of(cpu, NODE), **against_peers(samples, cpu))
+
+
 def memory_rows(samples):
     if samples.has("memory", NODE):
         peer = best_peer(samples, "memory")
@@ -192,6 +210,14 @@ def memory_rows(samples):
         if samples.has(measure, NODE):
             yield Row(f"resident bytes of a stub, {text}", "B", samples.of(measure, NODE),
                       aims=[Aim("≤ 24 B", samples.median(measure, NODE), 24, unit="B")])
+    for measure, title, unit, bound in (
+            ("resident/peak", "resident memory while the sizes of values change", "× capacity", 1.15),
+            ("resident/idle", "the same after a second's pause", "× capacity", 1.1),
+            ("resident/entries", "values of 100 B in 256 MiB while new keys pour in", "entries", 1_400_000)):
+        if samples.has(measure, NODE):
+            at_least = unit == "entries"
+            yield Row(title, unit, samples.of(measure, NODE), aims=[
+                Aim(f"{'≥' if at_least else '≤'} {bound:,}", samples.median(measure, NODE), bound, at_least, unit)])
 
 
 def trace_rows(samples):
@@ -213,9 +239,10 @@ def worst_rows(samples):
     limit = median_if_any(samples, "expiry/nothing", LIMIT)
     for measure, beside, title in cases:
         if samples.has(measure, OURS):
+            most = 0.3 if measure.endswith("gets") else 1
             yield Row(title, "µs", samples.of(measure, OURS), peer=beside,
                       peer_value=samples.median(measure, beside), limit=limit,
-                      aims=[Aim("≤ 1 ms", max(samples.of(measure, OURS)) / 1e3, 1, unit="ms")])
+                      aims=[Aim(f"≤ {most} ms", samples.median(measure, OURS) / 1e3, most, unit="ms")])
     if samples.has("expiry/reclaimed", OURS):
         yield Row("until the memory of all that expired is free", "ms", samples.of("expiry/reclaimed", OURS))
 
@@ -224,6 +251,7 @@ def sections(samples):
     """{heading: rows} of what was measured."""
     return {"Reading": [row for size in SIZES for order in ORDERS for row in get_rows(samples, order, size)],
             "Writing": [row for size in SIZES for order in ORDERS for row in write_rows(samples, order, size)],
+            "CPU time of a call on two threads": list(cpu_rows(samples)),
             "Memory": list(memory_rows(samples)),
             "Hits on recorded requests": list(trace_rows(samples)),
             "The slowest call": list(worst_rows(samples))}

@@ -5,7 +5,7 @@ if not benchmark_dep.found() or not with_demo.allowed() or not have_demo
 endif
 
 local_sources = files('local/main.cpp', 'local/subject_geolru.cpp', 'local/subject_limit_batch.cpp',
-  'local/subject_textbook.cpp', 'local/traces.cpp', 'local/worst.cpp')
+  'local/subject_textbook.cpp', 'local/resident.cpp', 'local/traces.cpp', 'local/worst.cpp')
 local_deps = [benchmark_dep, lib_dep, sim_dep, threads_dep, xxhash_dep]
 
 if cpp.has_header('boost/unordered/unordered_flat_set.hpp')
@@ -16,9 +16,9 @@ if leveldb_dep.found()
   local_sources += files('local/subject_leveldb.cpp')
   local_deps += leveldb_dep
 endif
-# Later ones have another interface.
-rocksdb_dep = dependency('rocksdb', version : ['>= 7.8', '< 8'], required : false)
-if rocksdb_dep.found()
+# Debian 12 has 7.8, and Debian 13 has 9.10. The interface changed several times in between.
+rocksdb_dep = dependency('rocksdb', version : '>= 7.8', required : false)
+if rocksdb_dep.found() and (rocksdb_dep.version().version_compare('< 7.10') or rocksdb_dep.version().version_compare('>= 9'))
   local_sources += files('local/subject_rocksdb.cpp')
   local_deps += rocksdb_dep.partial_dependency(includes : true, compile_args : true)
   local_deps += cpp.find_library('rocksdb')

@@ -379,7 +379,7 @@ def table(samples):
         peer_value=samples.median("reads/idle", OURS),
         aims=[Aim("≤ 1.3 × idle", samples.ratio(m, OURS, "reads/idle", OURS), 1.3)])
     yield "catch_up", lambda m: beside_redis(samples, "a new node catches up with everything", "ms", m,
-                                             "≥ 3 × faster than redis", 3, at_least=True, inverse=True)
+                                             "≥ 5 × faster than redis", 5, at_least=True, inverse=True)
     yield "wide/p50", lambda m: plain(samples, "50 ms away, 10,000 writes/s, p50", "ms", m)
     yield "wide/p99", lambda m: plain(samples, "50 ms away, 10,000 writes/s, p99", "ms", m, ("≤ 52 ms", 52, False))
     yield "bytes/stream", lambda m: plain(samples, "bytes on the wire per entry of 16 + 100, at full speed", "B", m,

@@ -1,7 +1,7 @@
 // bench-local: measures caches. `bench-local SUBJECT[,SUBJECT...] speed [ENTRIES] [VALUE_BYTES] [SECONDS]`, then flags
 // of Google Benchmark, which can let several caches take turns; `bench-local SUBJECT memory [ENTRIES] [VALUE_BYTES]`;
-// `bench-local list` names the subjects. `bench-local stubs ENTRIES [SECONDS]`, `bench-local expiry|burst ENTRIES` and
-// `bench-local traces FILE...` measure geolru alone.
+// `bench-local list` names the subjects. `bench-local stubs ENTRIES [SECONDS]`, `bench-local expiry|burst ENTRIES`,
+// `bench-local resident BYTES` and `bench-local traces FILE...` measure geolru alone.
 #include <benchmark/benchmark.h>
 
 #include <algorithm>
@@ -23,7 +23,7 @@ int usage() {
   std::fputs(
       "usage: bench-local list | SUBJECT[,SUBJECT...] speed [ENTRIES] [VALUE_BYTES] [SECONDS] |\n"
       "       SUBJECT memory [ENTRIES] [VALUE_BYTES] | stubs ENTRIES [SECONDS] | expiry|burst ENTRIES |\n"
-      "       traces FILE...\n",
+      "       resident BYTES | traces FILE...\n",
       stderr);
   return 2;
 }
@@ -72,6 +72,8 @@ int run(std::vector<std::string> words, const std::vector<char*>& flags) {
     return measure(chosen, words, flags);
   if (words[0] == "stubs") {
     measure_stubs(count(words[1]), words.size() > 2 ? count(words[2]) : 0);
+  } else if (words[0] == "resident") {
+    measure_resident(count(words[1]));
   } else if (words[0] == "expiry") {
     measure_expiry(count(words[1]));
   } else if (words[0] == "burst") {

@@ -24,8 +24,8 @@ inline constexpr std::size_t threads_max = 2;
 inline constexpr std::size_t batch_keys = 16;
 inline constexpr std::size_t value_bytes_max = 1024;
 
-/// Where a thread is in the requests. Every measure goes on where the one before ended: what was asked for just now
-/// would be a hit again.
+/// Where a thread is in the requests to one cache. Every measure goes on where the one before ended, so that each cache sees
+/// all requests in their order: a part that it saw twice in a row would be all hits.
 struct alignas(64) Cursor {
   std::size_t next = 0;
 
@@ -74,10 +74,6 @@ class Workload {
     }
     return *requests;
   }
-  [[nodiscard]] Cursor& cursor(Stream stream, std::size_t thread) {
-    const std::lock_guard lock{mutex_};
-    return cursors_[{stream, thread}];
-  }
   [[nodiscard]] const Plan& plan() const { return plan_; }
 
  private:
@@ -85,7 +81,6 @@ class Workload {
   Strings keys_;
   std::mutex mutex_;  // guards what follows
   std::map<std::pair<Stream, std::size_t>, std::unique_ptr<Requests>> requests_;
-  std::map<std::pair<Stream, std::size_t>, Cursor> cursors_;
 
  public:
   const Values values;
@@ -130,6 +125,7 @@ struct Held {
   static inline std::unique_ptr<C> cache;
   static inline bool tight = false;
   static inline std::optional<Stream> warm_for;
+  static inline std::array<std::map<Stream, Cursor>, threads_max> cursors;  // by thread
 
   static void make(bool wanted_tight) {
     cache.reset();
@@ -153,7 +149,7 @@ struct Work {
       : Work{stream, static_cast<std::size_t>(state.thread_index())} {}
   Work(Stream stream, std::size_t thread)
       : requests{workload->requests(stream, thread)},
-        cursor{workload->cursor(stream, thread)},
+        cursor{Held<C>::cursors[thread][stream]},
         cache{*Held<C>::cache} {}
 
   const Requests& requests;
@@ -254,10 +250,12 @@ void fill_empty(benchmark::State& state) {
   Held<C>::make(false);
   check(*Held<C>::cache);
   const auto order = shuffled(workload->plan().entries, 2);
+  Strings keys;  // in that order, like `Requests`
+  for (const std::uint32_t number : order) keys.add(workload->keys()[number]);
   std::size_t at = 0;
   for ([[maybe_unused]] auto _ : state) {
-    const std::uint32_t number = order[at++];
-    Held<C>::cache->set(workload->keys()[number], workload->values[number]);
+    Held<C>::cache->set(keys[at], workload->values[order[at]]);
+    ++at;
   }
 }
 

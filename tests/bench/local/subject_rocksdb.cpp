@@ -1,5 +1,9 @@
 // RocksDB's two caches, with as many shards as it gives a cache of this size by itself.
 #include <rocksdb/cache.h>
+#include <rocksdb/version.h>
+#if ROCKSDB_MAJOR >= 9
+#include <rocksdb/advanced_cache.h>
+#endif
 
 #include "tests/bench/local/blob.hpp"
 #include "tests/bench/local/measures.hpp"
@@ -9,14 +13,31 @@ namespace {
 
 constexpr int shard_bits = 6;
 
-void free_blob(const rocksdb::Slice&, void* blob) { Blob::free(static_cast<Blob*>(blob)); }
+#if ROCKSDB_MAJOR >= 9
+/// HyperClockCache sizes its table by itself. It reserves room for entries of some 450 bytes, so each counts as more.
+constexpr std::size_t charge = 1024, estimated_charge = 0;
+
+void insert(rocksdb::Cache& cache, rocksdb::Slice key, Blob* blob) {
+  static const rocksdb::Cache::CacheItemHelper helper{
+      rocksdb::CacheEntryRole::kMisc,
+      [](void* gone, rocksdb::MemoryAllocator*) { Blob::free(static_cast<Blob*>(gone)); }};
+  (void)cache.Insert(key, blob, &helper, charge);
+}
+#else
+constexpr std::size_t charge = 1, estimated_charge = 1;
+
+void insert(rocksdb::Cache& cache, rocksdb::Slice key, Blob* blob) {
+  (void)cache.Insert(key, blob, charge,
+                     [](const rocksdb::Slice&, void* gone) { Blob::free(static_cast<Blob*>(gone)); });
+}
+#endif
 
 class RocksLru {
  public:
   static constexpr bool shared = true, evicts = true, writes = true;
 
   explicit RocksLru(const Room& room)
-      : cache_{rocksdb::NewLRUCache(room.charge(), shard_bits, false, 0.5, nullptr,
+      : cache_{rocksdb::NewLRUCache(room.charge() * charge, shard_bits, false, 0.5, nullptr,
                                     rocksdb::kDefaultToAdaptiveMutex, rocksdb::kDontChargeCacheMetadata)} {}
 
   std::size_t get(std::string_view key, char* out) {
@@ -28,7 +49,7 @@ class RocksLru {
   }
 
   void set(std::string_view key, std::string_view value) {
-    (void)cache_->Insert({key.data(), key.size()}, Blob::make({}, value), 1, free_blob);
+    insert(*cache_, {key.data(), key.size()}, Blob::make({}, value));
   }
 
  private:
@@ -42,8 +63,8 @@ class RocksHyperClock {
   static constexpr bool shared = true, evicts = true, writes = true;
 
   explicit RocksHyperClock(const Room& room)
-      : cache_{rocksdb::HyperClockCacheOptions{room.charge(), 1, shard_bits, false, nullptr,
-                                               rocksdb::kDontChargeCacheMetadata}
+      : cache_{rocksdb::HyperClockCacheOptions{room.charge() * charge, estimated_charge, shard_bits, false,
+                                               nullptr, rocksdb::kDontChargeCacheMetadata}
                    .MakeSharedCache()} {}
 
   std::size_t get(std::string_view key, char* out) {
@@ -59,11 +80,11 @@ class RocksHyperClock {
   void set(std::string_view key, std::string_view value) {
     const XXH128_hash_t hash = XXH3_128bits(key.data(), key.size());
     cache_->Erase(slice(hash));
-    (void)cache_->Insert(slice(hash), Blob::make(key, value), 1, free_blob);
+    insert(*cache_, slice(hash), Blob::make(key, value));
   }
   void set_missed(std::string_view key, std::string_view value) {
     const XXH128_hash_t hash = XXH3_128bits(key.data(), key.size());
-    (void)cache_->Insert(slice(hash), Blob::make(key, value), 1, free_blob);
+    insert(*cache_, slice(hash), Blob::make(key, value));
   }
 
  private:

@@ -11,6 +11,10 @@ namespace geolru::bench {
 /// later, when the first are old.
 void measure_stubs(std::size_t entries, std::size_t seconds);
 
+/// Entries of 100 bytes that a node of `capacity` bytes holds after new keys for twice as much. Then its resident bytes while
+/// the sizes of values change: at the peak, and after pauses of 4 ms for each MiB.
+void measure_resident(std::size_t capacity);
+
 /// The slowest get and set while many entries expire at the same moment, and while nothing happens.
 void measure_expiry(std::size_t entries);
 

@@ -5,7 +5,6 @@
 #include <stdexcept>
 #include <thread>
 
-#include "tests/bench/local/memory.hpp"
 #include "tests/bench/local/stopwatch.hpp"
 #include "tests/bench/local/tasks.hpp"
 #include "tests/bench/local/workload.hpp"
@@ -36,10 +35,8 @@ class Calls {
 };
 
 void print(const char* what, const Stopwatch& watch, const char* end) {
-  std::printf("\"%s\": {\"worst_us\": %.1f, \"calls\": %llu, \"over_1ms\": %llu, \"preempted\": %llu}%s",
-              what, watch.worst_us(), static_cast<unsigned long long>(watch.calls()),
-              static_cast<unsigned long long>(watch.over_a_ms()),
-              static_cast<unsigned long long>(watch.left_out()), end);
+  std::printf("\"%s\": {\"worst_us\": %.1f, \"calls\": %llu}%s", what, watch.worst_us(),
+              static_cast<unsigned long long>(watch.calls()), end);
 }
 
 std::int64_t in(milliseconds time) { return steady_ns() + time.count() * 1'000'000; }
@@ -67,22 +64,6 @@ Stopwatch do_nothing(milliseconds time) {
 
 }  // namespace
 
-void measure_stubs(std::size_t entries, std::size_t seconds) {
-  const Strings keys = make_keys(2 * entries, 1);
-  const Values values{100};
-  const std::size_t before = resident_bytes();
-  Cache cache{{.capacity_bytes = 2 * entries * 1024 + (std::size_t{64} << 20),
-               .capacity_entries = 1,
-               .listen = "127.0.0.1:0"}};
-  for (std::size_t i = 0; i < entries; ++i) cache.set(keys[i], values[i]);
-  const std::size_t young = resident_bytes();
-  std::this_thread::sleep_for(std::chrono::seconds{seconds});
-  for (std::size_t i = entries; i < 2 * entries; ++i) cache.set(keys[i], values[i]);
-  const std::size_t both = resident_bytes();
-  if (cache.stats().stubs < 2 * entries - 1) throw std::runtime_error{"stubs were dropped"};
-  std::printf("{\"entries\": %zu, \"young\": %zu, \"old\": %zu}\n", entries, young - before, both - young);
-}
-
 void measure_expiry(std::size_t entries) {
   const Strings keys = make_keys(entries, 1);
   const Values values{100};
@@ -90,7 +71,7 @@ void measure_expiry(std::size_t entries) {
   Calls calls{cache, 10'000};
   const std::size_t staying = cache.stats().entries;
   // Long enough to write them all and then to see how it is when nothing expires.
-  const milliseconds lives{3'500 + entries / 100};
+  const milliseconds lives{3'500 + entries / 400};
   const std::int64_t end = in(lives);
   for (std::size_t i = 0; i < entries; ++i) {
     const std::int64_t left = (end - steady_ns()) / 1'000'000;
@@ -160,7 +141,7 @@ Burst run_burst(Cache& cache, std::size_t bytes, std::size_t count) {
 void measure_burst(std::size_t entries) {
   const Strings keys = make_keys(entries, 1);
   const Values values{100};
-  const std::size_t capacity = entries * 256;
+  const std::size_t capacity = entries * 180;  // They do not quite fit.
   const std::size_t count = 200;
   std::printf("{");
   for (const std::size_t kib : {64, 256, 1024}) {
