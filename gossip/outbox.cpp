@@ -24,12 +24,12 @@ Frame Outbox::encode_once(const Message& message) {
 
 void Outbox::send(Link& link, Frame frame) {
   const std::size_t bytes = frame->size();
+  outputs_.emplace_back(Send{link.id, std::move(frame)});
   link.unsent += bytes;
   unsent_ += bytes;
   link.bytes_out += bytes;
   stats_.bytes_out += bytes;
   ++stats_.frames_out;
-  outputs_.emplace_back(Send{link.id, std::move(frame)});
 }
 
 bool Outbox::has_room(Link& link, Say what) {

@@ -26,8 +26,8 @@ void Rights::claim(Now now, crdt::KeyHash hash) {
   const auto begun = claiming_.find(hash);
   if (begun != claiming_.end()) {
     // Another load of this node's is under way: the right is this node's, until the last of them has ended.
-    ++begun->second.loads;
     if (begun->second.has_right()) outbox_.add(Claimed{hash, Claimed::Answer::granted});
+    ++begun->second.loads;
     return;
   }
   const crdt::Keepers* const keepers = keeping_.keepers();
@@ -38,14 +38,24 @@ void Rights::claim(Now now, crdt::KeyHash hash) {
   }
   Claiming& claim = claiming_[hash];
   claim.over_at = now.steady + load_wait_;
-  for (const Origin origin : keepers->ranked(hash, keepers->copies() + 2)) {
-    if (origin == store_.self()) {
-      claim.order.push_back(this_node);
-    } else if (const Link* link = links_.with(origin)) {
-      claim.order.push_back(link->id);
+  try {
+    for (const Origin origin : keepers->ranked(hash, keepers->copies() + 2)) {
+      if (origin == store_.self()) {
+        claim.order.push_back(this_node);
+      } else if (const Link* link = links_.with(origin)) {
+        claim.order.push_back(link->id);
+      }
     }
+    ask_for_right(now, hash, claim);
+  } catch (...) {
+    // No load follows, so others would wait in vain.
+    claiming_.erase(hash);
+    if (const auto own = rights_.find(hash); own != rights_.end() && own->second.holder == this_node) {
+      own->second.is_given_up = true;
+      timers_.now(Timer::rights);
+    }
+    throw;
   }
-  ask_for_right(now, hash, claim);
 }
 
 /// Asks the next keeper. With none left the load needs no right: nobody else can be asked for it, either.

@@ -97,11 +97,7 @@ class HeldClaim {
   HeldClaim(gossip::Loop& loop, crdt::KeyHash hash, const bool& inherited)
       : loop_{loop}, hash_{hash}, inherited_{inherited} {}
   ~HeldClaim() {
-    if (inherited_) return;
-    try {
-      loop_.end_claim(hash_);
-    } catch (...) {  // out of memory: the right ends by itself
-    }
+    if (!inherited_) loop_.end_claim(hash_);
   }
   HeldClaim(const HeldClaim&) = delete;
   HeldClaim& operator=(const HeldClaim&) = delete;

@@ -50,7 +50,7 @@ suites = [
     'crdt/register_test.cpp', 'crdt/store_admission_test.cpp', 'crdt/store_bounds_test.cpp', 'crdt/store_confirm_test.cpp',
     'crdt/store_drain_test.cpp', 'crdt/store_load_test.cpp', 'crdt/store_memory_test.cpp', 'crdt/store_replication_test.cpp',
     'crdt/store_ring_walk_test.cpp', 'crdt/store_room_test.cpp', 'crdt/store_stubs_test.cpp', 'crdt/store_walk_test.cpp',
-    'crdt/stubs/stub_table_test.cpp', 'crdt/table/index_test.cpp', 'crdt/trace_test.cpp'),
+    'crdt/stubs/stub_table_test.cpp', 'crdt/table/index_test.cpp', 'crdt/trace_test.cpp', 'failing_allocations.cpp'),
     [crdt_dep, threads_dep, zstd_dep], true, false],
   ['crdt_threads', files('crdt/clock_test.cpp', 'crdt/memory/arena_test.cpp', 'crdt/memory/shared_readers_test.cpp', 'crdt/memory/epoch_domain_test.cpp',
     'crdt/memory/epoch_domain_threads_test.cpp', 'crdt/memory/thread_number_test.cpp', 'crdt/store_threads_test.cpp'),
@@ -69,6 +69,7 @@ suites = [
     'lib/options_test.cpp', 'lib/region_test.cpp', 'lib/replication_test.cpp', 'lib/threads_test.cpp', 'lib/typed_test.cpp',
     'lib/why_test.cpp'),
     [lib_dep, capnp_dep, plugin_dep], false, true],
+  ['lib_bad_alloc', files('lib/bad_alloc_test.cpp', 'failing_allocations.cpp'), lib_dep, true, false],
 ]
 
 sim_tests = files('demo/cache_load_test.cpp', 'demo/checker_test.cpp', 'demo/pooled_lru_test.cpp', 'demo/scenario_test.cpp',

@@ -173,9 +173,7 @@ class Arena {
   [[nodiscard]] std::byte* memory_of_paged(const Slab& slab) const {
     return first_paged() + (static_cast<std::size_t>(&slab - paged_.get()) << paged_log2);
   }
-  [[nodiscard]] std::byte* first_paged() const {
-    return range_.begin() + range_.size() / 2;
-  }
+  [[nodiscard]] std::byte* first_paged() const { return range_.begin() + range_.size() / 2; }
   [[nodiscard]] std::size_t live_bytes(std::size_t area) const;
   [[nodiscard]] std::size_t excess_bytes() const;
   [[nodiscard]] std::size_t excess_max() const;

@@ -362,8 +362,8 @@ std::string_view Shard::check() const {
       const Block& block = *cell.block();
       ++held[block.origin()];
       bytes += block.footprint();
-      is_sound =
-          is_sound && !stubs_.locate(place_of(block)).is_taken && block.stamp() <= origins_[block.origin()].newest;
+      is_sound = is_sound && !stubs_.locate(place_of(block)).is_taken &&
+                 block.stamp() <= origins_[block.origin()].newest;
     });
   }
   if (!is_sound) return "an entry that is a stub, too, or later than its origin's newest";

@@ -156,10 +156,9 @@ class Shard {
   [[nodiscard]] Confirming confirmed(const Index::Cell& cell) const {
     return index_.number_of(cell) < confirmed_.size() ? confirmed_[index_.number_of(cell)] : Confirming{};
   }
-  void confirm(const Index::Cell& cell, Confirming part) {
-    if (confirmed_.empty()) confirmed_.resize(index_.cells());
-    confirmed_[index_.number_of(cell)] = part;
-  }
+  /// Lets `confirm` be called. Throws std::bad_alloc.
+  void prepare_confirming() { confirmed_.resize(index_.cells()); }
+  void confirm(const Index::Cell& cell, Confirming part) { confirmed_[index_.number_of(cell)] = part; }
   void forget_confirmed() { confirmed_ = {}; }
 
   // -- Bounds ----------------------------------------------------------------------------------------

@@ -151,7 +151,8 @@ bool Shard::sweep(WallMs now, std::size_t looks) {
   }
   const std::size_t due = index_.groups() - std::min(round_, index_.groups());
   const std::size_t groups = std::min(std::max<std::size_t>(looks / Index::cells_of(1), 1), due);
-  for (std::size_t i = 0; i < groups && now >= due_; ++i) advance_hand(nullptr, now, [](const Index::Cell&) {});
+  for (std::size_t i = 0; i < groups && now >= due_; ++i)
+    advance_hand(nullptr, now, [](const Index::Cell&) {});
   round_ += groups;
   const Hlc oldest =
       ages_.size() == 0 ? oldest_unclosed_ : std::min(Hlc::end_of(ages_.end_of_first(1)), oldest_unclosed_);

@@ -13,16 +13,16 @@
 #include <variant>
 #include <vector>
 
-#include "crdt/store/audit.hpp"
 #include "crdt/clock.hpp"
 #include "crdt/eviction/keepers.hpp"
-#include "crdt/store/options.hpp"
-#include "crdt/store/explanation.hpp"
 #include "crdt/limits.hpp"
 #include "crdt/memory/epoch_domain.hpp"
 #include "crdt/mutex.hpp"
 #include "crdt/register.hpp"
+#include "crdt/store/audit.hpp"
+#include "crdt/store/explanation.hpp"
 #include "crdt/store/load.hpp"
+#include "crdt/store/options.hpp"
 #include "crdt/store/walk.hpp"
 #include "crdt/table/placement.hpp"
 #include "crdt/worth.hpp"

@@ -68,6 +68,7 @@ Applied Store::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules&
     const Known known = shard->find(key);
     const bool wins = !known || compare(as_incoming(shard->meta_of(key, known), known.block()), in) < 0;
     const Streams streams = rules.relay ? Streams::relays : Streams::nobody;
+    if (rules.confirms != Confirming{}) shard->prepare_confirming();
     if (wins) {
       if (!shard->has_room_for(meta.stamp.origin)) return Applied::refused;
       if (meta.version() <= shard->cleared()) block = {};

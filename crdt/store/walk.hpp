@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "crdt/store/outgoing.hpp"
 #include "crdt/stamps.hpp"
+#include "crdt/store/outgoing.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {

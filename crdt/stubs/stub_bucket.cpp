@@ -76,7 +76,8 @@ std::uint64_t StubBucket::value(std::size_t row, Field field) const {
   const unsigned at = layout_->offset[field];
   std::uint64_t word = 0;
   std::memcpy(&word, row_at(row) + at / 8, sizeof word);
-  return layout_->base[field] + (little_endian(word) >> at % 8 & ~(~std::uint64_t{0} << layout_->bits(field)));
+  return layout_->base[field] +
+         (little_endian(word) >> at % 8 & ~(~std::uint64_t{0} << layout_->bits(field)));
 }
 
 Place StubBucket::place(std::size_t row) const {
@@ -160,7 +161,9 @@ std::size_t StubBucket::bytes_for(std::size_t rows) const {
   return sizeof(Layout) + rows * (2U + row_bytes_) + sizeof(std::uint64_t);
 }
 
-std::size_t StubBucket::footprint() const { return (bytes_for(capacity_) + 8 + 15) / 16 * 16; }  // as by glibc
+std::size_t StubBucket::footprint() const {
+  return (bytes_for(capacity_) + 8 + 15) / 16 * 16;
+}  // as by glibc
 
 void StubBucket::reallocate(const Layout& layout, std::size_t rows) {
   std::unique_ptr<Layout, Free> other{new (::operator new(bytes_for(rows))) Layout{layout}};

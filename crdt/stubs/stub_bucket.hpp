@@ -46,7 +46,19 @@ class StubBucket {
   void shrink(std::size_t spare);
 
  private:
-  enum Field : std::uint8_t { high, low, ms, counter, ms_gap, counter_gap, ttl, origin, delay, flags, fields };
+  enum Field : std::uint8_t {
+    high,
+    low,
+    ms,
+    counter,
+    ms_gap,
+    counter_gap,
+    ttl,
+    origin,
+    delay,
+    flags,
+    fields
+  };
   using Values = std::array<std::uint64_t, fields>;
   /// A field's value is its base plus the bits of the row from its offset to the next.
   struct Layout {

@@ -57,7 +57,8 @@ std::size_t StubTable::pop_bucket() noexcept {
 }
 
 void StubTable::insert(std::size_t b, StubBucket bucket) {
-  footprints_ += buckets_.insert(buckets_.begin() + static_cast<std::ptrdiff_t>(b), std::move(bucket))->footprint();
+  footprints_ +=
+      buckets_.insert(buckets_.begin() + static_cast<std::ptrdiff_t>(b), std::move(bucket))->footprint();
 }
 
 /// At the median place. Throws std::bad_alloc, changing nothing.
@@ -100,7 +101,8 @@ bool StubTable::is_sound() const {
   std::size_t stubs = 0;
   std::size_t footprints = 0;
   for (std::size_t b = 0; b < buckets_.size(); ++b) {
-    if (b == 0 ? buckets_[b].first() != Place{} : buckets_[b].first() <= buckets_[b - 1].first()) return false;
+    if (b == 0 ? buckets_[b].first() != Place{} : buckets_[b].first() <= buckets_[b - 1].first())
+      return false;
     for (std::size_t row = 0; row < buckets_[b].size(); ++row, ++stubs) {
       const Spot spot = locate(buckets_[b].place(row));
       if (spot.bucket != b || spot.row != row) return false;

@@ -18,7 +18,9 @@ class StubTable {
     bool is_taken = false;
   };
 
-  [[nodiscard]] Spot locate(Place place) const { return size_ == 0 ? Spot{} : spot_in(bucket_of(place), place); }
+  [[nodiscard]] Spot locate(Place place) const {
+    return size_ == 0 ? Spot{} : spot_in(bucket_of(place), place);
+  }
   /// At a spot that is taken.
   [[nodiscard]] Stub at(const Spot& spot) const { return buckets_[spot.bucket].at(spot.row); }
 

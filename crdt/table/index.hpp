@@ -75,7 +75,8 @@ class Index {
       const std::uint64_t alike = cells_alike(group_->tags.load(std::memory_order_acquire), place);
       if (alike == 0) return;
       // It may have gone since its tag was read.
-      if (const Block* block = group_->block(cell_at(alike), std::memory_order_acquire)) prefetch(block, bytes);
+      if (const Block* block = group_->block(cell_at(alike), std::memory_order_acquire))
+        prefetch(block, bytes);
     }
 
    private:
@@ -220,7 +221,9 @@ class Index {
   /// Brings a group into the cache.
   void prefetch_group(std::size_t number) const { __builtin_prefetch(&table().groups[number % groups()]); }
   /// Brings the beginnings of a group's blocks into the cache.
-  [[gnu::always_inline]] void prefetch_blocks_of(std::size_t number) const { prefetch_blocks(table().groups[number % groups()]); }
+  [[gnu::always_inline]] void prefetch_blocks_of(std::size_t number) const {
+    prefetch_blocks(table().groups[number % groups()]);
+  }
 
   /// The group where entries at a place belong; the groups are in the order of the places.
   [[nodiscard]] std::size_t home_of(Place place) const { return home(place, groups()); }
@@ -295,8 +298,10 @@ class Index {
     return (static_cast<std::uint64_t>(place) >> 32) * groups >> 32;
   }
   static std::size_t next(std::size_t i, std::size_t groups) { return i + 1 == groups ? 0 : i + 1; }
-  [[gnu::always_inline]] static void prefetch_blocks(const Group& group, std::size_t bytes = Block::use_bytes) {
-    for (std::uint64_t left = group.taken(); left != 0; left &= left - 1) prefetch(group.block(cell_at(left)), bytes);
+  [[gnu::always_inline]] static void prefetch_blocks(const Group& group,
+                                                     std::size_t bytes = Block::use_bytes) {
+    for (std::uint64_t left = group.taken(); left != 0; left &= left - 1)
+      prefetch(group.block(cell_at(left)), bytes);
   }
   static std::uint64_t address_of(const void* any) { return reinterpret_cast<std::uintptr_t>(any); }
   static Block* block_at(std::uint64_t link) {

@@ -93,13 +93,25 @@ bool Driver::fetch(crdt::KeyHash hash) {
   return true;
 }
 
+/// It may stream to the keeper, and so lose records where memory runs out.
+void Driver::end_claim(crdt::KeyHash hash) noexcept {
+  const auto end = [&](Engine& engine, Now now) { guarded([&] { engine.end_claim(now, hash); }); };
+  ask(std::cref(end));
+  if (failed_) waker_->wake();
+}
+
 void Driver::leave(Ms flush_for) {
   {
     const crdt::Lock lock{engine_mutex_};
     if (leave_by_) return;
     const auto now = clocks();
     leave_by_ = now.steady + flush_for;
-    engine_->leave(now);
+    try {
+      engine_->leave(now);
+    } catch (const std::bad_alloc&) {  // Peers see a crash.
+      leave_by_ = now.steady;
+      failed_ = true;
+    }
     note_input();
   }
   waker_->wake();
@@ -135,8 +147,8 @@ void Driver::note_input() {
 }
 
 void Driver::drop_outputs() {
-  std::deque<Output> dropped;
-  engine_->poll(dropped);
+  while (engine_->poll()) {
+  }
 }
 
 void Driver::turn() noexcept {
@@ -144,7 +156,7 @@ void Driver::turn() noexcept {
   if (std::exchange(busy_, false)) std::this_thread::sleep_for(busy_pause);
   guarded([this] { review_clock(); });
   const auto now = clocks();
-  if (std::exchange(failed_, false)) guarded([this] { drop_all("out of memory"); });
+  if (failed_.exchange(false)) guarded([this] { drop_all("out of memory"); });
   guarded([&] { do_turn(now); });
   is_alone_.store(connections_.empty(), std::memory_order_relaxed);
   guarded([&] {
@@ -251,10 +263,10 @@ void Driver::drop_all(const std::string& reason) {
   paused_.clear();
   shaking_.clear();
   hung_up_.clear();
-  happened_.clear();
-  for (const auto& [link, connection] : std::exchange(connections_, {})) {
-    input([&, link = link](Engine& engine, Now now) { engine.disconnected(now, link, reason); });
-  }
+  tell_what_happened();
+  // The engine hears of each link before it goes. If that fails, too, the next turn goes on from there.
+  for (auto each = connections_.begin(); each != connections_.end(); each = connections_.erase(each))
+    input([&](Engine& engine, Now now) { engine.disconnected(now, each->first, reason); });
 }
 
 // -- What connections tell ---------------------------------------------------------------------------------

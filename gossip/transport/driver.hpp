@@ -54,6 +54,7 @@ class Driver final : private ConnectionOwner {
   void on_claimed(std::function<void(crdt::KeyHash, Claimed::Answer)> notice) {
     claim_notice_.set(std::move(notice));
   }
+  void end_claim(crdt::KeyHash hash) noexcept;
   void leave(Ms flush_for);
   void finish_log(Ms patience) { log_thread_.finish(patience); }
   void join_log() { log_thread_.join(); }
@@ -155,6 +156,7 @@ class Driver final : private ConnectionOwner {
   crdt::Mutex fetch_mutex_;
   std::vector<crdt::KeyHash> to_fetch_ GUARDED_BY(fetch_mutex_);
   std::atomic<bool> expedite_due_{false};  // set before the waker, and taken after it
+  std::atomic<bool> failed_{false};        // memory ran out somewhere: links may have lost bytes
 
   // Of the loop thread.
   UvLoop loop_;
@@ -180,7 +182,6 @@ class Driver final : private ConnectionOwner {
   bool progressed_ = false;  // a peer may have acknowledged something in this turn
   bool busy_ = false;        // many writes were found in the last turn
   bool parting_ = false;     // the engine is gone; the last links are being delivered
-  bool failed_ = false;      // memory ran out somewhere: links may have lost bytes
 };
 
 template <typename Input>

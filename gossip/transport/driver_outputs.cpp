@@ -26,6 +26,7 @@ void Driver::carry_out() {
 bool Driver::take_outputs() {
   if (!doing_.empty()) return true;  // for lack of memory
   const crdt::Lock lock{engine_mutex_};
+  if (failed_) return false;  // No close may follow records that were lost.
   engine_->poll(doing_);
   return !doing_.empty();
 }

@@ -25,12 +25,14 @@ class UvLoop {
   UvLoop() {
     const OpenFiles::Change change;
     OpenFiles::fill_standard_streams();
-    const std::vector<int> before = OpenFiles::io_urings();
+    std::vector<int> before;
+    OpenFiles::for_each_io_uring([&](int fd) { before.push_back(fd); });
+    const std::function note_if_new = [&](int fd) {
+      if (std::ranges::find(before, fd) == before.end()) io_uring_ = fd;
+    };
     check_uv(uv_loop_init(&loop_), "uv_loop_init");
     loop_.emfile_fd = ::open("/dev/null", O_RDONLY | O_CLOEXEC);  // The first TCP handle would, unnoted.
-    for (const int fd : OpenFiles::io_urings()) {
-      if (std::ranges::find(before, fd) == before.end()) io_uring_ = fd;
-    }
+    OpenFiles::for_each_io_uring(note_if_new);
     for (const int fd : files()) change.opened(fd);
   }
   ~UvLoop() {

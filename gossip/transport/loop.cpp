@@ -45,9 +45,7 @@ void Loop::claim(crdt::KeyHash hash) {
   ask([hash](Engine& engine, Now now) { engine.claim(now, hash); });
 }
 
-void Loop::end_claim(crdt::KeyHash hash) {
-  ask([hash](Engine& engine, Now now) { engine.end_claim(now, hash); });
-}
+void Loop::end_claim(crdt::KeyHash hash) noexcept { state_->driver.end_claim(hash); }
 
 void Loop::on_claimed(std::function<void(crdt::KeyHash, Claimed::Answer)> notice) {
   state_->driver.on_claimed(std::move(notice));

@@ -64,7 +64,7 @@ class Loop {
 
   /// Asks for the right to load a key, and says that it is not needed any more: see Engine::claim. Any thread.
   void claim(crdt::KeyHash hash);
-  void end_claim(crdt::KeyHash hash);
+  void end_claim(crdt::KeyHash hash) noexcept;
   /// Calls `notice` on the loop thread for every claim that was answered. Must not throw; set it before anything is claimed.
   void on_claimed(std::function<void(crdt::KeyHash, Claimed::Answer)> notice);
 

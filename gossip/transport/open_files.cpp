@@ -1,13 +1,15 @@
 #include "gossip/transport/open_files.hpp"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <bitset>
-#include <filesystem>
-#include <string>
+#include <cstdlib>
+#include <memory>
+#include <string_view>
 
 #include "crdt/mutex.hpp"
 
@@ -58,14 +60,17 @@ void OpenFiles::fill_standard_streams() {
   if (fd >= 0) ::close(fd);
 }
 
-std::vector<int> OpenFiles::io_urings() {
-  std::vector<int> found;
-  std::error_code error;  // another thread may close one meanwhile; where there is no /proc, none is found
-  for (const auto& each : std::filesystem::directory_iterator{"/proc/self/fd", error}) {
-    if (std::filesystem::read_symlink(each, error) == "anon_inode:[io_uring]")
-      found.push_back(std::stoi(each.path().filename()));
+/// Not by std::filesystem: its directory iterator ends the process where an allocation fails.
+void OpenFiles::for_each_io_uring(const std::function<void(int)>& visit) {
+  const std::unique_ptr<DIR, int (*)(DIR*)> files{::opendir("/proc/self/fd"), ::closedir};
+  if (!files) return;  // There is no /proc.
+  while (const dirent* const each =
+             ::readdir(files.get())) {  // NOLINT(concurrency-mt-unsafe): a stream of its own
+    std::array<char, 32> target{};
+    if (::readlinkat(::dirfd(files.get()), each->d_name, target.data(), target.size() - 1) > 0 &&
+        std::string_view{target.data()} == "anon_inode:[io_uring]")
+      visit(static_cast<int>(std::strtol(each->d_name, nullptr, 10)));
   }
-  return found;
 }
 
 std::size_t OpenFiles::count() {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include <cstddef>
-#include <vector>
+#include <functional>
 
 namespace geolru::gossip::transport {
 
@@ -31,8 +31,8 @@ class OpenFiles {
   /// libuv and others take for the stream.
   static void fill_standard_streams();
 
-  /// The process's io_uring instances, whosever they are.
-  [[nodiscard]] static std::vector<int> io_urings();
+  /// Calls `visit(descriptor)` for each io_uring instance of the process. Throws only if `visit` does.
+  static void for_each_io_uring(const std::function<void(int)>& visit);
 
   /// Descriptors that are noted.
   [[nodiscard]] static std::size_t count();

@@ -1,60 +1,15 @@
-#include <malloc.h>
-
-#include <cstdlib>
-#include <cstring>
 #include <new>
 
 #include "crdt/store/store_read.hpp"
 #include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
-
-namespace {
-
-/// The allocations of this thread until one fails; less than none: none does.
-thread_local long allocations_left = -1;
-
-bool may_allocate() {
-  if (allocations_left == 0) return false;
-  if (allocations_left > 0) --allocations_left;
-  return true;
-}
-
-/// Whether memory that this thread frees is overwritten.
-thread_local bool frees_visibly = false;
-
-void free_memory(void* memory) {
-  if (frees_visibly && memory != nullptr) std::memset(memory, 0xdd, malloc_usable_size(memory));
-  std::free(memory);
-}
-
-}  // namespace
-
-[[gnu::noinline]] void* operator new(std::size_t bytes) {
-  if (may_allocate()) {
-    if (void* const memory = std::malloc(bytes)) return memory;
-  }
-  throw std::bad_alloc{};
-}
-[[gnu::noinline]] void* operator new(std::size_t bytes, std::align_val_t align) {
-  const auto grain = static_cast<std::size_t>(align);
-  if (may_allocate()) {
-    if (void* const memory = std::aligned_alloc(grain, (bytes + grain - 1) / grain * grain)) return memory;
-  }
-  throw std::bad_alloc{};
-}
-[[gnu::noinline]] void* operator new(std::size_t bytes, const std::nothrow_t&) noexcept {
-  return may_allocate() ? std::malloc(bytes) : nullptr;
-}
-[[gnu::noinline]] void operator delete(void* memory) noexcept { free_memory(memory); }
-[[gnu::noinline]] void operator delete(void* memory, std::size_t) noexcept { free_memory(memory); }
-[[gnu::noinline]] void operator delete(void* memory, const std::nothrow_t&) noexcept { free_memory(memory); }
-[[gnu::noinline]] void operator delete(void* memory, std::align_val_t) noexcept { free_memory(memory); }
-[[gnu::noinline]] void operator delete(void* memory, std::size_t, std::align_val_t) noexcept {
-  free_memory(memory);
-}
+#include "tests/failing_allocations.hpp"
 
 namespace geolru::crdt {
 namespace {
+
+using test::frees_visibly;
+using test::throws_when_failing;
 
 constexpr Origin self{7};
 constexpr Origin east{1};
@@ -67,21 +22,23 @@ std::map<KeyHash, std::pair<Stamp, bool>> seen_of(Store& store) {
   return seen;
 }
 
-TEST_CASE("memory: stubs can be gone over though there was none for the first", "[memory]") {
-  const Stub stub{.place = Place{7}, .stamp = Hlc{1}, .as_of = Hlc{1}};
-  const auto goes = [](const auto&) { return true; };
-  for (long nth = 0;; ++nth) {
-    StubTable table;
-    allocations_left = nth;
-    try {
-      static_cast<void>(table.prepare(stub));
-      allocations_left = -1;
-      break;
-    } catch (const std::bad_alloc&) {
-      allocations_left = -1;
+TEST_CASE("memory: no stub is lost where a bucket cannot be made, grown, split or joined", "[memory]") {
+  StubTable table;
+  const auto stays = [](const auto&) { return false; };
+  const auto stub_at = [](std::uint64_t i) { return Stub{.place = Place{mix(i)}, .stamp = Hlc{i * i}}; };
+  for (std::uint64_t i = 0; i < 600; ++i) {
+    for (long nth = 0; throws_when_failing(nth, [&] { table.put(table.prepare(stub_at(i)), stub_at(i)); });
+         ++nth) {
+      table.sift(Place{}, stays, stays);
+      REQUIRE(table.size() == i);
+      REQUIRE(table.is_sound());
     }
-    REQUIRE(table.sift(Place{}, goes, goes) == Place{});
-    REQUIRE(table.size() == 0);
+  }
+  for (std::uint64_t i = 0; i < 600; ++i) {
+    const StubTable::Spot spot = table.locate(stub_at(i).place);
+    REQUIRE((spot.is_taken && table.at(spot) == stub_at(i)));
+    REQUIRE_FALSE(throws_when_failing(static_cast<long>(i % 5), [&] { table.erase(spot); }));
+    REQUIRE(table.is_sound());
   }
 }
 
@@ -90,14 +47,7 @@ template <typename Call>
 void fail_each_allocation(Store& store, Call call) {
   for (long nth = 0;; ++nth) {
     const auto before = seen_of(store);
-    bool has_thrown = false;
-    allocations_left = nth;
-    try {
-      call();
-    } catch (const std::bad_alloc&) {
-      has_thrown = true;
-    }
-    allocations_left = -1;
+    const bool has_thrown = throws_when_failing(nth, call);
     INFO("allocation " << nth);
     REQUIRE(store.check() == "");
     if (!has_thrown) return;
@@ -115,7 +65,7 @@ TEST_CASE("memory: a call for which there is none throws, and nothing has change
       const std::int64_t now = 1'000 + step;
       const std::string key = std::to_string(random.below(120));
       const std::string value(random.below(400), 'v');
-      switch (random.below(6)) {
+      switch (random.below(12)) {
         case 0:
           fail_each_allocation(store, [&] { store.erase(key, at(now)); });
           break;
@@ -136,6 +86,22 @@ TEST_CASE("memory: a call for which there is none throws, and nothing has change
           break;
         case 4:
           fail_each_allocation(store, [&] { store.clear(at(now)); });
+          break;
+        case 5:
+          if (const auto held = store.peek(store.hash(key)))
+            fail_each_allocation(store, [&] { store.revive({held->meta, true, key, value}, {}, at(now)); });
+          break;
+        case 6: {
+          const Write write = put_of(key, value, hlc(now), east);
+          fail_each_allocation(store, [&] { deliver(store, write, at(now), {.confirms = Confirming{1}}); });
+          if (random.one_in(2)) store.end_confirming();
+          break;
+        }
+        case 7:
+          fail_each_allocation(store, [&] { store.sweep(100, at(now)); });
+          break;
+        case 8:
+          fail_each_allocation(store, [&] { walked(store, {}, at(now)); });
           break;
         default:
           fail_each_allocation(store, [&] { store.set(key, value, ttl, at(now)); });

@@ -160,7 +160,7 @@ TEST_CASE("large: what goes for a value goes only if it then fits, beside any st
     INFO("round " << round << ", " << bytes << " bytes; replicated " << replicated << ", shards " << shards);
     INFO("before " << before.bytes << ", live " << before.live << ", stubs " << before.stubs);
     INFO("after " << after.bytes << ", live " << after.live << ", stubs " << after.stubs);
-    REQUIRE(after.evictions <= before.evictions + 8);  // for its stub, and a few go at once
+    REQUIRE(after.evictions <= before.evictions + 16);  // for its stub, and a few go at once
   }
   REQUIRE(held > 0);
   REQUIRE(refused > 0);

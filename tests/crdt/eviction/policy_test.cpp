@@ -16,8 +16,7 @@ class Met {
   explicit Met(Eviction eviction) : policy{EvictionPolicy::make(eviction)} {
     while (index_.cells() < 64)
       (void)index_.rebuild(
-          index_.groups_if_grown(), [](const Block&) { return Place{}; },
-          [](std::size_t, std::size_t) {});
+          index_.groups_if_grown(), [](const Block&) { return Place{}; }, [](std::size_t, std::size_t) {});
   }
   ~Met() {
     for (const Block* block : blocks_) block->release();

@@ -98,11 +98,13 @@ TEST_CASE("stub table: holds what was put, also where all tags are equal", "[stu
       REQUIRE(table.is_sound());
       for (const auto& [place, stub] : model) REQUIRE(find(table, place) == stub);
       const std::uint64_t from = random.below(places);
-      const PlaceRange range{Place{from << 40}, Place{random.one_in(3) ? 0 : (from + 1 + random.below(places)) << 40}};
+      const PlaceRange range{Place{from << 40},
+                             Place{random.one_in(3) ? 0 : (from + 1 + random.below(places)) << 40}};
       std::map<Place, Stub> met;
       table.visit(range, [&](const Stub& stub) { REQUIRE(met.emplace(stub.place, stub).second); });
-      REQUIRE(met == std::map<Place, Stub>(model.lower_bound(range.from),
-                              range.end == Place{} ? model.end() : model.lower_bound(range.end)));
+      REQUIRE(met ==
+              std::map<Place, Stub>(model.lower_bound(range.from),
+                                    range.end == Place{} ? model.end() : model.lower_bound(range.end)));
     }
     for (std::size_t left = table.size(); left != 0;) {
       const std::size_t bytes = table.bytes();

@@ -43,8 +43,7 @@ class Entries {
   }
   void rebuild(std::size_t groups) {
     (void)index.rebuild(
-        groups, [&](const Block& block) { return place_of(block); },
-        [](std::size_t, std::size_t) {});
+        groups, [&](const Block& block) { return place_of(block); }, [](std::size_t, std::size_t) {});
   }
   void erase(const std::string& key) {
     const auto it = blocks_.find(key);
