@@ -33,6 +33,11 @@ class Arena {
   /// The owner is done with the arena, which deletes itself once its last block is freed.
   void abandon() noexcept { drop_holder(); }
 
+  struct Abandon {
+    void operator()(Arena* arena) const { arena->abandon(); }
+  };
+  using Owned = std::unique_ptr<Arena, Abandon>;
+
   /// Memory for `bytes`, aligned to eight. Throws std::bad_alloc, changing nothing.
   [[nodiscard]] void* allocate(std::size_t bytes, Home& home);
   /// Takes back what `allocate` gave for so many bytes, on any thread, also after `abandon`. In a child process it frees

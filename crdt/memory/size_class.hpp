@@ -1,5 +1,5 @@
-// crdt/memory/size_class.hpp – the sizes in which a slab's memory is handed out: eight to a doubling up to 4 KiB, then all
-// of which a slab holds a whole number; so little of a slab is left over at its end. Values.
+// crdt/memory/size_class.hpp – the sizes in which a slab's memory is handed out: steps of 8 up to 256 bytes, eight to a
+// doubling up to 4 KiB, then all of which a slab holds a whole number; so little of a slab is left over. Values.
 #pragma once
 
 #include <algorithm>
@@ -16,12 +16,12 @@ inline constexpr std::size_t slab_bytes = std::size_t{1} << slab_log2;
 
 /// Bytes of each class, ascending.
 inline constexpr auto class_sizes = [] {
-  std::array<std::uint16_t, 63> all{};
+  std::array<std::uint16_t, 71> all{};
   std::size_t bytes = 48;
   for (std::uint16_t& size : all) {
     const std::size_t fit = slab_bytes / bytes;
     size = static_cast<std::uint16_t>(slab_bytes / fit / 8 * 8);
-    const std::size_t step = std::max<std::size_t>(std::bit_floor(bytes) / 8, 8);
+    const std::size_t step = bytes < 256 ? 8 : std::bit_floor(bytes) / 8;
     bytes = bytes + step <= page_bytes || fit == 4 ? bytes + step : slab_bytes / (fit - 1) / 8 * 8;
   }
   return all;

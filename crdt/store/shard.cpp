@@ -12,7 +12,8 @@ Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena)
       arena_{arena},
       options_{options},
       policy_{EvictionPolicy::make(options.eviction)},
-      ring_{options.ring_events} {}
+      ring_{options.ring_events},
+      stubs_{arena} {}
 
 Shard::~Shard() {
   for (std::size_t group = 0; group < index_.groups(); ++group)
@@ -299,8 +300,8 @@ void Shard::forget_everything() {
   leave_table();
   dropped_bytes_ += entries->bytes() + stubs_.bytes();
   const std::size_t groups = entries->count;
-  dropped_.push_back({std::move(entries), groups, std::exchange(stubs_, StubTable{})});
-  confirmed_ = {};
+  dropped_.push_back({std::move(entries), groups, std::exchange(stubs_, StubTable{arena_})});
+  forget_confirmed();
   closed_.reset();
   has_stubs_.store(false, std::memory_order_relaxed);
   ages_ = {};
@@ -334,6 +335,12 @@ std::size_t Shard::free_dropped(std::size_t slots) noexcept {
     }
   }
   return looked;
+}
+
+std::size_t Shard::bytes_in_arena() const {
+  std::size_t bytes = block_bytes_ + stubs_.bytes_in_arena();
+  for (const Dropped& each : dropped_) bytes += each.stubs.bytes_in_arena();
+  return bytes;
 }
 
 std::size_t Shard::slots_dropped() const {

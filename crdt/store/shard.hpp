@@ -159,7 +159,7 @@ class Shard {
   /// Lets `confirm` be called. Throws std::bad_alloc.
   void prepare_confirming() { confirmed_.resize(index_.cells()); }
   void confirm(const Index::Cell& cell, Confirming part) { confirmed_[index_.number_of(cell)] = part; }
-  void forget_confirmed() { confirmed_ = {}; }
+  void forget_confirmed() { confirmed_ = std::vector<Confirming>{}; }
 
   // -- Bounds ----------------------------------------------------------------------------------------
 
@@ -202,10 +202,10 @@ class Shard {
     until_review_ += bytes;
     return until_review_ >= each && std::exchange(until_review_, 0) != 0;
   }
-  /// Drops what is over the budget, looking at some `buckets` of stubs; at more, if young stubs would exceed theirs. The
+  /// Drops what is over the budget, in proportion to the stubs that were `added`; more, if young stubs would exceed theirs. The
   /// highest floor that rose since the last call, zero if none did: to be called before the lock is given up.
-  Hlc trim_stubs(WallMs now, std::size_t buckets = buckets_per_call) {
-    return is_sifted_ && !has_too_many_stubs() && risen_.is_zero() ? Hlc{} : trim_too_many(now, buckets);
+  Hlc trim_stubs(WallMs now, std::size_t added = 1) {
+    return is_sifted_ && !has_too_many_stubs() && risen_.is_zero() ? Hlc{} : trim_too_many(now, added);
   }
   /// Whether `trim_stubs` would find something to do.
   [[nodiscard]] bool may_trim_stubs(WallMs now) const;
@@ -235,12 +235,11 @@ class Shard {
   [[nodiscard]] std::size_t bytes() const {
     return index_.bytes() + block_bytes_ + stubs_.bytes() + dropped_bytes_;
   }
-  [[nodiscard]] std::size_t block_bytes() const { return block_bytes_; }
+  [[nodiscard]] std::size_t bytes_in_arena() const;
   [[nodiscard]] std::size_t stubs() const { return stubs_.size(); }
   /// No stub is older but for unclosed ones; zero: there is none.
   [[nodiscard]] Hlc oldest_stub() const { return ages_.begin_of_oldest(); }
   [[nodiscard]] const Origins& origins() const { return origins_; }
-  static constexpr std::size_t buckets_per_call = 1;
   static constexpr std::size_t write_lines = 3;
 
   // -- Streaming -------------------------------------------------------------------------------------
@@ -316,7 +315,6 @@ class Shard {
   [[nodiscard]] bool is_past_retention(Hlc stamp, WallMs now) const {
     return stamp.ms() + options_.retention <= now;
   }
-  [[nodiscard]] bool is_dead(const Block& block, WallMs now) const { return !serves(block, now); }
   void rebuild_index(std::size_t groups);
   void leave_table();
   void retire_table(std::unique_ptr<Index::Table> left);
@@ -332,7 +330,7 @@ class Shard {
   void forget_origins_past(WallMs now);
   void raise_floor(Origins::Row& row, Hlc to);
   void raise_threshold(Hlc to);
-  Hlc trim_too_many(WallMs now, std::size_t buckets);
+  Hlc trim_too_many(WallMs now, std::size_t added);
   void sift_next(WallMs now);
   [[nodiscard]] Hlc next_threshold(WallMs now, bool presses) const;
   [[nodiscard]] Hlc end_of_stubs(WallMs ms) const;

@@ -30,6 +30,8 @@ constexpr unsigned share_memory_bits = 9;
 constexpr std::size_t stubs_few = 64;
 /// So large a part of the stubs is forgotten at once: their buckets are then gone through for more than one of each.
 constexpr std::size_t forgotten_share = 8;
+/// A sifted bucket loses that share of its rows, which is more than so many.
+constexpr std::size_t added_per_bucket_sifted = 4;
 
 }  // namespace
 
@@ -41,8 +43,9 @@ std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
   index_.prefetch_blocks_of(hand_ + groups_ahead);
   index_.visit_group(hand_, [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
-    if (&block == spare || !is_dead(block, now)) {
-      met_due_ = std::min(met_due_, block.expires());
+    const bool is_served = serves(block, now);
+    if (is_served || &block == spare) {
+      met_due_ = std::min(met_due_, is_served ? block.expires() : now);
       return live(cell);
     }
     ++taken;
@@ -67,6 +70,7 @@ std::size_t Shard::move_leaving(std::size_t groups, std::size_t bytes) {
       if (arena_.is_leaving(cell.block()) && cell.block()->is_unshared()) moved += move(cell);
     });
   }
+  if (left != before) stubs_.move_leaving({index_.begin_of(left), index_.begin_of(before)});
   groups_to_move_.store(left, std::memory_order_relaxed);
   return before - left;
 }
@@ -254,12 +258,12 @@ void Shard::sift_next(WallMs now) {
   has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
 }
 
-[[gnu::noinline]] Hlc Shard::trim_too_many(WallMs now, std::size_t buckets) {
+[[gnu::noinline]] Hlc Shard::trim_too_many(WallMs now, std::size_t added) {
   for (std::size_t sifted = 0;;) {
     const bool is_over = has_too_many_stubs();
     const bool presses = is_over && stubs_.bytes() > options_.stubs.bytes_hard;
     if (!is_sifted_) {
-      if (sifted++ >= buckets && !presses && stubs_.size() > stubs_few) break;
+      if (sifted++ * added_per_bucket_sifted >= added && !presses && stubs_.size() > stubs_few) break;
       sift_next(now);
       continue;
     }

@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t record_overhead_bytes = 32;
 /// Slots that a walk looks at together. Where its room ends among them, it looks at the others again.
 constexpr std::size_t slots_per_step = 64;
+/// Distance ahead of a drain, in events, at which blocks are prefetched. Groups are at twice that.
+constexpr std::size_t events_ahead = 4;
 
 void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
   const BlockRef& block = record.block;
@@ -56,6 +58,11 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
   for (; next < end; ++next) {
     const ChangeRing::Event event = ring_.at(next);
     if (!is_wanted(event.who(), which)) continue;
+    if (next + 2 * events_ahead < end) {
+      index_.probe_for(ring_.at(next + 2 * events_ahead).where()).prefetch_groups();
+      const Place soon = ring_.at(next + events_ahead).where();
+      index_.probe_for(soon).prefetch_block(soon, 2 * line_bytes);
+    }
     const LookupKey key{options_.placement.hash_at(event.where()), event.where(), {}};
     const Known known = find(key);
     if (!known) {

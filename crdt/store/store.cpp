@@ -62,7 +62,7 @@ constexpr std::size_t bytes_moved_per_slot = 1'024;
 std::size_t Store::capacity_min(const StoreOptions& options) {
   constexpr std::size_t small_entry = 32;
   const std::size_t rings = options.replicated ? limits::ring_events_min * sizeof(ChangeRing::Event) : 0;
-  return rings + Index{}.bytes() + Block::footprint(small_entry);
+  return rings + (options.replicated ? stub_bytes_min : 0) + Index{}.bytes() + Block::footprint(small_entry);
 }
 
 Store::Store(const StoreOptions& options, Origin self)

@@ -330,10 +330,7 @@ class Store {
   // Members that every call reads lie in other cache lines than members that every write changes.
   StoreOptions options_;
   Placement placement_;
-  struct Abandon {
-    void operator()(Arena* arena) const { arena->abandon(); }
-  };
-  const std::unique_ptr<Arena, Abandon> arena_;  // First: blocks of the other members lie in it.
+  const Arena::Owned arena_;  // First: blocks of the other members lie in it.
   std::vector<std::unique_ptr<Shard>> shards_;
   std::atomic<std::uint64_t> self_;  // as an Origin; written with every shard's lock held in turn
   HybridClock clock_;

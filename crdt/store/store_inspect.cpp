@@ -102,14 +102,14 @@ StoreStats Store::stats() {
   sum.capacity_bytes = options_.capacity_bytes;
   sum.too_large = too_large_.load(std::memory_order_relaxed);
   sum.bytes = bytes_.load(std::memory_order_relaxed);
-  std::size_t block_bytes = 0;
+  std::size_t in_arena = 0;
   sum.pinned_bytes = arena_->pinned_bytes();
   sum.hits = epochs_.hits();
   WallMs oldest = WallMs::max();
   for (const auto& shard : shards_) {
     const std::lock_guard lock{shard->mutex};
     sum.live += shard->live();
-    block_bytes += shard->block_bytes();
+    in_arena += shard->bytes_in_arena();
     sum.stubs += shard->stubs();
     sum.dropped += shard->slots_dropped();
     sum.misses += shard->misses.load(std::memory_order_relaxed);
@@ -121,7 +121,7 @@ StoreStats Store::stats() {
     if (const Hlc stamp = shard->oldest_stub(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
   }
   // The arena does not count blocks that lie on the heap.
-  sum.resident_bytes = sum.bytes + std::max(arena_->held_bytes(), block_bytes) - block_bytes;
+  sum.resident_bytes = sum.bytes + std::max(arena_->held_bytes(), in_arena) - in_arena;
   if (oldest != WallMs::max()) sum.horizon = oldest;
   return sum;
 }

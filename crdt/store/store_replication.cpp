@@ -40,7 +40,8 @@ bool Store::is_outdated(const ApplyRules& rules) const {
   return rules.floors_revision && *rules.floors_revision != floors_revision();
 }
 
-Applied Store::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules, WallMs wall) {
+[[gnu::flatten]] Applied Store::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules,
+                                      WallMs wall) {
   const Meta& meta = in.meta;
   const WallMs now = clock_.now(wall);
   if (admitted.get().ms() + options_.retention() <= now) {

@@ -24,14 +24,15 @@ std::uint64_t little_endian(std::uint64_t word) {
   return std::endian::native == std::endian::little ? word : __builtin_bswap64(word);
 }
 
-std::size_t with_room(std::size_t rows) { return rows + rows / 8 + 2; }
+std::size_t with_room(std::size_t rows) { return rows + rows / 16 + 1; }
 
 }  // namespace
 
-StubBucket::StubBucket(Place first, std::span<const Stub> stubs, const Stub& next) : first_{first} {
+StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs, const Stub& next)
+    : first_{first} {
   const Layout layout = layout_for(stubs, next);
   row_bytes_ = static_cast<std::uint8_t>((layout.offset.back() + 7) / 8);
-  reallocate(layout, with_room(stubs.size()));
+  reallocate(arena, layout, with_room(stubs.size()));
   for (const Stub& stub : stubs) put(size_, stub);
 }
 
@@ -73,11 +74,10 @@ StubBucket::Layout StubBucket::layout_for(std::span<const Stub> stubs, const Stu
 }
 
 std::uint64_t StubBucket::value(std::size_t row, Field field) const {
-  const unsigned at = layout_->offset[field];
+  const unsigned at = head_->offset[field];
   std::uint64_t word = 0;
   std::memcpy(&word, row_at(row) + at / 8, sizeof word);
-  return layout_->base[field] +
-         (little_endian(word) >> at % 8 & ~(~std::uint64_t{0} << layout_->bits(field)));
+  return head_->base[field] + (little_endian(word) >> at % 8 & ~(~std::uint64_t{0} << head_->bits(field)));
 }
 
 Place StubBucket::place(std::size_t row) const {
@@ -107,7 +107,7 @@ void StubBucket::unpack(std::vector<Stub>& out) const {
 }
 
 std::size_t StubBucket::find(Place wanted) const {
-  prefetch(layout_.get(), sizeof(Layout) + capacity_ + size_);
+  prefetch(head_.get(), sizeof(Head) + capacity_ + size_);
   prefetch(row_at(size_) - row_bytes_, row_bytes_);  // for `erase`
   for (std::size_t row = 0; row < size_; ++row) {
     const void* const alike = std::memchr(tags(0) + row, tag_of(wanted, 0), size_ - row);
@@ -118,16 +118,16 @@ std::size_t StubBucket::find(Place wanted) const {
   return size_;
 }
 
-void StubBucket::prepare(const Stub& stub) {
+void StubBucket::prepare(Arena& arena, const Stub& stub) {
   const Values values = values_of(stub);
   std::uint64_t beyond = 0;  // A value below its base wraps round.
-  for (std::size_t f = 0; f < fields; ++f) beyond |= (values[f] - layout_->base[f]) >> layout_->bits(f);
+  for (std::size_t f = 0; f < fields; ++f) beyond |= (values[f] - head_->base[f]) >> head_->bits(f);
   if (beyond != 0) {
     std::vector<Stub> stubs;
     unpack(stubs);
-    *this = StubBucket{first_, stubs, stub};
+    *this = StubBucket{arena, first_, stubs, stub};
   }
-  if (size_ == capacity_) reallocate(*layout_, with_room(size_));
+  if (size_ == capacity_) reallocate(arena, *head_, with_room(size_));
 }
 
 void StubBucket::put(std::size_t row, const Stub& stub) {
@@ -135,11 +135,11 @@ void StubBucket::put(std::size_t row, const Stub& stub) {
   std::array<std::uint8_t, sizeof values> packed;
   std::uint64_t pending = 0;  // bits of the byte in which the next field begins
   for (std::size_t f = 0; f < fields; ++f) {
-    const unsigned at = layout_->offset[f];
-    pending |= (values[f] - layout_->base[f]) << at % 8;
+    const unsigned at = head_->offset[f];
+    pending |= (values[f] - head_->base[f]) << at % 8;
     const std::uint64_t word = little_endian(pending);
     std::memcpy(&packed[at / 8], &word, sizeof word);
-    pending >>= (at % 8 + layout_->bits(f)) / 8 * 8;
+    pending >>= (at % 8 + head_->bits(f)) / 8 * 8;
   }
   std::memcpy(row_at(row), packed.data(), row_bytes_);
   for (const unsigned half : {0, 1}) tags(half)[row] = tag_of(stub.place, half);
@@ -152,27 +152,32 @@ void StubBucket::erase(std::size_t row) {
   for (const unsigned half : {0, 1}) tags(half)[row] = tags(half)[size_];
 }
 
-void StubBucket::shrink(std::size_t spare) {
-  if (capacity_ > size_ + spare) reallocate(*layout_, size_ + spare / 2);
+void StubBucket::shrink(Arena& arena, std::size_t spare) {
+  if (Arena::footprint(bytes_for(size_ + spare)) < footprint()) reallocate(arena, *head_, size_ + spare / 2);
+}
+
+void StubBucket::move_if_leaving(Arena& arena) {
+  if (arena.is_leaving(head_.get())) reallocate(arena, *head_, size_);
 }
 
 /// A word may be read at the end of the last row.
 std::size_t StubBucket::bytes_for(std::size_t rows) const {
-  return sizeof(Layout) + rows * (2U + row_bytes_) + sizeof(std::uint64_t);
+  return sizeof(Head) + rows * (2U + row_bytes_) + sizeof(std::uint64_t);
 }
 
-std::size_t StubBucket::footprint() const {
-  return (bytes_for(capacity_) + 8 + 15) / 16 * 16;
-}  // as by glibc
-
-void StubBucket::reallocate(const Layout& layout, std::size_t rows) {
-  std::unique_ptr<Layout, Free> other{new (::operator new(bytes_for(rows))) Layout{layout}};
-  if (layout_) {
+/// For so many rows, and for as many more as their size class holds.
+void StubBucket::reallocate(Arena& arena, const Layout& layout, std::size_t rows) {
+  const auto bytes = static_cast<std::uint16_t>(Arena::footprint(bytes_for(rows)));
+  rows = (bytes - bytes_for(0)) / (2U + row_bytes_);
+  Home home{};
+  void* const memory = arena.allocate(bytes, home);
+  std::unique_ptr<Head, Free> other{new (memory) Head{layout, bytes, home}};
+  if (head_) {
     auto* const to = reinterpret_cast<std::uint8_t*>(other.get() + 1);
     for (const unsigned half : {0, 1}) std::memcpy(to + half * rows, tags(half), size_);
     std::memcpy(to + 2 * rows, row_at(0), std::size_t{size_} * row_bytes_);
   }
-  layout_ = std::move(other);
+  head_ = std::move(other);
   capacity_ = static_cast<std::uint16_t>(rows);
 }
 

@@ -11,6 +11,7 @@
 #include <span>
 #include <vector>
 
+#include "crdt/memory/arena.hpp"
 #include "crdt/stubs/stub.hpp"
 
 namespace geolru::crdt {
@@ -20,13 +21,13 @@ class StubBucket {
   static constexpr std::size_t rows_max = 256;
 
   /// Holds `stubs`, and has room for `next` as well. Throws std::bad_alloc.
-  StubBucket(Place first, std::span<const Stub> stubs, const Stub& next);
+  StubBucket(Arena& arena, Place first, std::span<const Stub> stubs, const Stub& next);
 
   /// The first place of its range.
   [[nodiscard]] Place first() const { return first_; }
   [[nodiscard]] std::size_t size() const { return size_; }
-  /// Bytes of its allocation, the allocator's header and rounding included.
-  [[nodiscard]] std::size_t footprint() const;
+  /// Bytes of its allocation, the allocator's rounding included.
+  [[nodiscard]] std::size_t footprint() const { return head_->bytes; }
 
   /// The row of a place; `size()`: there is none.
   [[nodiscard]] std::size_t find(Place place) const;
@@ -37,13 +38,15 @@ class StubBucket {
   void unpack(std::vector<Stub>& out) const;
 
   /// Makes room for a stub in any row, also in a new one. Throws std::bad_alloc, changing nothing.
-  void prepare(const Stub& stub);
+  void prepare(Arena& arena, const Stub& stub);
   /// Writes a stub for which there is room. Row `size()` is a new one.
   void put(std::size_t row, const Stub& stub);
   /// The last row takes the place of this one.
   void erase(std::size_t row);
-  /// Gives back memory if more than `spare` rows are free. Throws std::bad_alloc, changing nothing.
-  void shrink(std::size_t spare);
+  /// Gives back memory if `spare` more rows would fit into less. Throws std::bad_alloc, changing nothing.
+  void shrink(Arena& arena, std::size_t spare);
+  /// Moves out of an area that compaction empties. Throws std::bad_alloc, changing nothing.
+  void move_if_leaving(Arena& arena);
 
  private:
   enum Field : std::uint8_t {
@@ -67,23 +70,27 @@ class StubBucket {
 
     [[nodiscard]] unsigned bits(std::size_t field) const { return offset[field + 1] - offset[field]; }
   };
+  struct Head : Layout {
+    std::uint16_t bytes;
+    Home home;
+  };
   struct Free {
-    void operator()(Layout* layout) const { ::operator delete(layout); }
+    void operator()(Head* head) const { Arena::free(head, head->home, head->bytes); }
   };
 
   [[nodiscard]] static Values values_of(const Stub& stub);
   [[nodiscard]] static Layout layout_for(std::span<const Stub> stubs, const Stub& next);
   [[nodiscard]] std::uint64_t value(std::size_t row, Field field) const;
   [[nodiscard]] std::size_t bytes_for(std::size_t rows) const;
-  void reallocate(const Layout& layout, std::size_t rows);
+  void reallocate(Arena& arena, const Layout& layout, std::size_t rows);
   [[nodiscard]] std::uint8_t* tags(std::size_t half) const {
-    return reinterpret_cast<std::uint8_t*>(layout_.get() + 1) + half * capacity_;
+    return reinterpret_cast<std::uint8_t*>(head_.get() + 1) + half * capacity_;
   }
   [[nodiscard]] std::uint8_t* row_at(std::size_t row) const { return tags(2) + row * row_bytes_; }
 
   Place first_;
-  // One allocation: the layout, the low bytes of the tags, their high bytes, the rows.
-  std::unique_ptr<Layout, Free> layout_;
+  // One allocation: the head, the low bytes of the tags, their high bytes, the rows.
+  std::unique_ptr<Head, Free> head_;
   std::uint16_t size_ = 0;
   std::uint16_t capacity_ = 0;
   std::uint8_t row_bytes_ = 0;

@@ -32,20 +32,20 @@ void StubTable::change(std::size_t b, Change change) {
 }
 
 StubTable::Spot StubTable::prepare(const Stub& stub) {
-  if (buckets_.empty()) insert(0, {Place{}, {}, stub});
+  if (buckets_.empty()) insert(0, {*arena_, Place{}, {}, stub});
   std::size_t b = bucket_of(stub.place);
   if (buckets_[b].size() == StubBucket::rows_max) {
     split(b);
     b = bucket_of(stub.place);
   }
-  change(b, [&](StubBucket& bucket) { bucket.prepare(stub); });
+  change(b, [&](StubBucket& bucket) { bucket.prepare(*arena_, stub); });
   return spot_in(b, stub.place);
 }
 
 void StubTable::erase(const Spot& spot) {
   buckets_[spot.bucket].erase(spot.row);
   --size_;
-  tidy(spot.bucket, buckets_[spot.bucket].size() / 3 + 4);
+  tidy(spot.bucket, buckets_[spot.bucket].size() / 5 + 4);
 }
 
 std::size_t StubTable::pop_bucket() noexcept {
@@ -54,6 +54,13 @@ std::size_t StubTable::pop_bucket() noexcept {
   footprints_ -= buckets_.back().footprint();
   buckets_.pop_back();
   return count;
+}
+
+void StubTable::move_leaving(PlaceRange range) noexcept try {
+  for (std::size_t b = bucket_of(range.from); reaches(range, b); ++b)
+    change(b, [&](StubBucket& bucket) { bucket.move_if_leaving(*arena_); });
+} catch (const std::bad_alloc&) {
+  // Their areas stay until the next round.
 }
 
 void StubTable::insert(std::size_t b, StubBucket bucket) {
@@ -67,8 +74,8 @@ void StubTable::split(std::size_t b) {
   buckets_[b].unpack(stubs);
   const auto median = stubs.begin() + std::ssize(stubs) / 2;
   std::ranges::nth_element(stubs, median, {}, &Stub::place);
-  StubBucket lower{buckets_[b].first(), {stubs.begin(), median}, stubs.front()};
-  insert(b + 1, {median->place, {median, stubs.end()}, *median});
+  StubBucket lower{*arena_, buckets_[b].first(), {stubs.begin(), median}, stubs.front()};
+  insert(b + 1, {*arena_, median->place, {median, stubs.end()}, *median});
   change(b, [&](StubBucket& bucket) { bucket = std::move(lower); });
 }
 
@@ -76,7 +83,8 @@ void StubTable::split(std::size_t b) {
 [[gnu::noinline]] void StubTable::join(std::size_t b) {
   std::vector<Stub> stubs;
   for (const std::size_t each : {b, b + 1}) buckets_[each].unpack(stubs);
-  if (!stubs.empty()) change(b, [&](StubBucket& bucket) { bucket = {bucket.first(), stubs, stubs.front()}; });
+  if (!stubs.empty())
+    change(b, [&](StubBucket& bucket) { bucket = {*arena_, bucket.first(), stubs, stubs.front()}; });
   footprints_ -= buckets_[b + 1].footprint();
   buckets_.erase(buckets_.begin() + static_cast<std::ptrdiff_t>(b + 1));
   if (buckets_.size() <= buckets_.capacity() / 4) buckets_.shrink_to_fit();
@@ -85,10 +93,10 @@ void StubTable::split(std::size_t b) {
 /// Gives back memory of a bucket that has lost stubs. A small one joins a neighbour.
 void StubTable::tidy(std::size_t b, std::size_t spare_rows) noexcept try {
   if (size_ == 0) {
-    *this = {};
+    *this = StubTable{*arena_};
     return;
   }
-  change(b, [&](StubBucket& bucket) { bucket.shrink(spare_rows); });
+  change(b, [&](StubBucket& bucket) { bucket.shrink(*arena_, spare_rows); });
   if (buckets_[b].size() >= StubBucket::rows_max / 4) return;
   for (std::size_t first = b - (b > 0 ? 1 : 0); first <= b && first + 1 < buckets_.size(); ++first) {
     if (buckets_[first].size() + buckets_[first + 1].size() <= StubBucket::rows_max / 2) return join(first);

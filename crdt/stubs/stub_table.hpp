@@ -18,6 +18,9 @@ class StubTable {
     bool is_taken = false;
   };
 
+  /// Its buckets lie in `arena`.
+  explicit StubTable(Arena& arena) : arena_{&arena} {}
+
   [[nodiscard]] Spot locate(Place place) const {
     return size_ == 0 ? Spot{} : spot_in(bucket_of(place), place);
   }
@@ -36,8 +39,11 @@ class StubTable {
   void erase(const Spot& spot);
   /// Erases the last bucket of a table that is not empty. Returns the number of its stubs.
   std::size_t pop_bucket() noexcept;
+  /// Moves the buckets of a range out of the areas that compaction empties, as far as there is memory.
+  void move_leaving(PlaceRange range) noexcept;
 
   [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] std::size_t bytes_in_arena() const { return footprints_; }
   [[nodiscard]] std::size_t bytes() const { return footprints_ + buckets_.capacity() * sizeof(StubBucket); }
 
   /// The first place behind the bucket of a place; Place{}: that bucket is the last.
@@ -48,9 +54,8 @@ class StubTable {
   /// Calls `visit(stub)` for the stubs in a range, in no order.
   template <typename Visit>
   void visit(PlaceRange range, Visit visit) const {
-    for (std::size_t b = bucket_of(range.from); b < buckets_.size(); ++b) {
+    for (std::size_t b = bucket_of(range.from); reaches(range, b); ++b) {
       const StubBucket& bucket = buckets_[b];
-      if (bucket.first() > range.from && !range.holds(bucket.first())) return;
       for (std::size_t row = 0; row < bucket.size(); ++row) {
         if (range.holds(bucket.place(row))) visit(bucket.at(row));
       }
@@ -70,7 +75,7 @@ class StubTable {
       --size_;
     }
     const Place end = end_of_bucket(from);
-    tidy(b, bucket.size() / 8);
+    tidy(b, 0);
     return end;
   }
 
@@ -79,6 +84,9 @@ class StubTable {
 
  private:
   [[nodiscard]] std::size_t bucket_of(Place place) const;
+  [[nodiscard]] bool reaches(PlaceRange range, std::size_t b) const {
+    return b < buckets_.size() && (range.end == Place{} || buckets_[b].first() < range.end);
+  }
   [[nodiscard]] Spot spot_in(std::size_t b, Place place) const;
   template <typename Change>
   void change(std::size_t b, Change change);
@@ -87,6 +95,7 @@ class StubTable {
   void join(std::size_t b);
   void tidy(std::size_t b, std::size_t spare_rows) noexcept;
 
+  Arena* arena_;
   std::vector<StubBucket> buckets_;  // Invariant: their first places ascend from Place{}.
   std::size_t size_ = 0;
   std::size_t footprints_ = 0;  // of the buckets

@@ -23,7 +23,8 @@ std::map<KeyHash, std::pair<Stamp, bool>> seen_of(Store& store) {
 }
 
 TEST_CASE("memory: no stub is lost where a bucket cannot be made, grown, split or joined", "[memory]") {
-  StubTable table;
+  const Arena::Owned arena{Arena::make(0)};  // on the heap
+  StubTable table{*arena};
   const auto stays = [](const auto&) { return false; };
   const auto stub_at = [](std::uint64_t i) { return Stub{.place = Place{mix(i)}, .stamp = Hlc{i * i}}; };
   for (std::uint64_t i = 0; i < 600; ++i) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "crdt/store/shard.hpp"
 #include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
 
@@ -74,6 +75,44 @@ TEST_CASE("memory: a small cache holds no slab for each size", "[store][memory]"
     store.set(std::to_string(size), std::string(size, 'v'), ttl, at(0));
   CHECK(store.stats().resident_bytes >= store.stats().bytes);
   CHECK(store.stats().resident_bytes <= capacity);
+}
+
+TEST_CASE("memory: stubs that lie among values keep no area from going back", "[store][memory]") {
+  constexpr std::size_t capacity = 32 * mib;
+  Store store{{.capacity_bytes = capacity}, self};
+  for (int i = 0; i < 300'000; ++i) {
+    store.erase(std::to_string(i), at(i / 100));
+    if (i % 10 == 0) store.set("v" + std::to_string(i), std::string(900 + i % 1'000, 'v'), ttl, at(i / 100));
+  }
+  for (int i = 0; i < 1'000; ++i)
+    store.set("large" + std::to_string(i), std::string(60'000, 'l'), ttl, at(20'000));
+  for (int i = 0; i < 100; ++i) store.sweep(10'000, at(20'000));
+  CHECK(store.stats().pinned_bytes == 0);
+  CHECK(store.stats().resident_bytes <= capacity / 100 * 110);
+  CHECK(store.check().empty());
+}
+
+TEST_CASE("memory: the least capacity holds a small entry beside young stubs", "[store][memory]") {
+  const std::size_t capacity = Store::capacity_min({});
+  Store store{{.capacity_bytes = capacity}, self};
+  for (int i = 0; i < 100; ++i) {
+    store.set(std::to_string(i), "value", ttl, at(25 * i));
+    REQUIRE(store.stats().bytes <= capacity);
+    REQUIRE(value_at(store, std::to_string(i), at(25 * i)) == "value");
+  }
+}
+
+TEST_CASE("memory: a sweep frees a cleared entry that an eviction had spared", "[store][memory]") {
+  const Arena::Owned arena{Arena::make(0)};
+  EpochDomain readers{{.of_kind = {[](Retired& block, void*) noexcept { Block::of(block).release(); }}}};
+  Shard shard{{.retention = ttl}, readers, *arena};
+  const Write write = put_of("k", "v", hlc(0), self);
+  const LookupKey key{write.meta.hash, Placement{0}.place_of(write.meta.hash), "k"};
+  const Block* const spared = shard.put(write.meta, key, {}, BlockRef{Block::make("k", "v")}, {});
+  shard.clear({hlc(1), self});
+  REQUIRE_FALSE(shard.evict(spared, MayGo::any, at(1)));
+  shard.sweep(at(1), 100);
+  CHECK(shard.live() == 0);
 }
 
 TEST_CASE("memory: room that many small entries took up is there for large ones", "[store][memory]") {

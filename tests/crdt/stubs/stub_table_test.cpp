@@ -41,7 +41,8 @@ TEST_CASE("stub bucket: each field comes back as it was, whatever the widths of 
     Random random{seed};
     const auto any = [&] { return random.one_in(8) ? ~std::uint64_t{0} : random.next() >> random.below(64); };
     std::vector<Stub> stubs;
-    StubBucket bucket{Place{}, {}, {}};
+    const Arena::Owned arena{Arena::make(0)};
+    StubBucket bucket{*arena, Place{}, {}, {}};
     while (stubs.size() < 6) {
       const Hlc stamp{any()};
       stubs.push_back({.place = Place{any()},
@@ -50,7 +51,7 @@ TEST_CASE("stub bucket: each field comes back as it was, whatever the widths of 
                        .ttl_ms = static_cast<std::uint32_t>(any()),
                        .origin = static_cast<std::uint16_t>(any()),
                        .arrived_after = CoarseMs::from_code(static_cast<std::uint8_t>(any()))});
-      bucket.prepare(stubs.back());
+      bucket.prepare(*arena, stubs.back());
       bucket.put(bucket.size(), stubs.back());
       std::vector<Stub> held;
       bucket.unpack(held);
@@ -63,7 +64,8 @@ TEST_CASE("stub table: holds what was put, also where all tags are equal", "[stu
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     INFO("seed " << seed);
     Random random{seed};
-    StubTable table;
+    const Arena::Owned arena{Arena::make(1 << 20)};
+    StubTable table{*arena};
     std::map<Place, Stub> model;
     const std::uint64_t places = 1 + random.below(3'000);
     for (int round = 0; round < 30; ++round) {
@@ -112,14 +114,15 @@ TEST_CASE("stub table: holds what was put, also where all tags are equal", "[stu
       REQUIRE(table.size() == left);
       REQUIRE(table.bytes() < bytes);
     }
-    table = StubTable{};
+    table = StubTable{*arena};
     REQUIRE(table.bytes() == 0);
   }
 }
 
 TEST_CASE("stub table: however many there are, all are found, and go again", "[stubs]") {
   Random random{7};
-  StubTable table;
+  const Arena::Owned arena{Arena::make(1 << 20)};
+  StubTable table{*arena};
   std::set<Place> places;
   while (places.size() < 100'000) {
     const Stub stub{.place = Place{random.next()}, .stamp = hlc(1), .as_of = hlc(1)};
@@ -148,7 +151,8 @@ TEST_CASE("stub table: however many there are, all are found, and go again", "[s
 
 TEST_CASE("stub table: a stub takes few bytes", "[stubs]") {
   Random random{1};
-  StubTable table;
+  const Arena::Owned arena{Arena::make(1 << 20)};
+  StubTable table{*arena};
   for (std::int64_t i = 0; i < 15'000; ++i) {
     const Hlc stamp = hlc(i, 2);
     const Stub stub{.place = Place{random.next()},
