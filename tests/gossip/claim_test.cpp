@@ -413,3 +413,35 @@ TEST_CASE("claim: alone, or where loads are not shared, there is nobody to ask",
   REQUIRE(b.claimed.size() == 1);
   CHECK(b.claimed.front().answer == Answer::alone);
 }
+
+TEST_CASE_METHOD(Forgetful, "claim: a keeper does not vouch for the value of a stub that it passes on",
+                 "[gossip]") {
+  elsewhere.set("k", "new", hour, wires.wall(node) - 100ms);
+  old = *elsewhere.peek(hash);
+  wires.say(keeper, Records{.stream = 1, .records = {{.meta = old.meta}}});
+  node.store->adopt_floors({{Origin{77}, Hlc::at(wires.wall(node))}});
+  REQUIRE(node.store->wanted(hash, wires.wall(node)) == old.meta.version());
+  catches_up();
+  wires.claim(node, "k");
+  const bool is_passed_on = GENERATE(true, false);
+  gives(is_passed_on);
+  CHECK(wires.get(node, "k") == (is_passed_on ? "-" : "new"));
+}
+
+TEST_CASE_METHOD(Region,
+                 "claim: the register of a large value reaches the keeper before the word that it is loaded",
+                 "[gossip]") {
+  Wires::Node& holder = *ranked("k")[1];
+  Wires::Node& waits = *ranked("k")[2];
+  for (Wires::Node* node : {&holder, &waits}) {
+    wires.claim(*node, "k");
+    wires.run(5ms);
+  }
+  const std::string large(crdt::limits::whole_value_bytes_max + 1, 'x');
+  const WallMs wall = wires.wall(holder);
+  REQUIRE(holder.store->finish_load(holder.store->begin_load("k", wall), "k", large, hour, wall));
+  wires.end_claim(holder, "k");  // before the engine is woken for the write
+  wires.run(500ms);
+  CHECK(answer(waits) == Answer::found);
+  CHECK(sum(&EngineStats::rights_given) == 1);
+}

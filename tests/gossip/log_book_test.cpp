@@ -181,3 +181,10 @@ TEST_CASE("log: a seed that cannot be reached is told of once, and then folded",
   CHECK(lines() == 2);
   CHECK(a.logged(" more)"));
 }
+
+TEST_CASE("log: many subjects that each repeat share the lines of their topic", "[log]") {
+  Book book;
+  for (std::size_t i = 0; i < LogBook::lines_per_topic * LogBook::times_max; ++i)
+    book.add(Ms{0}, Topic::lost, std::to_string(i % LogBook::lines_per_topic), "lost");
+  CHECK(book.told.size() == LogBook::lines_per_topic);
+}

@@ -467,3 +467,25 @@ TEST_CASE("membership: of many addresses behind a seed a lone node dials sixteen
   wake();
   CHECK(dialled.size() == geolru::crdt::limits::strangers_max + 3);
 }
+
+TEST_CASE("membership: a member that has just left goes before one that is long silent", "[membership]") {
+  Membership map{60s};
+  map.merge(member(1, 0), wall(900));
+  map.merge(member(2, 900, true), wall(900));
+  CHECK(map.shrink(1, Origin{8}, wall(500), [](Origin) { return Hlc{}; }) == 1);
+  CHECK(map.list() == std::vector{member(1, 0)});
+}
+
+TEST_CASE("membership: dials to a member that seems to be gone back off to about one a minute",
+          "[membership]") {
+  Wires wires;
+  auto& a = wires.add();
+  auto& b = wires.add(joining({&a}));
+  settle(wires, a, b);
+  wires.cut(a, b);
+  wires.run(60s);
+  a.dialled.clear();
+  wires.run(120s);
+  CHECK_FALSE(a.dialled.empty());
+  CHECK(a.dialled.size() <= 4);
+}

@@ -2,7 +2,7 @@
 #include "crdt/limits.hpp"
 #include "gossip/knowledge.hpp"
 #include "tests/catch.hpp"
-#include "tests/gossip/helpers.hpp"
+#include "tests/gossip/dialogue.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;
@@ -125,4 +125,15 @@ TEST_CASE("origins: an older write does not come back through a row that was dro
   REQUIRE(wires.get(a, "k") == "-");  // its origin was silent longest
   wires.say(stranger, Records{.stream = 1, .records = {*older.peek(older.hash("k"))}});
   CHECK(wires.get(a, "k") == "-");
+}
+
+TEST_CASE_METHOD(Dialogue, "origins: full tables of closes and of numbers make room for one more",
+                 "[origins]") {
+  Stamps made_up;
+  for (std::uint64_t i = 0; i < limits::digest_rows_max; ++i)
+    made_up.emplace_back(Origin{1'000'000 + i}, now());
+  catch_node_up(made_up);
+  say(Close{.stream = 1, .closes = {{third, now()}}});
+  CHECK(closed_at(node, third) == now());
+  CHECK(node.engine->acknowledged({now(), third}).neighbours == 1);
 }

@@ -1,5 +1,5 @@
 #include "tests/catch.hpp"
-#include "tests/gossip/helpers.hpp"
+#include "tests/gossip/dialogue.hpp"
 
 using namespace geolru::gossip;
 
@@ -199,4 +199,50 @@ TEST_CASE("refusal: a member's stamp too far ahead is not believed, and not pass
   CHECK(b.engine->members(wires.now(b)).size() == 2);
   wires.say(stranger, Members{{early}});
   CHECK(a.engine->members(wires.now(a)).size() == 3);
+}
+
+TEST_CASE_METHOD(Dialogue, "refusal: the sender holds the record back for as long as the refusal says",
+                 "[refusal]") {
+  say(Digest{.ask = Ask::catch_up});
+  const Stamp written = wires.set(node, "k", "v");
+  REQUIRE(told<ReceivedRecords>().size() == 1);
+  say(Refused{.stream = 1, .stamp = written, .wait_ms = 3'000});
+  wires.run(400ms);
+  REQUIRE(takes_ask(peer, Ask::stopped));
+  say(Digest{.ask = Ask::catch_up});
+  wires.run(2'500ms);
+  CHECK(told<ReceivedRecords>().empty());
+  wires.run(200ms);
+  CHECK(told<ReceivedRecords>().size() == 1);
+}
+
+TEST_CASE_METHOD(Dialogue, "refusal: no part of a close counts while it is more than two drifts ahead",
+                 "[refusal]") {
+  const Hlc ahead = now(2s);
+  catch_node_up({{theirs, ahead}});
+  CHECK(closed_at(node, theirs).is_zero());
+  wires.run(2s);
+  CHECK(closed_at(node, theirs) == ahead);
+}
+
+TEST_CASE_METHOD(Dialogue, "refusal: a peer whose clock is far ahead closes no other origin", "[refusal]") {
+  const Ms ahead = GENERATE(1'000ms, 1'001ms);
+  say(Close{.stream = 1, .complete = true, .closes = {{third, now()}}, .wall = wires.wall(node) + ahead});
+  CHECK(closed_at(node, third) == (ahead == 1'000ms ? now() : Hlc{}));
+}
+
+TEST_CASE_METHOD(Dialogue, "refusal: an ingress passes on a close only as far as it counts there",
+                 "[refusal]") {
+  say(Digest{.ask = Ask::catch_up});
+  Hello hello = hello_of(wires, node, Origin{78});
+  hello.region = "far";
+  auto& far = greet(hello);
+  wires.say(far, Digest{.role = Role::ingress});
+  wires.say(far, Digest{.role = Role::ingress, .begins = 1, .asks = 1});
+  const Hlc counted = GENERATE(true, false) ? now() : Hlc{};
+  wires.say(far, Close{.stream = 1, .complete = true});
+  if (!counted.is_zero()) wires.say(far, Close{.stream = 1, .closes = {{hello.origin, counted}}});
+  wires.say(far, Close{.stream = 1, .closes = {{hello.origin, now(10s)}}});
+  wires.run(1s);
+  CHECK(told_closed(hello.origin) == counted);
 }

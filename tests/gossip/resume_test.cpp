@@ -1,6 +1,6 @@
 #include "gossip/mark.hpp"
 #include "tests/catch.hpp"
-#include "tests/gossip/helpers.hpp"
+#include "tests/gossip/dialogue.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;
@@ -399,4 +399,14 @@ TEST_CASE("resync: it ends on a slow link, however many deletions are forgotten 
   t.wires.run(2s);
   CHECK(streams(t.a, t.b));
   CHECK(closed_at(t.b, t.a.origin()) >= geolru::crdt::Hlc::at(t.wires.wall(t.a) - 2s));
+}
+
+TEST_CASE_METHOD(Dialogue, "catch-up: a stop that was sent before the last ask arrived stops nothing",
+                 "[stream]") {
+  say(Digest{.role = Role::member});
+  REQUIRE(takes_ask(peer, Ask::catch_up));
+  say(Digest{.ask = Ask::stopped, .role = Role::member, .asks = 0});
+  CHECK_FALSE(takes_ask(peer, Ask::catch_up));
+  say(Digest{.ask = Ask::stopped, .role = Role::member, .asks = 1});
+  CHECK(takes_ask(peer, Ask::catch_up));
 }

@@ -458,3 +458,20 @@ TEST_CASE("skew: who asks one that is silent is told that it has stopped", "[ske
     return fetched != nullptr && fetched->records.empty() && fetched->missing.size() == 1;
   }));
 }
+
+TEST_CASE("skew: writes that are stamped more than one drift ahead are gone when the silence ends",
+          "[skew]") {
+  const Ms ahead = GENERATE(400ms, 900ms);  // Beyond two drifts they would go at once.
+  ToldClocks clocks{{Origin{77}, Origin{78}}};
+  Wires& wires = clocks.wires;
+  Wires::Node& node = clocks.node;
+  clocks.answer(-900ms);
+  clocks.answer(0ms);
+  REQUIRE(node.engine->clock_is_wrong());
+  for (int i = 0; i < 30 && node.engine->clock_is_wrong(); ++i) {
+    node.store->set("k", "v", hour, wires.wall(node) + ahead);
+    wires.run(100ms);
+  }
+  REQUIRE_FALSE(node.engine->clock_is_wrong());
+  CHECK(wires.get(node, "k") == (ahead == 400ms ? "v" : "-"));
+}

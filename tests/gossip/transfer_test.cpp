@@ -401,3 +401,23 @@ TEST_CASE("large: pieces that came are not given up for a value of which none ca
   CHECK((evenly(wires, node, "k2") == value));
   CHECK(given == 14);
 }
+
+TEST_CASE("large: an ingress tells its neighbours once the value is there, whichever peer gave it",
+          "[large]") {
+  Wires wires;
+  Wires::Node& ingress = wires.add(in_region("us", roomy()));
+  Wires::Node& neighbour = wires.add(joining({&ingress}, in_region("us", roomy())));
+  settle(wires, ingress, neighbour);
+  Source far{wires, ingress, 70};
+  wires.say(far.peer, Digest{.role = Role::ingress});
+  const std::string value = large_value(400'000);
+  const Stamp stamp = far.stamp();
+  far.tell(stamp, "k", value);
+  wires.run(100ms);
+  REQUIRE(neighbour.store->peek(neighbour.store->hash("k")));
+  far.hang_up();
+  Source other{wires, ingress, 71};  // Its stream is not relayed.
+  other.tell(stamp, "k", value);
+  other.give(stamp, "k", value, 100);
+  CHECK(wires.run_until([&] { return evenly(wires, neighbour, "k") == value; }, 100ms));
+}
