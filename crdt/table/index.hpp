@@ -54,7 +54,7 @@ class Index {
 
    private:
     /// Tables of this size or more are mapped, so that an outgrown one goes back to the system.
-    static constexpr std::size_t mapped_bytes_min = 64 * 1024;
+    static constexpr std::size_t mapped_bytes_min = 16 * 1024;
     [[nodiscard]] static Group* make_groups(std::size_t count);
   };
 

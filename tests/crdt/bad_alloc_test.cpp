@@ -102,7 +102,11 @@ TEST_CASE("memory: a call for which there is none throws, and nothing has change
           fail_each_allocation(store, [&] { store.sweep(100, at(now)); });
           break;
         case 8:
-          fail_each_allocation(store, [&] { walked(store, {}, at(now)); });
+          fail_each_allocation(store, [&] {
+            Walk walk = store.begin_walk({});
+            std::vector<Outgoing> sent;
+            store.walk(walk, 1 << 20, at(now), sent);
+          });
           break;
         default:
           fail_each_allocation(store, [&] { store.set(key, value, ttl, at(now)); });

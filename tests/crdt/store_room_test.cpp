@@ -179,7 +179,7 @@ TEST_CASE("room: expired values go before live ones, without a sweep", "[store]"
   const std::int64_t later = GENERATE(20, 21, 50, 1'000, 70'000);
   Store store{{.capacity_bytes = 2 * mib, .replicated = replicated, .shards = shards, .eviction = eviction},
               self};
-  const std::string value(170, 'v');
+  const std::string value(180, 'v');
   for (int i = 0; i < 2'000; ++i) store.set("live" + std::to_string(i), value, ttl, at(0));
   for (int i = 0; i < 5'000; ++i) store.set("dead" + std::to_string(i), value, Ms{20}, at(0));
   REQUIRE(store.stats().evictions == 0);
