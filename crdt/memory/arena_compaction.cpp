@@ -71,7 +71,10 @@ bool Arena::should_compact(std::size_t held_beside) {
 
 void Arena::begin_compaction(std::size_t held_beside) noexcept {
   const std::size_t most = capacity_ / 20 * 23;
-  held_to_move_max_.store(most - std::min(most, held_beside + area_bytes()), std::memory_order_relaxed);
+  // One more area is granted in any case: it may take in the last blocks of many.
+  held_to_move_max_.store(
+      std::max(most - std::min(most, held_beside + area_bytes()), held_bytes() + area_bytes() * 3 / 2),
+      std::memory_order_relaxed);
   excess_before_ = excess_bytes();
   const Lock lock{mutex_};
   // Areas that an earlier round could not empty are tried again: their blocks may no longer be pinned.

@@ -87,6 +87,7 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
 }
 
 [[gnu::noinline]] void Shard::rebuild_index(std::size_t groups) {
+  const Place hand = index_.begin_of(hand_);
   std::vector<Confirming> confirmed;
   if (!confirmed_.empty()) confirmed.resize(Index::cells_of(groups));
   std::unique_ptr<Index::Table> outgrown = index_.rebuild(
@@ -96,6 +97,7 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
       });
   confirmed_ = std::move(confirmed);
   leave_table();
+  hand_ = index_.home_of(hand);  // The groups behind it have just lost their oldest entries.
   retire_table(std::move(outgrown));
 }
 

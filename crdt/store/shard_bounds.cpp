@@ -9,8 +9,8 @@
 namespace geolru::crdt {
 namespace {
 
-/// Groups that the hand goes over for one eviction: some eight entries.
-constexpr std::size_t groups_per_eviction = 2;
+/// Entries that the hand meets for one eviction, on average at least.
+constexpr std::size_t met_per_eviction = 8;
 /// Distance ahead of the hand, in groups, at which blocks are prefetched.
 constexpr std::size_t groups_ahead = 5;
 /// Distance at which the groups themselves are prefetched.
@@ -126,7 +126,7 @@ Index::Cell Shard::choose(MayGo which, const Block* spare) {
   if (take_dead(spare, now)) return true;
   if (which == MayGo::none) return false;
   const std::size_t round = index_.groups();
-  const std::size_t step = live() <= limits::entries_exact ? round : groups_per_eviction;
+  const std::size_t step = live() <= limits::entries_exact ? round : met_per_eviction * round / live() + 1;
   // One round meets every entry. A second meets those again that the policy spared in the first.
   std::size_t left = which == MayGo::any ? 2 * round + step : std::min(2 * round, groups_for_unread) + step;
   const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);

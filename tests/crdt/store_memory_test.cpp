@@ -170,7 +170,7 @@ TEST_CASE("memory: what callers held moves once they let go of it, and stays in 
   CHECK(before.pinned_bytes > 2 * mib);
   pinned.clear();
   write_large(10'000);
-  CHECK(found() > kept.size() / 2);
+  CHECK(found() == kept.size());
   const StoreStats after = store.stats();
   CHECK(after.pinned_bytes <= before.pinned_bytes / 4);
   CHECK(after.resident_bytes <= after.capacity_bytes / 100 * 115);
