@@ -38,7 +38,10 @@ if get_option('fuzz')
     error('-Dfuzz=true needs clang: CXX=clang++ meson setup …')
   endif
   # Operands of comparisons say little of inputs that are read as choices, and take a fifth of the time.
-  add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-coverage=trace-cmp', language : 'cpp')
+  add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls',
+    language : 'cpp')
+  # AddressSanitizer finds these two faults as well. Their checks keep the smallest functions from being inlined.
+  add_project_arguments('-fno-sanitize=null,object-size', '-fno-sanitize-recover=all', language : 'cpp')
 endif
 
 root_inc = include_directories('.')

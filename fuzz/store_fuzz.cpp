@@ -31,13 +31,14 @@ struct Newest {
 class Pair {
  public:
   Pair(std::uint8_t shape, std::uint8_t entries)
-      : store_{{.capacity_bytes = 16 * 1024,
-                .capacity_entries = entries % 32u,
-                .max_ttl = Ms{20'000},
-                .shards = std::size_t{1} << (shape % 4),
-                .stub_slots = shape & 16 ? std::optional<std::size_t>{shape >> 5} : std::nullopt,
-                .stub_age_min = Ms{shape & 8 ? 0 : 100}},
-               self} {}
+      : store_{
+            {.capacity_bytes = std::size_t{entries >= 240 ? 1024U : 16U} * 1024,  // in slabs, or on the heap
+             .capacity_entries = entries % 32u,
+             .max_ttl = Ms{20'000},
+             .shards = std::size_t{1} << (shape % 4),
+             .stub_slots = shape & 16 ? std::optional<std::size_t>{shape >> 5} : std::nullopt,
+             .stub_age_min = Ms{shape & 8 ? 0 : 100}},
+            self} {}
 
   void operate(const std::uint8_t* bytes) {
     const std::string key(1, static_cast<char>('a' + bytes[1] % 16));
@@ -150,7 +151,7 @@ class Pair {
     }
     if (const auto left = store_.ttl(key, wall_)) CHECK(*left > Ms{0} && *left <= store_.options().max_ttl);
     const StoreStats stats = store_.stats();
-    CHECK(stats.bytes <= 16 * 1024 + largest_ + 64 + 2 * slot_cost);
+    CHECK(stats.bytes <= stats.capacity_bytes + largest_ + 64 + 2 * slot_cost);
     if (store_.options().capacity_entries != 0) CHECK(stats.live <= store_.options().capacity_entries);
   }
 
