@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "crdt/store/shard.hpp"
+#include "crdt/store/store_read.hpp"
 #include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
 
@@ -100,6 +101,27 @@ TEST_CASE("memory: the least capacity holds a small entry beside young stubs", "
     REQUIRE(store.stats().bytes <= capacity);
     REQUIRE(value_at(store, std::to_string(i), at(25 * i)) == "value");
   }
+}
+
+TEST_CASE("order: the hand keeps its place when the index grows", "[store]") {
+  Store store{one_shard(), self};
+  for (int i = 0; i < 1'000; ++i) store.set(std::to_string(i), "v", Ms{1}, at(0));
+  store.sweep(700, at(1));
+  const std::uint64_t expired = store.stats().expirations;
+  for (int i = 0; i < 2'000; ++i) store.set("new" + std::to_string(i), "v", ttl, at(1));
+  store.sweep(200, at(1));
+  CHECK(store.stats().expirations > expired);
+}
+
+TEST_CASE("clear: a look-up that began before a life from nothing does not serve what was cleared",
+          "[store]") {
+  Store store{one_shard(), self};
+  store.set("cleared", "v", ttl, at(0));
+  store.clear(at(0));
+  const EpochDomain::Guard reading = store.begin_reading();
+  const Store::Lookup begun = store.prepare(reading, "cleared");
+  store.begin_from_nothing(Origin{8}, at(0));
+  CHECK(store.find(reading, "cleared", begun, at(0)) == nullptr);
 }
 
 TEST_CASE("memory: a sweep frees a cleared entry that an eviction had spared", "[store][memory]") {

@@ -308,6 +308,40 @@ TEST_CASE(
   REQUIRE(store.stats().stubs == 2);
 }
 
+TEST_CASE("floors: an entry that is evicted too old to be a stub raises one", "[stubs]") {
+  StoreOptions options = forgetful();
+  options.stub_slots = 2;
+  Store store{options, self};
+  deliver(store, put_of("old", "v", hlc(1), east), at(1));
+  for (int i = 1; i <= 4; ++i) store.erase(std::to_string(i), at(10 * i));
+  for (int i = 0; i < 20; ++i) store.set("new" + std::to_string(i), "v", ttl, at(50));
+  REQUIRE_FALSE(store.peek(store.hash("old")));
+  REQUIRE(find_stamp(store.floors(), east) == hlc(1));
+}
+
+TEST_CASE("floors: none rises above a close while closed stubs can go", "[stubs]") {
+  StoreOptions options = forgetful();
+  options.stub_slots = 8;
+  Store store{options, self};
+  store.keep_unclosed(std::make_shared<Stamps>(Stamps{{east, hlc(1)}, {self, hlc(1'000)}}));
+  deliver(store, erase_of("unclosed", hlc(2), east), at(2));
+  for (int i = 1; i <= 20; ++i) store.erase(std::to_string(i), at(10 * i));
+  REQUIRE(find_stamp(store.floors(), self) > hlc(2));
+  REQUIRE(find_stamp(store.floors(), east) <= hlc(1));
+  REQUIRE(store.peek(store.hash("unclosed")));
+}
+
+TEST_CASE("offers: a tail changes only by writes above the close", "[stubs]") {
+  Store store{forgetful(), self};
+  store.keep_unclosed(std::make_shared<Stamps>(Stamps{{east, hlc(5)}}));
+  deliver(store, erase_of("last", hlc(9), east), at(9));
+  const Tail tail = store.tail(east, hlc(5));
+  deliver(store, erase_of("closed", hlc(4), east), at(9));
+  REQUIRE(store.tail(east, hlc(5)) == tail);
+  deliver(store, erase_of("unclosed", hlc(6), east), at(9));
+  REQUIRE_FALSE(store.tail(east, hlc(5)) == tail);
+}
+
 TEST_CASE("stubs: as soon as floors have risen those below are as if they had never been", "[stubs]") {
   StoreOptions options = forgetful();
   options.stub_slots = 2'000;

@@ -60,6 +60,7 @@ TEST_CASE("readers: they fence themselves once the system refuses to", "[readers
   }
   readers.reclaim_all();
   REQUIRE(freed.count() == 2);
+  readers.advance();
   REQUIRE(asked == 3);  // once more for those that read then
 }
 
