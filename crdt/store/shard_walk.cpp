@@ -39,6 +39,15 @@ bool is_wanted(Streams who, Changes which) {
   return who == Streams::writers || (which == Changes::own_and_relayed && who == Streams::relays);
 }
 
+/// Whether the write of an event may have been forgotten, and `held` be an older version of its key that came afterwards.
+/// An older write of the same origin would have been forgotten as well.
+bool may_have_gone_back(const ChangeRing::Event& event, const Origins& origins, const Meta& held) {
+  const Origins::Row& row = origins[static_cast<std::uint16_t>(event.origin)];
+  const WallMs stamped = event.stamped_by().ms();
+  if (row.floor.ms() < stamped || held.as_of > std::min(event.stamped_by(), row.floor)) return false;
+  return held.stamp.origin != row.origin || held.stamp.hlc.ms() < stamped;
+}
+
 }  // namespace
 
 /// Whether no later event before `end` is of the same entry and one for which `streams(event)` holds.
@@ -69,6 +78,7 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
       if (is_past_retention(event.stamped_by(), now)) continue;
       return Drained::lost;  // the peer catches up by its digest, which the floor is told with
     }
+    if (may_have_gone_back(event, origins_, meta_of(key, known))) return Drained::lost;
     if (!is_last_before(known, next, end, [&](const auto& last) { return is_wanted(last.who(), which); }))
       continue;
     if (bytes == 0) {

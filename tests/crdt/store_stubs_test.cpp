@@ -219,6 +219,18 @@ TEST_CASE("stubs: a link that has yet to send one that was dropped is lost, othe
   REQUIRE(drained(store, later, Changes::own_and_relayed).size() == 2);
 }
 
+TEST_CASE("stubs: a link is lost also where an older version has taken the place of a dropped one",
+          "[stubs]") {
+  StoreOptions options = forgetful();
+  options.stub_slots = 2;
+  Store store{options, self};
+  RingCursor cursor = cursor_now(store);
+  store.erase("k", at(10));
+  for (const char* const key : {"a", "b"}) store.erase(key, at(20));
+  REQUIRE(deliver(store, put_of("k", "older", hlc(5), east), at(20)) == Applied::stored);
+  REQUIRE(drained(store, cursor, Changes::own, Drained::lost).empty());
+}
+
 TEST_CASE("stubs: what is overwritten under a walk is sent by it", "[stubs]") {
   Store store{forgetful(), self};
   for (int i = 0; i < 50; ++i) {
