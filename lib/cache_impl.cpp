@@ -181,12 +181,15 @@ bool Cache::Impl::fetch(std::span<const std::string_view> keys, crdt::Ms at_most
   if (!may_fetch()) return false;
   const gossip::SteadyMs until = gossip::steady_now() + at_most;
   std::list<decltype(fetches)::Wait> waits;
+  std::vector<crdt::KeyHash> hashes;
   for (const std::string_view key : keys) {
     const crdt::KeyHash hash = store.hash(key);
     if (!store.wanted(hash, clock.now())) continue;
     waits.emplace_back(fetches, hash);
-    if (!loop.fetch(hash)) waits.pop_back();
+    hashes.push_back(hash);
   }
+  // Together: the answer to a first part may fill the peer's link, and a second part would get none.
+  for (const std::size_t taken = loop.fetch_many(hashes); waits.size() > taken;) waits.pop_back();
   bool has_come = false;
   for (auto& wait : waits) {
     const crdt::Ms left = until - gossip::steady_now();

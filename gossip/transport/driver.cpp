@@ -82,15 +82,15 @@ void Driver::ask(const std::function<void(Engine&, Now)>& question) {
   if (due) waker_->wake();
 }
 
-bool Driver::fetch(crdt::KeyHash hash) {
-  if (is_alone()) return false;
+std::size_t Driver::fetch(std::span<const crdt::KeyHash> hashes) {
+  if (is_alone()) return 0;
   {
     const crdt::Lock lock{fetch_mutex_};
-    if (to_fetch_.size() >= crdt::limits::fetches_max) return false;
-    to_fetch_.push_back(hash);
+    hashes = hashes.first(std::min(hashes.size(), crdt::limits::fetches_max - to_fetch_.size()));
+    to_fetch_.insert(to_fetch_.end(), hashes.begin(), hashes.end());
   }
-  waker_->wake();
-  return true;
+  if (!hashes.empty()) waker_->wake();
+  return hashes.size();
 }
 
 /// It may stream to the keeper, and so lose records where memory runs out.

@@ -47,7 +47,7 @@ class Driver final : private ConnectionOwner {
     waker_->wake();
   }
   [[nodiscard]] bool is_alone() const { return is_alone_.load(std::memory_order_relaxed); }
-  bool fetch(crdt::KeyHash hash);
+  std::size_t fetch(std::span<const crdt::KeyHash> hashes);
   void on_fetch_ended(std::function<void(crdt::KeyHash, bool)> notice) {
     fetch_notice_.set(std::move(notice));
   }

@@ -57,6 +57,8 @@ class Loop {
   /// Asks peers for the value of a stub, see Engine::fetch. Any thread, without waiting. False: nobody is
   /// connected, or too many are asked for already, and nothing was done.
   bool fetch(crdt::KeyHash hash);
+  /// The same for many, which are asked for together. Returns how many were taken, from the first on.
+  std::size_t fetch_many(std::span<const crdt::KeyHash> hashes);
 
   /// Calls `notice` on the loop thread for every fetch that ended, found or not. Must not throw; set it before
   /// anything is fetched.
