@@ -78,7 +78,8 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
       if (is_past_retention(event.stamped_by(), now)) continue;
       return Drained::lost;  // the peer catches up by its digest, which the floor is told with
     }
-    if (may_have_gone_back(event, origins_, meta_of(key, known))) return Drained::lost;
+    const Meta held = meta_of(key, known);
+    if (may_have_gone_back(event, origins_, held)) return Drained::lost;
     if (!is_last_before(known, next, end, [&](const auto& last) { return is_wanted(last.who(), which); }))
       continue;
     if (bytes == 0) {
@@ -87,7 +88,7 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
     }
     if (!sent.add(event.where())) continue;
     const bool is_served = known.cell && serves(*known.block(), now);
-    append({meta_of(key, known), BlockRef::share(is_served ? known.block() : nullptr)}, bytes, out);
+    append({held, BlockRef::share(is_served ? known.block() : nullptr)}, bytes, out);
   }
   drained_ = std::max(drained_, end);
   return Drained::done;
