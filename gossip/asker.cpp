@@ -62,8 +62,11 @@ void Asker::on_stopped(Now now, Link& link, const Digest& digest) {
   link.in = Link::In::unasked;
   // By its floors this node lacks more than a catch-up brings, which this node may not see: by a clock far ahead these
   // floors are over. Or this node refused the end of a resync.
-  if (link.in_stream < link.begun_stream || resyncs_with(link))
-    link.next_ask = now.steady + timing::stopped_wait;
+  const bool was_in_vain = link.in_stream < link.begun_stream || resyncs_with(link);
+  // A peer that forgets writes before it has relayed them loses its stream with each of them.
+  const bool stops_again = link.stopped_at && now.steady - *link.stopped_at < timing::stops_apart;
+  if (was_in_vain || stops_again) link.next_ask = now.steady + timing::stopped_wait;
+  link.stopped_at = now.steady;
   if (resyncs_with(link)) suspend_resync(now);
   link.begun_stream = 0;
 }

@@ -173,6 +173,7 @@ struct Link {
   // The catch-up that this node gets: asker.cpp.
   SteadyMs asked_at{};
   SteadyMs next_ask{};                   // not before
+  std::optional<SteadyMs> stopped_at;    // when the peer last stopped a stream
   std::optional<SteadyMs> behind_since;  // This node is behind the peer's floors.
   unsigned resyncs = 0;                  // with it since then
   std::optional<SteadyMs> put_off_at;    // Since then another peer is asked first.

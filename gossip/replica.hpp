@@ -22,6 +22,9 @@ class Replica {
   /// Floors that a resync is going to take over are in force at once for the records of others.
   void expect_floors(const Stamps& floors) { learn_stamps(expected_floors_, floors); }
   void forget_expected_floors() { expected_floors_.clear(); }
+  /// The highest floor above its origin's close. This node may lack older writes of that origin, which a peer that resyncs
+  /// counts as closed with the floor. So a value as of then or before proves nothing.
+  [[nodiscard]] Hlc doubt();
   /// Nothing was heard of its writes for a while.
   [[nodiscard]] bool is_silent(Now now, Origin origin) const;
 
@@ -81,6 +84,7 @@ class Replica {
   [[nodiscard]] std::optional<crdt::Outgoing> give(Now now, crdt::KeyHash hash) const;
 
  private:
+  [[nodiscard]] Stamps heard_up_to() const;
   [[nodiscard]] Ms quiet_since(Now now, Hlc closed) const;
 
   crdt::Store& store_;

@@ -75,9 +75,7 @@ void Sender::pump_walk(Now now, Link& link) {
   // than the change rings.
   while (!done && walk_looks_ < limits::slots_per_turn_max && outbox_.has_room(link, Say::data) &&
          link.held.has_room()) {
-    // A stub dropped before its origin closed over it: this node may lack older writes of that origin, and the
-    // peer is going to count them as closed with the floor. What they may have overwritten proves nothing.
-    const Hlc doubtful = resyncing ? danger(replica_.floors(), knowledge_.closed()) : Hlc{};
+    const Hlc doubtful = resyncing ? replica_.doubt() : Hlc{};
     done = store_.walk(link.walk, limits::records_frame_bytes_target, now.wall, records, doubtful);
     walk_looks_ += link.walk.looks;
     if (records.empty()) continue;

@@ -58,8 +58,12 @@ struct PeerMedian {
 /// One peer's wall clock, kept against this node's steady clock, so that no step of this node's wall time moves it.
 class PeerClock {
  public:
-  /// A message sent at `theirs` arrived now, after an unknown time on its way.
-  void heard(WallMs theirs, SteadyMs now) { narrow({apart(theirs, now), Ms::max()}); }
+  /// A message sent at `theirs` arrived now, after an unknown time on its way. If it shows the clock further ahead than
+  /// the last round trip allowed, that bound gives way: the answer may have waited while this node's steady clock stood still.
+  void heard(WallMs theirs, SteadyMs now) {
+    if (latest_) latest_->most = std::max(latest_->most, apart(theirs, now));
+    narrow({apart(theirs, now), Ms::max()});
+  }
 
   /// The same in answer to a message of ours, `round_trip` before.
   void measured(WallMs theirs, SteadyMs now, Ms round_trip) {

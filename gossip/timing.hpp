@@ -33,6 +33,7 @@ inline constexpr Ms lag_worth_offering{3'000};
 inline constexpr Ms report_wait{1'000};
 inline constexpr Ms first_ask_wait{500};
 inline constexpr Ms stopped_wait{200};  // before a peer is asked again whose catch-up ended as it began
+inline constexpr Ms stops_apart{50};    // the same wait follows a stream that stops so soon after the last
 inline constexpr Ms refusal_wait{100};  // before a refused stream is offered again; each time twice as long
 inline constexpr unsigned refusal_doublings_max = 7;
 inline constexpr unsigned resync_doublings_max = 8;

@@ -39,6 +39,17 @@ TEST_CASE("cluster: invariants hold under faults, and replicas agree soon after 
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
+  const std::uint64_t seed =
+      GENERATE(12405ull,   // A queued erase was forgotten, and an older version was sent for it.
+               13534ull,   // A sender doubted its values by the floor of its own writes.
+               44796ull,   // A node that had been frozen believed an old answer about the time.
+               49800ull);  // A stream that was lost with each write was asked for without a pause.
+  const Outcome outcome = run(Faults::swarm(seed));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+}
+
 TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[sim]") {
   const std::uint64_t seed = GENERATE(
       332367439ull,  // A write came after its node had crashed, superseded another, and was forgotten at once.

@@ -443,28 +443,31 @@ TEST_CASE("catch-up: what one brought that is not passed on is not closed for th
   CHECK(wires.get(near, "k") == "v");
 }
 
-// Swarm seed 4541: a thousand a second, for as long as the two clocks are apart.
-TEST_CASE(
-    "catch-up: one that ended as it began is asked for again after a pause, and one that got further at once",
-    "[stream]") {
-  for (const bool gets_further : {false, true}) {
+TEST_CASE("catch-up: a stream that stops is asked for at once, unless it got nowhere or stops all the time",
+          "[stream]") {
+  const auto asks_in_a_second = [](Ms each_lasts, bool gets_further) {
     Wires wires;
     auto& node = wires.add();
     auto& stranger = wires.stranger(node);
     wires.say(stranger, hello_of(wires, node));
     wires.say(stranger, Digest{.role = Role::member});
     std::uint32_t asks = 0;
-    for (int ms = 0; ms < 1'000; ++ms) {
-      wires.run(1ms);
+    for (const SteadyMs end = wires.steady + 1s; wires.steady < end; wires.run(1ms)) {
       if (!takes_ask(stranger, Ask::catch_up)) continue;
       ++asks;
       wires.say(stranger, Digest{.role = Role::member, .begins = asks, .asks = asks});
       if (gets_further) wires.say(stranger, Close{.stream = asks, .complete = true});
+      wires.run(each_lasts);
       wires.say(stranger, Digest{.ask = Ask::stopped, .role = Role::member, .asks = asks});
     }
-    CHECK(asks >= (gets_further ? 100u : 2u));
-    CHECK(asks <= (gets_further ? 1'000u : 6u));
-  }
+    CHECK(asks >= 2u);
+    return asks;
+  };
+  CHECK(asks_in_a_second(60ms, true) >= 16u);
+  // Swarm seed 4541: a thousand a second, for as long as the two clocks are apart.
+  CHECK(asks_in_a_second(60ms, false) <= 6u);
+  // Swarm seed 49800: a relay without room for stubs lost its stream with each late write.
+  CHECK(asks_in_a_second(0ms, true) <= 10u);
 }
 
 TEST_CASE("catch-up: it does not close over a stub that was dropped before its turn", "[stream]") {

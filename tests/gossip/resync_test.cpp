@@ -139,6 +139,28 @@ TEST_CASE("resync: a node that holds nothing does so at once, and gets all there
   CHECK(y.store->floors() == x.store->floors());
 }
 
+// Swarm seeds 13534, 35083, 43504, 45330 and 1083188413: the rest of the walk came as stubs.
+TEST_CASE("resync: a sender that forgets its own writes before it closes them doubts no value for that",
+          "[resync]") {
+  constexpr int values = 60;
+  Wires wires;
+  Setup large = forgetful();
+  large.store.capacity_bytes = 16 << 20;
+  auto& x = wires.add(large);
+  for (int i = 0; i < values; ++i) wires.set(x, "k" + std::to_string(i), std::string(60'000, 'x'));
+  wires.erase(x, "before");
+  auto& y = wires.add(joining({&x}, Setup{.store = {.capacity_bytes = 16 << 20, .max_ttl = hour}}));
+  REQUIRE(wires.run_until([&] { return x.stats().resyncs == 1; }));
+  REQUIRE(x.stats().values_out < values);
+  for (int i = 0; i < 20; ++i) {
+    wires.erase(x, "meanwhile");
+    wires.run(1ms);
+  }
+  wires.run(10s);
+  CHECK(streams(x, y));
+  CHECK(y.store->stats().live == values);
+}
+
 TEST_CASE("resync: two that are behind each other come together, whoever begins", "[resync]") {
   Wires wires;
   auto& x = wires.add(forgetful());
@@ -363,8 +385,7 @@ TEST_CASE("resync: one whose end was refused is asked for again after a pause, w
     wires.say(stranger,
               Digest{.floors = {{peer, Hlc::at(wires.wall(node) - Ms{1'000})}}, .role = Role::member});
     std::uint32_t asks = 0;
-    for (int ms = 0; ms < 1'000; ++ms) {
-      wires.run(1ms);
+    for (const SteadyMs end = wires.steady + 1s; wires.steady < end; wires.run(1ms)) {
       if (!takes_ask(stranger, Ask::resync)) continue;
       ++asks;
       wires.say(stranger, Digest{.role = Role::member, .begins = asks, .asks = asks});
@@ -372,6 +393,7 @@ TEST_CASE("resync: one whose end was refused is asked for again after a pause, w
         wires.say(stranger, Records{.stream = asks, .resync = true, .mark = make_mark(peer, {.heads = {1}})});
       const Hlc ahead = Hlc::at(wires.wall(node) + Ms{10'000});
       wires.say(stranger, Close{.stream = asks, .complete = true, .resync = true, .floors = {{peer, ahead}}});
+      wires.run(60ms);  // Stops that follow each other more closely have a pause of their own.
       wires.say(stranger, Digest{.ask = Ask::stopped, .role = Role::member, .asks = asks});
     }
     INFO("with a mark: " << has_mark);

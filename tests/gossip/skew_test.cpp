@@ -60,6 +60,23 @@ TEST_CASE("skew: a message bounds an offset by the time it took", "[skew]") {
   CHECK(offset_of(ours + Ms{500}, ours, Ms{40}).middle() == Ms{520});
 }
 
+// Swarm seed 44796: a node was frozen for ten seconds, and then read an answer from the middle of that time.
+TEST_CASE("skew: a round trip vouches for no time that a later message excludes", "[skew]") {
+  const SteadyMs now{1'000s};
+  const WallMs ours{2'000s};
+  PeerClock clock;
+  const auto vouches_for = [&](Ms ahead) {
+    return peer_median({clock.offset(now, ours).value()}).vouches_for(ahead, 250ms);
+  };
+  clock.measured(ours + 5s, now, 40ms);
+  clock.heard(ours + 1s, now);  // It may just have been slow.
+  CHECK(vouches_for(5s));
+  clock.heard(ours + 10s, now);
+  CHECK_FALSE(vouches_for(5s));
+  clock.measured(ours + 10s, now, 40ms);
+  CHECK(vouches_for(10s));
+}
+
 TEST_CASE("skew: the median is one clock's among many, and says nothing against one other", "[skew]") {
   CHECK(median_offset({}) == exactly(0));
   CHECK(median_offset({exactly(500)}) == Offset{Ms{0}, Ms{500}});
