@@ -132,7 +132,8 @@ void Shard::retire(Block* block) {
 /// For which the table of stubs is prepared.
 void Shard::add_stub(const StubTable::Spot& spot, const Stub& stub) {
   stubs_.put(spot, stub);
-  count_stub(stub);
+  oldest_ = stubs() == 1 ? stub.stamp : std::min(oldest_, stub.stamp);
+  met_oldest_ = std::min(met_oldest_, stub.stamp);
   counter_max_ = std::max(counter_max_, stub.stamp.counter());
   Origins::Row& row = origins_[stub.origin];
   ++row.held;
@@ -143,7 +144,6 @@ void Shard::add_stub(const StubTable::Spot& spot, const Stub& stub) {
 
 [[gnu::noinline]] void Shard::erase_stub(const StubTable::Spot& spot, const Stub& stub) {
   stubs_.erase(spot);
-  uncount_stub(stub);
   --origins_[stub.origin].held;
   has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
 }
@@ -203,7 +203,6 @@ void Shard::note_came(const Stub& write, Streams who) {
   }
   if (known.cell) drop_entry(known.cell, stub.place);
   if (known.stub) {
-    uncount_stub(*known.stub);
     --origins_[known.stub->origin].held;
     if (!joins_stubs) stubs_.erase(spot);
   }
@@ -306,9 +305,7 @@ void Shard::forget_everything() {
   forget_confirmed();
   closed_.reset();
   has_stubs_.store(false, std::memory_order_relaxed);
-  ages_ = {};
-  unclosed_ = 0;
-  threshold_ = sifted_up_to_ = dropped_floor_ = risen_ = {};
+  threshold_ = dropped_floor_ = risen_ = {};
   counter_max_ = 0;
   is_sifted_ = true;
   clear_.reset();
@@ -386,11 +383,10 @@ std::string_view Shard::check() const {
   if (dropped != dropped_bytes_) return "the bytes of tables that were dropped";
   if (!stubs_.is_sound()) return "the table of stubs";
   stubs_.visit({}, [&](const Stub& stub) {
-    is_sound = is_sound && stub.stamp <= origins_[stub.origin].newest_stub;
+    is_sound = is_sound && stub.stamp >= oldest_ && stub.stamp <= origins_[stub.origin].newest_stub;
     ++held[stub.origin];
   });
-  if (!is_sound) return "a stub that is later than its origin's newest";
-  if (stubs_.size() != ages_.size() + unclosed_) return "the number of stubs";
+  if (!is_sound) return "a stub that is earlier than the oldest, or later than its origin's newest";
   if (clear_) ++held[clear_->origin];
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (held[i] != origins_.rows()[i].held) return "what is held of an origin";

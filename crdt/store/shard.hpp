@@ -18,7 +18,6 @@
 #include "crdt/store/load.hpp"
 #include "crdt/store/origins.hpp"
 #include "crdt/store/walk.hpp"
-#include "crdt/stubs/stamp_histogram.hpp"
 #include "crdt/stubs/stub_table.hpp"
 #include "crdt/table/index.hpp"
 #include "crdt/worth.hpp"
@@ -207,8 +206,8 @@ class Shard {
   Hlc trim_stubs(WallMs now, std::size_t added = 1) {
     return is_sifted_ && !has_too_many_stubs() && risen_.is_zero() ? Hlc{} : trim_too_many(now, added);
   }
-  /// Whether `trim_stubs` would find something to do.
-  [[nodiscard]] bool may_trim_stubs(WallMs now) const;
+  /// Whether all buckets have lost the stubs that are forgotten.
+  [[nodiscard]] bool is_sifted() const { return is_sifted_; }
   /// Bytes in use at `now` beyond those of an empty shard if all values but that of `spare` went, at most: young
   /// stubs stay, the others stay within their budget.
   [[nodiscard]] std::size_t bytes_without_values(const Block* spare, WallMs now) const;
@@ -238,7 +237,7 @@ class Shard {
   [[nodiscard]] std::size_t bytes_in_arena() const;
   [[nodiscard]] std::size_t stubs() const { return stubs_.size(); }
   /// No stub is older but for unclosed ones; zero: there is none.
-  [[nodiscard]] Hlc oldest_stub() const { return ages_.begin_of_oldest(); }
+  [[nodiscard]] Hlc oldest_stub() const { return stubs() == 0 ? Hlc{} : std::max(oldest_, threshold_); }
   [[nodiscard]] const Origins& origins() const { return origins_; }
   static constexpr std::size_t write_lines = 3;
 
@@ -306,12 +305,10 @@ class Shard {
   [[nodiscard]] bool is_forgotten(const Stub& stub) const {
     return stub.stamp <= threshold_ && stub.stamp <= origins_[stub.origin].kept_above;
   }
-  [[nodiscard]] bool are_mostly_unclosed() const;
+  [[nodiscard]] Hlc closed_of(Origin origin) const {
+    return closed_ ? find_stamp(*closed_, origin) : Hlc{~std::uint64_t{0}};
+  }
   void begin_sifting();
-  [[nodiscard]] bool has_age(const Stub& stub) const;
-  void count_stub(const Stub& stub);
-  void count_unclosed(const Stub& stub);
-  void uncount_stub(const Stub& stub);
   [[nodiscard]] bool is_past_retention(Hlc stamp, WallMs now) const {
     return stamp.ms() + options_.retention <= now;
   }
@@ -332,7 +329,7 @@ class Shard {
   void raise_threshold(Hlc to);
   Hlc trim_too_many(WallMs now, std::size_t added);
   void sift_next(WallMs now);
-  [[nodiscard]] Hlc next_threshold(WallMs now, bool presses) const;
+  bool forget_oldest(Hlc at_most);
   [[nodiscard]] Hlc end_of_stubs(WallMs ms) const;
   template <typename Live>
   std::size_t advance_hand(const Block* spare, WallMs now, Live live);
@@ -387,18 +384,16 @@ class Shard {
 
   // Invariant: a key has an entry, or a stub, or neither.
   StubTable stubs_;
-  StampHistogram ages_;                     // of those in it that may be forgotten
-  std::uint16_t counter_max_ = 0;           // No stub has a stamp with a higher one.
-  std::shared_ptr<const Stamps> closed_;    // null: no stub is kept for being unclosed
-  std::size_t unclosed_ = 0;                // stubs that are
-  Hlc oldest_unclosed_{~std::uint64_t{0}};  // None of those is stamped earlier.
-  Hlc threshold_;          // Stubs stamped up to here are forgotten, and the floors say so, but for those.
-  Hlc sifted_up_to_;       // All buckets have lost those up to here.
-  Place sifted_{};         // The buckets before this place have lost those up to the threshold,
-  bool is_sifted_ = true;  // or all have.
-  Hlc risen_;              // The highest floor that rose since `trim_stubs` told of it.
-  Hlc dropped_floor_;      // of origins whose number was freed early
-  std::size_t round_ = 0;  // Groups that the hand has swept of this round.
+  std::uint16_t counter_max_ = 0;         // No stub has a stamp with a higher one.
+  Hlc oldest_;                            // No stub is stamped earlier,
+  Hlc met_oldest_;                        // nor one that came or was kept since the sifting began.
+  std::shared_ptr<const Stamps> closed_;  // null: no stub is kept for being unclosed
+  Hlc threshold_;   // Stubs stamped up to here are forgotten, but for unclosed ones, and the floors say so.
+  Place sifted_{};  // The buckets before this place have lost those up to the threshold,
+  bool is_sifted_ = true;      // or all have.
+  Hlc risen_;                  // The highest floor that rose since `trim_stubs` told of it.
+  Hlc dropped_floor_;          // of origins whose number was freed early
+  std::size_t round_ = 0;      // Groups that the hand has swept of this round.
   std::optional<Stub> clear_;  // the register of the last clear, which is never forgotten before its time
 
   std::vector<Dropped> dropped_;

@@ -30,7 +30,9 @@ constexpr unsigned share_memory_bits = 9;
 constexpr std::size_t stubs_few = 64;
 /// So large a part of the stubs is forgotten at once: their buckets are then gone through for more than one of each.
 constexpr std::size_t forgotten_share = 8;
-/// A sifted bucket loses that share of its rows, which is more than so many.
+/// Where there are many stubs, they may outlive their retention by such a part of it. The sweep rests for as long.
+constexpr int overdue_share = 256;
+/// A sifted bucket loses `forgotten_share` of its rows, which is more than so many.
 constexpr std::size_t added_per_bucket_sifted = 4;
 
 }  // namespace
@@ -158,9 +160,8 @@ bool Shard::sweep(WallMs now, std::size_t looks) {
   for (std::size_t i = 0; i < groups && now >= due_; ++i)
     advance_hand(nullptr, now, [](const Index::Cell&) {});
   round_ += groups;
-  const Hlc oldest =
-      ages_.size() == 0 ? oldest_unclosed_ : std::min(Hlc::end_of(ages_.end_of_first(1)), oldest_unclosed_);
-  if (is_sifted_ && stubs_.size() != 0 && is_past_retention(oldest, now)) begin_sifting();
+  const Ms overdue = stubs() > StubBucket::rows_max ? options_.retention / overdue_share : Ms{0};
+  if (is_sifted_ && stubs() != 0 && is_past_retention(oldest_, now - overdue)) begin_sifting();
   if (!is_sifted_) sift_next(now);
   if (round_ < index_.groups()) return false;
   round_ = 0;
@@ -177,17 +178,28 @@ void Shard::forget_origins_past(WallMs now) {
   }
 }
 
-bool Shard::may_trim_stubs(WallMs now) const {
-  return !is_sifted_ || (has_too_many_stubs() && stubs_.size() != 0 &&
-                         (are_mostly_unclosed() || next_threshold(now, false) > threshold_));
-}
-
-/// These may take up half of the room for stubs.
-bool Shard::are_mostly_unclosed() const { return closed_ && 2 * unclosed_ >= stubs_.size(); }
-
-Hlc Shard::next_threshold(WallMs now, bool presses) const {
-  const WallMs enough = ages_.end_of_first(std::max<std::size_t>(ages_.size() / forgotten_share, 1));
-  return end_of_stubs(presses ? enough : std::min(enough, now - options_.stubs.age_min));
+/// Raises the threshold over the oldest stubs, whose age a sample tells. False: that would forget none.
+bool Shard::forget_oldest(Hlc at_most) {
+  std::array<Hlc, StubTable::sample_max> stamps;
+  std::size_t count = 0;
+  bool are_closed_since = false;
+  const std::size_t sampled = stubs_.sample([&](const Stub& stub) {
+    const bool was_kept = stub.stamp <= threshold_;
+    if (was_kept && stub.stamp > closed_of(origins_[stub.origin].origin)) return;
+    are_closed_since = are_closed_since || was_kept;
+    stamps[count++] = stub.stamp;
+  });
+  if (2 * count <= sampled) {  // Unclosed stubs may take up half of the room.
+    closed_.reset();
+    raise_threshold(threshold_);
+    return true;
+  }
+  Hlc* const last = stamps.data() + std::max<std::size_t>(count / forgotten_share, 1) - 1;
+  std::nth_element(stamps.data(), last, stamps.data() + count);
+  const Hlc to = std::min(end_of_stubs(last->ms()), at_most);
+  if (to <= threshold_ && !are_closed_since) return false;
+  raise_threshold(std::max(to, threshold_));
+  return true;
 }
 
 /// No stub of that millisecond or before is stamped later. No higher than need be: floors lift clocks.
@@ -203,7 +215,7 @@ void Shard::raise_floor(Origins::Row& row, Hlc to) {
 /// node would lack writes in the eyes of all others and in its own.
 void Shard::raise_threshold(Hlc to) {
   for (Origins::Row& row : origins_.rows()) {
-    row.kept_above = closed_ ? find_stamp(*closed_, row.origin) : Hlc{~std::uint64_t{0}};
+    row.kept_above = closed_of(row.origin);
     const Hlc up_to = std::min(to, row.kept_above);
     if (row.oldest_stub > up_to) continue;
     raise_floor(row, std::min(up_to, row.newest_stub));
@@ -216,45 +228,25 @@ void Shard::raise_threshold(Hlc to) {
 void Shard::begin_sifting() {
   sifted_ = Place{};
   is_sifted_ = false;
-  oldest_unclosed_ = Hlc{~std::uint64_t{0}};
-}
-
-/// Whether a stub counts among the ages, and not among those that are kept for being unclosed.
-bool Shard::has_age(const Stub& stub) const {
-  return stub.stamp > threshold_ || (stub.stamp > sifted_up_to_ && stub.place >= sifted_);
-}
-
-void Shard::count_stub(const Stub& stub) {
-  if (has_age(stub)) return ages_.add(stub.stamp);
-  count_unclosed(stub);
-}
-
-void Shard::count_unclosed(const Stub& stub) {
-  ++unclosed_;
-  oldest_unclosed_ = std::min(oldest_unclosed_, stub.stamp);
-}
-
-void Shard::uncount_stub(const Stub& stub) {
-  if (has_age(stub)) return ages_.remove(stub.stamp);
-  --unclosed_;
+  met_oldest_ = Hlc{~std::uint64_t{0}};
 }
 
 void Shard::sift_next(WallMs now) {
+  const auto keep = [&](Hlc stamp) {
+    met_oldest_ = std::min(met_oldest_, stamp);
+    return false;
+  };
   sifted_ = stubs_.sift(
-      sifted_, [&](Hlc stamp) { return stamp <= threshold_ || is_past_retention(stamp, now); },
+      sifted_, [&](Hlc stamp) { return stamp <= threshold_ || is_past_retention(stamp, now) || keep(stamp); },
       [&](const Stub& stub) {
         const bool is_dropped = is_forgotten(stub);
-        uncount_stub(stub);
-        if (!is_dropped && !is_past_retention(stub.stamp, now)) {
-          count_unclosed(stub);
-          return false;
-        }
+        if (!is_dropped && !is_past_retention(stub.stamp, now)) return keep(stub.stamp);
         if (is_dropped) ++stubs_dropped;
         --origins_[stub.origin].held;
         return true;
       });
   is_sifted_ = sifted_ == Place{};
-  if (is_sifted_) sifted_up_to_ = threshold_;
+  if (is_sifted_) oldest_ = met_oldest_;
   has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
 }
 
@@ -268,24 +260,23 @@ void Shard::sift_next(WallMs now) {
       continue;
     }
     if (!is_over || stubs_.size() == 0) break;
-    if (are_mostly_unclosed()) {
-      closed_.reset();
-      raise_threshold(threshold_);
-      continue;
-    }
-    const Hlc to = next_threshold(now, presses);
-    if (to <= threshold_) break;
-    raise_threshold(to);
+    const bool spares_young = !presses && options_.stubs.age_min > Ms{0};
+    const Hlc at_most = spares_young ? end_of_stubs(now - options_.stubs.age_min) : Hlc{~std::uint64_t{0}};
+    if (at_most <= threshold_ || !forget_oldest(at_most)) break;
   }
   return std::exchange(risen_, {});
 }
 
 std::size_t Shard::bytes_without_values(const Block* spare, WallMs now) const {
   const std::size_t live_ones = live() - (spare != nullptr ? 1 : 0);
-  // Any entry may have been written just now.
-  const bool has_young = options_.stubs.age_min > Ms{0};
-  const std::size_t young =
-      has_young ? (ages_.after(now - options_.stubs.age_min) + live_ones) * StubBudget::bytes_at_most : 0;
+  std::size_t young = 0;
+  if (options_.stubs.age_min > Ms{0}) {
+    std::size_t met = 0;
+    const std::size_t sampled =
+        stubs_.sample([&](const Stub& stub) { met += stub.stamp.ms() >= now - options_.stubs.age_min; });
+    // Any entry may have been written just now.
+    young = (stubs_.size() * met / std::max<std::size_t>(sampled, 1) + live_ones) * StubBudget::bytes_at_most;
+  }
   const std::size_t all = stubs_.bytes() + live_ones * StubBudget::bytes_at_most;
   const std::size_t stubs =
       std::min(all, std::max(std::min(young, options_.stubs.bytes_hard), options_.stubs.kept()));

@@ -233,7 +233,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
       Hold shard{*this, sweep_shard_};
       const bool is_swept = shard->sweep(now, step);
       note_floor(shard->trim_stubs(now, step));
-      done = is_swept && !shard->may_trim_stubs(now) ? done + 1 : 0;
+      done = is_swept && shard->is_sifted() ? done + 1 : 0;
       debt = shard.publish();
     }
     // The stubs of what expired may take more room than that did.

@@ -62,6 +62,18 @@ class StubTable {
     }
   }
 
+  /// Calls `visit(stub)` for the first `sample_max` stubs or fewer, and returns their number. It takes whole buckets: places
+  /// are random, so these are a uniform sample.
+  template <typename Visit>
+  std::size_t sample(Visit visit) const {
+    std::size_t count = 0;
+    for (std::size_t b = 0; b < buckets_.size() && count + buckets_[b].size() <= sample_max; ++b) {
+      for (std::size_t row = 0; row < buckets_[b].size(); ++row, ++count) visit(buckets_[b].at(row));
+    }
+    return count;
+  }
+  static constexpr std::size_t sample_max = 2 * StubBucket::rows_max;
+
   /// Erases the stubs of one bucket, that of `from`, for which `may_go(stamp)` holds, and then `goes(stub)`. Returns the end
   /// of that bucket.
   template <typename MayGo, typename Goes>

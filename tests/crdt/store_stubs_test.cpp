@@ -185,6 +185,39 @@ TEST_CASE("stubs: over the budget the oldest goes first", "[stubs]") {
   REQUIRE(store.stats().horizon == at(4));
 }
 
+TEST_CASE("stubs: an eighth goes at a time, also in a burst after a quiet day", "[stubs]") {
+  constexpr int day = 86'400'000;
+  Store store{{.capacity_bytes = 256 << 10, .max_ttl = Ms{2 * day}, .shards = 1}, self};
+  for (int ms = 0; ms < day; ms += day / 100) store.erase("quiet " + std::to_string(ms), at(ms));
+  std::size_t most = 0;
+  for (int i = 0; i < 30'000; ++i) {
+    store.erase(std::to_string(i), at(day + i / 10));
+    const std::size_t stubs = store.stats().stubs;
+    most = std::max(most, stubs);
+    if (stubs < most * 2 / 3) FAIL(stubs << " of " << most << " are left after " << i);
+  }
+  CHECK(store.stats().stubs_dropped > 10'000);
+  CHECK(store.check() == "");
+}
+
+TEST_CASE("stubs: those that were closed since go before those that are still unclosed", "[stubs]") {
+  constexpr Origin dead{2};
+  StoreOptions options = forgetful();
+  options.stub_slots = 10;
+  Store store{options, self};
+  const auto close_east = [&](Hlc up_to) {
+    store.keep_unclosed(std::make_shared<Stamps>(Stamps{{east, up_to}, {self, hlc(1'000)}}));
+  };
+  close_east(hlc(0));
+  deliver(store, erase_of("last words", hlc(1), dead), at(1));
+  for (int i = 0; i < 4; ++i) deliver(store, erase_of("cut off " + std::to_string(i), hlc(2), east), at(2));
+  for (int i = 0; i < 6; ++i) store.erase(std::to_string(i), at(10 + i));
+  REQUIRE(store.floors() == Stamps{{self, hlc(10)}});
+  close_east(hlc(2));
+  deliver(store, erase_of("more last words", hlc(3), dead), at(20));
+  CHECK(store.floors() == Stamps{{east, hlc(2)}, {self, hlc(10)}});
+}
+
 TEST_CASE("stubs: changes that a link has yet to send are sent, in the newest version", "[stubs]") {
   Store store{forgetful(), self};
   RingCursor cursor = cursor_now(store);

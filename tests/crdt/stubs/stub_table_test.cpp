@@ -3,7 +3,6 @@
 #include <map>
 #include <set>
 
-#include "crdt/stubs/stamp_histogram.hpp"
 #include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
 
@@ -174,40 +173,6 @@ TEST_CASE("stub table: a stub takes few bytes", "[stubs]") {
   }
   REQUIRE(table.size() == most);
   CHECK(table.bytes() / table.size() <= 18);
-}
-
-TEST_CASE("stamp histogram: tells a time up to which so many are stamped", "[stubs]") {
-  for (std::uint64_t seed = 0; seed < 50; ++seed) {
-    INFO("seed " << seed);
-    Random random{seed};
-    StampHistogram histogram;
-    std::multiset<Hlc> model;
-    std::int64_t now = 0;
-    for (int step = 0; step < 3'000; ++step) {
-      now += static_cast<std::int64_t>(random.below(std::uint64_t{1} << random.below(8)));
-      if (!model.empty() && random.one_in(3)) {
-        const auto it = random.one_in(2) ? model.begin() : std::prev(model.end());
-        histogram.remove(*it);
-        model.erase(it);
-      } else {
-        const Hlc stamp = hlc(now - static_cast<std::int64_t>(random.below(1 << random.below(16))));
-        histogram.add(stamp);
-        model.insert(stamp);
-      }
-      REQUIRE(histogram.size() == model.size());
-      if (model.empty()) {
-        REQUIRE(histogram.begin_of_oldest().is_zero());
-        continue;
-      }
-      REQUIRE(histogram.begin_of_oldest() <= *model.begin());
-      const std::size_t count = 1 + random.below(model.size());
-      const Hlc end = Hlc::end_of(histogram.end_of_first(count));
-      REQUIRE(std::distance(model.begin(), model.upper_bound(end)) >= static_cast<std::ptrdiff_t>(count));
-      const Hlc since = hlc(now - static_cast<std::int64_t>(random.below(1 << random.below(16))));
-      REQUIRE(histogram.after(since.ms()) >=
-              static_cast<std::size_t>(std::distance(model.lower_bound(since), model.end())));
-    }
-  }
 }
 
 }  // namespace
