@@ -55,10 +55,10 @@ std::span<std::byte> AddressRange::whole_pages(std::span<std::byte> bytes, std::
 
 std::size_t AddressRange::system_page() noexcept { return static_cast<std::size_t>(sysconf(_SC_PAGESIZE)); }
 
-void* map_pages(std::size_t bytes) noexcept {
-  // All of it is written at once: asking for it at once spares a fault for each page.
+void* map_pages(std::size_t bytes, Pages pages) noexcept {
+  const int when = pages == Pages::at_once ? MAP_POPULATE : 0;
   void* const memory =
-      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | when, -1, 0);
   return memory == MAP_FAILED ? nullptr : memory;
 }
 

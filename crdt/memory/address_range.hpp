@@ -37,8 +37,10 @@ class AddressRange {
   std::byte* const begin_;
 };
 
+/// When the system provides pages. At once spares a fault for each.
+enum class Pages : bool { on_demand, at_once };
 /// Pages outside of any range, for something large. Null: the system gives no more, or counts too many pieces.
-[[nodiscard]] void* map_pages(std::size_t bytes) noexcept;
+[[nodiscard]] void* map_pages(std::size_t bytes, Pages pages = Pages::at_once) noexcept;
 void unmap_pages(void* memory, std::size_t bytes) noexcept;
 
 }  // namespace geolru::crdt

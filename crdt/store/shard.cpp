@@ -86,15 +86,19 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
   return ring_.push(place, stamp, origin, who);
 }
 
-[[gnu::noinline]] void Shard::rebuild_index(std::size_t groups) {
+/// One step of it; or all of it during a resync, whose confirmations go by the numbers of cells.
+[[gnu::noinline]] void Shard::rebuild_index() {
+  const std::size_t groups = index_.groups_wanted();
   const Place hand = index_.begin_of(hand_);
   std::vector<Confirming> confirmed;
   if (!confirmed_.empty()) confirmed.resize(Index::cells_of(groups));
   std::unique_ptr<Index::Table> outgrown = index_.rebuild(
-      groups, [&](const Block& block) { return place_of(block); },
+      groups, confirmed_.empty() ? Index::groups_per_step : index_.groups(),
+      [&](const Block& block) { return place_of(block); },
       [&](std::size_t from, std::size_t to) {
         if (!confirmed_.empty()) confirmed[to] = confirmed_[from];
       });
+  if (!outgrown) return;
   confirmed_ = std::move(confirmed);
   leave_table();
   hand_ = index_.home_of(hand);  // The groups behind it have just lost their oldest entries.
@@ -102,9 +106,9 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
 }
 
 void Shard::shrink_index() noexcept {
-  if (!index_.is_sparse()) return;
+  if (!index_.is_sparse() && !index_.is_rebuilding()) return;
   try {
-    rebuild_index(index_.groups_if_shrunk());
+    rebuild_index();
   } catch (const std::bad_alloc&) {
     // It stays as large as it is, until the next call.
   }
@@ -171,7 +175,7 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
     put_stub(write, meta.hash, known, arrival.streams);
     return nullptr;
   }
-  if (!known.cell && index_.is_full()) rebuild_index(index_.groups_if_grown());
+  if (!known.cell && (index_.is_full() || index_.is_rebuilding())) rebuild_index();
   // Nothing fails from here on.
   note_came(write, arrival.streams);
   Use before = known.cell ? known.block()->use() : Use{};
@@ -223,7 +227,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
   if (known.cell) {
     Block* const old = known.block();
     if (!confirmed_.empty()) confirmed_[index_.number_of(known.cell)] = {};
-    Index::replace(known.cell, put);
+    index_.replace(known.cell, write.place, put);
     --origins_[old->origin()].held;
     retire(old);
   } else {
@@ -235,7 +239,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
 
 Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, bool is_missed,
                      const Arrival& arrival) {
-  if (index_.is_full()) rebuild_index(index_.groups_if_grown());
+  if (index_.is_full() || index_.is_rebuilding()) rebuild_index();
   Stub write = *known.stub;
   if (is_missed) write.provenance = Provenance::fetched;
   write.arrived_after = CoarseMs{arrival.at - write.stamp.ms()};

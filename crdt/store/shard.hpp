@@ -187,7 +187,7 @@ class Shard {
   /// `spare`. False if there is none.
   bool evict(const Block* spare, MayGo which, WallMs now);
   [[nodiscard]] std::size_t live() const { return index_.size(); }
-  /// Gives memory of the index back where many entries went.
+  /// Gives memory of the index back where many entries went, and goes on with a rebuild.
   void shrink_index() noexcept;
   /// A round of compaction has begun.
   void start_moving() { groups_to_move_.store(index_.groups(), std::memory_order_relaxed); }
@@ -312,7 +312,7 @@ class Shard {
   [[nodiscard]] bool is_past_retention(Hlc stamp, WallMs now) const {
     return stamp.ms() + options_.retention <= now;
   }
-  void rebuild_index(std::size_t groups);
+  void rebuild_index();
   void leave_table();
   void retire_table(std::unique_ptr<Index::Table> left);
   void note_came(const Stub& write, Streams who);

@@ -82,7 +82,7 @@ std::size_t Shard::move(const Index::Cell& cell) {
   Block* const from = cell.block();
   const std::size_t bytes = from->footprint();
   if (Block* const moved = from->make_moved(arena_)) {
-    Index::replace(cell, moved);
+    index_.replace(cell, place_of(*moved), moved);
     block_bytes_ += moved->footprint();
     retire(from);
   } else {

@@ -1,31 +1,25 @@
 // crdt/table/index.cpp – see index.hpp.
 #include "crdt/table/index.hpp"
 
-#include <memory>
 #include <new>
 
+#include "crdt/check.hpp"
 #include "crdt/memory/address_range.hpp"
 
 namespace geolru::crdt {
 
 Index::Group* Index::Table::make_groups(std::size_t count) {
   const std::size_t bytes = count * sizeof(Group);
-  void* const memory =
-      bytes >= mapped_bytes_min ? map_pages(bytes) : ::operator new (bytes, std::align_val_t{alignof(Group)});
+  if (bytes < mapped_bytes_min) return new Group[count];
+  // New pages are zero, as empty groups are. Those of a large table come with the steps that fill it.
+  void* const memory = map_pages(bytes, count <= 2 * groups_per_step ? Pages::at_once : Pages::on_demand);
   if (memory == nullptr) throw std::bad_alloc{};
-  auto* const groups = static_cast<Group*>(memory);
-  std::uninitialized_value_construct_n(groups, count);
-  return groups;
+  return static_cast<Group*>(memory);
 }
 
 Index::Table::~Table() {
-  std::destroy_n(groups, count);
   const std::size_t bytes = count * sizeof(Group);
-  if (bytes >= mapped_bytes_min) {
-    unmap_pages(groups, bytes);
-  } else {
-    ::operator delete (groups, std::align_val_t{alignof(Group)});
-  }
+  bytes < mapped_bytes_min ? delete[] groups : unmap_pages(groups, bytes);
 }
 
 Index::Cell Index::put(Table& table, std::size_t home, std::uint64_t tag, std::uint64_t link) {
@@ -43,9 +37,20 @@ Index::Cell Index::put(Table& table, std::size_t home, std::uint64_t tag, std::u
   }
 }
 
+[[gnu::noinline]] Index::Cell Index::copy_of(const Cell& cell, Place place) const {
+  const Cell copy = find_in(*next_, place, [&](const Block& block) { return &block == cell.block(); });
+  GEOLRU_CHECK(copy);
+  return copy;
+}
+
 void Index::erase(const Cell& cell, Place place) {
+  GEOLRU_CHECK(size_ != 0 && cell.block() != nullptr);
   --size_;
-  Table& t = table();
+  if (is_copied(cell)) erase_from(*next_, copy_of(cell, place), place);
+  erase_from(table(), cell, place);
+}
+
+void Index::erase_from(Table& t, const Cell& cell, Place place) {
   const std::size_t number = number_in(t, cell);
   Group& group = t.groups[number / group_cells];
   cell.link_->store(0, std::memory_order_release);

@@ -4,12 +4,14 @@
 // reader knows of a miss without a lock. Entries never move within a table.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "crdt/memory/block.hpp"
@@ -129,37 +131,36 @@ class Index {
   /// The cell of the entry for whose block `matches(block)` holds among those at such places; or none.
   template <typename Matches>
   [[nodiscard]] Cell find(Place place, Matches matches) const {
-    Table& t = table();
-    const std::size_t from = home(place, t.count);
-    std::size_t i = from;
-    do {
-      Group& group = t.groups[i];
-      const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
-      for (std::uint64_t alike = cells_alike(tags, place); alike != 0; alike &= alike - 1) {
-        const Cell cell{group, cell_at(alike)};
-        if (matches(*cell.block())) return cell;
-      }
-      if (passed_by(tags) == 0) return {};
-      i = next(i, t.count);
-    } while (i != from);
-    return {};
+    return find_in(table(), place, matches);
   }
 
   /// Whether one more entry would make it grow.
   [[nodiscard]] bool is_full() const { return (size_ + 1) * 5 > cells() * 4; }
   /// Whether it is much too large for what it holds, as after many entries went.
   [[nodiscard]] bool is_sparse() const { return groups() > groups_kept && size_ * 5 < cells(); }
-  /// So many groups it has after one more entry made it grow, or when it is not to be sparse any more.
-  [[nodiscard]] std::size_t groups_if_grown() const { return groups() + groups() / 4 + 1; }
-  [[nodiscard]] std::size_t groups_if_shrunk() const { return size_ * 2 / group_cells + groups_min; }
-  /// A table of so many groups for the same entries, of whose blocks `place_of(block)` gives the places; `moved(from, to)`
-  /// hears the numbers of their cells. Returns the one before: to be freed when nobody reads it any more. Throws std::bad_alloc, changing
-  /// nothing.
+  /// Whether a rebuild has begun and not ended.
+  [[nodiscard]] bool is_rebuilding() const { return next_ != nullptr; }
+  /// Groups of a table that is neither full nor sparse, with room for an entry at each step of its rebuild.
+  [[nodiscard]] std::size_t groups_wanted() const {
+    if (is_sparse()) return size_ * 2 / group_cells + groups_min + groups() / groups_per_step;
+    return is_full() ? groups() + groups() / 4 + 1 : groups();
+  }
+  static constexpr std::size_t groups_per_step = 2'048;
+  /// Copies the next `step` groups into a table of `wanted` groups; a step over all groups begins anew. Everybody goes on
+  /// using the present table, and changes of copied groups are made in both. `place_of(block)` gives the places;
+  /// `moved(from, to)` hears the numbers of the cells. The last step returns the table before, to be freed when nobody reads
+  /// it any more; others return null. Throws std::bad_alloc, changing nothing.
   template <typename PlaceOf, typename Moved>
-  [[nodiscard]] std::unique_ptr<Table> rebuild(std::size_t count, PlaceOf place_of, Moved moved) {
+  [[nodiscard]] std::unique_ptr<Table> rebuild(std::size_t wanted, std::size_t step, PlaceOf place_of,
+                                               Moved moved) {
     Table& old = table();
-    auto grown = std::make_unique<Table>(count);
-    for (std::size_t i = 0; i < old.count; ++i) {
+    if (!next_ || step >= old.count) {
+      next_ = std::make_unique<Table>(wanted);
+      copied_ = 0;
+    }
+    const std::size_t count = next_->count;
+    const std::size_t end = std::min(copied_ + step, old.count);
+    for (std::size_t i = std::exchange(copied_, end); i < end; ++i) {
       Group& group = old.groups[i];
       if (count > groups_told_apart && i + prefetched_groups < old.count)
         prefetch_blocks(old.groups[i + prefetched_groups]);
@@ -171,30 +172,32 @@ class Index {
         std::size_t to = home(Place{first}, count);
         if (to != home(Place{first | ((std::uint64_t{1} << tag_shift) - 1)}, count))
           to = home(place_of(*group.block(at)), count);
-        moved(cells_of(i) + at, number_in(*grown, put(*grown, to, tag, link)));
+        moved(cells_of(i) + at, number_in(*next_, put(*next_, to, tag, link)));
       }
     }
-    return std::unique_ptr<Table>{table_.exchange(grown.release(), std::memory_order_acq_rel)};
+    if (end < old.count) return nullptr;
+    return std::unique_ptr<Table>{table_.exchange(next_.release(), std::memory_order_acq_rel)};
   }
 
   /// A small table for no entries. Returns the one so far, like `rebuild`.
   [[nodiscard]] std::unique_ptr<Table> clear() {
     auto empty = std::make_unique<Table>(groups_min);
     size_ = 0;
+    next_.reset();
     return std::unique_ptr<Table>{table_.exchange(empty.release(), std::memory_order_acq_rel)};
   }
 
-  /// Adds an entry that is not there yet, to an index that is not full.
+  /// Adds an entry that is not there yet. An index that is full or rebuilding takes a step of its rebuild first.
   Cell insert(Place place, Block* block) {
     ++size_;
-    const std::uint64_t high = static_cast<std::uint64_t>(place) & ~address_mask;
-    return put(table(), home_of(place), tag_of(place), high | address_of(block));
+    const Cell cell = put(table(), home_of(place), tag_of(place), link_to(block, place));
+    if (is_copied(cell)) put(*next_, home(place, next_->count), tag_of(place), link_to(block, place));
+    return cell;
   }
   /// Shows readers another block of the same key, or hash.
-  static void replace(const Cell& cell, Block* block) {
-    std::atomic<std::uint64_t>& link = *cell.link_;
-    link.store((link.load(std::memory_order_relaxed) & ~address_mask) | address_of(block),
-               std::memory_order_release);
+  void replace(const Cell& cell, Place place, Block* block) {
+    if (is_copied(cell)) copy_of(cell, place).link_->store(link_to(block, place), std::memory_order_relaxed);
+    cell.link_->store(link_to(block, place), std::memory_order_release);
   }
   void erase(const Cell& cell, Place place);
 
@@ -313,11 +316,37 @@ class Index {
     return word - word / (group_cells + 1) - 1;
   }
   static Cell put(Table& table, std::size_t home, std::uint64_t tag, std::uint64_t link);
+  static void erase_from(Table& t, const Cell& cell, Place place);
+  static std::uint64_t link_to(const Block* block, Place place) {
+    return (static_cast<std::uint64_t>(place) & ~address_mask) | address_of(block);
+  }
+  template <typename Matches>
+  static Cell find_in(Table& t, Place place, Matches matches) {
+    const std::size_t from = home(place, t.count);
+    std::size_t i = from;
+    do {
+      Group& group = t.groups[i];
+      const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
+      for (std::uint64_t alike = cells_alike(tags, place); alike != 0; alike &= alike - 1) {
+        const Cell cell{group, cell_at(alike)};
+        if (matches(*cell.block())) return cell;
+      }
+      if (passed_by(tags) == 0) return {};
+      i = next(i, t.count);
+    } while (i != from);
+    return {};
+  }
+  [[nodiscard]] bool is_copied(const Cell& cell) const {
+    return next_ && number_of(cell) < cells_of(copied_);
+  }
+  [[nodiscard]] Cell copy_of(const Cell& cell, Place place) const;
 
   [[nodiscard]] Table& table() const { return *table_.load(std::memory_order_relaxed); }
 
   std::atomic<Table*> table_;
   alignas(64) std::size_t size_ = 0;  // apart from what readers look at
+  std::unique_ptr<Table> next_;       // of a rebuild under way,
+  std::size_t copied_ = 0;            // which holds the entries of the first so many groups
 };
 
 }  // namespace geolru::crdt

@@ -16,7 +16,8 @@ class Met {
   explicit Met(Eviction eviction) : policy{EvictionPolicy::make(eviction)} {
     while (index_.cells() < 64)
       (void)index_.rebuild(
-          index_.groups_if_grown(), [](const Block&) { return Place{}; }, [](std::size_t, std::size_t) {});
+          index_.groups() * 5 / 4 + 1, index_.groups(), [](const Block&) { return Place{}; },
+          [](std::size_t, std::size_t) {});
   }
   ~Met() {
     for (const Block* block : blocks_) block->release();
@@ -26,7 +27,7 @@ class Met {
 
   Index::Cell add(Use use) { return index_.insert(place_of(blocks_.size()), block_of(use)); }
   /// Another block takes the place of an entry's.
-  void overwrite(const Index::Cell& cell, Use use) { Index::replace(cell, block_of(use)); }
+  void overwrite(const Index::Cell& cell, Use use) { index_.replace(cell, Place{}, block_of(use)); }
   void erase(const Index::Cell& cell, std::size_t nth) { index_.erase(cell, place_of(nth)); }
   void meet(const std::vector<Index::Cell>& cells, std::uint32_t now) const {
     for (const Index::Cell& cell : cells) policy->meet(cell, now);

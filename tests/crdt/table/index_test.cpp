@@ -31,19 +31,20 @@ class Entries {
   }
 
   void put(const std::string& key) {
-    if (index.is_full()) rebuild(index.groups_if_grown());
+    if (index.is_full() || index.is_rebuilding()) rebuild();
     Block* const block = Block::make(key, "v");
     if (const Index::Cell cell = find(key)) {
-      Index::replace(cell, block);
+      index.replace(cell, place_of(key), block);
       blocks_[key]->release();
     } else {
       index.insert(place_of(key), block);
     }
     blocks_[key] = block;
   }
-  void rebuild(std::size_t groups) {
+  void rebuild() {
     (void)index.rebuild(
-        groups, [&](const Block& block) { return place_of(block); }, [](std::size_t, std::size_t) {});
+        index.groups_wanted(), step, [&](const Block& block) { return place_of(block); },
+        [](std::size_t, std::size_t) {});
   }
   void erase(const std::string& key) {
     const auto it = blocks_.find(key);
@@ -62,6 +63,7 @@ class Entries {
   }
 
   Index index;
+  std::size_t step = Index::groups_per_step;
 
  private:
   Placement placement_{5};
@@ -82,6 +84,44 @@ TEST_CASE("index: finds what is in it and nothing else, however it grows and shr
       entries.check(600);
     }
   }
+}
+
+TEST_CASE("index: a rebuild in steps misses no change that is made between them", "[index]") {
+  Entries entries;
+  entries.step = 2;
+  Random random{1};
+  int between_steps = 0;
+  for (int i = 0; i < 2'000; ++i) {
+    const std::string key = std::to_string(random.below(600));
+    const bool was_rebuilding = entries.index.is_rebuilding();
+    between_steps += was_rebuilding;
+    random.one_in(4) ? entries.erase(key) : entries.put(key);
+    if (i % 20 == 0 || was_rebuilding != entries.index.is_rebuilding()) entries.check(600);
+  }
+  CHECK(between_steps > 100);
+}
+
+TEST_CASE("index: a resync or a new life may begin between the steps of a rebuild", "[index]") {
+  // So many entries make a table of more than one step grow.
+  Entries entries;
+  int count = 0;
+  while (!entries.index.is_rebuilding()) entries.put(std::to_string(count++));
+  Store store{one_shard(), Origin{7}};
+  const auto take = [&](int end, Confirming part) {
+    for (int i = 0; i < end; ++i)
+      deliver(store, put_of(std::to_string(i), "v", hlc(0), Origin{1}), at(0), {.confirms = part});
+  };
+  take(count, {});
+  if (GENERATE(false, true)) {
+    store.begin_from_nothing(Origin{8}, at(0));
+    store.sweep(1 << 20, at(0));
+  }
+  const Confirming part = store.begin_confirming();
+  take(count + 10, part);
+  ScanPoint point;
+  REQUIRE(store.drop_unconfirmed(hlc(1), {{part, part}}, point, 1 << 20));
+  CHECK(store.stats().live == count + 10u);
+  CHECK(store.check() == "");
 }
 
 TEST_CASE("index: finds what is in it also where more passed by a group than it can count", "[index]") {
@@ -139,7 +179,7 @@ TEST_CASE("index: one that has become sparse is made smaller, and is not sparse 
   const std::size_t before = entries.index.bytes();
   for (int i = 300; i < 5'000; ++i) entries.erase(std::to_string(i));
   REQUIRE(entries.index.is_sparse());
-  entries.rebuild(entries.index.groups_if_shrunk());
+  entries.rebuild();
   entries.check(5'000);
   CHECK(entries.index.bytes() < before / 8);
   CHECK_FALSE(entries.index.is_sparse());
