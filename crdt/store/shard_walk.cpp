@@ -27,7 +27,7 @@ class SentPlaces {
  public:
   /// False if it is among them.
   bool add(Place place) {
-    Place& at = places_[static_cast<std::uint64_t>(place) % places_.size()];
+    Place& at = places_[static_cast<std::uint64_t>(place) / limits::shards_max % places_.size()];
     return std::exchange(at, place) != place;
   }
 

@@ -37,10 +37,12 @@ class Placement {
   [[nodiscard]] Place place_of(KeyHash hash) const {
     std::uint64_t bits = (static_cast<std::uint64_t>(hash) ^ mask_) * first_;
     bits ^= bits >> half;
-    return Place{bits * second_};
+    bits *= second_;
+    return Place{bits ^ bits >> half};  // The low bits of a product know nothing of the high ones.
   }
   [[nodiscard]] KeyHash hash_at(Place place) const {
-    std::uint64_t bits = static_cast<std::uint64_t>(place) * inverse(second_);
+    std::uint64_t bits = static_cast<std::uint64_t>(place);
+    bits = (bits ^ bits >> half) * inverse(second_);
     bits ^= bits >> half;
     return KeyHash{bits * inverse(first_) ^ mask_};
   }

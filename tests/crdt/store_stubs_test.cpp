@@ -235,6 +235,14 @@ TEST_CASE("stubs: changes that a link has yet to send are sent, in the newest ve
   REQUIRE(sent[0].meta.hash == store.hash("c"));
 }
 
+TEST_CASE("stubs: a key that is erased again and again is mostly sent once, also with many shards",
+          "[stubs]") {
+  Store store{{.capacity_bytes = 64 << 20, .shards = limits::shards_max}, self};
+  RingCursor cursor = cursor_now(store);
+  for (int i = 0; i < 10'000; ++i) store.erase(std::to_string(i % 1'000), at(0));
+  CHECK(drained(store, cursor, Changes::own).size() < 2'000);
+}
+
 TEST_CASE("stubs: a link that has yet to send one that was dropped is lost, others are not", "[stubs]") {
   StoreOptions options = forgetful();
   options.stub_slots = 2;

@@ -172,6 +172,18 @@ TEST_CASE("placement: hashes that agree in half of their bits are spread like ot
   }
 }
 
+TEST_CASE("placement: hashes that agree in any 49 bits in a row are spread over the shards", "[index]") {
+  const Placement placement{0x5eed};
+  for (int turn = 0; turn < 64; ++turn) {
+    std::vector<int> of_shard(limits::shards_max);
+    for (std::uint64_t i = 0; i < 30'000; ++i)
+      ++of_shard[static_cast<std::uint64_t>(placement.place_of(KeyHash{std::rotl(i, turn)})) %
+                 of_shard.size()];
+    CAPTURE(turn);
+    REQUIRE(std::ranges::max(of_shard) < 700);  // 469 on average
+  }
+}
+
 TEST_CASE("index: one that has become sparse is made smaller, and is not sparse or full then", "[index]") {
   Entries entries;
   for (int i = 0; i < 5'000; ++i) entries.put(std::to_string(i));
