@@ -36,8 +36,6 @@ class Load {
 
   [[nodiscard]] KeyHash hash() const { return begun_.hash; }
   [[nodiscard]] Hlc as_of() const { return begun_.as_of; }
-  /// The latest end of an entry that it loads.
-  [[nodiscard]] WallMs ends_by() const { return begun_.ends_by; }
 
  private:
   friend class Store;
@@ -45,7 +43,7 @@ class Load {
     KeyHash hash{};
     std::uint64_t ticket = 0;  ///< Among the loads under way; 0: there was no room.
     Hlc as_of;
-    WallMs ends_by{};
+    WallMs ends_by{};  ///< The latest end of an entry that it loads.
     Origin life = Origin::none;
   };
 

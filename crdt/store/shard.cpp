@@ -297,10 +297,13 @@ bool Shard::lose(const LookupKey& key) {
   return static_cast<bool>(known);
 }
 
-void Shard::forget_everything() {
+std::unique_ptr<Index::Table> Shard::prepare_forgetting() {
   dropped_.reserve(dropped_.size() + 1);
-  std::unique_ptr<Index::Table> entries = index_.clear();
-  // Nothing fails from here on.
+  return Index::make_empty();
+}
+
+void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
+  std::unique_ptr<Index::Table> entries = index_.clear(std::move(prepared));
   loads.all_keys_came();
   leave_table();
   dropped_bytes_ += entries->bytes() + stubs_.bytes();

@@ -221,8 +221,9 @@ class Shard {
   /// For tests: drops the slot of a key and leaves no floor, as only a bug would. False if there is none.
   bool lose(const LookupKey& key);
   /// Forgets every entry, stub, floor and clear, in a time that does not depend on how many there are: their memory is left
-  /// to `free_dropped`. No walk is under way. Throws std::bad_alloc, changing nothing.
-  void forget_everything();
+  /// to `free_dropped`. No walk is under way. Cannot fail, as `prepare_forgetting` has allocated for it.
+  void forget_everything(std::unique_ptr<Index::Table> prepared) noexcept;
+  [[nodiscard]] std::unique_ptr<Index::Table> prepare_forgetting();
   /// Frees some of what was forgotten as a whole: about so many slots. How many it looked at; 0: none are left.
   std::size_t free_dropped(std::size_t slots) noexcept;
   /// So many slots, about, are yet to be freed.

@@ -40,12 +40,14 @@ bool is_wanted(Streams who, Changes which) {
 }
 
 /// Whether the write of an event may have been forgotten, and `held` be an older version of its key that came afterwards.
-/// An older write of the same origin would have been forgotten as well.
-bool may_have_gone_back(const ChangeRing::Event& event, const Origins& origins, const Meta& held) {
+/// An older write of the same origin comes back as a stub below the floor, by the receiver rule.
+bool may_have_gone_back(const ChangeRing::Event& event, const Origins& origins, const Meta& held,
+                        bool is_stub) {
   const Origins::Row& row = origins[static_cast<std::uint16_t>(event.origin)];
   const WallMs stamped = event.stamped_by().ms();
   if (row.floor.ms() < stamped || held.as_of > std::min(event.stamped_by(), row.floor)) return false;
-  return held.stamp.origin != row.origin || held.stamp.hlc.ms() < stamped;
+  return held.stamp.origin != row.origin || held.stamp.hlc.ms() < stamped ||
+         (is_stub && held.stamp.hlc < row.floor);
 }
 
 }  // namespace
@@ -79,7 +81,7 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
       return Drained::lost;  // the peer catches up by its digest, which the floor is told with
     }
     const Meta held = meta_of(key, known);
-    if (may_have_gone_back(event, origins_, held)) return Drained::lost;
+    if (may_have_gone_back(event, origins_, held, known.is_stub())) return Drained::lost;
     if (!is_last_before(known, next, end, [&](const auto& last) { return is_wanted(last.who(), which); }))
       continue;
     if (bytes == 0) {

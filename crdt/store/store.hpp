@@ -226,7 +226,7 @@ class Store {
   void begin_life(Origin self);
   /// The same with nothing kept, and the hybrid clock set to `wall`: like a new process. No walk is under way.
   /// Writes made at the same time may be forgotten, too. Looks at `slots_per_turn_max` slots at most: memory of the others
-  /// is freed by `sweep`, and by writes that need room. Throws std::bad_alloc.
+  /// is freed by `sweep`, and by writes that need room. One thread at a time. Throws std::bad_alloc, changing nothing.
   void begin_from_nothing(Origin self, WallMs wall);
   [[nodiscard]] Origin self() const { return Origin{self_.load(std::memory_order_acquire)}; }
 

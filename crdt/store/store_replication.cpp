@@ -259,11 +259,13 @@ void Store::adopt_floors(const Stamps& floors) {
   Hlc highest;
   {
     const Lock upkeep{upkeep_mutex_};
+    Stamps all = adopted_floors_;  // A failed allocation leaves no floor that was not noted.
     for (const auto& [origin, floor] : floors) {
-      raise_stamp(adopted_floors_, origin, floor);
+      raise_stamp(all, origin, floor);
       highest = std::max(highest, floor);
     }
-    fold_floors(adopted_floors_);
+    fold_floors(all);
+    adopted_floors_ = std::move(all);
   }
   note_floor(highest);
 }
@@ -309,11 +311,14 @@ void Store::begin_life(Origin self) {
 }
 
 void Store::begin_from_nothing(Origin self, WallMs wall) {
+  std::vector<std::unique_ptr<Index::Table>> prepared;
+  each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
+  // Nothing fails from here on.
   clock_.restart(wall);
   begin_life(self);  // and after it no write of the old clock is under way
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
-    shard->forget_everything();
+    shard->forget_everything(std::move(prepared[i]));
     shard->free_dropped(limits::slots_per_turn_max / shards_.size());
   }
   {

@@ -179,9 +179,10 @@ class Index {
     return std::unique_ptr<Table>{table_.exchange(next_.release(), std::memory_order_acq_rel)};
   }
 
-  /// A small table for no entries. Returns the one so far, like `rebuild`.
-  [[nodiscard]] std::unique_ptr<Table> clear() {
-    auto empty = std::make_unique<Table>(groups_min);
+  /// A small table for no entries. Throws std::bad_alloc.
+  [[nodiscard]] static std::unique_ptr<Table> make_empty() { return std::make_unique<Table>(groups_min); }
+  /// Takes such a table. Returns the one so far, like `rebuild`.
+  [[nodiscard]] std::unique_ptr<Table> clear(std::unique_ptr<Table> empty) noexcept {
     size_ = 0;
     next_.reset();
     return std::unique_ptr<Table>{table_.exchange(empty.release(), std::memory_order_acq_rel)};

@@ -48,11 +48,13 @@ template <typename Call>
 void fail_each_allocation(Store& store, Call call) {
   for (long nth = 0;; ++nth) {
     const auto before = seen_of(store);
+    const auto life_and_floors = std::pair{store.self(), store.floors()};
     const bool has_thrown = throws_when_failing(nth, call);
     INFO("allocation " << nth);
     REQUIRE(store.check() == "");
     if (!has_thrown) return;
     REQUIRE(seen_of(store) == before);
+    REQUIRE(std::pair{store.self(), store.floors()} == life_and_floors);
     REQUIRE(nth < 100);
   }
 }
@@ -61,7 +63,7 @@ TEST_CASE("memory: a call for which there is none throws, and nothing has change
   for (std::uint64_t seed = 0; seed < 30; ++seed) {
     INFO("seed " << seed);
     Random random{seed};
-    Store store{{.capacity_bytes = 40 * 1024, .shards = 1, .stub_age_min = Ms{0}}, self};
+    Store store{{.capacity_bytes = 40 * 1024, .shards = 1 + seed % 2, .stub_age_min = Ms{0}}, self};
     for (int step = 0; step < 200; ++step) {
       const std::int64_t now = 1'000 + step;
       const std::string key = std::to_string(random.below(120));
@@ -114,6 +116,45 @@ TEST_CASE("memory: a call for which there is none throws, and nothing has change
       }
     }
   }
+}
+
+TEST_CASE("memory: a call of the engine for which there is none throws, and nothing has changed",
+          "[memory]") {
+  Store store{{.capacity_bytes = 256 * 1024, .shards = 4}, self};
+  const RingCursor begin = cursor_now(store);
+  for (int i = 0; i < 100; ++i) store.set(std::to_string(i), "v", ttl, at(1'000));
+  fail_each_allocation(store, [&] {
+    RingCursor cursor = begin;
+    return drained(store, cursor, Changes::own);
+  });
+  fail_each_allocation(store, [&] {
+    RingCursor cursor;
+    return store.end_walk(store.begin_walk({}), cursor);
+  });
+  fail_each_allocation(store, [&] { return store.origins_held(); });
+  fail_each_allocation(store, [&] {
+    store.adopt_floors({{east, hlc(1)}, {Origin{2}, hlc(2)}, {Origin{3}, hlc(3)}});
+  });
+  // This call works in steps, and goes on after the last that it made.
+  ScanPoint point;
+  for (long nth = 0;
+       throws_when_failing(nth, [&] { return store.drop_unconfirmed(hlc(2'000), {}, point, 1 << 20); });
+       ++nth)
+    REQUIRE(store.check() == "");
+  CHECK(store.stats().live == 0);
+  fail_each_allocation(store, [&] { store.begin_from_nothing(Origin{8}, at(0)); });
+  CHECK(seen_of(store).empty());
+}
+
+TEST_CASE("memory: a link is lost where there was none for a stub, and an older version came back",
+          "[memory]") {
+  Store store{{.capacity_bytes = 40 * 1024}, self};
+  const Stamp older = store.set("k", "older", ttl, at(0)).stamp;
+  RingCursor cursor = cursor_now(store);
+  store.set("k", "newer", Ms{1}, at(0));
+  REQUIRE_FALSE(throws_when_failing(0, [&] { store.sweep(100, at(1)); }));
+  REQUIRE(deliver(store, stub_of(put_of("k", "older", older.hlc, self)), at(1)) == Applied::stubbed);
+  CHECK(drained(store, cursor, Changes::own, Drained::lost).empty());
 }
 
 TEST_CASE("memory: entries and tables that a reader may look at stay as they are until it is done",

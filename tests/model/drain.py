@@ -11,6 +11,7 @@ The rules, as in crdt/store/shard_walk.cpp and gossip/sender_closes.cpp. Each is
 
   gone    the stream is lost if the key has no version
   back    and if its version may be older than the event's write,
+  below   also a stub of the same origin and millisecond that lies below the floor,
   floor   but only if the floor of the event's origin has reached the event's millisecond
   danger  the close waits until the peer has closed over the floors of other origins, and so has had those writes
 
@@ -19,7 +20,7 @@ Status 1 if the rules as they are break anything, or if taking any one out break
 import itertools
 import sys
 
-RULES = ("gone", "back", "floor", "danger")
+RULES = ("gone", "back", "below", "floor", "danger")
 MILLISECOND, STEPS = 2, 3
 VERSIONS = list(itertools.product(range(MILLISECOND, 4 * MILLISECOND), "ab"))  # stamp, origin
 FORGET = "forget"
@@ -31,7 +32,7 @@ def live_through(write, history):
     for step in history:
         if step != FORGET and (held is None or step > held):
             held = step
-        if held and (step == FORGET or held[0] <= floors.get(held[1], 0)):
+        if held and step == FORGET:
             floors[held[1]] = max(floors.get(held[1], 0), held[0])
             held = None
     return held, floors
@@ -44,7 +45,7 @@ def is_lost(write, held, floors, rules):
     floor = floors.get(write[1], 0) if "floor" in rules else float("inf")
     if floor < begin or held[0] > min(begin + MILLISECOND - 1, floor):
         return False
-    return "back" in rules and (held[1] != write[1] or held[0] < begin)
+    return "back" in rules and (held[1] != write[1] or held[0] < begin or ("below" in rules and held[0] < floor))
 
 
 def first_broken(rules):
