@@ -11,7 +11,7 @@ namespace geolru::crdt {
 namespace {
 
 std::size_t content_bytes(std::string_view key, std::string_view value, bool is_load) {
-  return key.size() + value.size() + (is_load ? sizeof(Hlc) : 0);
+  return key.size() + value.size() + Block::stamp_bytes(is_load);
 }
 
 }  // namespace

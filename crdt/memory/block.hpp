@@ -94,6 +94,8 @@ class Block {
   [[nodiscard]] static constexpr std::size_t footprint(std::size_t bytes) {
     return Arena::footprint(header_bytes + bytes);
   }
+  /// Bytes that a block has behind its value.
+  [[nodiscard]] static constexpr std::size_t stamp_bytes(bool is_load) { return is_load ? sizeof(Hlc) : 0; }
   /// Whether only the cache refers to the block. A reader may take a reference right after.
   [[nodiscard]] bool is_unshared() const { return refs_.load(std::memory_order_relaxed) == 1; }
 
@@ -119,7 +121,7 @@ class Block {
                                       bool is_load);
   [[nodiscard]] Home home() const { return Home{static_cast<std::uint8_t>(home_)}; }
   [[nodiscard]] std::size_t bytes_in_all() const {
-    return header_bytes + content().size() + (is_load() ? sizeof(Hlc) : 0);
+    return header_bytes + content().size() + stamp_bytes(is_load());
   }
   [[nodiscard]] bool is_load() const { return is_load_ != 0; }
   [[nodiscard]] const char* bytes() const { return reinterpret_cast<const char*>(this) + header_bytes; }

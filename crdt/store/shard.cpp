@@ -5,6 +5,8 @@
 #include <new>
 #include <utility>
 
+#include "crdt/check.hpp"
+
 namespace geolru::crdt {
 
 Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena)
@@ -129,6 +131,7 @@ void Shard::retire_table(std::unique_ptr<Index::Table> left) {
 
 void Shard::retire(Block* block) {
   const std::size_t bytes = block->footprint();
+  GEOLRU_CHECK(block_bytes_ >= bytes);
   block_bytes_ -= bytes;
   epochs_.retire(block->as_retired(), Kind::block, bytes);
 }

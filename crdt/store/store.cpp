@@ -163,7 +163,7 @@ void Store::prepare_writes(std::span<const KeyHash> next) const {
 }
 
 BlockRef Store::make_block(const LookupKey& key, std::string_view value, bool is_load) const {
-  if (why_no_room(key, key.key.size() + value.size())) return {};
+  if (why_no_room(key, key.key.size() + value.size() + Block::stamp_bytes(is_load))) return {};
   return BlockRef{Block::make(*arena_, key.key, value, is_load)};
 }
 

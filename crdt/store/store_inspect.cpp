@@ -127,11 +127,16 @@ StoreStats Store::stats() {
 }
 
 std::string_view Store::check() {
+  std::vector<std::unique_lock<AdaptiveMutex>> locks;
+  std::size_t bytes = bytes_empty_ - shards_.size() * Index{}.bytes();
+  std::size_t live = 0;
   for (const auto& shard : shards_) {
-    const std::lock_guard lock{shard->mutex};
+    locks.emplace_back(shard->mutex);
     if (const std::string_view wrong = shard->check(); !wrong.empty()) return wrong;
+    bytes += shard->bytes();
+    live += shard->live();
   }
-  return {};
+  return bytes == bytes_ && live == live_ ? "" : "the totals of all shards";
 }
 
 }  // namespace geolru::crdt

@@ -19,6 +19,12 @@ Incoming as_incoming(const Meta& meta, const Block* block) {
   return held;
 }
 
+/// Bytes behind the head of its block, once its value is here.
+std::size_t bytes_of(const Incoming& in) {
+  return (in.has_value ? in.key.size() + in.value.size() : in.large_bytes) +
+         Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
+}
+
 /// No more than fit a digest: of too many the lowest go into the row of Origin::others.
 void fold_floors(Stamps& floors) {
   if (floors.size() < limits::digest_rows_max) return;
@@ -52,8 +58,7 @@ bool Store::is_outdated(const ApplyRules& rules) const {
   const LookupKey key = lookup_key(meta.hash, in.key);
   const std::size_t index = shard_of(key.place);
   std::optional<Absence> no_room;
-  if (in.has_value || in.large_bytes != 0)
-    no_room = why_no_room(key, in.has_value ? in.key.size() + in.value.size() : in.large_bytes);
+  if (in.has_value || in.large_bytes != 0) no_room = why_no_room(key, bytes_of(in));
   // Copied before the lock; seldom for nothing.
   BlockRef block;
   if (in.has_value && !no_room && meta.expires() > now && meta.as_of > rules.danger)
@@ -144,7 +149,7 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
   const std::size_t index = shard_of(key.place);
   MayGo may_go = MayGo::any;
   if (!in.has_value || hash(in.key) != in.meta.hash) return Applied::unchanged;
-  const auto no_room = why_no_room(key, in.key.size() + in.value.size());
+  const auto no_room = why_no_room(key, bytes_of(in));
   const Block* put = nullptr;
   Meta meta;
   Debt debt;

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <new>
 
+#include "crdt/check.hpp"
 #include "crdt/limits.hpp"
 #include "crdt/prefetch.hpp"
 
@@ -131,6 +132,7 @@ void StubBucket::prepare(Arena& arena, const Stub& stub) {
 }
 
 void StubBucket::put(std::size_t row, const Stub& stub) {
+  GEOLRU_CHECK(row <= size_ && row < capacity_);
   const Values values = values_of(stub);
   std::array<std::uint8_t, sizeof values> packed;
   std::uint64_t pending = 0;  // bits of the byte in which the next field begins
@@ -147,6 +149,7 @@ void StubBucket::put(std::size_t row, const Stub& stub) {
 }
 
 void StubBucket::erase(std::size_t row) {
+  GEOLRU_CHECK(row < size_);
   --size_;
   std::memmove(row_at(row), row_at(size_), row_bytes_);
   for (const unsigned half : {0, 1}) tags(half)[row] = tags(half)[size_];

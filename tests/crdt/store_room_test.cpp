@@ -299,5 +299,16 @@ TEST_CASE("room: so do those that were cleared", "[store]") {
   dead_go_first(store, at(3));
 }
 
+TEST_CASE("room: a load that fits only without its stamp evicts nothing", "[store]") {
+  Store store{{.capacity_bytes = 63 << 10, .replicated = false}, Origin{7}};
+  store.set("small", "v", Ms{1'000}, at(0));
+  std::size_t most = store.options().capacity_bytes;
+  while (!store.may_fit(1, most)) --most;
+  const std::string value(most, 'v');
+  REQUIRE(store.draft("k", value).block);
+  CHECK_FALSE(store.finish_load(store.begin_load("k", at(0)), "k", value, Ms{1'000}, at(0)));
+  CHECK(value_at(store, "small", at(0)) == "v");
+}
+
 }  // namespace
 }  // namespace geolru::crdt

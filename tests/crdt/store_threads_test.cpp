@@ -89,6 +89,43 @@ TEST_CASE("threads: a miss beside stubs waits for nobody who has its shard", "[s
   REQUIRE_FALSE(store.may_be_wanted(store.hash("gone"), at(2)));
 }
 
+TEST_CASE("threads: a peer that reconnects beyond the ring, beside writers, misses nothing", "[store]") {
+  const StoreOptions options{.capacity_bytes = 512 * 1024, .shards = 2};
+  Store store{options, Origin{7}};
+  Store peer{options, Origin{8}};
+  std::atomic<int> written{0};
+  std::atomic<int> allowed{0};
+  constexpr int rounds = 6, per_round = 2'000;
+  const auto write = [&](std::uint64_t seed) {
+    Random random{seed};
+    for (int i = 0; (i = written++) < rounds * per_round;) {
+      while (i >= allowed) std::this_thread::yield();
+      // Keys fall out of use, so that no later write hides one that was missed.
+      const std::string key = std::to_string(i / 3 + random.below(500));
+      random.one_in(4) ? store.erase(key, at(i / 8)) : store.set(key, "v", ttl, at(i / 8));
+    }
+  };
+  Hlc closed;
+  const auto catch_up = [&] {
+    const Hlc promised = store.clock().tick(at(0));
+    for (const Outgoing& each : walked(store, {.closed = {{store.self(), closed}}}, at(0)))
+      deliver(peer, {each.meta}, each.meta.stamp.hlc.ms());
+    closed = promised;
+  };
+  {
+    const std::jthread one{write, 1}, two{write, 2};
+    for (int round = 0; round < rounds; ++round) {
+      allowed += per_round;
+      while (written < allowed - per_round / 2) std::this_thread::yield();
+      catch_up();
+    }
+  }
+  catch_up();
+  CHECK(store.stats().shards_walked >= rounds);
+  const Stamps all{{store.self(), closed}};
+  CHECK(peer.fingerprint({}, all, 1) == store.fingerprint({}, all, 1));
+}
+
 TEST_CASE("threads: readers see only what was written, and the totals stay exact", "[store]") {
   Store store{{.capacity_bytes = 256 * 1024,
                .capacity_entries = 150,
