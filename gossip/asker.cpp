@@ -104,7 +104,7 @@ void Asker::consider_asking(Now now) {
   Hlc least_behind;
   for (Link& link : links_) {
     if (!link.is_established()) continue;
-    const Hlc behind = danger(link.peer_floors, knowledge_.closed());
+    const Hlc behind = replica_.behind(link.peer_floors);
     if (behind.is_zero()) {
       link.behind_since.reset();
       link.resyncs = 0;
@@ -172,7 +172,7 @@ bool Asker::awaits_another(Now now, const Link& link) const {
 /// Whether some peer that has forgotten nothing that this node lacks holds all that `forgetful` has forgotten.
 bool Asker::may_hear_from_others(const Link& forgetful) const {
   for (const auto& [origin, other] : links_.established()) {
-    if (danger(other->peer_floors, knowledge_.closed()).is_zero() &&
+    if (replica_.behind(other->peer_floors).is_zero() &&
         danger(forgetful.peer_floors, other->peer_closed).is_zero())
       return true;
   }

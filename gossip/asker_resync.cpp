@@ -95,7 +95,7 @@ void Asker::begin_ending(Now now, CatchUp promised, std::uint32_t stream) {
   confirm_marked();
   Resync::Ending ending{
       .stream = stream, .closes = std::move(promised.closes), .floors = std::move(promised.floors)};
-  ending.doubt = danger(ending.floors, knowledge_.closed());
+  ending.doubt = replica_.behind(ending.floors);
   learn_stamps(ending.closes, std::move(promised.first_floors));
   replica_.expect_floors(ending.floors);
   store_.set_pending_floor(ending.doubt);

@@ -13,13 +13,13 @@
 
 namespace geolru::gossip {
 
-Hlc danger(const Stamps& floors, const Stamps& closed_by_other) {
+Hlc danger(const Stamps& floors, const Stamps& closed_by_other, Origin but) {
   Hlc highest;
   auto closed = closed_by_other.begin();
   for (const auto& [origin, floor] : floors) {
     while (closed != closed_by_other.end() && closed->first < origin) ++closed;
     const bool known = closed != closed_by_other.end() && closed->first == origin;
-    if (!known || floor > closed->second) highest = std::max(highest, floor);
+    if (origin != but && (!known || floor > closed->second)) highest = std::max(highest, floor);
   }
   return highest;
 }

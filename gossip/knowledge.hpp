@@ -15,8 +15,8 @@
 namespace geolru::gossip {
 
 /// The highest floor that lies above the other side's closed stamp of that origin, or zero: up to there the
-/// other side may hold what was seen overwritten here, by writes that are no longer remembered.
-[[nodiscard]] Hlc danger(const Stamps& floors, const Stamps& closed_by_other);
+/// other side may hold what was seen overwritten here, by writes that are no longer remembered. The floor of `but` is left out.
+[[nodiscard]] Hlc danger(const Stamps& floors, const Stamps& closed_by_other, Origin but = Origin::none);
 [[nodiscard]] Hlc danger(const Stamps& floors, const StampColumn& closed_by_other);
 
 /// Raises an entry, but adds none beyond limits::digest_rows_max: peers may name any number of origins.

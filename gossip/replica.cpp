@@ -13,15 +13,6 @@ const Stamps& Replica::floors() {
   return floors_;
 }
 
-/// The closed stamps, with no bound for this node: it lacks no write of its own, though it closes them only once a round.
-Stamps Replica::heard_up_to() const {
-  Stamps heard = knowledge_.closed();
-  crdt::raise_stamp(heard, store_.self(), Hlc{~std::uint64_t{0}});
-  return heard;
-}
-
-Hlc Replica::doubt() { return danger(floors(), heard_up_to()); }
-
 bool Replica::is_silent(Now now, Origin origin) const {
   return origin != store_.self() && knowledge_.silent_for(origin, now.steady) >= timing::suspect_after;
 }
@@ -98,7 +89,9 @@ void Replica::close_own_written(Now now) {
 void Replica::keep_unclosed(Now now) {
   if (now.steady - closes_told_at_ < timing::closes_told) return;
   closes_told_at_ = now.steady;
-  store_.keep_unclosed(std::make_shared<Stamps>(heard_up_to()));
+  const auto closed = std::make_shared<Stamps>(knowledge_.closed());
+  crdt::raise_stamp(*closed, store_.self(), Hlc{~std::uint64_t{0}});  // this node lacks no write of its own
+  store_.keep_unclosed(closed);
 }
 
 void Replica::close_known(Now now, const Stamps& closes) {

@@ -22,9 +22,11 @@ class Replica {
   /// Floors that a resync is going to take over are in force at once for the records of others.
   void expect_floors(const Stamps& floors) { learn_stamps(expected_floors_, floors); }
   void forget_expected_floors() { expected_floors_.clear(); }
-  /// The highest floor above its origin's close. This node may lack older writes of that origin, which a peer that resyncs
-  /// counts as closed with the floor. So a value as of then or before proves nothing.
-  [[nodiscard]] Hlc doubt();
+  /// The highest of these floors below which this node may lack writes, or zero. It lacks none of its own, though it closes
+  /// them only once a round.
+  [[nodiscard]] Hlc behind(const Stamps& floors) const {
+    return danger(floors, knowledge_.closed(), store_.self());
+  }
   /// Nothing was heard of its writes for a while.
   [[nodiscard]] bool is_silent(Now now, Origin origin) const;
 
@@ -84,7 +86,6 @@ class Replica {
   [[nodiscard]] std::optional<crdt::Outgoing> give(Now now, crdt::KeyHash hash) const;
 
  private:
-  [[nodiscard]] Stamps heard_up_to() const;
   [[nodiscard]] Ms quiet_since(Now now, Hlc closed) const;
 
   crdt::Store& store_;

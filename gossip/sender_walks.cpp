@@ -75,7 +75,9 @@ void Sender::pump_walk(Now now, Link& link) {
   // than the change rings.
   while (!done && walk_looks_ < limits::slots_per_turn_max && outbox_.has_room(link, Say::data) &&
          link.held.has_room()) {
-    const Hlc doubtful = resyncing ? replica_.doubt() : Hlc{};
+    // A stub dropped before its origin closed over it: this node may lack older writes of that origin, and the
+    // peer is going to count them as closed with the floor. A value that they may have overwritten proves nothing.
+    const Hlc doubtful = resyncing ? replica_.behind(replica_.floors()) : Hlc{};
     done = store_.walk(link.walk, limits::records_frame_bytes_target, now.wall, records, doubtful);
     walk_looks_ += link.walk.looks;
     if (records.empty()) continue;

@@ -161,6 +161,29 @@ TEST_CASE("resync: a sender that forgets its own writes before it closes them do
   CHECK(y.store->stats().live == values);
 }
 
+TEST_CASE("resync: a node is behind no floor of its own writes, though it has yet to close them",
+          "[resync]") {
+  Wires wires;
+  auto& node = wires.add();
+  auto& stranger = wires.stranger(node);
+  const Origin peer{77};
+  wires.say(stranger, hello_of(wires, node, peer));
+  wires.set(node, "k", "v");
+  const auto own_floor = [&] { return Stamps{{node.origin(), wires.erase(node, "gone").hlc}}; };
+  SECTION("it asks for none") {
+    wires.say(stranger, Digest{.floors = own_floor(), .role = Role::member});
+    CHECK(takes_ask(stranger, Ask::catch_up));
+  }
+  SECTION("the end of one drops nothing for it") {
+    wires.say(stranger, Digest{.floors = {{peer, Hlc::at(wires.wall(node) - 1s)}}, .role = Role::member});
+    REQUIRE(takes_ask(stranger, Ask::resync));
+    wires.say(stranger, Digest{.role = Role::member, .begins = 1, .asks = 1});
+    wires.say(stranger, Close{.stream = 1, .complete = true, .resync = true, .floors = own_floor()});
+    REQUIRE(node.store->floors().size() == 2);
+    CHECK(wires.get(node, "k") == "v");
+  }
+}
+
 TEST_CASE("resync: two that are behind each other come together, whoever begins", "[resync]") {
   Wires wires;
   auto& x = wires.add(forgetful());
