@@ -189,7 +189,7 @@ bool Cache::Impl::fetch(std::span<const std::string_view> keys, crdt::Ms at_most
     hashes.push_back(hash);
   }
   // Together: the answer to a first part may fill the peer's link, and a second part would get none.
-  for (const std::size_t taken = loop.fetch_many(hashes); waits.size() > taken;) waits.pop_back();
+  for (const std::size_t taken = loop.fetch(hashes); waits.size() > taken;) waits.pop_back();
   bool has_come = false;
   for (auto& wait : waits) {
     const crdt::Ms left = until - gossip::steady_now();
@@ -202,7 +202,7 @@ void Cache::Impl::fetch_in_background(std::string_view key) {
   if (!may_fetch() || loop.is_alone()) return;
   const crdt::KeyHash hash = store.hash(key);
   if (!store.may_be_wanted(hash, clock.now())) return;
-  if (fetch_brake.may_ask(hash, gossip::steady_now())) loop.fetch(hash);
+  if (fetch_brake.may_ask(hash, gossip::steady_now())) loop.fetch({&hash, 1});
 }
 
 // -- Waiting and closing -----------------------------------------------------------------------------

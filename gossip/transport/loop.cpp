@@ -39,9 +39,7 @@ bool Loop::is_alone() const { return state_->driver.is_alone(); }
 
 void Loop::expedite() { state_->driver.expedite(); }
 
-bool Loop::fetch(crdt::KeyHash hash) { return fetch_many({&hash, 1}) != 0; }
-
-std::size_t Loop::fetch_many(std::span<const crdt::KeyHash> hashes) { return state_->driver.fetch(hashes); }
+std::size_t Loop::fetch(std::span<const crdt::KeyHash> hashes) { return state_->driver.fetch(hashes); }
 
 void Loop::claim(crdt::KeyHash hash) {
   ask([hash](Engine& engine, Now now) { engine.claim(now, hash); });

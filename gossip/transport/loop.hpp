@@ -54,11 +54,9 @@ class Loop {
 
   /// Whether nobody is connected. Any thread, without waiting.
   [[nodiscard]] bool is_alone() const;
-  /// Asks peers for the value of a stub, see Engine::fetch. Any thread, without waiting. False: nobody is
-  /// connected, or too many are asked for already, and nothing was done.
-  bool fetch(crdt::KeyHash hash);
-  /// The same for many, which are asked for together. Returns how many were taken, from the first on.
-  std::size_t fetch_many(std::span<const crdt::KeyHash> hashes);
+  /// Asks peers for the values of stubs, see Engine::fetch. Any thread, without waiting. Returns how many were taken, from
+  /// the first on: none where nobody is connected, and fewer where too many are asked for already.
+  std::size_t fetch(std::span<const crdt::KeyHash> hashes);
 
   /// Calls `notice` on the loop thread for every fetch that ended, found or not. Must not throw; set it before
   /// anything is fetched.
