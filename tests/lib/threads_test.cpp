@@ -89,11 +89,7 @@ TEST_CASE("threads: every call may run on every thread, also while the cache clo
 
 TEST_CASE("threads: hundreds and thousands of them use one cache and twenty, and end while others read",
           "[lib]") {
-#ifdef GEOLRU_SANITIZED
-  const unsigned threads = 400;
-#else
   const unsigned threads = GENERATE(400u, 2'000u);
-#endif
   const std::size_t count = GENERATE(1, 20);
   CAPTURE(threads, count);
   constexpr unsigned calls = 60;
