@@ -91,7 +91,6 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
 /// One step of it; or all of it during a resync, whose confirmations go by the numbers of cells.
 [[gnu::noinline]] void Shard::rebuild_index() {
   const std::size_t groups = index_.groups_wanted();
-  const Place hand = index_.begin_of(hand_);
   std::vector<Confirming> confirmed;
   if (!confirmed_.empty()) confirmed.resize(Index::cells_of(groups));
   std::unique_ptr<Index::Table> outgrown = index_.rebuild(
@@ -103,11 +102,12 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
   if (!outgrown) return;
   confirmed_ = std::move(confirmed);
   leave_table();
-  hand_ = index_.home_of(hand);  // The groups behind it have just lost their oldest entries.
   retire_table(std::move(outgrown));
 }
 
 void Shard::shrink_index() noexcept {
+  // A resync drops entries in the order of their places. Until it ends, the others would crowd one end of a smaller table.
+  if (!confirmed_.empty()) return;
   if (!index_.is_sparse() && !index_.is_rebuilding()) return;
   try {
     rebuild_index();
@@ -120,6 +120,7 @@ void Shard::shrink_index() noexcept {
 void Shard::leave_table() {
   policy_->forget();
   hand_ = round_ = 0;
+  stride_ = index_.stride();
   if (is_moving()) start_moving();
   met_due_ = due_;
 }
@@ -370,6 +371,7 @@ bool Shard::clear(Version version) {
 
 std::string_view Shard::check() const {
   if (!index_.is_sound([&](const Block& block) { return place_of(block); })) return "the index";
+  if (index_.is_clustered()) return "the spread of the index";
   std::vector<std::size_t> held(origins_.rows().size());
   std::size_t bytes = 0;
   bool is_sound = true;

@@ -189,6 +189,7 @@ class Shard {
   [[nodiscard]] std::size_t live() const { return index_.size(); }
   /// Gives memory of the index back where many entries went, and goes on with a rebuild.
   void shrink_index() noexcept;
+  [[nodiscard]] bool is_rebuilding() const { return index_.is_rebuilding(); }
   /// A round of compaction has begun.
   void start_moving() { groups_to_move_.store(index_.groups(), std::memory_order_relaxed); }
   /// Also without the lock.
@@ -380,7 +381,8 @@ class Shard {
   std::uint64_t drained_ = 0;          // The link that is furthest has taken the changes before this one.
   std::vector<Confirming> confirmed_;  // By the numbers of cells; empty: no resync is under way.
 
-  std::size_t hand_ = 0;         // a group of the index
+  std::size_t hand_ = 0;  // a group of the index
+  std::size_t stride_ = index_.stride();
   std::size_t dead_reach_ = 32;  // Groups that are worth going over for a dead entry.
 
   // Invariant: a key has an entry, or a stub, or neither.

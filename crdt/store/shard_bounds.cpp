@@ -41,8 +41,8 @@ constexpr std::size_t added_per_bucket_sifted = 4;
 template <typename Live>
 std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
   std::size_t taken = 0;
-  index_.prefetch_group(hand_ + groups_far_ahead);
-  index_.prefetch_blocks_of(hand_ + groups_ahead);
+  index_.prefetch_group(hand_ + groups_far_ahead * stride_);
+  index_.prefetch_blocks_of(hand_ + groups_ahead * stride_);
   index_.visit_group(hand_, [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
     const bool is_served = serves(block, now);
@@ -55,10 +55,8 @@ std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
     if (!is_past_retention(block.stamp(), now)) return make_stub(cell, Absence::never_came);
     drop_entry(cell, place_of(block));
   });
-  if (++hand_ >= index_.groups()) {
-    hand_ = 0;
-    due_ = std::exchange(met_due_, WallMs::max());
-  }
+  hand_ = (hand_ + stride_) % index_.groups();
+  if (hand_ == 0) due_ = std::exchange(met_due_, WallMs::max());
   return taken;
 }
 
@@ -106,8 +104,8 @@ bool Shard::take_dead(const Block* spare, WallMs now) {
 }
 
 void Shard::prepare_evictions() const {
-  for (std::size_t i = 0; i < groups_far_ahead; ++i) index_.prefetch_group(hand_ + i);
-  for (std::size_t i = 0; i < groups_ahead; ++i) index_.prefetch_blocks_of(hand_ + i);
+  for (std::size_t i = 0; i < groups_far_ahead; ++i) index_.prefetch_group(hand_ + i * stride_);
+  for (std::size_t i = 0; i < groups_ahead; ++i) index_.prefetch_blocks_of(hand_ + i * stride_);
 }
 
 void Shard::meet(const Index::Cell& cell, std::uint32_t tick) {
@@ -262,7 +260,7 @@ void Shard::sift_next(WallMs now) {
     if (!is_over || stubs_.size() == 0) break;
     const bool spares_young = !presses && options_.stubs.age_min > Ms{0};
     const Hlc at_most = spares_young ? end_of_stubs(now - options_.stubs.age_min) : Hlc{~std::uint64_t{0}};
-    if (at_most <= threshold_ || !forget_oldest(at_most)) break;
+    if (at_most <= threshold_ || at_most < oldest_ || !forget_oldest(at_most)) break;
   }
   return std::exchange(risen_, {});
 }

@@ -227,7 +227,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
   const Lock upkeep{upkeep_mutex_};
   // A little of each shard in turn, so that writers do not wait long for one.
   for (std::size_t done = 0; done < shards_.size() && slots > 0;) {
-    const std::size_t step = std::min(slots, limits::swept_per_hold_max);
+    std::size_t step = std::min(slots, limits::swept_per_hold_max);
     Debt debt;
     {
       Hold shard{*this, sweep_shard_};
@@ -235,6 +235,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
       note_floor(shard->trim_stubs(now, step));
       done = is_swept && shard->is_sifted() ? done + 1 : 0;
       debt = shard.publish();
+      if (shard->is_rebuilding()) step = std::min(slots, Index::cells_of(Index::groups_per_step));
     }
     // The stubs of what expired may take more room than that did.
     if (over_capacity()) make_room(sweep_shard_, nullptr, debt);

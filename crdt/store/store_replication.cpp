@@ -300,6 +300,7 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
     return after != confirmed.begin() && part <= std::prev(after)->second;
   };
   return scan_some(at, slots, [&](Shard& shard, const std::vector<Shard::Slot>& some) {
+    shard.prepare_confirming();  // also where nothing came: it keeps the index from shrinking
     for (const Shard::Slot& slot : some) {
       if (slot.cell && slot.meta.as_of <= up_to && !contains(shard.confirmed(slot.cell)))
         shard.make_stub(slot.cell, Absence::doubtful);

@@ -2,6 +2,7 @@
 #include "crdt/table/index.hpp"
 
 #include <new>
+#include <numeric>
 
 #include "crdt/check.hpp"
 #include "crdt/memory/address_range.hpp"
@@ -61,6 +62,18 @@ void Index::erase_from(Table& t, const Cell& cell, Place place) {
     if (passed_by(passed) != passed_max)
       t.groups[i].tags.store(passed - (std::uint64_t{1} << passed_shift), std::memory_order_release);
   }
+}
+
+std::size_t Index::stride() const {
+  std::size_t stride = groups() * 0x9e3779b9 >> 32;
+  while (std::gcd(stride, groups()) != 1) ++stride;
+  return stride;
+}
+
+bool Index::is_clustered() const {
+  return std::any_of(table().groups, table().groups + groups(), [](const Group& group) {
+    return passed_by(group.tags.load(std::memory_order_relaxed)) == passed_max;
+  });
 }
 
 Place Index::begin_of(std::size_t group) const {

@@ -209,6 +209,12 @@ class Index {
   [[nodiscard]] std::size_t groups() const { return table().count; }
   [[nodiscard]] std::size_t bytes() const { return table().bytes(); }
 
+  /// A distance in groups by which a hand meets each group once in a round, and any part of a round is spread evenly: near
+  /// the golden section (Knuth, TAOCP 3, 6.4). A hand that emptied one end of the table would leave the other overfull.
+  [[nodiscard]] std::size_t stride() const;
+  /// Whether more entries have passed by some group than it can count; for `check`.
+  [[nodiscard]] bool is_clustered() const;
+
   /// Calls `visit(cell)` for each entry in a group.
   template <typename Visit>
   void visit_group(std::size_t number, Visit visit) const {

@@ -124,6 +124,26 @@ TEST_CASE("index: a resync or a new life may begin between the steps of a rebuil
   CHECK(store.check() == "");
 }
 
+TEST_CASE("index: no end of it gets overfull while all entries go", "[index]") {
+  constexpr int count = 8'000;
+  Store store{{.capacity_entries = count, .shards = 1}, Origin{7}};
+  const auto set = [&](int i) { store.set(std::to_string(i), "v", Ms{60'000}, at(0)); };
+  for (int i = 0; i < count; ++i) set(i);
+  SECTION("for new ones") {
+    store.clear(at(0));
+    for (int i = 0; i < count; ++i) set(count + i);
+  }
+  SECTION("by the sweep") {
+    store.clear(at(0));
+    while (store.stats().live > count / 5) store.sweep(16, at(0));
+  }
+  SECTION("at the end of a resync") {
+    for (ScanPoint point; store.stats().live > count / 5; store.sweep(16, at(0)))
+      REQUIRE_FALSE(store.drop_unconfirmed(hlc(1), {}, point, 100));
+  }
+  CHECK(store.check() == "");
+}
+
 TEST_CASE("index: finds what is in it also where more passed by a group than it can count", "[index]") {
   Entries entries{1};
   for (int i = 0; i < 1'000; ++i) entries.put(std::to_string(i));
