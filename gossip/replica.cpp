@@ -7,8 +7,8 @@ namespace geolru::gossip {
 
 const Stamps& Replica::floors() {
   if (const std::uint64_t revision = store_.floors_revision(); revision != floors_revision_) {
+    floors_ = store_.floors();  // first, as it may throw
     floors_revision_ = revision;
-    floors_ = store_.floors();
   }
   return floors_;
 }
