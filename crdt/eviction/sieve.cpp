@@ -13,7 +13,9 @@ class Sieve : public EvictionPolicy {
   void meet(const Index::Cell& cell, std::uint32_t) override {
     const Block* block = cell.block();
     const Use use = block->use();
-    if (use.tick != unvisited) return block->note_use({unvisited, use.read});
+    block->note_use({unvisited, use.read});
+    if (use.tick != unvisited && ++spared_ < spared_max) return;
+    spared_ = 0;
     offer(unvisited_, {cell, block, unvisited});
     if (!use.read) offer(unread_, {cell, block, unvisited});
   }
@@ -27,6 +29,8 @@ class Sieve : public EvictionPolicy {
 
  private:
   static constexpr std::uint32_t unvisited = 0;
+  /// Entries in a row that are spared, at most. Where all were read, one write would otherwise go round the shard.
+  static constexpr unsigned spared_max = 1'024;
 
   /// The first that the hand met goes first.
   static void offer(Pool& pool, const Candidate& candidate) {
@@ -35,6 +39,7 @@ class Sieve : public EvictionPolicy {
 
   Pool unvisited_;
   Pool unread_;
+  unsigned spared_ = 0;
 };
 
 }  // namespace

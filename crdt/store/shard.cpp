@@ -354,7 +354,7 @@ std::size_t Shard::bytes_in_arena() const {
 }
 
 std::size_t Shard::slots_dropped() const {
-  std::size_t slots = 0;
+  std::size_t slots = index_.is_sparse() || index_.is_rebuilding() ? index_.cells() : 0;
   for (const Dropped& each : dropped_) slots += Index::cells_of(each.groups) + each.stubs.size();
   return slots;
 }

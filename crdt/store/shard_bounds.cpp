@@ -69,8 +69,8 @@ std::size_t Shard::move_leaving(std::size_t groups, std::size_t bytes) {
     index_.visit_group(--left, [&](const Index::Cell& cell) {
       if (arena_.is_leaving(cell.block()) && cell.block()->is_unshared()) moved += move(cell);
     });
+    moved += stubs_.move_leaving({index_.begin_of(left), index_.begin_of(left + 1)});
   }
-  if (left != before) stubs_.move_leaving({index_.begin_of(left), index_.begin_of(before)});
   groups_to_move_.store(left, std::memory_order_relaxed);
   return before - left;
 }

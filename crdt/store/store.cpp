@@ -231,15 +231,18 @@ void Store::sweep(std::size_t slots, WallMs wall) {
     Debt debt;
     {
       Hold shard{*this, sweep_shard_};
+      const std::size_t stubs = shard->stubs();
       const bool is_swept = shard->sweep(now, step);
       note_floor(shard->trim_stubs(now, step));
       done = is_swept && shard->is_sifted() ? done + 1 : 0;
       debt = shard.publish();
-      if (shard->is_rebuilding()) step = std::min(slots, Index::cells_of(Index::groups_per_step));
+      // Buckets and steps of a rebuild are larger than a step of the sweep.
+      step = std::max(step, stubs - std::min(stubs, shard->stubs()));
+      if (shard->is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
     // The stubs of what expired may take more room than that did.
     if (over_capacity()) make_room(sweep_shard_, nullptr, debt);
-    slots -= step;
+    slots -= std::min(slots, step);
     sweep_shard_ = (sweep_shard_ + 1) % shards_.size();
   }
 }

@@ -66,7 +66,7 @@ struct ApplyRules {
 
 struct StoreStats : StoreCounters {
   std::size_t live = 0, stubs = 0;            ///< Entries with and without a value.
-  std::size_t dropped = 0;                    ///< Slots of a life that is over, yet to be freed, about.
+  std::size_t dropped = 0;                    ///< Slots of tables that are yet to be freed, about.
   std::size_t bytes = 0, capacity_bytes = 0;  ///< In use, bookkeeping included; and the bound.
   /// Held from the system, free memory between blocks and retired blocks included.
   std::size_t resident_bytes = 0;

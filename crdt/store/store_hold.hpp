@@ -17,6 +17,7 @@ inline constexpr std::size_t evictions_per_hold = 32;
 struct Store::Debt {
   std::size_t bytes = 0;
   bool reviews_memory = false;
+  unsigned searches_in_vain = 0;
 };
 
 /// Holds a shard's lock. At its end it publishes the shard's changes, releases the lock, and frees retired blocks.

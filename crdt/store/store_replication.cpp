@@ -25,6 +25,11 @@ std::size_t bytes_of(const Incoming& in) {
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
 }
 
+/// Every write from before then has expired everywhere.
+void drop_floors_up_to(Stamps& floors, WallMs forgotten) {
+  std::erase_if(floors, [&](const auto& floor) { return floor.second.ms() <= forgotten; });
+}
+
 /// No more than fit a digest: of too many the lowest go into the row of Origin::others.
 void fold_floors(Stamps& floors) {
   if (floors.size() < limits::digest_rows_max) return;
@@ -253,9 +258,7 @@ Stamps Store::floors() {
       if (!row.floor.is_zero()) raise_stamp(floors, row.origin, row.floor);
     }
   });
-  // Every write from before then has expired everywhere.
-  const WallMs forgotten = clock_.last().ms() - options_.retention();
-  std::erase_if(floors, [&](const auto& floor) { return floor.second.ms() <= forgotten; });
+  drop_floors_up_to(floors, clock_.last().ms() - options_.retention());
   fold_floors(floors);
   return floors;
 }
@@ -265,6 +268,7 @@ void Store::adopt_floors(const Stamps& floors) {
   {
     const Lock upkeep{upkeep_mutex_};
     Stamps all = adopted_floors_;  // A failed allocation leaves no floor that was not noted.
+    drop_floors_up_to(all, clock_.last().ms() - options_.retention());
     for (const auto& [origin, floor] : floors) {
       raise_stamp(all, origin, floor);
       highest = std::max(highest, floor);

@@ -14,6 +14,8 @@ namespace {
 constexpr std::size_t debt_per_group_moved = 128;
 constexpr std::size_t moved_min = 64 * 1024;
 constexpr std::size_t effort_tight = 16;
+/// Shards are alike: an arrival for which so many searches found no victim is turned away.
+constexpr unsigned searches_in_vain_max = 6;
 
 }  // namespace
 
@@ -94,6 +96,7 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   std::size_t index = preferred;
   while (debt.bytes > 0 && over_capacity()) {
     if (barren > shards_.size()) return false;
+    if (which != MayGo::any && debt.searches_in_vain >= searches_in_vain_max) return false;
     std::size_t evicted = 0;
     {
       Hold shard{*this, index};
@@ -126,6 +129,8 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   if (evicted != 0) {
     note_floor(shard->trim_stubs(now, evicted));
     shard->shrink_index();
+  } else if (shard->live() >= enough) {
+    ++debt.searches_in_vain;
   }
   return evicted;
 }

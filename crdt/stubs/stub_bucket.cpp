@@ -159,8 +159,10 @@ void StubBucket::shrink(Arena& arena, std::size_t spare) {
   if (Arena::footprint(bytes_for(size_ + spare)) < footprint()) reallocate(arena, *head_, size_ + spare / 2);
 }
 
-void StubBucket::move_if_leaving(Arena& arena) {
-  if (arena.is_leaving(head_.get())) reallocate(arena, *head_, size_);
+std::size_t StubBucket::move_if_leaving(Arena& arena) {
+  if (!arena.is_leaving(head_.get())) return 0;
+  reallocate(arena, *head_, size_);
+  return footprint();
 }
 
 /// A word may be read at the end of the last row.

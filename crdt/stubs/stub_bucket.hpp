@@ -45,8 +45,8 @@ class StubBucket {
   void erase(std::size_t row);
   /// Gives back memory if `spare` more rows would fit into less. Throws std::bad_alloc, changing nothing.
   void shrink(Arena& arena, std::size_t spare);
-  /// Moves out of an area that compaction empties. Throws std::bad_alloc, changing nothing.
-  void move_if_leaving(Arena& arena);
+  /// Moves out of an area that compaction empties, and returns the bytes moved. Throws std::bad_alloc, changing nothing.
+  std::size_t move_if_leaving(Arena& arena);
 
  private:
   enum Field : std::uint8_t {

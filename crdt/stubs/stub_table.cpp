@@ -56,11 +56,13 @@ std::size_t StubTable::pop_bucket() noexcept {
   return count;
 }
 
-void StubTable::move_leaving(PlaceRange range) noexcept try {
+std::size_t StubTable::move_leaving(PlaceRange range) noexcept try {
+  std::size_t moved = 0;
   for (std::size_t b = bucket_of(range.from); reaches(range, b); ++b)
-    change(b, [&](StubBucket& bucket) { bucket.move_if_leaving(*arena_); });
+    change(b, [&](StubBucket& bucket) { moved += bucket.move_if_leaving(*arena_); });
+  return moved;
 } catch (const std::bad_alloc&) {
-  // Their areas stay until the next round.
+  return 0;  // Their areas stay until the next round.
 }
 
 void StubTable::insert(std::size_t b, StubBucket bucket) {

@@ -39,8 +39,8 @@ class StubTable {
   void erase(const Spot& spot);
   /// Erases the last bucket of a table that is not empty. Returns the number of its stubs.
   std::size_t pop_bucket() noexcept;
-  /// Moves the buckets of a range out of the areas that compaction empties, as far as there is memory.
-  void move_leaving(PlaceRange range) noexcept;
+  /// Moves the buckets of a range out of the areas that compaction empties, as far as there is memory. Returns their bytes.
+  std::size_t move_leaving(PlaceRange range) noexcept;
 
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] std::size_t bytes_in_arena() const { return footprints_; }

@@ -299,6 +299,26 @@ TEST_CASE("room: so do those that were cleared", "[store]") {
   dead_go_first(store, at(3));
 }
 
+TEST_CASE("room: where all entries were read, a search for a victim meets few of them", "[store]") {
+  constexpr int count = 6'000;
+  const bool arrives = GENERATE(false, true);
+  Store store{{.capacity_entries = count, .shards = arrives ? 64u : 1u, .eviction = Eviction::sieve},
+              Origin{7}};
+  for (int i = 0; i < count; ++i) {
+    store.set(std::to_string(i), "v", Ms{1'000}, at(0));
+    REQUIRE(store.get(std::to_string(i), at(0)));
+  }
+  if (arrives) {
+    deliver(store, put_of("new", "v", hlc(0), Origin{1}), at(0));
+  } else {
+    store.set("new", "v", Ms{1'000}, at(0));
+  }
+  int met = 0;  // The hand of SIEVE leaves a trace.
+  store.for_each([&](const Outgoing& held) { met += held.block && held.block->use().tick == 0; });
+  CHECK(store.stats().live == count);
+  CHECK(met < count / 4);
+}
+
 TEST_CASE("room: a load that fits only without its stamp evicts nothing", "[store]") {
   Store store{{.capacity_bytes = 63 << 10, .replicated = false}, Origin{7}};
   store.set("small", "v", Ms{1'000}, at(0));

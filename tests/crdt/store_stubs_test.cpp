@@ -218,6 +218,14 @@ TEST_CASE("stubs: those that were closed since go before those that are still un
   CHECK(store.floors() == Stamps{{east, hlc(2)}, {self, hlc(10)}});
 }
 
+TEST_CASE("stubs: a sweep takes about as many away as it may look at", "[stubs]") {
+  Store store{{.max_ttl = ttl, .shards = 1}, self};
+  for (int i = 0; i < 10'000; ++i) store.erase(std::to_string(i), at(0));
+  store.sweep(2'000, at(0) + 2 * ttl);
+  CHECK(store.stats().stubs <= 8'000);
+  CHECK(store.stats().stubs >= 6'000);
+}
+
 TEST_CASE("stubs: changes that a link has yet to send are sent, in the newest version", "[stubs]") {
   Store store{forgetful(), self};
   RingCursor cursor = cursor_now(store);
