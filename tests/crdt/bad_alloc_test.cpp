@@ -146,6 +146,16 @@ TEST_CASE("memory: a call of the engine for which there is none throws, and noth
   CHECK(seen_of(store).empty());
 }
 
+TEST_CASE("memory: the end of a resync passes over no entry where there is none", "[memory]") {
+  Store store{one_shard(), self};
+  for (int i = 0; i < 3'000; ++i) store.set(std::to_string(i), "v", ttl, at(0));
+  ScanPoint point;
+  long nth = 0;
+  while (throws_when_failing(nth, [&] { return store.drop_unconfirmed(hlc(1), {}, point, 1 << 20); })) ++nth;
+  CHECK(nth > 0);
+  CHECK(store.stats().live == 0);
+}
+
 TEST_CASE("memory: a link is lost where there was none for a stub, and an older version came back",
           "[memory]") {
   Store store{{.capacity_bytes = 40 * 1024}, self};
