@@ -69,6 +69,7 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   check_key(key);
   check_value(value);
   const crdt::Ms ttl = impl().ttl_of(options);
+  const WriteThrottle::Permit permit{impl().throttle, key.size() + value.size()};
   crdt::Store::Draft draft = impl().store.draft(key, value);
   const crdt::Written written = impl().store.set(std::move(draft), ttl, impl().clock.now());
   impl().flights.written(key);
@@ -88,6 +89,7 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
   const crdt::Ms ttl = impl().ttl_of(options);
   return impl().write_many(
       entries.size(), [&](std::size_t i) { return entries[i].first; },
+      [&](std::size_t i) { return entries[i].first.size() + entries[i].second.size(); },
       [&](std::size_t i, crdt::KeyHash hash, crdt::WallMs wall) {
         return impl().store.set(entries[i].first, hash, entries[i].second, ttl, wall);
       });
@@ -103,7 +105,7 @@ WriteToken Cache::erase(std::string_view key) {
 WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
   for (const std::string_view key : keys) check_key(key);
   return impl().write_many(
-      keys.size(), [&](std::size_t i) { return keys[i]; },
+      keys.size(), [&](std::size_t i) { return keys[i]; }, [](std::size_t) { return std::size_t{0}; },
       [&](std::size_t i, crdt::KeyHash hash, crdt::WallMs wall) {
         return impl().store.erase(keys[i], hash, wall);
       });

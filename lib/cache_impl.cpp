@@ -163,6 +163,7 @@ std::optional<Value> Cache::Impl::finish(crdt::Load load, std::string_view key, 
     SharedLoadCounters::count(counters.loads_empty);
     return std::nullopt;
   }
+  const WriteThrottle::Permit permit{throttle, key.size() + loaded->size()};
   if (const auto written = store.finish_load(std::move(load), key, *loaded, ttl, clock.now())) {
     wrote(*written);
     if (written->block) return Value{*written->block, written->block->value()};

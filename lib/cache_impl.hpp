@@ -25,6 +25,7 @@
 #include "lib/forking.hpp"
 #include "lib/setup.hpp"
 #include "lib/waits.hpp"
+#include "lib/write_throttle.hpp"
 
 namespace geolru {
 
@@ -43,6 +44,8 @@ struct SharedLoadCounters {
 
 /// Keys that a call for many prepares for at once.
 inline constexpr std::size_t batch_keys_max = 16;
+/// A batch of writes ends earlier once it has so many bytes.
+inline constexpr std::size_t batch_bytes_max = 256 * 1024;
 
 /// Keys that one call of a loader is given at most.
 inline constexpr std::size_t loads_at_once = 1'024;
@@ -127,18 +130,22 @@ struct Cache::Impl {
     return token;
   }
   void keep_up();
-  /// `write(i, hash, wall)`, which writes `key_of(i)`, for each i below `count`. The token is that of the last.
-  template <typename KeyOf, typename Write>
-  WriteToken write_many(std::size_t count, KeyOf key_of, Write write) {
+  /// `write(i, hash, wall)`, which writes `key_of(i)` and copies `bytes_of(i)`, for each i below `count`. The token is that of
+  /// the last.
+  template <typename KeyOf, typename BytesOf, typename Write>
+  WriteToken write_many(std::size_t count, KeyOf key_of, BytesOf bytes_of, Write write) {
     WriteToken token;
     // Writes of others meanwhile rely on the wake-up that these may have taken upon them: not too late, then.
     for (std::size_t i = 0; i < count;) {
       crdt::Written last;
       bool wake = false;
       const std::size_t begin = i;
-      const std::size_t end = std::min(count, i + batch_keys_max);
+      std::size_t end = i;
+      std::size_t bytes = 0;
       std::array<crdt::KeyHash, batch_keys_max> next;
-      for (std::size_t each = i; each < end; ++each) next[each - i] = store.hash(key_of(each));
+      for (; end < std::min(count, i + batch_keys_max) && bytes < batch_bytes_max; bytes += bytes_of(end++))
+        next[end - i] = store.hash(key_of(end));
+      const WriteThrottle::Permit permit{throttle, bytes};
       store.prepare_writes(std::span{next}.first(end - i));
       const crdt::WallMs wall = clock.now();
       try {
@@ -171,6 +178,7 @@ struct Cache::Impl {
 
   gossip::NodeClock clock;
   crdt::Store store;
+  WriteThrottle throttle{store};
   Flights flights;
   FetchBrake fetch_brake;
   Waits<bool> fetches;  // whether the value was found

@@ -93,6 +93,7 @@ Stats Cache::stats() const {
   Stats stats;
   stats.origin = to_hexadecimal(impl().store.self());
   add(stats, impl().store.stats(), impl().clock.now());
+  stats.writes_delayed = impl().throttle.delayed();
   static_cast<LoadCounters&>(stats) = impl().counters.now();
   static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
   impl().loop.ask([&](gossip::Engine& engine, gossip::Now) {

@@ -67,7 +67,7 @@ suites = [
   ['transport', files('gossip/failing_system_test.cpp', 'gossip/tls_test.cpp', 'gossip/transport_test.cpp'), transport_dep, false, true],
   ['lib', files('lib/cache_test.cpp', 'lib/callback_test.cpp', 'lib/fork_test.cpp', 'lib/unload_test.cpp', 'lib/capnp_test.cpp', 'lib/design_example_test.cpp', 'lib/load_test.cpp', 'lib/load_many_test.cpp',
     'lib/options_test.cpp', 'lib/region_test.cpp', 'lib/replication_test.cpp', 'lib/threads_test.cpp', 'lib/typed_test.cpp',
-    'lib/why_test.cpp'),
+    'lib/why_test.cpp', 'lib/write_throttle_test.cpp'),
     [lib_dep, capnp_dep, plugin_dep], false, true],
   ['lib_bad_alloc', files('lib/bad_alloc_test.cpp', 'failing_allocations.cpp'), lib_dep, true, false],
 ]

@@ -105,6 +105,14 @@ class EpochDomain {
   void reclaim_all() noexcept;
 
   [[nodiscard]] std::uint64_t hits() const noexcept;
+  /// Bytes of the retired objects that are not freed yet. Limbos count them by whole batches.
+  [[nodiscard]] std::size_t retired_bytes() const noexcept {
+    return retired_bytes_.load(std::memory_order_relaxed);
+  }
+  void count_retired(std::size_t bytes) noexcept {
+    retired_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+  }
+  void count_freed(std::size_t bytes) noexcept { retired_bytes_.fetch_sub(bytes, std::memory_order_relaxed); }
 
   /// Ends an epoch and returns it: readers that begin later cannot reach what was made unreachable before this call.
   [[nodiscard]] std::uint64_t end_epoch() noexcept { return epoch_.fetch_add(1, std::memory_order_acq_rel); }
@@ -155,6 +163,7 @@ class EpochDomain {
   std::atomic<bool> readers_fence_;  // those that begin from now on
   std::atomic<std::uint64_t> first_in_use_{idle + 1};
   std::array<std::atomic<Participant*>, chunks_max> chunks_{};
+  alignas(64) std::atomic<std::size_t> retired_bytes_{0};  // apart from the epoch, which readers load
   // Of threads that have no number, or no place for want of memory: the line counts their hits alone.
   alignas(64) SharedReaders shared_readers_;
   Participant unnumbered_;

@@ -41,10 +41,14 @@ bool Limbo::end_batch(EpochDomain& readers) noexcept {
 
 void Limbo::free_finished(EpochDomain& readers, std::size_t count) noexcept {
   while (count != 0 && turn_.try_lock()) {
+    const std::uint32_t batches = batch_count_;
+    const std::uint64_t bytes = batches_.front().bytes;
     Retired* const gone = take(readers.first_in_use(), count);
+    const bool ends_batch = batch_count_ != batches;
     turn_.unlock();
     if (gone == nullptr) return;
     readers.deleters().free_all(gone);
+    if (ends_batch) readers.count_freed(bytes);
   }
 }
 
@@ -63,6 +67,7 @@ void Limbo::batch_open(EpochDomain& readers) noexcept {
   const std::uint64_t bytes = open_bytes();
   batched_.store(batched_.load(std::memory_order_relaxed) + items, std::memory_order_relaxed);
   batched_bytes_.store(batched_bytes_.load(std::memory_order_relaxed) + bytes, std::memory_order_relaxed);
+  readers.count_retired(bytes);
   append({readers.end_epoch(), first, items, bytes});
 }
 

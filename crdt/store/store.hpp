@@ -234,6 +234,15 @@ class Store {
 
   /// Reclaims expired values and slots past retention, looking at up to `slots` slots. Call it often.
   void sweep(std::size_t slots, WallMs wall);
+  /// Bytes of replaced and evicted blocks that are not freed yet. They do not count against the capacity. Cheap.
+  [[nodiscard]] std::size_t retired_bytes() const { return epochs_.retired_bytes(); }
+  /// Frees those of them that no reader can see.
+  void free_retired() noexcept { epochs_.reclaim_all(); }
+  /// Bytes of the capacity that are not in use.
+  [[nodiscard]] std::size_t unused_bytes() const {
+    return options_.capacity_bytes -
+           std::min(options_.capacity_bytes, bytes_.load(std::memory_order_relaxed));
+  }
 
   /// The origins of which anything is held, in ascending order.
   [[nodiscard]] std::vector<Origin> origins_held();

@@ -9,13 +9,14 @@ namespace geolru {
 
 /// Counters of the values that are held.
 struct StoreCounters {
-  std::uint64_t hits = 0;           ///< Reads that found a value on this node.
-  std::uint64_t misses = 0;         ///< Reads that found none.
-  std::uint64_t evictions = 0;      ///< Values dropped for lack of room.
-  std::uint64_t turned_away = 0;    ///< Values of other nodes without room beside entries that are read here.
-  std::uint64_t too_large = 0;      ///< Values larger than this cache can hold, even without other entries.
-  std::uint64_t expirations = 0;    ///< Values dropped because they had expired.
-  std::uint64_t stubs_dropped = 0;  ///< Stubs forgotten before their time, for lack of room.
+  std::uint64_t hits = 0;         ///< Reads that found a value on this node.
+  std::uint64_t misses = 0;       ///< Reads that found none.
+  std::uint64_t evictions = 0;    ///< Values dropped for lack of room.
+  std::uint64_t turned_away = 0;  ///< Values of other nodes without room beside entries that are read here.
+  std::uint64_t too_large = 0;    ///< Values larger than this cache can hold, even without other entries.
+  std::uint64_t writes_delayed = 0;  ///< Writes that waited for other threads to let go of memory.
+  std::uint64_t expirations = 0;     ///< Values dropped because they had expired.
+  std::uint64_t stubs_dropped = 0;   ///< Stubs forgotten before their time, for lack of room.
   std::uint64_t shards_walked =
       0;  ///< Shards scanned for catch-ups that reach back further than change rings.
 };
@@ -118,6 +119,7 @@ inline constexpr CounterName counter_names[] = {
     {"evictions", &Counters::evictions},
     {"turned_away", &Counters::turned_away},
     {"too_large", &Counters::too_large},
+    {"writes_delayed", &Counters::writes_delayed},
     {"expirations", &Counters::expirations},
     {"stubs_dropped", &Counters::stubs_dropped},
     {"shards_walked", &Counters::shards_walked},

@@ -1,0 +1,64 @@
+// lib/write_throttle.cpp – see write_throttle.hpp.
+#include "lib/write_throttle.hpp"
+
+#include <algorithm>
+#include <thread>
+
+namespace geolru {
+namespace {
+
+constexpr std::size_t allowance_part = 32;  // of the capacity
+constexpr std::size_t allowance_min = 4 * 1024 * 1024;
+/// Readers tell nobody that they are done, so a writer polls. Its sleep leaves the core to them.
+constexpr std::chrono::microseconds poll_interval{200};
+
+/// Frees retired blocks until `succeeds()`, for the delay of so many quanta at most. Whether it succeeded.
+template <typename Attempt>
+bool poll(crdt::Store& store, std::size_t quanta, Attempt succeeds) {
+  const auto deadline = std::chrono::steady_clock::now() + quanta * WriteThrottle::delay_per_quantum;
+  for (;;) {
+    store.free_retired();
+    if (succeeds()) return true;
+    if (std::chrono::steady_clock::now() >= deadline) return false;
+    std::this_thread::sleep_for(poll_interval);
+  }
+}
+
+}  // namespace
+
+WriteThrottle::WriteThrottle(crdt::Store& store)
+    : store_{store}, allowance_{std::max(store.options().capacity_bytes / allowance_part, allowance_min)} {}
+
+/// A write's own bytes do not count, so that a value of any size gets through.
+bool WriteThrottle::has_room(std::size_t copying) const {
+  const std::size_t outside = copying + store_.retired_bytes();
+  return outside <= allowance_ || outside - allowance_ <= store_.unused_bytes();
+}
+
+bool WriteThrottle::try_reserve(std::size_t bytes) {
+  for (std::size_t copying = copying_.load(std::memory_order_relaxed); has_room(copying);) {
+    if (copying_.compare_exchange_weak(copying, copying + bytes, std::memory_order_relaxed)) return true;
+  }
+  return false;
+}
+
+void WriteThrottle::admit_small(std::size_t bytes) {
+  const auto may_go_on = [&] { return has_room(0); };
+  if (bytes == 0 || may_go_on()) return;
+  bytes = crdt::Block::footprint(bytes);
+  if (small_bytes_.fetch_add(bytes, std::memory_order_relaxed) % quantum_bytes + bytes < quantum_bytes)
+    return;
+  if (poll(store_, 0, may_go_on)) return;
+  delayed_.fetch_add(1, std::memory_order_relaxed);
+  poll(store_, 1, may_go_on);
+}
+
+void WriteThrottle::admit_large(std::size_t bytes) {
+  const auto reserves = [&] { return try_reserve(bytes); };
+  if (reserves() || poll(store_, 0, reserves)) return;
+  delayed_.fetch_add(1, std::memory_order_relaxed);
+  const std::lock_guard turn{queue_};
+  if (!poll(store_, bytes / quantum_bytes, reserves)) copying_.fetch_add(bytes, std::memory_order_relaxed);
+}
+
+}  // namespace geolru
