@@ -46,18 +46,17 @@ void WriteThrottle::admit_small(std::size_t bytes) {
   const auto may_go_on = [&] { return has_room(0); };
   if (bytes == 0 || may_go_on()) return;
   bytes = crdt::Block::footprint(bytes);
-  if (small_bytes_.fetch_add(bytes, std::memory_order_relaxed) % quantum_bytes + bytes < quantum_bytes)
-    return;
-  if (poll(store_, 0, may_go_on)) return;
+  const std::size_t unpaid = small_bytes_.fetch_add(bytes, std::memory_order_relaxed) % quantum_bytes + bytes;
+  if (unpaid < quantum_bytes || poll(store_, 0, may_go_on)) return;
   delayed_.fetch_add(1, std::memory_order_relaxed);
-  poll(store_, 1, may_go_on);
+  poll(store_, unpaid / quantum_bytes, may_go_on);
 }
 
 void WriteThrottle::admit_large(std::size_t bytes) {
   const auto reserves = [&] { return try_reserve(bytes); };
   if (reserves() || poll(store_, 0, reserves)) return;
   delayed_.fetch_add(1, std::memory_order_relaxed);
-  const std::lock_guard turn{queue_};
+  const crdt::Lock turn{queue_};
   if (!poll(store_, bytes / quantum_bytes, reserves)) copying_.fetch_add(bytes, std::memory_order_relaxed);
 }
 

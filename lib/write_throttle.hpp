@@ -8,18 +8,20 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
 
+#include "crdt/mutex.hpp"
 #include "crdt/store/store.hpp"
 
 namespace geolru {
 
 class WriteThrottle {
  public:
-  /// A write waits `delay_per_quantum` at most for each quantum of its bytes, after the large writes that came first. Writes
-  /// below a quantum queue behind none, and one of them waits for all that make up a quantum.
+  /// A write waits `delay_per_quantum` at most for each quantum of its bytes. Of smaller ones, one waits for all that make up
+  /// a quantum.
   static constexpr std::size_t quantum_bytes = 16 * 1024;
   static constexpr std::chrono::milliseconds delay_per_quantum{1};
+  /// Writes from this size on count while they copy. They wait one at a time, in no order.
+  static constexpr std::size_t large_bytes = 128 * 1024;
 
   explicit WriteThrottle(crdt::Store& store);
 
@@ -27,14 +29,14 @@ class WriteThrottle {
   class Permit {
    public:
     Permit(WriteThrottle& throttle, std::size_t bytes) : throttle_{throttle}, bytes_{bytes} {
-      if (bytes >= quantum_bytes) {
+      if (bytes >= large_bytes) {
         throttle.admit_large(bytes);
       } else if (throttle.store_.retired_bytes() > throttle.allowance_) [[unlikely]] {
         throttle.admit_small(bytes);
       }
     }
     ~Permit() {
-      if (bytes_ >= quantum_bytes) throttle_.copying_.fetch_sub(bytes_, std::memory_order_relaxed);
+      if (bytes_ >= large_bytes) throttle_.copying_.fetch_sub(bytes_, std::memory_order_relaxed);
     }
     Permit(const Permit&) = delete;
     Permit& operator=(const Permit&) = delete;
@@ -58,7 +60,7 @@ class WriteThrottle {
   alignas(64) std::atomic<std::size_t> copying_{0};  // bytes of the large writes that have a permit
   std::atomic<std::size_t> small_bytes_{0};          // written without room; wraps round
   std::atomic<std::uint64_t> delayed_{0};
-  std::mutex queue_;  // Its holder is the next large write.
+  crdt::Mutex queue_;  // Its holder is the large write that polls.
 };
 
 }  // namespace geolru

@@ -1,6 +1,5 @@
 #include "lib/write_throttle.hpp"
 
-#include <atomic>
 #include <optional>
 #include <string>
 #include <thread>
@@ -18,6 +17,7 @@ using Permit = WriteThrottle::Permit;
 
 constexpr std::size_t mib = std::size_t{1} << 20;
 constexpr std::size_t quantum = WriteThrottle::quantum_bytes;
+constexpr std::size_t large = WriteThrottle::large_bytes;
 
 /// A store of 8 MiB, which may hold 4 MiB more.
 struct Throttled {
@@ -48,7 +48,7 @@ TEST_CASE_METHOD(Throttled, "throttle: a reader that stays delays writes by thei
 TEST_CASE_METHOD(Throttled, "throttle: retired values may fill unused capacity", "[lib]") {
   const auto reading = store.begin_reading();
   overwrite_mebibytes(10);
-  CHECK(delayed_of(1, quantum) == 0);
+  CHECK(delayed_of(1, large) == 0);
   CHECK(delayed_of(100, 1'000) == 0);
 }
 
@@ -58,17 +58,17 @@ TEST_CASE_METHOD(Throttled, "throttle: a write frees retired values before it wa
     overwrite_mebibytes(16);
   }
   REQUIRE(store.retired_bytes() >= 15 * mib);
-  CHECK(delayed_of(20, GENERATE(quantum, quantum / 10)) == 0);
+  CHECK(delayed_of(20, GENERATE(large, quantum / 10)) == 0);
   CHECK(store.retired_bytes() == 0);
 }
 
 TEST_CASE_METHOD(Throttled, "throttle: values that are being copied delay large writes alone", "[lib]") {
   std::optional<Permit> copying{std::in_place, throttle, 16 * mib};
   CHECK(throttle.delayed() == 0);
-  CHECK(delayed_of(2, quantum) == 2);
+  CHECK(delayed_of(2, large) == 2);
   CHECK(delayed_of(100, 1'000) == 0);
   copying.reset();
-  CHECK(delayed_of(2, quantum) == 0);
+  CHECK(delayed_of(2, large) == 0);
 }
 
 TEST_CASE("throttle: many writers beside busy readers hold little more than the capacity", "[lib][slow]") {
@@ -78,7 +78,7 @@ TEST_CASE("throttle: many writers beside busy readers hold little more than the 
   const std::string value(4 * mib, 'v');
   const std::vector<std::string_view> keys(256, "absent");
   std::vector<std::jthread> readers;
-  for (unsigned i = 0; i < 3 * std::thread::hardware_concurrency(); ++i) {
+  for (unsigned i = 0; i < 6; ++i) {
     readers.emplace_back([&](const std::stop_token& stop) {
       while (!stop.stop_requested()) static_cast<void>(cache.get_many(keys));
     });
@@ -99,6 +99,7 @@ TEST_CASE("throttle: many writers beside busy readers hold little more than the 
   }
   // The capacity, the allowance and one value make 40 MiB. The rest is for a host that holds a thread up for a second.
   CHECK(std::ranges::max(resident) <= 64 * mib);
+  CHECK(std::ranges::max(resident) >= 28 * mib);
 }
 
 }  // namespace

@@ -171,9 +171,9 @@ class GEOLRU_API Cache {
   /// still overwrites the old value: the key has none then, on any node. `why` and `Stats::too_large` tell of it. If
   /// another node wrote the value, only this node lacks it.
   ///
-  /// A write never waits for the network. It may wait for memory where more threads are busy than there are cores, and their
-  /// values pile up beyond the capacity: about 1 ms at most for each 16 KiB of its own and of the large writes that wait
-  /// before it. `Stats::writes_delayed` counts these writes.
+  /// A write never waits for the network. It may wait for memory where values pile up beyond the capacity: with more busy
+  /// threads than cores, or with several values of megabytes at once. It waits about 1 ms at most for each 16 KiB. Writes
+  /// of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the waits.
   WriteToken set(std::string_view key, std::string_view value, SetOptions options = {});
   WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
 

@@ -14,7 +14,7 @@ struct StoreCounters {
   std::uint64_t evictions = 0;    ///< Values dropped for lack of room.
   std::uint64_t turned_away = 0;  ///< Values of other nodes without room beside entries that are read here.
   std::uint64_t too_large = 0;    ///< Values larger than this cache can hold, even without other entries.
-  std::uint64_t writes_delayed = 0;  ///< Writes that waited for other threads to let go of memory.
+  std::uint64_t writes_delayed = 0;  ///< Writes, or batches of them, that waited for memory.
   std::uint64_t expirations = 0;     ///< Values dropped because they had expired.
   std::uint64_t stubs_dropped = 0;   ///< Stubs forgotten before their time, for lack of room.
   std::uint64_t shards_walked =
