@@ -2,7 +2,11 @@
 #include "tests/failing_allocations.hpp"
 
 #include <malloc.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
@@ -13,13 +17,18 @@ using namespace geolru::test;
 using Align = std::align_val_t;
 using NoThrow = const std::nothrow_t&;
 
-void* allocate(std::size_t bytes, Align align = Align{alignof(std::max_align_t)}) {
+bool is_granted() {
   if (allocations_left == 0 || all_allocations_fail) {
     ++allocations_failed;
-    return nullptr;
+    errno = ENOMEM;
+    return false;
   }
   if (allocations_left > 0) --allocations_left;
-  return memalign(static_cast<std::size_t>(align), bytes);
+  return true;
+}
+
+void* allocate(std::size_t bytes, Align align = Align{alignof(std::max_align_t)}) {
+  return is_granted() ? memalign(static_cast<std::size_t>(align), bytes) : nullptr;
 }
 
 void* or_throw(void* memory) { return memory != nullptr ? memory : throw std::bad_alloc{}; }
@@ -30,6 +39,14 @@ void release(void* memory) {
 }
 
 }  // namespace
+
+extern "C" void* mmap(void* at, std::size_t bytes, int access, int flags, int file, off_t offset) noexcept {
+  if (!is_granted()) return MAP_FAILED;
+  return reinterpret_cast<void*>(syscall(SYS_mmap, at, bytes, access, flags, file, offset));
+}
+extern "C" int mprotect(void* at, std::size_t bytes, int access) noexcept {
+  return is_granted() ? static_cast<int>(syscall(SYS_mprotect, at, bytes, access)) : -1;
+}
 
 void* operator new(std::size_t bytes) { return or_throw(allocate(bytes)); }
 void* operator new(std::size_t bytes, Align align) { return or_throw(allocate(bytes, align)); }

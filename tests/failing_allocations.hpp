@@ -1,4 +1,5 @@
-// tests/failing_allocations.hpp – steers the `operator new` of a test program that has failing_allocations.cpp. Thread-safe.
+// tests/failing_allocations.hpp – steers `operator new`, `mmap` and `mprotect` of a test program that has
+// failing_allocations.cpp. Thread-safe.
 #pragma once
 
 #include <atomic>

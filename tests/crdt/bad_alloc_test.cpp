@@ -118,6 +118,29 @@ TEST_CASE("memory: a call for which there is none throws, and nothing has change
   }
 }
 
+TEST_CASE("memory: a write for which the system has no pages throws, and nothing has changed", "[memory]") {
+  std::optional<Store> store;
+  for (long nth = 0; throws_when_failing(nth, [&] { store.emplace(one_shard(), self); });)
+    REQUIRE(++nth < 100);
+  // In a slab, in a slot of pages, and mapped by itself.
+  for (const std::size_t bytes : {100, 100'000, 1'000'000}) {
+    const std::string value(bytes, 'v');
+    const auto set = [&] { store->set("k", value, ttl, at(0)); };
+    const std::size_t resident = store->stats().resident_bytes;
+    REQUIRE(throws_when_failing(0, set));
+    REQUIRE(store->stats().resident_bytes == resident);
+    fail_each_allocation(*store, set);
+  }
+  // The index grows into mapped tables, and then in steps.
+  for (std::size_t i = 1; i < 20'000; ++i) {
+    for (long nth = 0; throws_when_failing(nth, [&] { store->set(std::to_string(i), "v", ttl, at(0)); });
+         ++nth) {
+      REQUIRE(store->stats().live == i);
+      REQUIRE(store->check() == "");
+    }
+  }
+}
+
 TEST_CASE("memory: a call of the engine for which there is none throws, and nothing has changed",
           "[memory]") {
   Store store{{.capacity_bytes = 256 * 1024, .shards = 4}, self};
@@ -135,6 +158,14 @@ TEST_CASE("memory: a call of the engine for which there is none throws, and noth
   fail_each_allocation(store, [&] {
     store.adopt_floors({{east, hlc(1)}, {Origin{2}, hlc(2)}, {Origin{3}, hlc(3)}});
   });
+  fail_each_allocation(store, [&] { return store.floors(); });
+  fail_each_allocation(store, [&] { return cursor_now(store); });
+  fail_each_allocation(store, [&] { return store.visited(store.begin_walk({}, {.heads = {1}})); });
+  fail_each_allocation(store, [&] {
+    AuditSums sums{.range = {.up_to = hlc(2'000)}};
+    AuditList list{.range = sums.range, .parts = {0}, .most = 10};
+    return store.go_on(sums, 1 << 20) && store.go_on(list, 1 << 20);
+  });
   // This call works in steps, and goes on after the last that it made.
   ScanPoint point;
   for (long nth = 0;
@@ -144,6 +175,17 @@ TEST_CASE("memory: a call of the engine for which there is none throws, and noth
   CHECK(store.stats().live == 0);
   fail_each_allocation(store, [&] { store.begin_from_nothing(Origin{8}, at(0)); });
   CHECK(seen_of(store).empty());
+}
+
+TEST_CASE("memory: no origin is dropped without its floor where there is none", "[memory]") {
+  Store store{one_shard(), self};
+  for (std::uint64_t i = 0; i < limits::origins_per_shard_max; ++i)
+    deliver(store, erase_of(std::to_string(i), hlc(5), Origin{1'000 + i}), at(10));
+  const WorthOf worth_of = [](Origin) { return Worth::stranger; };
+  for (long nth = 0; throws_when_failing(nth, [&] { return store.make_room_for_origins(worth_of); }); ++nth)
+    REQUIRE(store.stats().stubs == limits::origins_per_shard_max);
+  CHECK(store.floors() == Stamps{{Origin::others, hlc(5)}});
+  CHECK(store.check() == "");
 }
 
 TEST_CASE("memory: the end of a resync passes over no entry where there is none", "[memory]") {
