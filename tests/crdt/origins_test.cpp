@@ -45,5 +45,19 @@ TEST_CASE("origins: what goes for room under a walk is told as missed", "[origin
   REQUIRE(store.check().empty());
 }
 
+TEST_CASE("origins: the ring does not answer for dropped origins whose changes have left it", "[origins]") {
+  Store store{{.capacity_bytes = 8 << 20, .shards = 1}, Origin{7}};
+  WalkFilter filter;
+  for (std::uint64_t i = 0; i < limits::origins_per_shard_max; ++i) {
+    deliver(store, erase_of(std::to_string(i), hlc(5), Origin{1'000 + i}), at(10));
+    raise_stamp(filter.closed, Origin{1'000 + i}, hlc(9));
+  }
+  walked(store, filter, at(10));
+  REQUIRE(store.stats().shards_walked == 0);
+  REQUIRE(store.make_room_for_origins([](Origin) { return Worth::stranger; }));
+  walked(store, filter, at(10));
+  CHECK(store.stats().shards_walked == 1);
+}
+
 }  // namespace
 }  // namespace geolru::crdt

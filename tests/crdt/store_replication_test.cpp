@@ -95,6 +95,8 @@ TEST_CASE("apply: two keys of one hash share a place and can only miss", "[store
   REQUIRE(deliver(store, put_of(other, "of other", hlc(2), east), at(2)) == Applied::stored);
   REQUIRE_FALSE(value_at(store, one, at(2)));
   REQUIRE_FALSE(store.ttl(one, at(2)));
+  REQUIRE(store.explain(one, at(2)).state == Explanation::State::other_key);
+  REQUIRE(std::holds_alternative<Load>(store.find_or_begin_load(one, {}, at(2))));
   REQUIRE(value_at(store, other, at(2)) == "of other");
   store.set(one, "again", ttl, at(3));
   REQUIRE(value_at(store, one, at(3)) == "again");

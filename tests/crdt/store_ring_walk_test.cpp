@@ -166,5 +166,14 @@ TEST_CASE("ring walk: a stream from a place whose ring has lost events since is 
   REQUIRE(store.drain(0, cursor, Changes::own, bytes, rest) == Drained::lost);
 }
 
+TEST_CASE("ring walk: a clear is told, also once it has left the ring", "[walk]") {
+  Store store{short_ring(), self};
+  deliver(store, clear_of(hlc(5), east), at(10));
+  push_out(store, GENERATE(0, 2 * events), 20);
+  const auto sent = walked(store, {.closed = {{east, hlc(4)}, {west, hlc(1'000)}}}, at(20));
+  REQUIRE(sent.size() == 1);
+  CHECK(sent.front().meta.hash == clear_hash);
+}
+
 }  // namespace
 }  // namespace geolru::crdt

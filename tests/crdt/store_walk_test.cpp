@@ -200,8 +200,7 @@ TEST_CASE("walk: after it and a drain the receiver holds all, or was told what i
   CHECK(finished > seeds / 4);
 }
 
-TEST_CASE("walk: everything above closed is sent once, in order within an origin, and nothing else",
-          "[store]") {
+TEST_CASE("walk: everything above closed is sent once, and nothing else", "[store]") {
   for (const std::size_t shards : {1, 4}) {
     Store store{{.shards = shards}, self};
     for (int i = 0; i < 100; ++i)

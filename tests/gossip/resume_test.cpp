@@ -410,3 +410,60 @@ TEST_CASE_METHOD(Dialogue, "catch-up: a stop that was sent before the last ask a
   say(Digest{.ask = Ask::stopped, .role = Role::member, .asks = 1});
   CHECK(takes_ask(peer, Ask::catch_up));
 }
+
+TEST_CASE_METHOD(Dialogue, "catch-up: the mark does not move past a record that was refused", "[stream]") {
+  geolru::crdt::Store store = store_of(theirs);
+  const auto records = [&](Ms ahead, const Mark& mark) {
+    store.set("k", "v", hour, wires.wall(node) + ahead);
+    return Records{.stream = 1, .records = {*store.peek(store.hash("k"))}, .mark = mark};
+  };
+  say(Digest{.role = Role::member});
+  say(Digest{.role = Role::member, .begins = 1, .asks = 1});
+  say(records(0s, mark_of(theirs, 1)));
+  say(records(1s, mark_of(theirs, 2)));
+  REQUIRE(told<Refused>().size() == 1);
+  wires.act(node, [&](Engine& engine, Now at) { engine.disconnected(at, peer.link, "lost"); });
+  auto& again = greet(hello_of(wires, node, theirs));
+  wires.say(again, Digest{.role = Role::member});
+  CHECK(heard(again, [](const Received& said) {
+    const auto* digest = std::get_if<Digest>(&said);
+    return digest != nullptr && digest->ask == Ask::catch_up && digest->mark != mark_of(theirs, 2);
+  }));
+}
+
+TEST_CASE("catch-up: no mark is told while a record before it is held back", "[stream]") {
+  Behind t;
+  t.b.wall_offset = -400ms;
+  settle(t.wires, t.a, t.b);
+  t.wires.cut(t.a, t.b);
+  fill_all(t.wires, t.a);
+  t.wires.heal();
+  snap_after_some(t.wires, t.a, t.b);
+  const auto before = t.b.stats().values_in;
+  REQUIRE(t.wires.run_until([&] { return t.b.stats().values_in > before; }));
+  // Ahead of the walk, by another's clock: `b` would refuse it as yet.
+  const std::string key = key_in(t.a, 20);
+  const Hlc ahead = Hlc::at(t.wires.wall(t.a) + 490ms);
+  t.a.store->apply({.meta = {t.a.store->hash(key), {ahead, Origin{5}}, ahead, 60'000, true}},
+                   *t.a.store->clock().admit(ahead, t.wires.wall(t.a)), {}, t.wires.wall(t.a));
+  REQUIRE(t.wires.run_until([&] { return holds_all(t.wires, t.b); }));
+  REQUIRE(t.a.stats().records_held_back == 1);
+  REQUIRE_FALSE(t.b.store->peek(t.b.store->hash(key)));
+  for (const Wires::Arrival& arrival : t.wires.arrivals) {
+    const Received said = decoded(arrival.frame);
+    if (const auto* some = std::get_if<ReceivedRecords>(&said))
+      REQUIRE(read_mark(some->mark, t.a.origin()).heads.size() <= 21);
+  }
+}
+
+TEST_CASE("catch-up: one that goes on leaves out what the peer has closed meanwhile", "[stream]") {
+  Dialogue t{sharded()};
+  const auto closed = t.wires.set(t.node, key_in(t.node, 30), "v");
+  t.wires.set(t.node, key_in(t.node, 31), "v");
+  t.say(Digest{.closed = {{closed.origin, closed.hlc}},
+               .ask = Ask::catch_up,
+               .role = Role::member,
+               .mark = mark_of(closed.origin, 2)});
+  CHECK(t.node.stats().catch_ups_resumed == 1);
+  CHECK(t.node.stats().records_out == 1);
+}

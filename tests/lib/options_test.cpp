@@ -195,3 +195,7 @@ TEST_CASE("options: no two starts draw the same origin", "[lib]") {
     CHECK(drawn.insert(origin).second);
   }
 }
+
+TEST_CASE("options: each cache places its keys by a secret of its own", "[lib]") {
+  CHECK(geolru::prepare({}).store.placement_secret != geolru::prepare({}).store.placement_secret);
+}
