@@ -1,4 +1,4 @@
-// crdt/limits.hpp – every bound of the library in one place, and how they hang together.
+// crdt/limits.hpp – the bounds that parts of the library share, and how they hang together.
 #pragma once
 
 #include <cstddef>

@@ -49,7 +49,7 @@ suites = [
     'crdt/eviction/keepers_test.cpp', 'crdt/eviction/policy_test.cpp', 'crdt/memory/block_test.cpp', 'crdt/memory/limbo_test.cpp', 'crdt/origins_test.cpp',
     'crdt/register_test.cpp', 'crdt/store_admission_test.cpp', 'crdt/store_bounds_test.cpp', 'crdt/store_confirm_test.cpp',
     'crdt/store_drain_test.cpp', 'crdt/store_load_test.cpp', 'crdt/store_memory_test.cpp', 'crdt/store_replication_test.cpp',
-    'crdt/store_ring_walk_test.cpp', 'crdt/store_room_test.cpp', 'crdt/store_stubs_test.cpp', 'crdt/store_walk_test.cpp',
+    'crdt/store_ring_walk_test.cpp', 'crdt/store_room_test.cpp', 'crdt/store_soak_test.cpp', 'crdt/store_stubs_test.cpp', 'crdt/store_walk_test.cpp',
     'crdt/stubs/stub_table_test.cpp', 'crdt/table/index_test.cpp', 'crdt/trace_test.cpp', 'failing_allocations.cpp'),
     [crdt_dep, threads_dep, zstd_dep], true, false],
   ['crdt_threads', files('crdt/clock_test.cpp', 'crdt/memory/arena_test.cpp', 'crdt/memory/shared_readers_test.cpp', 'crdt/memory/epoch_domain_test.cpp',

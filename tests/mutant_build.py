@@ -38,6 +38,7 @@ PRECOMPILED = {
     "test_crdt": "tests/crdt/support.hpp",
     "test_crdt_threads": "tests/catch.hpp",
     "test_gossip": "tests/gossip/helpers.hpp",
+    "test_lib": "tests/catch.hpp",
     "test_transport": "tests/gossip/transport_nodes.hpp",
     "test_wire": "tests/catch.hpp",
 }

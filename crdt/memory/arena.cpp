@@ -6,6 +6,7 @@
 #include <cstring>
 #include <new>
 #include <span>
+#include <utility>
 
 #include "crdt/check.hpp"
 #include "crdt/memory/poison.hpp"
@@ -44,8 +45,8 @@ Arena::Arena(std::size_t capacity_bytes)
       area_log2_{area_log2_for(capacity_bytes)},
       stripe_count_{std::clamp(std::bit_floor(capacity_bytes / stripe_share), std::size_t{1}, stripes_max)},
       stripes_{std::make_unique<Stripe[]>(stripe_count_)},
-      slabs_{std::make_unique<Slab[]>(range_.size() / 2 >> slab_log2)},
-      paged_{std::make_unique<Slab[]>(range_.size() / 2 >> paged_log2)},
+      slabs_{make_slabs(range_.size() / 2 >> slab_log2)},
+      paged_{make_slabs(range_.size() / 2 >> paged_log2)},
       areas_(range_.size() / 2 >> area_log2_) {
   if (range_.size() == 0) return;
   if (!AddressRange::open(range_.begin(), page_bytes, false)) throw std::bad_alloc{};
@@ -189,7 +190,7 @@ void Arena::free_in_slab(void* memory) noexcept {
     return area.is_held && area.free_slabs != 0 && !area.is_leaving.load(std::memory_order_relaxed);
   };
   while (first_roomy_ < areas_end_ && !has_room(areas_[first_roomy_])) ++first_roomy_;
-  if (first_roomy_ == areas_end_ && !hold_area(held_max)) return nullptr;
+  if (first_roomy_ == areas_end_ && !reopen_area() && !hold_area(held_max)) return nullptr;
   Area& area = areas_[first_roomy_];
   if (area.free_slabs == all_slabs()) --empty_areas_;
   const auto at = static_cast<std::size_t>(std::countr_zero(area.free_slabs));
@@ -201,6 +202,22 @@ void Arena::free_in_slab(void* memory) noexcept {
   slab.stripe = static_cast<std::uint8_t>(stripe);
   holders_.fetch_add(1, std::memory_order_relaxed);
   return &slab;
+}
+
+/// A pinned area that is half free is used again before the system is asked for another. It becomes the first with room.
+bool Arena::reopen_area() noexcept {
+  if (pinned_bytes() == 0) return false;
+  for (std::size_t number = 1; number < areas_end_; ++number) {
+    Area& area = areas_[number];
+    const auto free_slabs = static_cast<std::size_t>(std::popcount(area.free_slabs));
+    if (!area.is_pinned || 2 * free_slabs < slabs_per_area()) continue;
+    area.is_pinned = false;
+    area.is_leaving.store(false, std::memory_order_relaxed);
+    pinned_.fetch_sub(area_bytes(), std::memory_order_relaxed);
+    first_roomy_ = number;
+    return true;
+  }
+  return false;
 }
 
 /// The first that is not held, which becomes the first with room.
@@ -239,8 +256,7 @@ bool Arena::hold_area(std::size_t held_max) noexcept {
 /// Back to the system.
 void Arena::give_area(Area& area, std::size_t number) noexcept {
   AddressRange::give_back(range_.begin() + number * area_bytes(), area_bytes());
-  if (area.is_leaving.load(std::memory_order_relaxed) && !is_compacting())
-    pinned_.fetch_sub(area_bytes(), std::memory_order_relaxed);
+  if (std::exchange(area.is_pinned, false)) pinned_.fetch_sub(area_bytes(), std::memory_order_relaxed);
   area.is_leaving.store(false, std::memory_order_relaxed);
   area.is_held = false;
   --empty_areas_;

@@ -81,7 +81,7 @@ class Arena {
   /// Memory to move a block to, like `allocate`. Null: there is none without holding more than should be, and the block is
   /// rather dropped.
   [[nodiscard]] void* allocate_to_move(std::size_t bytes, Home& home) noexcept;
-  /// Areas that still have blocks go on leaving, and count as pinned until they are empty.
+  /// Areas that still have blocks go on leaving, and count as pinned until they are empty or needed again.
   void end_compaction() noexcept;
 
   /// Whether all records agree with each other, for tests. No other thread may use the arena.
@@ -101,6 +101,7 @@ class Arena {
   struct Area {
     std::uint32_t free_slabs = 0;  // a bit for each
     bool is_held = false;
+    bool is_pinned = false;  // It was still leaving at the end of a round.
     std::atomic<bool> is_leaving{false};
   };
   /// Stands before a block that is mapped by itself.
@@ -153,6 +154,7 @@ class Arena {
   static void free_mapped(void* memory, std::size_t bytes) noexcept;
 
   [[nodiscard]] Slab* take_slab(SizeClass size_class, std::size_t stripe, std::size_t held_max) noexcept;
+  [[nodiscard]] bool reopen_area() noexcept REQUIRES(mutex_);
   [[nodiscard]] bool hold_area(std::size_t held_max) noexcept REQUIRES(mutex_);
   void give_slab(Slab& slab) noexcept;
   void give_area(Area& area, std::size_t number) noexcept REQUIRES(mutex_);
@@ -193,8 +195,8 @@ class Arena {
   const unsigned area_log2_;
   const std::size_t stripe_count_;
   const std::unique_ptr<Stripe[]> stripes_;
-  const std::unique_ptr<Slab[]> slabs_;  // by place
-  const std::unique_ptr<Slab[]> paged_;
+  const Slabs slabs_;  // by place
+  const Slabs paged_;
   std::vector<Area> areas_;                       // The first has no slab, but the owner's name.
   std::atomic<std::size_t> holders_{1};           // the owner, and each slab and mapped block in use
   std::atomic<std::size_t> held_{0};              // bytes
@@ -217,6 +219,7 @@ class Arena {
   std::size_t excess_before_ = 0;  // the last round
   unsigned futile_rounds_ = 0;     // the last so many, up to a most
   std::atomic<unsigned> reviews_to_skip_{0};
+  std::atomic<std::size_t> excess_urgent_{0};  // Above it none is skipped.
 };
 
 }  // namespace geolru::crdt

@@ -64,6 +64,7 @@ std::size_t Arena::excess_max() const {
 bool Arena::should_compact(std::size_t held_beside) {
   if (capacity_ < capacity_compacted_min || is_compacting()) return false;
   if (held_bytes() + held_beside <= capacity_ || excess_bytes() <= excess_max()) return false;
+  if (excess_bytes() > excess_urgent_.load(std::memory_order_relaxed)) return true;
   const unsigned left = reviews_to_skip_.load(std::memory_order_relaxed);
   if (left != 0) reviews_to_skip_.store(left - 1, std::memory_order_relaxed);
   return left == 0;
@@ -104,10 +105,13 @@ void Arena::end_compaction() noexcept {
   const Lock lock{mutex_};
   std::size_t pinned = 0;
   for (std::size_t number = 1; number < areas_end_; ++number) {
-    if (areas_[number].is_leaving.load(std::memory_order_relaxed)) pinned += area_bytes();
+    areas_[number].is_pinned = areas_[number].is_leaving.load(std::memory_order_relaxed);
+    if (areas_[number].is_pinned) pinned += area_bytes();
   }
   pinned_.store(pinned, std::memory_order_relaxed);
   // Another round may go on from here. Where one gains nothing, the next has to wait, each time twice as long.
+  // It does not wait while the excess grows.
+  excess_urgent_.store(excess_bytes() + capacity_ / excess_part_of_capacity, std::memory_order_relaxed);
   const bool has_gained = excess_bytes() + area_bytes() <= excess_before_;
   futile_rounds_ = has_gained ? 0 : std::min(futile_rounds_ + 1, futile_rounds_max);
   reviews_to_skip_.store((1U << futile_rounds_) - 1, std::memory_order_relaxed);

@@ -3,6 +3,9 @@
 
 #include <atomic>
 #include <cstdint>
+#include <cstdlib>
+#include <memory>
+#include <new>
 
 namespace geolru::crdt {
 
@@ -12,15 +15,25 @@ struct Slab {
   // Guarded by the lock of the stripe, or of the arena where slots are of whole pages.
   Slab* next = nullptr;  // in a list of slabs with room
   Slab* previous = nullptr;
-  std::uint64_t free_slots = 0;     // of whole pages: a bit for each
-  std::uint16_t free_block = none;  // of less: offset in eight bytes of the block that was freed last
-  std::uint16_t carved = 0;         // so many blocks were ever handed out; those behind are free
+  std::uint64_t free_slots = 0;  // of whole pages: a bit for each
+  std::uint16_t free_block = 0;  // of less: offset in eight bytes of the block that was freed last
+  std::uint16_t carved = 0;      // so many blocks were ever handed out; those behind are free
   std::atomic<std::uint16_t> used{0};
   bool is_listed = false;
   // Constant while the slab is in use; written under the lock of the arena.
   std::uint8_t size_class = 0;
   std::uint8_t stripe = 0;
 };
+
+using Slabs = std::unique_ptr<Slab[], void (*)(void*)>;
+
+/// Records of all the slabs that an arena could have. They are zero, and a page of them costs nothing until it is used.
+/// Throws std::bad_alloc.
+inline Slabs make_slabs(std::size_t count) {
+  Slabs slabs{static_cast<Slab*>(std::calloc(count + 1, sizeof(Slab))), std::free};
+  if (!slabs) throw std::bad_alloc{};
+  return slabs;
+}
 
 class SlabList {
  public:

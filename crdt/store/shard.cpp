@@ -179,7 +179,7 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
     put_stub(write, meta.hash, known, arrival.streams);
     return nullptr;
   }
-  if (!known.cell && (index_.is_full() || index_.is_rebuilding())) rebuild_index();
+  if (!known.cell && index_.is_step_due()) rebuild_index();
   // Nothing fails from here on.
   note_came(write, arrival.streams);
   Use before = known.cell ? known.block()->use() : Use{};
@@ -243,7 +243,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
 
 Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, bool is_missed,
                      const Arrival& arrival) {
-  if (index_.is_full() || index_.is_rebuilding()) rebuild_index();
+  if (index_.is_step_due()) rebuild_index();
   Stub write = *known.stub;
   if (is_missed) write.provenance = Provenance::fetched;
   write.arrived_after = CoarseMs{arrival.at - write.stamp.ms()};

@@ -189,14 +189,20 @@ class Shard {
   [[nodiscard]] std::size_t live() const { return index_.size(); }
   /// Gives memory of the index back where many entries went, and goes on with a rebuild.
   void shrink_index() noexcept;
+  [[nodiscard]] bool is_sparse() const { return index_.is_sparse(); }
   [[nodiscard]] bool is_rebuilding() const { return index_.is_rebuilding(); }
   /// A round of compaction has begun.
   void start_moving() { groups_to_move_.store(index_.groups(), std::memory_order_relaxed); }
   /// Also without the lock.
   [[nodiscard]] bool is_moving() const { return groups_to_move_.load(std::memory_order_relaxed) != 0; }
-  /// Goes over so many groups at most, and moves the blocks that are leaving, or evicts them where there is no room, until that
-  /// was so many bytes. How many groups it was.
-  std::size_t move_leaving(std::size_t groups, std::size_t bytes);
+  /// An amount of compaction: groups to go over, and bytes to move.
+  struct Effort {
+    std::size_t groups;
+    std::size_t bytes;
+  };
+  /// Moves the blocks that are leaving, or evicts them where there is no room. Stops when either part of `left` is spent, or
+  /// when the lock has been held long enough.
+  void move_leaving(Effort& left);
   /// A call adds so much. Whether it is `each` bytes again since this was so, and the store should look at its memory.
   [[nodiscard]] bool is_review_due(std::size_t bytes, std::size_t each) {
     until_review_ += bytes;

@@ -34,6 +34,7 @@ constexpr std::size_t forgotten_share = 8;
 constexpr int overdue_share = 256;
 /// A sifted bucket loses `forgotten_share` of its rows, which is more than so many.
 constexpr std::size_t added_per_bucket_sifted = 4;
+constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 
 }  // namespace
 
@@ -60,19 +61,28 @@ std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
   return taken;
 }
 
-std::size_t Shard::move_leaving(std::size_t groups, std::size_t bytes) {
+void Shard::move_leaving(Effort& left) {
+  // Blocks of a life that is over would pin their areas.
+  if (!dropped_.empty()) {
+    const std::size_t groups = std::min(left.groups, effort_per_hold.groups);
+    free_dropped(groups);  // A slot costs about as much as a look at a group.
+    left.groups -= groups;
+    return;
+  }
   const std::size_t before = groups_to_move_.load(std::memory_order_relaxed);
-  const std::size_t end = before - std::min(before, groups);
-  std::size_t left = before;
-  for (std::size_t moved = 0; left != end && moved < bytes;) {
-    index_.prefetch_group(left + index_.groups() - std::min(index_.groups(), groups_far_ahead));
-    index_.visit_group(--left, [&](const Index::Cell& cell) {
+  const std::size_t end = before - std::min({before, left.groups, effort_per_hold.groups});
+  std::size_t group = before;
+  std::size_t moved = 0;
+  while (group != end && moved < std::min(left.bytes, effort_per_hold.bytes)) {
+    index_.prefetch_group(group + index_.groups() - std::min(index_.groups(), groups_far_ahead));
+    index_.visit_group(--group, [&](const Index::Cell& cell) {
       if (arena_.is_leaving(cell.block()) && cell.block()->is_unshared()) moved += move(cell);
     });
-    moved += stubs_.move_leaving({index_.begin_of(left), index_.begin_of(left + 1)});
+    moved += stubs_.move_leaving({index_.begin_of(group), index_.begin_of(group + 1)});
   }
-  groups_to_move_.store(left, std::memory_order_relaxed);
-  return before - left;
+  groups_to_move_.store(group, std::memory_order_relaxed);
+  left.groups -= before - group;
+  left.bytes -= std::min(left.bytes, moved);
 }
 
 /// Bytes it took up.

@@ -24,7 +24,7 @@ void free_table(Retired& what, void*) noexcept { delete &Index::Table::of(what);
 /// A bucket of stubs with one in it.
 constexpr std::size_t stub_bytes_min = 256;
 
-/// One shard per MiB, so that a small cache is one exact LRU; entries are spread no thinner than 512.
+/// One shard per MiB, so that a small cache has one order of use; entries are spread no thinner than 512.
 std::size_t shards_for(const StoreOptions& options) {
   std::size_t shards = options.capacity_bytes >> 20;
   if (options.capacity_entries != 0) shards = std::min(shards, options.capacity_entries / 512);
@@ -54,8 +54,11 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
   return budget;
 }
 
-/// In a round of compaction, by the upkeep.
-constexpr std::size_t bytes_moved_per_slot = 1'024;
+/// In a round of compaction a sweep does as much as a write with this debt, in bytes.
+constexpr std::size_t debt_per_slot_swept = 1'024;
+constexpr std::size_t debt_of_sweep_max = 8 * 1'024 * 1'024;
+/// A sweep counts the rows that it sifts where a shard has more stubs than this.
+constexpr std::size_t stubs_many = 32 * StubBucket::rows_max;
 
 }  // namespace
 
@@ -74,7 +77,7 @@ Store::Store(const StoreOptions& options, Origin self)
       epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
   const std::size_t count = options.shards != 0 ? options.shards : shards_for(options);
   const std::size_t events = ring_events_for(options, count);
-  // One shard is an exact LRU, and as full as it may be.
+  // A single shard is as full as it may be.
   if (count > 1) {
     slack_ = {.bytes = std::min(options.capacity_bytes / slack_share, slack_bytes_max),
               .entries = std::min(options.capacity_entries / slack_share, evictions_per_hold)};
@@ -136,6 +139,7 @@ Written Store::erase(std::string_view key, KeyHash key_hash, WallMs wall) {
 }
 
 Written Store::clear(WallMs wall) {
+  const Lock clearing{clear_mutex_};
   const Written written = write(lookup_key(clear_hash), {}, true, options_.max_ttl, wall);
   spread_clear({written.stamp.hlc, written.stamp.origin});
   return written;
@@ -223,7 +227,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
   const WallMs now = clock_.now(wall);
   epochs_.reclaim_all();  // also blocks retired by threads that are idle now
   review_memory();
-  if (arena_->is_compacting()) help_moving(slots * bytes_moved_per_slot);
+  if (arena_->is_compacting()) help_moving(std::min(slots * debt_per_slot_swept, debt_of_sweep_max));
   const Lock upkeep{upkeep_mutex_};
   // A little of each shard in turn, so that writers do not wait long for one.
   for (std::size_t done = 0; done < shards_.size() && slots > 0;) {
@@ -238,6 +242,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
       debt = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
       step = std::max(step, stubs - std::min(stubs, shard->stubs()));
+      if (stubs > stubs_many && !shard->is_sifted()) step = std::max(step, StubBucket::rows_max);
       if (shard->is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
     // The stubs of what expired may take more room than that did.

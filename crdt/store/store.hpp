@@ -137,7 +137,7 @@ class Store {
                                                                 WallMs wall);
   /// Stores the result of a load, for `ttl` from now. Stores nothing if the load is void, if its time is over, if a
   /// write that overwrote it may be forgotten, or if there would be no room for it if all other values went. Such a result
-  /// changes nothing here or elsewhere, but `account` tells of it. `key` is that of its beginning; otherwise like `set`.
+  /// changes nothing here or elsewhere, but `explain` tells of it. `key` is that of its beginning; otherwise like `set`.
   std::optional<Loaded> finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
                                     WallMs wall);
 
@@ -236,7 +236,7 @@ class Store {
   void sweep(std::size_t slots, WallMs wall);
   /// Bytes of replaced and evicted blocks that are not freed yet. They do not count against the capacity. Cheap.
   [[nodiscard]] std::size_t retired_bytes() const { return epochs_.retired_bytes(); }
-  /// Frees those of them that no reader can see.
+  /// Frees the retired blocks that no reader can see.
   void free_retired() noexcept { epochs_.reclaim_all(); }
   /// Bytes of the capacity that are not in use.
   [[nodiscard]] std::size_t unused_bytes() const {
@@ -363,6 +363,9 @@ class Store {
   std::atomic<std::uint32_t> confirming_{0};
 
   std::mutex compaction_mutex_;  // held to begin and to end a round
+
+  // Keeps a clear and a life from nothing apart: a clear by the old clock would hide the writes by the new one.
+  Mutex clear_mutex_;  // taken before all others
 
   Mutex upkeep_mutex_;
   Stamps adopted_floors_ GUARDED_BY(upkeep_mutex_);

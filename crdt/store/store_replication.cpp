@@ -155,6 +155,9 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
   MayGo may_go = MayGo::any;
   if (!in.has_value || hash(in.key) != in.meta.hash) return Applied::unchanged;
   const auto no_room = why_no_room(key, bytes_of(in));
+  // Copied before the lock: it may have megabytes.
+  const bool is_load = in.meta.as_of != in.meta.stamp.hlc;
+  BlockRef block{no_room ? nullptr : Block::make(*arena_, in.key, in.value, is_load)};
   const Block* put = nullptr;
   Meta meta;
   Debt debt;
@@ -169,9 +172,10 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
     if (no_room) {
       shard->note_absence(known, *no_room);
     } else {
-      put = shard->revive(
-          key, known, BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc)},
-          rules.is_missed, {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
+      if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
+        block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load)};
+      put = shard->revive(key, known, std::move(block), rules.is_missed,
+                          {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
       if (rules.relay) note_change(index);
     }
     if (!rules.is_missed && !no_room) may_go = shard->may_go_for(in.meta.hash);
@@ -321,6 +325,7 @@ void Store::begin_life(Origin self) {
 }
 
 void Store::begin_from_nothing(Origin self, WallMs wall) {
+  const Lock clearing{clear_mutex_};
   std::vector<std::unique_ptr<Index::Table>> prepared;
   each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
   // Nothing fails from here on.

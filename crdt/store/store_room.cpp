@@ -128,7 +128,7 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   }
   if (evicted != 0) {
     note_floor(shard->trim_stubs(now, evicted));
-    shard->shrink_index();
+    if (shard->is_sparse()) shard->shrink_index();
   } else if (shard->live() >= enough) {
     ++debt.searches_in_vain;
   }
@@ -137,16 +137,16 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
 
 /// Does a part of a round of compaction. No shard is held.
 void Store::help_moving(std::size_t bytes) {
-  for (std::size_t i = 0; i < shards_.size() && bytes >= debt_per_group_moved; ++i) {
+  Shard::Effort left{.groups = bytes / debt_per_group_moved, .bytes = moved_min + bytes / 8};
+  for (std::size_t idle = 0; idle++ < shards_.size() && left.groups != 0 && left.bytes != 0;) {
     const std::size_t index = move_hand_.fetch_add(1, std::memory_order_relaxed) % shards_.size();
     if (!shards_[index]->is_moving()) continue;
     const Hold shard{*this, index};
     if (!shard->is_moving()) continue;
-    const std::size_t groups = bytes / debt_per_group_moved;
-    bytes -= std::min(bytes, shard->move_leaving(groups, moved_min + bytes / 8) * debt_per_group_moved);
+    idle = 0;
+    shard->move_leaving(left);
     note_floor(shard->trim_stubs(clock_.last().ms()));
-    if (shard->is_moving()) return;
-    shards_moving_.fetch_sub(1, std::memory_order_release);
+    if (!shard->is_moving()) shards_moving_.fetch_sub(1, std::memory_order_release);
   }
 }
 

@@ -101,8 +101,8 @@ class Index {
     do {
       const std::uint64_t tags = group->tags.load(std::memory_order_acquire);
       for (std::uint64_t alike = cells_alike(tags, place); alike != 0; alike &= alike - 1) {
-        const Block* block = group->block(cell_at(alike), std::memory_order_acquire);
-        if (block != nullptr && block->has_key(key)) return block;
+        const std::uint64_t link = group->links[cell_at(alike)].load(std::memory_order_acquire);
+        if (may_be_at(link, place) && block_at(link)->has_key(key)) return block_at(link);
       }
       if (passed_by(tags) == 0) return nullptr;
       if (++group == probe.table_->end()) group = probe.table_->groups;
@@ -137,12 +137,14 @@ class Index {
   /// Whether one more entry would make it grow.
   [[nodiscard]] bool is_full() const { return (size_ + 1) * 5 > cells() * 4; }
   /// Whether it is much too large for what it holds, as after many entries went.
-  [[nodiscard]] bool is_sparse() const { return groups() > groups_kept && size_ * 5 < cells(); }
+  [[nodiscard]] bool is_sparse() const {
+    return groups() > groups_kept && size_ * 5 < cells() && size_to_hold() * 5 < cells();
+  }
   /// Whether a rebuild has begun and not ended.
   [[nodiscard]] bool is_rebuilding() const { return next_ != nullptr; }
   /// Groups of a table that is neither full nor sparse, with room for an entry at each step of its rebuild.
   [[nodiscard]] std::size_t groups_wanted() const {
-    if (is_sparse()) return size_ * 2 / group_cells + groups_min + groups() / groups_per_step;
+    if (is_sparse()) return size_to_hold() * 2 / group_cells + groups_min + groups() / groups_per_step;
     return is_full() ? groups() + groups() / 4 + 1 : groups();
   }
   static constexpr std::size_t groups_per_step = 2'048;
@@ -207,7 +209,14 @@ class Index {
   [[nodiscard]] std::size_t cells() const { return cells_of(groups()); }
   [[nodiscard]] static std::size_t cells_of(std::size_t groups) { return groups * group_cells; }
   [[nodiscard]] std::size_t groups() const { return table().count; }
-  [[nodiscard]] std::size_t bytes() const { return table().bytes(); }
+  /// A larger table counts step by step, so that no one write has to make room for all of it.
+  [[nodiscard]] std::size_t bytes() const {
+    const std::size_t more =
+        next_ && next_->count > groups() ? (next_->count - groups()) * copied_ / groups() : 0;
+    return table().bytes() + more * sizeof(Group);
+  }
+  /// Whether `insert` wants a step of a rebuild first.
+  [[nodiscard]] bool is_step_due() const { return is_full() || is_rebuilding(); }
 
   /// A distance in groups by which a hand meets each group once in a round, and any part of a round is spread evenly: near
   /// the golden section (Knuth, TAOCP 3, 6.4). A hand that emptied one end of the table would leave the other overfull.
@@ -317,6 +326,10 @@ class Index {
   static Block* block_at(std::uint64_t link) {
     return reinterpret_cast<Block*>(link & address_mask);  // NOLINT(performance-no-int-to-ptr)
   }
+  /// Spares the look at a block that belongs to another group. A probe of a full, old table meets many of those.
+  static bool may_be_at(std::uint64_t link, Place place) {
+    return link != 0 && ((link ^ static_cast<std::uint64_t>(place)) & ~address_mask) == 0;
+  }
   /// Each group is a word of tags, and a word for each cell.
   static std::size_t number_in(const Table& t, Cell cell) {
     const std::size_t word = (address_of(cell.link_) - address_of(t.groups)) / sizeof(std::uint64_t);
@@ -336,7 +349,8 @@ class Index {
       const std::uint64_t tags = group.tags.load(std::memory_order_relaxed);
       for (std::uint64_t alike = cells_alike(tags, place); alike != 0; alike &= alike - 1) {
         const Cell cell{group, cell_at(alike)};
-        if (matches(*cell.block())) return cell;
+        if (may_be_at(cell.link_->load(std::memory_order_relaxed), place) && matches(*cell.block()))
+          return cell;
       }
       if (passed_by(tags) == 0) return {};
       i = next(i, t.count);
@@ -346,6 +360,7 @@ class Index {
   [[nodiscard]] bool is_copied(const Cell& cell) const {
     return next_ && number_of(cell) < cells_of(copied_);
   }
+  [[nodiscard]] std::size_t size_to_hold() const;
   [[nodiscard]] Cell copy_of(const Cell& cell, Place place) const;
 
   [[nodiscard]] Table& table() const { return *table_.load(std::memory_order_relaxed); }

@@ -1,7 +1,12 @@
+#include <malloc.h>
+
 #include <cmath>
+#include <cstdlib>
+#include <fstream>
 #include <map>
 #include <random>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "crdt/store/shard.hpp"
@@ -31,13 +36,8 @@ TEST_CASE("memory: whatever sizes follow each other, no more than 1.15 times the
   const std::uint64_t seed = std::random_device{}();
   CAPTURE(seed);
   std::mt19937_64 random{seed};
-#ifdef GEOLRU_SANITIZED
-  const std::size_t capacity = 32 * mib;
-  const double most = 1.35;  // By the part of each size's slabs that is not used.
-#else
   const std::size_t capacity = 192 * mib;
   const double most = 1.15;
-#endif
   Store store{{.capacity_bytes = capacity, .replicated = true}, self};
   std::map<std::string, std::pair<std::size_t, char>> model;
   for (const Sizes& sizes : phases) {
@@ -103,7 +103,7 @@ TEST_CASE("memory: the least capacity holds a small entry beside young stubs", "
   }
 }
 
-TEST_CASE("order: the hand keeps its place when the index grows", "[store]") {
+TEST_CASE("expiry: the sweep goes on after the index has grown", "[store]") {
   Store store{one_shard(), self};
   for (int i = 0; i < 1'000; ++i) store.set(std::to_string(i), "v", Ms{1}, at(0));
   store.sweep(700, at(1));
@@ -219,6 +219,77 @@ TEST_CASE("memory: what callers hold is pinned, and stays as it was", "[store][m
   for (int i = 0; i < 100; ++i) store.sweep(10'000, at(0));
   CHECK(store.stats().pinned_bytes == 0);
   CHECK(store.check().empty());
+}
+
+TEST_CASE("memory: pinned areas take new entries before the system is asked for more", "[store][memory]") {
+  Store store{{.capacity_bytes = 32 * mib}, self};
+  std::vector<BlockRef> pinned;
+  const auto fill = [&](std::size_t bytes, bool pins) {
+    for (std::size_t i = 0; i < 48 * mib / bytes; ++i) {
+      const std::string key = std::to_string(bytes) + ":" + std::to_string(i);
+      store.set(key, std::string(bytes, 'v'), ttl, at(0));
+      if (pins && i % 300 == 0) pinned.push_back(store.get(key, at(0)));
+    }
+  };
+  fill(2'000, true);
+  fill(60'000, false);
+  REQUIRE(store.stats().pinned_bytes > 16 * mib);
+  fill(3'000, false);
+  CHECK(store.stats().resident_bytes < 46 * mib);
+}
+
+TEST_CASE("memory: one sweep does a bounded part of a round of compaction", "[store][memory]") {
+  Store store{{.capacity_bytes = 32 * mib}, self};
+  for (int i = 0; i < 12'000; ++i) store.set(std::to_string(i), std::string(2'000, 'v'), ttl, at(0));
+  for (int i = 0; i < 12'000; i += 2) store.erase(std::to_string(i), at(0));
+  const auto addresses = [&] {
+    std::vector<const Block*> blocks;
+    for (int i = 1; i < 12'000; i += 2) blocks.push_back(store.get(std::to_string(i), at(0)).get());
+    return blocks;
+  };
+  const Store::Draft held[] = {store.draft("a", std::string(4 * mib, 'v')),
+                               store.draft("b", std::string(4 * mib, 'v'))};
+  const auto before = addresses();
+  store.sweep(65'536, at(0));
+  const auto after = addresses();
+  std::size_t moved = 0;
+  for (std::size_t i = 0; i < before.size(); ++i) moved += before[i] != after[i] ? 2'000 : 0;
+  CHECK(moved > 0);
+  CHECK(moved < 2 * mib);
+}
+
+TEST_CASE("memory: one sweep sifts a bounded part of many stubs", "[store][memory]") {
+  Store store{{.max_ttl = ttl, .shards = 1}, self};
+  for (int i = 0; i < 40'000; ++i) store.erase(std::to_string(i), at(i < 400 ? 0 : ttl.count()));
+  store.sweep(2'000, at(ttl.count() * 3 / 2));
+  CHECK(store.stats().stubs < 40'000);
+  CHECK(store.stats().stubs > 39'800);
+}
+
+TEST_CASE("memory: the sweep frees the retired blocks of a thread that rests", "[store][memory]") {
+  Store store{{}, self};
+  {
+    const auto reading = store.begin_reading();
+    std::jthread{[&] {
+      for (int i = 0; i < 5; ++i) store.set("k", std::string(mib, 'v'), ttl, at(0));
+    }}.join();
+  }
+  const std::size_t before = store.stats().resident_bytes;
+  store.sweep(1, at(0));
+  CHECK(before - store.stats().resident_bytes >= 4 * mib);
+}
+
+TEST_CASE("memory: an empty arena of 256 GiB takes few pages", "[memory]") {
+  const auto resident = [] {
+    std::size_t pages = 0;
+    std::ifstream{"/proc/self/statm"} >> pages >> pages;
+    return pages * AddressRange::system_page();
+  };
+  const std::size_t before = resident();
+  mallopt(M_PERTURB, 0);  // Meson makes the allocator write to all memory.
+  const Arena::Owned arena{Arena::make(256 * 1024 * mib)};
+  if (const char* const byte = std::getenv("MALLOC_PERTURB_")) mallopt(M_PERTURB, std::stoi(byte));
+  CHECK(resident() < before + 100 * mib);  // A sanitizer's shadow takes some.
 }
 
 }  // namespace geolru::crdt

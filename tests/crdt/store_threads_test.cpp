@@ -213,5 +213,56 @@ TEST_CASE("threads: what was cleared is not served while a life begins from noth
   REQUIRE(served == 0);
 }
 
+TEST_CASE("threads: a clear by the old clock hides no write of a life from nothing", "[store]") {
+  Store store{{.capacity_bytes = 512 * 1024, .shards = 2}, Origin{7}};
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds{1};
+  // More threads than cores, so that some lose theirs between the stamp of a clear and its end.
+  for (std::uint64_t life = 8; std::chrono::steady_clock::now() < end; ++life) {
+    store.clock().lift(hlc(3'600'000));
+    std::vector<std::jthread> clearing;
+    for (unsigned i = 0; i < 6; ++i) {
+      clearing.emplace_back([&] {
+        while (store.self() != Origin{life} && std::chrono::steady_clock::now() < end) store.clear(at(0));
+      });
+    }
+    std::this_thread::sleep_for(Ms{2});
+    store.begin_from_nothing(Origin{life}, at(0));
+    clearing.clear();
+    for (const char* const key : {"a", "b", "c", "d"}) {
+      store.set(key, "v", ttl, at(0));
+      REQUIRE(value_at(store, key, at(0)) == "v");
+    }
+  }
+}
+
+TEST_CASE("threads: a reader finds its entries while the index is rebuilt in steps and blocks move",
+          "[store]") {
+  Store store{{.capacity_bytes = 32 << 20, .shards = 1}, Origin{7}};
+  constexpr int count = 24'000, kept_each = 20;
+  const std::string value(1'000, 'v');
+  std::atomic<int> written{0}, wrong{0};
+  std::jthread reader{[&](const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
+      for (int i = 0; i < written; i += kept_each)
+        wrong += value_at(store, std::to_string(i), at(0)) != value;
+    }
+  }};
+  for (; written < count; ++written) store.set(std::to_string(written), value, ttl, at(0));
+  for (int i = 0; i < count; ++i) {
+    if (i % kept_each != 0) store.erase(std::to_string(i), at(0));
+  }
+  while (store.retired_bytes() != 0) store.free_retired();
+  for (int i = 0; i < 150; ++i) store.set("large" + std::to_string(i), std::string(60'000, 'l'), ttl, at(0));
+  // Every slab holds a kept entry, so memory goes back only where these move.
+  for (int i = 0; i < 5'000 && store.stats().resident_bytes > 24 << 20; ++i) {
+    store.sweep(1'000, at(0));
+    std::this_thread::sleep_for(Ms{1});
+  }
+  reader = {};
+  CHECK(store.stats().resident_bytes <= 24 << 20);
+  CHECK(wrong == 0);
+  CHECK(store.check() == "");
+}
+
 }  // namespace
 }  // namespace geolru::crdt

@@ -144,6 +144,41 @@ TEST_CASE("index: no end of it gets overfull while all entries go", "[index]") {
   CHECK(store.check() == "");
 }
 
+TEST_CASE("index: no end of it gets overfull after a resync that was given up", "[index]") {
+  Store store{one_shard(), Origin{7}};
+  for (int i = 0; i < 20'000; ++i) store.set(std::to_string(i), "v", Ms{60'000}, at(0));
+  for (ScanPoint point; store.stats().live > 3'000;)
+    REQUIRE_FALSE(store.drop_unconfirmed(hlc(1), {}, point, 100));
+  store.end_confirming();
+  store.sweep(1 << 20, at(0));
+  CHECK(store.check() == "");
+}
+
+TEST_CASE("index: a write pays for one step of a growth, not for all of it", "[index]") {
+  Store store{one_shard(), Origin{7}};
+  std::size_t added_max = 0;
+  for (int i = 0; i < 50'000; ++i) {
+    const std::size_t before = store.unused_bytes();
+    store.set(std::to_string(i), "v", Ms{60'000}, at(0));
+    added_max = std::max(added_max, before - store.unused_bytes());
+  }
+  CHECK(added_max < Index::groups_per_step / 3 * line_bytes);
+}
+
+TEST_CASE("placement: the order of a store's entries and stubs differs with the secret", "[index]") {
+  const bool erases = GENERATE(false, true);
+  const auto order_with = [&](std::uint64_t secret) {
+    Store store{{.placement_secret = secret, .shards = 4}, Origin{7}};
+    for (int i = 0; i < 50; ++i)
+      erases ? store.erase(std::to_string(i), at(0)) : store.set(std::to_string(i), "v", Ms{1}, at(0));
+    std::vector<KeyHash> order;
+    store.for_each([&](const Outgoing& held) { order.push_back(held.meta.hash); });
+    return order;
+  };
+  CHECK(order_with(1) == order_with(1));
+  CHECK(order_with(1) != order_with(2));
+}
+
 TEST_CASE("index: finds what is in it also where more passed by a group than it can count", "[index]") {
   Entries entries{1};
   for (int i = 0; i < 1'000; ++i) entries.put(std::to_string(i));
