@@ -119,6 +119,16 @@ struct Twins {
   std::int64_t now = 1'000;
 };
 
+TEST_CASE("stubs: an old one that comes is forgotten at once, though there is room for it", "[stubs]") {
+  Store store{forgetful(), self};
+  for (int i = 0; i < 1'020; ++i) store.erase(std::to_string(i), at(i));
+  const std::size_t stubs = store.stats().stubs;
+  REQUIRE(stubs < 990);
+  deliver(store, erase_of("old", hlc(1), east), at(2'000));
+  CHECK(find_stamp(store.floors(), east) == hlc(1));
+  CHECK(store.stats().stubs == stubs);
+}
+
 TEST_CASE("stubs: a store answers alike wherever its keys lie", "[stubs]") {
   for (std::uint64_t seed = 0; seed < 60; ++seed) {
     INFO("seed " << seed);

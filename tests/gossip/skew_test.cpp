@@ -260,6 +260,8 @@ TEST_CASE("skew: a node that falls silent holds all that it wrote, and resyncs w
     wires.run(1ms);
     REQUIRE(writes < 10'000);
   }
+  // Peers stream to no node whose closes lie below their floors.
+  CHECK(closed_at(off, off.origin()) >= a.store->newest(off.origin()));
   for (int i = 0; i < 20; ++i) wires.set(a, "later" + std::to_string(i), "v");
   wires.run(20s);
   const auto before = a.stats().resyncs + b.stats().resyncs;
