@@ -28,6 +28,8 @@ class World {
   explicit World(Input& input) : input_{input} {
     const std::size_t count = 2 + input_.below(3);
     const std::uint8_t regions = input_.next();
+    // One hostile frame ends all checks of consistency, so three inputs of four have none.
+    has_strangers_ = regions >> 6 == 3;
     std::vector<const Wires::Node*> seeds;
     for (std::size_t i = 0; i < count; ++i) {
       Setup setup = joining(seeds, small_store());
@@ -100,7 +102,7 @@ class World {
       case 14:
         return read();
       case 15:
-        return be_hostile();
+        return has_strangers_ ? be_hostile() : read();
     }
   }
 
@@ -310,6 +312,7 @@ class World {
   std::vector<geolru::crdt::Outgoing> held_;
   Wires::Stranger* stranger_ = nullptr;
   unsigned strangers_ = 0;
+  bool has_strangers_ = false;
   bool hostile_ = false;
 };
 
