@@ -2,7 +2,6 @@
 
 #include <cmath>
 #include <cstdlib>
-#include <fstream>
 #include <map>
 #include <random>
 #include <string>
@@ -11,6 +10,7 @@
 
 #include "crdt/store/shard.hpp"
 #include "crdt/store/store_read.hpp"
+#include "tests/bench/local/memory.hpp"
 #include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
 
@@ -280,16 +280,11 @@ TEST_CASE("memory: the sweep frees the retired blocks of a thread that rests", "
 }
 
 TEST_CASE("memory: an empty arena of 256 GiB takes few pages", "[memory]") {
-  const auto resident = [] {
-    std::size_t pages = 0;
-    std::ifstream{"/proc/self/statm"} >> pages >> pages;
-    return pages * AddressRange::system_page();
-  };
-  const std::size_t before = resident();
+  const std::size_t before = bench::untrimmed_resident_bytes();
   mallopt(M_PERTURB, 0);  // Meson makes the allocator write to all memory.
   const Arena::Owned arena{Arena::make(256 * 1024 * mib)};
   if (const char* const byte = std::getenv("MALLOC_PERTURB_")) mallopt(M_PERTURB, std::stoi(byte));
-  CHECK(resident() < before + 100 * mib);  // A sanitizer's shadow takes some.
+  CHECK(bench::untrimmed_resident_bytes() < before + 100 * mib);  // A sanitizer's shadow takes some.
 }
 
 }  // namespace geolru::crdt
