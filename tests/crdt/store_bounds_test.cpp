@@ -232,6 +232,17 @@ TEST_CASE("capacity: the counters return to where they began once all is forgott
   }
 }
 
+TEST_CASE("capacity: an emptied store asks for sweeps until its index has shrunk", "[store]") {
+  Store store{{.shards = 1, .stub_slots = 0, .stub_age_min = Ms{0}}, self};
+  const std::size_t empty = store.stats().bytes;
+  for (int i = 0; i < 30'000; ++i) store.set(std::to_string(i), "v", Ms{1'000}, at(0));
+  for (int i = 0; i < 30'000; ++i) store.erase(std::to_string(i), at(0));
+  REQUIRE(store.stats().live + store.stats().stubs == 0);
+  REQUIRE(store.stats().bytes > empty + table_cost);
+  for (int sweeps = 0; store.stats().dropped != 0; store.sweep(1'000, at(0))) REQUIRE(++sweeps < 100);
+  CHECK(store.stats().bytes < empty + table_cost);
+}
+
 TEST_CASE("expiry: a value is served until its time and not then", "[store]") {
   Store store{{.shards = 1}, self};
   store.set("k", "v", Ms{100}, at(0));
@@ -349,6 +360,16 @@ TEST_CASE("stubs: young ones stay, though values have to go for them", "[store]"
   REQUIRE(store.stats().stubs == 5);
   REQUIRE(store.floors() == Stamps{{self, store.floors().front().second}});
   REQUIRE(store.floors().front().second.ms() == at(94));
+}
+
+TEST_CASE("stubs: adopted floors that have ended take no room from new ones", "[store]") {
+  Store store{{.max_ttl = Ms{1'000}, .shards = 1}, self};
+  store.adopt_floors({{east, hlc(10)}});
+  (void)store.clock().now(at(5'000));
+  Stamps most;  // With one more, the lowest would be folded into a floor for all others.
+  for (std::size_t i = 1; i < limits::digest_rows_max; ++i) raise_stamp(most, Origin{100 + i}, hlc(5'000));
+  store.adopt_floors(most);
+  CHECK(store.floors().size() == most.size());
 }
 
 TEST_CASE("stubs: floors end with the retention of what they stand for", "[store]") {

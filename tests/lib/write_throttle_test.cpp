@@ -7,6 +7,7 @@
 
 #include <geolru/cache.hpp>
 
+#include "lib/inspect.hpp"
 #include "tests/catch.hpp"
 
 namespace geolru {
@@ -71,6 +72,27 @@ TEST_CASE_METHOD(Throttled, "throttle: values that are being copied delay large 
   CHECK(delayed_of(2, large) == 0);
 }
 
+void write_by(std::string_view call, Cache& cache, std::string_view key, const std::string& value) {
+  const std::pair<std::string_view, std::string_view> entries[] = {{key, value}};
+  if (call == "set") cache.set(key, value);
+  if (call == "set_many") cache.set_many(entries);
+  if (call == "get_or_load") cache.get_or_load(key, [&](std::string_view) { return std::optional{value}; });
+}
+
+TEST_CASE("throttle: each call that stores a value waits, is counted, and then stores it", "[lib]") {
+  const std::string call = GENERATE("set", "set_many", "get_or_load");
+  CAPTURE(call);
+  Cache cache{{.capacity_bytes = 8 * mib}};
+  crdt::Store& store = Inspector::store(cache);
+  const auto reading = store.begin_reading();
+  std::jthread{[&] {
+    for (int i = 0; i < 16; ++i) store.set("k", std::string(mib, 'v'), 1h, Inspector::clock(cache).now());
+    write_by(call, cache, "delayed", std::string(large, 'v'));
+  }}.join();
+  CHECK(cache.stats().writes_delayed == 1);
+  CHECK(cache.stats().entries == 2);
+}
+
 TEST_CASE("throttle: many writers beside busy readers hold little more than the capacity", "[lib][slow]") {
   const std::string call = GENERATE("set", "set_many", "get_or_load");
   CAPTURE(call);
@@ -88,11 +110,7 @@ TEST_CASE("throttle: many writers beside busy readers hold little more than the 
     std::vector<std::jthread> writers;
     for (std::size_t i = 0; i < resident.size(); ++i) {
       writers.emplace_back([&, i, key = std::to_string(i)] {
-        const std::pair<std::string_view, std::string_view> entries[] = {{key, value}};
-        if (call == "set") cache.set(key, value);
-        if (call == "set_many") cache.set_many(entries);
-        if (call == "get_or_load")
-          cache.get_or_load(key, [&](std::string_view) { return std::optional{value}; });
+        write_by(call, cache, key, value);
         resident[i] = cache.stats().resident_bytes;
       });
     }
