@@ -85,9 +85,11 @@ void Sender::on_report(Now now, Link& link) {
   link.report_asked_at.reset();
   const bool is_behind = !danger_beyond(link, knowledge_.closed(store_.self())).is_zero();
   if (link.out == Link::Out::live && is_behind) stop_stream(now, link);
+  // The peer has not asked for this catch-up, so it is an offer: on a slow link a report may be older than the last one.
   Stamps closes = relayed_closes();
-  if (link.out == Link::Out::live && !link.ends_resync() && hold_back_uncovered(link, closes))
-    start_catch_up(now, link, {}, false);
+  if (link.out == Link::Out::live && !link.offered_at && !link.ends_resync() &&
+      hold_back_uncovered(link, closes))
+    start_catch_up(now, link, {}, true);
 }
 
 void Sender::send_close(Now now, Link& link, Close close) {

@@ -196,7 +196,8 @@ void Sender::consider_offer(Now now, Link& link) {
     bool has_tail = false;
     if (is_quiet && !lags) {
       const auto tail = store_.tail(origin, closed);
-      has_tail = !tail.empty() && link.tails.sent[origin] != tail;
+      const auto sent = link.tails.sent.find(origin);
+      has_tail = !tail.empty() && (sent == link.tails.sent.end() || sent->second != tail);
     }
     if (!lags && !has_tail) continue;
     start_catch_up(now, link, {}, true);

@@ -367,11 +367,10 @@ Tail Store::tail(Origin origin, Hlc above) {
     const auto number = shard.origins().find(origin);
     if (!number) return;
     const Origins::Row& row = shard.origins()[*number];
-    if (row.held == 0 || row.newest <= above) return;
-    tail.newest = std::max(tail.newest, row.newest);
-    tail.puts += row.puts;
+    tail.puts += row.puts;  // of every shard: a sum that could fall as `above` rises might hide a put
+    if (row.held != 0 && row.newest > above) tail.newest = std::max(tail.newest, row.newest);
   });
-  return tail;
+  return tail.empty() ? Tail{} : tail;
 }
 
 Hlc Store::newest(Origin origin) {

@@ -425,6 +425,18 @@ TEST_CASE("offers: a tail changes only by writes above the close", "[stubs]") {
   REQUIRE_FALSE(store.tail(east, hlc(5)) == tail);
 }
 
+TEST_CASE("offers: a write changes a tail also where the close has risen over another shard's", "[stubs]") {
+  for (int i = 0; i < 32; ++i) {  // so that the keys fall into two shards in every way
+    Store store{{.shards = 2}, self};
+    const std::string name = std::to_string(i);
+    deliver(store, erase_of("last" + name, hlc(9), east), at(9));
+    deliver(store, erase_of("early" + name, hlc(6), east), at(9));
+    const Tail sent = store.tail(east, hlc(5));
+    deliver(store, erase_of("missed" + name, hlc(7), east), at(9));
+    REQUIRE_FALSE(store.tail(east, hlc(8)) == sent);
+  }
+}
+
 TEST_CASE("stubs: as soon as floors have risen those below are as if they had never been", "[stubs]") {
   StoreOptions options = forgetful();
   options.stub_slots = 2'000;

@@ -41,10 +41,11 @@ TEST_CASE("cluster: invariants hold under faults, and replicas agree soon after 
 
 TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
   const std::uint64_t seed =
-      GENERATE(12405ull,   // A queued erase was forgotten, and an older version was sent for it.
-               13534ull,   // A sender doubted its values by the floor of its own writes.
-               44796ull,   // A node that had been frozen believed an old answer about the time.
-               49800ull);  // A stream that was lost with each write was asked for without a pause.
+      GENERATE(12405ull,        // A queued erase was forgotten, and an older version was sent for it.
+               13534ull,        // A sender doubted its values by the floor of its own writes.
+               44796ull,        // A node that had been frozen believed an old answer about the time.
+               49800ull,        // A stream that was lost with each write was asked for without a pause.
+               4205586610ull);  // An ingress caught its neighbours up again and again over a slow link.
   const Outcome outcome = run(Faults::swarm(seed));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);

@@ -265,6 +265,70 @@ TEST_CASE("offers: what was sent counts as taken once the peer has answered", "[
   CHECK(t.records_to(peer) == (is_answered ? 1 : 2));
 }
 
+// Swarm seed 4205586610: each change of ingress sent a large tail again, which delayed the link into the next change.
+TEST_CASE("offers: a new ingress catches a neighbour up by the rules of offers", "[anti-entropy]") {
+  Left t;
+  auto& neighbour = t.peer(Origin{88});
+  t.wires.run(1ms);
+  t.wires.say(neighbour, Digest{.ask = Ask::catch_up});
+  t.answer(neighbour);
+  const Origin far{99};
+  Hello hello = hello_of(t.wires, t.node, far);
+  hello.region = "far";
+  auto& writer = t.wires.stranger(t.node);
+  t.wires.say(writer, hello);
+  t.wires.say(writer, Digest{.role = Role::ingress});
+  std::uint32_t stream = 0;
+  const auto relay_anew = [&] {
+    t.wires.say(writer, Digest{.role = Role::ingress, .begins = ++stream, .asks = 1});
+    const Stamps closes{{far, Hlc::at(t.wires.wall(t.node))}};
+    t.wires.say(writer, Close{.stream = stream, .complete = true, .closes = closes});
+    t.wires.run(700ms);
+    t.wires.say(neighbour, Digest{});  // a report, without any close of the writer
+  };
+  const auto before = t.node.stats().catch_ups;
+  for (int i = 0; i < 4; ++i) relay_anew();
+  CHECK(t.node.stats().catch_ups == before + 1);
+  t.answer(neighbour);
+  relay_anew();
+  CHECK(t.node.stats().catch_ups == before + 2);
+  CHECK(t.records_to(neighbour) == 1);
+}
+
+TEST_CASE("offers: a tail that waited for room is sent, also if it was closed meanwhile", "[anti-entropy]") {
+  Left t;
+  fill(t.wires, t.node);
+  t.wires.run(1s);
+  auto& peer = t.peer(Origin{88});
+  t.wires.say(peer, Digest{.closed = t.node.engine->closed(), .ask = Ask::catch_up});
+  t.answer(peer);
+  REQUIRE(t.records_to(peer) == 1);
+
+  const Origin writer{55};
+  geolru::crdt::Store theirs = store_of(writer);
+  auto& silent = t.peer(writer);
+  t.wires.say(silent, Digest{.begins = 1});
+  const Hlc long_ago = Hlc::at(t.wires.wall(t.node) - 10s);
+  t.wires.say(silent, Close{.stream = 1, .complete = true, .closes = {{writer, long_ago}}});
+  const Hlc written = theirs.set("late", "v", hour, t.wires.wall(t.node)).stamp.hlc;
+  t.wires.say(silent, Records{.stream = 1, .records = {*theirs.peek(theirs.hash("late"))}});
+
+  std::vector<LinkId> slow;  // Together they fill the window of all links.
+  for (std::uint64_t i = 0; i < 200; ++i) {
+    auto& one = t.peer(Origin{100 + i});
+    one.reads = false;
+    t.wires.say(one, Digest{.ask = Ask::catch_up});
+    slow.push_back(one.link);
+  }
+  t.wires.say(peer, Digest{.closed = t.node.engine->closed(), .ask = Ask::offer});
+  REQUIRE(t.records_to(peer) == 1);
+  t.wires.say(silent, Close{.stream = 1, .closes = {{writer, written}}});
+  for (const LinkId link : slow)
+    t.wires.act(t.node, [&](Engine& engine, Now now) { engine.disconnected(now, link, "lost"); });
+  t.wires.run(1s);
+  CHECK(t.records_to(peer) == 2);
+}
+
 TEST_CASE("offers: what comes of a silent member behind a catch-up is sent after it", "[anti-entropy]") {
   Left t;
   fill(t.wires, t.node);

@@ -44,7 +44,7 @@ struct ReplicationCounters {
   std::uint64_t records_unchanged = 0;           ///< Received, and no newer than what was held.
   std::uint64_t records_stubbed = 0;             ///< Received and newer, but kept without their value.
   std::uint64_t records_forgettable = 0;         ///< Received, and older than anything that is remembered.
-  std::uint64_t values_out_by_anti_entropy = 0;  ///< Sent because random gossip found them missing.
+  std::uint64_t values_out_by_anti_entropy = 0;  ///< Sent unasked, by gossip or by a new ingress.
 
   std::uint64_t rejected_frames = 0;    ///< Times that a peer broke the protocol. Each ends its link.
   std::uint64_t rejected_garbled = 0;   ///< Of these, bytes that are not a frame.
