@@ -139,7 +139,10 @@ void World::leave(NodeId id) {
   });
 }
 
-void World::pause(NodeId id, Us until) { nodes_[id]->paused_until = until; }
+/// A pause does not end a freeze: the node would run while its steady clock stands still.
+void World::pause(NodeId id, Us until) {
+  nodes_[id]->paused_until = std::max(until, nodes_[id]->frozen_until);
+}
 
 void World::freeze(NodeId id, Us until) {
   if (until <= now() || paused(id)) return;

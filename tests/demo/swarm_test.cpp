@@ -61,6 +61,8 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
       69018ull,      // A node followed a step back of its clock while a load of it was held.
       69424ull,      // Another did so though its clock had been elsewhere for a moment.
       87691ull,      // A node was frozen, looked up for a moment, and was frozen again.
+      100688ull,     // A pause ended a freeze, and the node ran while its steady clock stood still.
+      100948ull,  // A node was still silent half a second after the other clocks had come to agree with its own.
       1607823321ull);  // A step evicted from a store of which samples are looked at, and left a smaller one.
   const Outcome outcome = run(Faults::swarm(seed));
   INFO(outcome.problem);
