@@ -18,6 +18,7 @@ Words behind_by(Ms behind) {
 /// The clocks that are known by a round trip: each once, by the newest of its links.
 std::vector<ClockWatch::ClockOfPeer> ClockWatch::clocks_of_peers(Now now) const {
   std::vector<ClockOfPeer> clocks;
+  clocks.reserve(links_.established().size());
   for (const auto& [origin, link] : links_.established()) {
     const auto offset = link->clock.offset(now.steady, now.wall);
     if (!offset) continue;
@@ -28,20 +29,22 @@ std::vector<ClockWatch::ClockOfPeer> ClockWatch::clocks_of_peers(Now now) const 
   return clocks;
 }
 
-std::vector<Offset> ClockWatch::offsets_of_peers(Now now) const {
+std::vector<Offset> ClockWatch::offsets_of(std::span<const ClockOfPeer> clocks) {
   std::vector<Offset> others;
-  for (const ClockOfPeer& clock : clocks_of_peers(now)) others.push_back(clock.ahead);
+  others.reserve(clocks.size() + 1);  // `median_offset` adds this node's
+  for (const ClockOfPeer& clock : clocks) others.push_back(clock.ahead);
   return others;
 }
 
 /// An outlier is certainly off by more than half the drift from the median of all: beyond that, the times to which it lifts
 /// other clocks could make honest nodes refuse each other.
 ClockWatch::Change ClockWatch::review(Now now) {
-  const std::vector<Offset> others = offsets_of_peers(now);
-  peers_ = peer_median(others);
-  tell_apart(now);
+  const std::vector<ClockOfPeer> others = clocks_of_peers(now);
+  peers_ = peer_median(offsets_of(others));
+  tell_apart(now, others);
   // To be found wrong takes two others; to be right again, any that are left.
-  const Offset median = is_wrong_ && others.size() == 1 ? others.front() : median_offset(others);
+  const Offset median =
+      is_wrong_ && others.size() == 1 ? others.front().ahead : median_offset(offsets_of(others));
   const Ms limit = drift_max_ / 2;
   const bool is_off = median.least > limit || median.most < -limit;
   if (!is_wrong_) {
@@ -64,9 +67,9 @@ ClockWatch::Change ClockWatch::review(Now now) {
 }
 
 /// Two clocks that are certainly apart by more than the drift: the one that is ahead has its writes taken late.
-void ClockWatch::tell_apart(Now now) {
+void ClockWatch::tell_apart(Now now, std::span<const ClockOfPeer> clocks) {
   clocks_apart_ = 0;
-  for (const auto& [each, ahead] : clocks_of_peers(now)) {
+  for (const auto& [each, ahead] : clocks) {
     if (ahead.least <= drift_max_ && ahead.most >= -drift_max_) continue;
     Link& link = *each;
     ++clocks_apart_;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "crdt/clock.hpp"
@@ -27,7 +28,7 @@ class ClockWatch {
   [[nodiscard]] std::size_t clocks_apart() const { return clocks_apart_; }
   /// The peers' clocks at the last review, and now.
   [[nodiscard]] const PeerMedian& peers() const { return peers_; }
-  [[nodiscard]] PeerMedian peers(Now now) const { return peer_median(offsets_of_peers(now)); }
+  [[nodiscard]] PeerMedian peers(Now now) const { return peer_median(offsets_of(clocks_of_peers(now))); }
 
  private:
   struct ClockOfPeer {
@@ -35,8 +36,8 @@ class ClockWatch {
     Offset ahead;  // of this node's
   };
   [[nodiscard]] std::vector<ClockOfPeer> clocks_of_peers(Now now) const;
-  [[nodiscard]] std::vector<Offset> offsets_of_peers(Now now) const;
-  void tell_apart(Now now);
+  [[nodiscard]] static std::vector<Offset> offsets_of(std::span<const ClockOfPeer> clocks);
+  void tell_apart(Now now, std::span<const ClockOfPeer> clocks);
 
   const Ms drift_max_;
   const Links& links_;

@@ -26,6 +26,7 @@ std::uint64_t capacity_of(const crdt::StoreOptions& rules) {
 std::vector<crdt::Keepers::Member> Keeping::members_that_share(Now now) const {
   std::vector<crdt::Keepers::Member> members;
   if (copies_ == 0) return members;
+  members.reserve(links_.established().size() + 1);
   members.push_back({store_.self(), capacity_of(store_.options())});
   for (const auto& [origin, link] : links_.established()) {
     const bool is_alive = now.steady - link->heard_at < timing::suspect_after && !link->peer_silent;

@@ -194,6 +194,7 @@ bool Sender::drain_pass(Now now, Link& link) {
   std::size_t next = 0;
   for (;;) {
     if (!outbox_.has_room(link, Say::data) || !link.held.has_room()) return false;
+    if (link.cursor.next == link.cursor.end) return true;  // A pass of an idle round only closes.
     Step* step = is_alone ? nullptr : find_step(link, changes, next);
     std::optional<Step> own;
     if (step == nullptr) {

@@ -2,34 +2,26 @@
 #include "gossip/skew.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace geolru::gossip {
 
-Offset median_offset(const std::vector<Offset>& others) {
-  std::vector<Ms> least{Ms{0}};
-  std::vector<Ms> most{Ms{0}};
-  for (const Offset& other : others) {
-    least.push_back(other.least);
-    most.push_back(other.most);
-  }
-  std::ranges::sort(least);
-  std::ranges::sort(most);
+Offset median_offset(std::vector<Offset> others) {
+  others.push_back({Ms{0}, Ms{0}});
   // Of an even number the two in the middle, each to the outside.
-  return {least[(least.size() - 1) / 2], most[most.size() / 2]};
+  const PeerMedian all = peer_median(std::move(others));
+  return {all.low.least, all.high.most};
 }
 
-PeerMedian peer_median(const std::vector<Offset>& others) {
+PeerMedian peer_median(std::vector<Offset> others) {
   if (others.empty()) return {};
-  std::vector<Ms> least;
-  std::vector<Ms> most;
-  for (const Offset& other : others) {
-    least.push_back(other.least);
-    most.push_back(other.most);
+  PeerMedian median{.peers = others.size()};
+  for (const auto bound : {&Offset::least, &Offset::most}) {
+    std::ranges::sort(others, {}, bound);
+    median.low.*bound = others[(others.size() - 1) / 2].*bound;
+    median.high.*bound = others[others.size() / 2].*bound;
   }
-  std::ranges::sort(least);
-  std::ranges::sort(most);
-  const std::size_t low = (others.size() - 1) / 2, high = others.size() / 2;
-  return {.peers = others.size(), .low = {least[low], most[low]}, .high = {least[high], most[high]}};
+  return median;
 }
 
 }  // namespace geolru::gossip

@@ -26,7 +26,7 @@ struct Offset {
 
 /// The median over all clocks, this one included. With fewer than two others it always has 0 within: of two clocks
 /// neither can tell which is wrong.
-[[nodiscard]] Offset median_offset(const std::vector<Offset>& others);
+[[nodiscard]] Offset median_offset(std::vector<Offset> others);
 
 /// The wall times of the peers, seen from this node's: the two in the middle, equal where their number is odd.
 struct PeerMedian {
@@ -53,7 +53,7 @@ struct PeerMedian {
     return peers != 0 && is_allowed(low) && is_allowed(high);
   }
 };
-[[nodiscard]] PeerMedian peer_median(const std::vector<Offset>& others);
+[[nodiscard]] PeerMedian peer_median(std::vector<Offset> others);
 
 /// One peer's wall clock, kept against this node's steady clock, so that no step of this node's wall time moves it.
 class PeerClock {
