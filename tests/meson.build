@@ -46,6 +46,7 @@ recorded = declare_dependency(
 # Name, sources, what is tested, whether it may share the machine with another test, and whether it has threads.
 suites = [
   ['crdt', files('crdt/explanation_test.cpp', 'crdt/audit_test.cpp', 'crdt/bad_alloc_test.cpp',
+    'crdt/eviction/hand_test.cpp',
     'crdt/eviction/keepers_test.cpp', 'crdt/eviction/policy_test.cpp', 'crdt/memory/block_test.cpp', 'crdt/memory/limbo_test.cpp', 'crdt/origins_test.cpp',
     'crdt/register_test.cpp', 'crdt/store_admission_test.cpp', 'crdt/store_bounds_test.cpp', 'crdt/store_confirm_test.cpp',
     'crdt/store_drain_test.cpp', 'crdt/store_load_test.cpp', 'crdt/store_memory_test.cpp', 'crdt/store_replication_test.cpp',

@@ -38,10 +38,11 @@ class Pool {
     prefetch(candidate.block, line_bytes);  // Its key gives the place of its stub.
   }
   /// Removes and returns the next candidate that still holds and is not `spare`. Drops candidates that no longer hold.
-  /// None: the pool has no such.
-  [[nodiscard]] Index::Cell take(const Block* spare, bool unread_only) {
+  /// None: the pool has no such, or fewer than `among` candidates are left.
+  [[nodiscard]] Index::Cell take(const Block* spare, bool unread_only, std::size_t among = 1) {
     for (std::size_t i = 0; i < size_;) {
       const Candidate each = all_[i];
+      if (size_ < among && each.holds()) break;
       if (each.block == spare && each.holds()) {
         ++i;
         continue;

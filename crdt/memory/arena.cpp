@@ -144,7 +144,7 @@ void* Arena::take_block(Stripe& stripe, Slab& slab) noexcept {
   }
   const auto used = static_cast<std::uint16_t>(slab.used.load(std::memory_order_relaxed) + 1);
   slab.used.store(used, std::memory_order_relaxed);
-  if (used == size_class.per_slab()) stripe.roomy[slab.size_class].remove(slab);
+  if (!size_class.fits(used + 1U)) stripe.roomy[slab.size_class].remove(slab);
   stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) + size_class.bytes(),
                          std::memory_order_relaxed);
   unpoison(memory, size_class.bytes());
@@ -389,7 +389,7 @@ bool Arena::is_consistent() const {
       const Slab& slab = slabs_[number * slabs_per_area() + at];
       const std::size_t used = slab.used.load(std::memory_order_relaxed);
       const bool is_free = (area.free_slabs >> at & 1) != 0;
-      const bool has_room = used < SizeClass{slab.size_class}.per_slab();
+      const bool has_room = SizeClass{slab.size_class}.fits(used + 1);
       is_sound = is_sound && is_free == (used == 0) && (is_free || used <= slab.carved) &&
                  (!slab.is_listed || (!is_free && has_room));
     }

@@ -53,8 +53,8 @@ class SizeClass {
   [[nodiscard]] constexpr unsigned number() const { return number_; }
   /// A multiple of eight.
   [[nodiscard]] constexpr std::size_t bytes() const { return class_sizes[number_]; }
-  /// So many fit into a slab.
-  [[nodiscard]] constexpr std::size_t per_slab() const { return slab_bytes / bytes(); }
+  /// Whether a slab has room for so many blocks.
+  [[nodiscard]] constexpr bool fits(std::size_t blocks) const { return blocks * bytes() <= slab_bytes; }
 
  private:
   std::uint8_t number_;

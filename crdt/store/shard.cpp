@@ -119,8 +119,8 @@ void Shard::shrink_index() noexcept {
 /// The index has another one.
 void Shard::leave_table() {
   policy_->forget();
-  hand_ = round_ = 0;
-  stride_ = index_.stride();
+  hand_ = Hand{index_.groups()};
+  round_ = 0;
   if (is_moving()) start_moving();
   met_due_ = due_;
 }
@@ -273,7 +273,7 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence) {
   bool is_kept = !is_forgotten(stub);
   StubTable::Spot spot;
   try {
-    if (is_kept) spot = stubs_.prepare(stub);
+    if (is_kept) spot = stubs_.prepare_new(stub);
   } catch (const std::bad_alloc&) {
     is_kept = false;
   }

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "crdt/eviction/hand.hpp"
 #include "crdt/eviction/keepers.hpp"
 #include "crdt/eviction/policy.hpp"
 #include "crdt/memory/epoch_domain.hpp"
@@ -342,7 +343,7 @@ class Shard {
   template <typename Live>
   std::size_t advance_hand(const Block* spare, WallMs now, Live live);
   void meet(const Index::Cell& cell, std::uint32_t tick);
-  [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare);
+  [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Seen seen);
   /// No link has come to its last change: where it is evicted now, others learn of that write by name only.
   [[nodiscard]] bool is_unsent(const Block& block) const;
   bool take_dead(const Block* spare, WallMs now);
@@ -387,8 +388,7 @@ class Shard {
   std::uint64_t drained_ = 0;          // The link that is furthest has taken the changes before this one.
   std::vector<Confirming> confirmed_;  // By the numbers of cells; empty: no resync is under way.
 
-  std::size_t hand_ = 0;  // a group of the index
-  std::size_t stride_ = index_.stride();
+  Hand hand_{index_.groups()};
   std::size_t dead_reach_ = 32;  // Groups that are worth going over for a dead entry.
 
   // Invariant: a key has an entry, or a stub, or neither.

@@ -10,11 +10,9 @@ namespace geolru::crdt {
 namespace {
 
 /// Entries that the hand meets for one eviction, on average at least.
-constexpr std::size_t met_per_eviction = 8;
-/// Distance ahead of the hand, in groups, at which blocks are prefetched.
-constexpr std::size_t groups_ahead = 5;
-/// Distance at which the groups themselves are prefetched.
-constexpr std::size_t groups_far_ahead = 12;
+constexpr std::size_t met_per_eviction = 4;
+/// The same where keys are shared. Few entries are on probation, and the hand has to find one for most evictions.
+constexpr std::size_t met_per_eviction_shared = 8;
 /// Groups that it goes over for a dead entry, while there may be some.
 constexpr std::size_t dead_reach_min = 1;
 constexpr std::size_t dead_reach_max = 32;
@@ -42,9 +40,9 @@ constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 template <typename Live>
 std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
   std::size_t taken = 0;
-  index_.prefetch_group(hand_ + groups_far_ahead * stride_);
-  index_.prefetch_blocks_of(hand_ + groups_ahead * stride_);
-  index_.visit_group(hand_, [&](const Index::Cell& cell) {
+  index_.prefetch_group(hand_.far());
+  index_.prefetch_blocks_of(hand_.near());
+  index_.visit_group(hand_.group(), [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
     const bool is_served = serves(block, now);
     if (is_served || &block == spare) {
@@ -56,8 +54,8 @@ std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
     if (!is_past_retention(block.stamp(), now)) return make_stub(cell, Absence::never_came);
     drop_entry(cell, place_of(block));
   });
-  hand_ = (hand_ + stride_) % index_.groups();
-  if (hand_ == 0) due_ = std::exchange(met_due_, WallMs::max());
+  hand_.advance();
+  if (hand_.group() == 0) due_ = std::exchange(met_due_, WallMs::max());
   return taken;
 }
 
@@ -74,7 +72,7 @@ void Shard::move_leaving(Effort& left) {
   std::size_t group = before;
   std::size_t moved = 0;
   while (group != end && moved < std::min(left.bytes, effort_per_hold.bytes)) {
-    index_.prefetch_group(group + index_.groups() - std::min(index_.groups(), groups_far_ahead));
+    index_.prefetch_group(group - std::min(group, Hand::far_steps));
     index_.visit_group(--group, [&](const Index::Cell& cell) {
       if (arena_.is_leaving(cell.block()) && cell.block()->is_unshared()) moved += move(cell);
     });
@@ -114,8 +112,10 @@ bool Shard::take_dead(const Block* spare, WallMs now) {
 }
 
 void Shard::prepare_evictions() const {
-  for (std::size_t i = 0; i < groups_far_ahead; ++i) index_.prefetch_group(hand_ + i * stride_);
-  for (std::size_t i = 0; i < groups_ahead; ++i) index_.prefetch_blocks_of(hand_ + i * stride_);
+  for (std::size_t i = 0, group = hand_.group(); i < Hand::far_steps; ++i, group = hand_.after(group))
+    index_.prefetch_group(group);
+  for (std::size_t i = 0, group = hand_.group(); i < Hand::near_steps; ++i, group = hand_.after(group))
+    index_.prefetch_blocks_of(group);
 }
 
 void Shard::meet(const Index::Cell& cell, std::uint32_t tick) {
@@ -124,19 +124,21 @@ void Shard::meet(const Index::Cell& cell, std::uint32_t tick) {
   policy_->meet(cell, tick);
 }
 
-Index::Cell Shard::choose(MayGo which, const Block* spare) {
+Index::Cell Shard::choose(MayGo which, const Block* spare, Seen seen) {
   if (which == MayGo::any && shares_keys() && unread_share_ > whole_share / probation_parts) {
-    if (const Index::Cell cell = policy_->choose(MayGo::unread, spare); cell && !is_unsent(*cell.block()))
+    if (const Index::Cell cell = policy_->choose(MayGo::unread, spare, seen);
+        cell && !is_unsent(*cell.block()))
       return cell;
   }
-  return policy_->choose(which, spare);
+  return policy_->choose(which, spare, seen);
 }
 
 [[gnu::noinline]] bool Shard::evict(const Block* spare, MayGo which, WallMs now) {
   if (take_dead(spare, now)) return true;
   if (which == MayGo::none) return false;
   const std::size_t round = index_.groups();
-  const std::size_t step = live() <= limits::entries_exact ? round : met_per_eviction * round / live() + 1;
+  const std::size_t met = shares_keys() ? met_per_eviction_shared : met_per_eviction;
+  const std::size_t step = live() <= limits::entries_exact ? round : met * round / live() + 1;
   // One round meets every entry. A second meets those again that the policy spared in the first.
   std::size_t left = which == MayGo::any ? 2 * round + step : std::min(2 * round, groups_for_unread) + step;
   const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);
@@ -145,7 +147,8 @@ Index::Cell Shard::choose(MayGo which, const Block* spare) {
     for (std::size_t i = 0; i < step; ++i)
       taken += advance_hand(spare, now, [&](const Index::Cell& cell) { meet(cell, tick); });
     if (taken != 0) return true;
-    if (const Index::Cell cell = choose(which, spare)) {
+    const Seen seen = step >= round || left <= round ? Seen::all : Seen::some;
+    if (const Index::Cell cell = choose(which, spare, seen)) {
       make_stub(cell, Absence::evicted);
       ++evictions;
       return true;

@@ -31,7 +31,7 @@ void StubTable::change(std::size_t b, Change change) {
   footprints_ += buckets_[b].footprint() - before;
 }
 
-StubTable::Spot StubTable::prepare(const Stub& stub) {
+StubTable::Spot StubTable::prepare_new(const Stub& stub) {
   if (buckets_.empty()) insert(0, {*arena_, Place{}, {}, stub});
   std::size_t b = bucket_of(stub.place);
   if (buckets_[b].size() == StubBucket::rows_max) {
@@ -39,7 +39,7 @@ StubTable::Spot StubTable::prepare(const Stub& stub) {
     b = bucket_of(stub.place);
   }
   change(b, [&](StubBucket& bucket) { bucket.prepare(*arena_, stub); });
-  return spot_in(b, stub.place);
+  return {static_cast<std::uint32_t>(b), static_cast<std::uint16_t>(buckets_[b].size()), false};
 }
 
 void StubTable::erase(const Spot& spot) {

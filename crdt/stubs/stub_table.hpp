@@ -29,7 +29,9 @@ class StubTable {
 
   /// Makes room for a stub, whether or not there is one at its place. Throws std::bad_alloc, changing no stub. Returns its
   /// spot, for `put`.
-  [[nodiscard]] Spot prepare(const Stub& stub);
+  [[nodiscard]] Spot prepare(const Stub& stub) { return spot_in(prepare_new(stub).bucket, stub.place); }
+  /// The same without a search, for a place that has no stub.
+  [[nodiscard]] Spot prepare_new(const Stub& stub);
   /// Adds the stub that the spot was prepared for, or replaces the one there by it.
   void put(const Spot& spot, const Stub& stub) {
     buckets_[spot.bucket].put(spot.row, stub);

@@ -2,7 +2,6 @@
 #include "crdt/table/index.hpp"
 
 #include <new>
-#include <numeric>
 
 #include "crdt/check.hpp"
 #include "crdt/memory/address_range.hpp"
@@ -72,12 +71,6 @@ void Index::erase_from(Table& t, const Cell& cell, Place place) {
   for (const Group* group = table().end() - groups_kept; group != table().end(); ++group)
     at_end += static_cast<std::size_t>(std::popcount(group->taken()));
   return std::max(size_, at_end * groups() / groups_kept * 2 / 3);
-}
-
-std::size_t Index::stride() const {
-  std::size_t stride = groups() * 0x9e3779b9 >> 32;
-  while (std::gcd(stride, groups()) != 1) ++stride;
-  return stride;
 }
 
 bool Index::is_clustered() const {

@@ -218,9 +218,6 @@ class Index {
   /// Whether `insert` wants a step of a rebuild first.
   [[nodiscard]] bool is_step_due() const { return is_full() || is_rebuilding(); }
 
-  /// A distance in groups by which a hand meets each group once in a round, and any part of a round is spread evenly: near
-  /// the golden section (Knuth, TAOCP 3, 6.4). A hand that emptied one end of the table would leave the other overfull.
-  [[nodiscard]] std::size_t stride() const;
   /// Whether more entries have passed by some group than it can count; for `check`.
   [[nodiscard]] bool is_clustered() const;
 
@@ -238,10 +235,10 @@ class Index {
     }
   }
   /// Brings a group into the cache.
-  void prefetch_group(std::size_t number) const { __builtin_prefetch(&table().groups[number % groups()]); }
+  void prefetch_group(std::size_t number) const { __builtin_prefetch(&table().groups[number]); }
   /// Brings the beginnings of a group's blocks into the cache.
   [[gnu::always_inline]] void prefetch_blocks_of(std::size_t number) const {
-    prefetch_blocks(table().groups[number % groups()]);
+    prefetch_blocks(table().groups[number]);
   }
 
   /// The group where entries at a place belong; the groups are in the order of the places.
@@ -254,10 +251,10 @@ class Index {
     const Table& t = table();
     const std::size_t first = home_of(range.from);
     const std::size_t last = home_of(Place{static_cast<std::uint64_t>(range.end) - 1});
-    for (std::size_t i = first; i < first + t.count; ++i) {
-      prefetch_blocks(t.groups[(i + prefetched_groups) % t.count], line_bytes);
-      visit_group(i % t.count, visit);
-      if (i >= last && passed_by(t.groups[i % t.count].tags.load(std::memory_order_relaxed)) == 0) break;
+    for (std::size_t i = first, at = first; i < first + t.count; ++i, at = next(at, t.count)) {
+      if (at + prefetched_groups < t.count) prefetch_blocks(t.groups[at + prefetched_groups], line_bytes);
+      visit_group(at, visit);
+      if (i >= last && passed_by(t.groups[at].tags.load(std::memory_order_relaxed)) == 0) break;
     }
   }
 

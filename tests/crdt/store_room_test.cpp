@@ -330,5 +330,18 @@ TEST_CASE("room: a load that fits only without its stamp evicts nothing", "[stor
   CHECK(value_at(store, "small", at(0)) == "v");
 }
 
+TEST_CASE("room: entries that were read last stay where all are read between two writes", "[store]") {
+  constexpr int entries = 500, read_last = 200;
+  Store store{{.capacity_bytes = mib, .capacity_entries = entries, .shards = 1}, self};
+  fill(store, at(0), entries);
+  int lost = 0;
+  for (int written = entries; written < entries + 250; ++written) {
+    // No candidate of the last eviction holds after this.
+    for (int i = written; i-- > 0;) lost += !store.get(small_key(i), at(0)) && i < read_last ? 1 : 0;
+    store.set(small_key(written), "v", ttl, at(0));
+  }
+  CHECK(lost == 0);
+}
+
 }  // namespace
 }  // namespace geolru::crdt

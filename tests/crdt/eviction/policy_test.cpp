@@ -33,7 +33,7 @@ class Met {
     for (const Index::Cell& cell : cells) policy->meet(cell, now);
   }
   [[nodiscard]] Index::Cell choose(MayGo which = MayGo::any, const Block* spare = nullptr) const {
-    return policy->choose(which, spare);
+    return policy->choose(which, spare, Seen::all);
   }
 
   std::unique_ptr<EvictionPolicy> policy;
@@ -84,6 +84,20 @@ TEST_CASE("lru: an entry that was used since it was met, overwritten or erased i
   met.erase(all[2], 2);
   REQUIRE(met.choose() == all[3]);
   REQUIRE_FALSE(met.choose());
+}
+
+TEST_CASE("lru: a pool whose candidates were all used since waits for a larger sample", "[eviction]") {
+  Met met{Eviction::lru};
+  std::vector<Index::Cell> old, others;
+  for (std::uint32_t i = 0; i < 15; ++i) old.push_back(met.add({.tick = 1 + i}));
+  for (std::uint32_t i = 0; i < 15; ++i) others.push_back(met.add({.tick = 50 + i}));
+  const Index::Cell in_use = met.add({.tick = 99});
+  met.meet(old, 100);
+  for (const Index::Cell& cell : old) cell.block()->note_use({.tick = 100});
+  met.meet({in_use}, 100);
+  REQUIRE_FALSE(met.policy->choose(MayGo::any, nullptr, Seen::some));
+  met.meet(others, 100);
+  REQUIRE(met.policy->choose(MayGo::any, nullptr, Seen::some) == others.front());
 }
 
 TEST_CASE("lru: the one that is spared stays a candidate", "[eviction]") {
