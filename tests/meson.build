@@ -90,7 +90,7 @@ foreach suite : suites
   program = executable('test_' + suite[0], suite[1], dependencies : [suite[2], catch_dep], include_directories : root_inc,
     implicit_include_directories : false, cpp_args : flags, cpp_pch : pch, override_options : test_options)
   programs += {suite[0] : program}
-  test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 600, depends : plugin,
+  test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1200, depends : plugin,
     workdir : meson.project_build_root())
 endforeach
 

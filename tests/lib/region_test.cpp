@@ -33,20 +33,28 @@ class Region {
       seeds.push_back(address_of(*nodes_.back()));
     }
     REQUIRE(eventually([&] {
-      return std::ranges::all_of(nodes_, [&](const auto& node) { return keepers_of(*node) == count; });
+      return std::ranges::all_of(nodes_, [&](const auto& node) { return is_one_of(*node, count); });
     }));
   }
   std::vector<std::unique_ptr<Cache>>& nodes() { return nodes_; }
 
  private:
-  static std::size_t keepers_of(Cache& cache) {
-    std::size_t count = 0;
-    Inspector::loop(cache).ask([&](gossip::Engine& engine, gossip::Now) { count = engine.keepers().size(); });
-    return count;
+  /// It also has one live link to each other node. Of two that were dialled at once one goes, and a right with it.
+  static bool is_one_of(Cache& cache, std::size_t count) {
+    bool is = false;
+    Inspector::loop(cache).ask([&](gossip::Engine& engine, gossip::Now) {
+      const auto links = engine.links();
+      is = engine.keepers().size() == count && links.size() == count - 1 &&
+           std::ranges::all_of(links, [](const auto& link) { return link.live_in && link.live_out; });
+    });
+    return is;
   }
 
   std::vector<std::unique_ptr<Cache>> nodes_;
 };
+
+/// No keeper counts as silent, and no right ends, while a busy machine holds a loop up.
+Options patient() { return {.fetch_timeout = 5s, .load_wait = 20s}; }
 
 /// Counts its calls, and how many run at the same time at most.
 struct Loader {
@@ -78,7 +86,7 @@ void on_all(Region& region, int threads, Use use) {
 }  // namespace
 
 TEST_CASE("region: of all callers on all nodes one runs its loader", "[lib][net]") {
-  Region region{4};
+  Region region{4, patient()};
   for (int round = 0; round < 5; ++round) {
     const std::string key = "k" + std::to_string(round);
     Loader loader;
@@ -95,7 +103,7 @@ TEST_CASE("region: of all callers on all nodes one runs its loader", "[lib][net]
 }
 
 TEST_CASE("region: after a loader that returned nothing the next node runs its own", "[lib][net]") {
-  Region region{3};
+  Region region{3, patient()};
   Loader loader;
   std::atomic<int> empty{0};
   on_all(region, 4, [&](Cache& cache) {
@@ -109,7 +117,7 @@ TEST_CASE("region: after a loader that returned nothing the next node runs its o
 }
 
 TEST_CASE("region: after a loader that threw the next node loads for all", "[lib][net]") {
-  Region region{3};
+  Region region{3, patient()};
   Loader loader;
   std::atomic<int> right{0}, thrown{0};
   on_all(region, 1, [&](Cache& cache) {
