@@ -6,6 +6,8 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <queue>
+#include <utility>
 #include <vector>
 
 namespace geolru::sim {
@@ -20,27 +22,33 @@ class EventQueue {
 
   [[nodiscard]] Us now() const { return now_; }
   [[nodiscard]] bool empty() const { return heap_.empty(); }
-  [[nodiscard]] Us next_at() const { return heap_.front().at; }
   [[nodiscard]] std::uint64_t events_run() const { return events_run_; }
 
   /// Runs `action` at that time, or now if it is past, after all that was due then before.
   void at(Us when, Action action) {
-    heap_.push_back({std::max(when, now_), next_sequence_++, std::move(action)});
-    std::push_heap(heap_.begin(), heap_.end(), later);
+    if (free_slots_.empty()) {
+      free_slots_.push_back(actions_.size());
+      actions_.emplace_back();
+    }
+    const std::size_t slot = free_slots_.back();
+    free_slots_.pop_back();
+    actions_[slot] = std::move(action);
+    heap_.push({std::max(when, now_), next_sequence_++, slot});
   }
   void after(Us delay, Action action) { at(now_ + delay, std::move(action)); }
 
   void run_next() {
-    std::pop_heap(heap_.begin(), heap_.end(), later);
-    Event event = std::move(heap_.back());
-    heap_.pop_back();
+    const Event event = heap_.top();
+    heap_.pop();
+    const Action action = std::exchange(actions_[event.slot], nullptr);
+    free_slots_.push_back(event.slot);
     now_ = event.at;
     ++events_run_;
-    event.action();
+    action();
   }
   /// Runs all that is due up to and including `until`, and leaves the time there.
   void run_until(Us until) {
-    while (!heap_.empty() && heap_.front().at <= until) run_next();
+    while (!heap_.empty() && heap_.top().at <= until) run_next();
     now_ = std::max(now_, until);
   }
 
@@ -48,13 +56,16 @@ class EventQueue {
   struct Event {
     Us at;
     std::uint64_t sequence;
-    Action action;
-  };
-  static bool later(const Event& a, const Event& b) {
-    return a.at != b.at ? a.at > b.at : a.sequence > b.sequence;
-  }
+    std::size_t slot;  // of its action, which so stays in place while the heap moves its events
 
-  std::vector<Event> heap_;
+    bool operator>(const Event& other) const {
+      return at != other.at ? at > other.at : sequence > other.sequence;
+    }
+  };
+
+  std::priority_queue<Event, std::vector<Event>, std::greater<>> heap_;
+  std::vector<Action> actions_;
+  std::vector<std::size_t> free_slots_;
   Us now_{0};
   std::uint64_t next_sequence_ = 0;
   std::uint64_t events_run_ = 0;
