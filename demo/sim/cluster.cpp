@@ -1,8 +1,6 @@
 // demo/sim/cluster.cpp – see cluster.hpp.
 #include "demo/sim/cluster.hpp"
 
-#include "gossip/timing.hpp"
-
 namespace geolru::sim {
 
 namespace {
@@ -188,11 +186,6 @@ void Cluster::loses_and_mends(unsigned slots) {
 }
 
 void Cluster::writes_in_real_time() {
-  // A node whose clock has just come to agree with the others stays silent for a while, and then has to be asked again.
-  for (NodeId node = 0; node < world_->size(); ++node) {
-    if (world_->up(node) && world_->engine(node).clock_is_wrong() && !checker_->is_any_outvoted())
-      world_->events().run_until(world_->now() + 3 * gossip::timing::clock_right_for);
-  }
   // A node that has no room for stubs is behind again and again; and two regions that cannot be dialled hear of each other
   // by anti-entropy alone.
   const bool are_roomy =

@@ -161,6 +161,34 @@ std::string kind_of(const Outcome& outcome) {
   return line.substr(0, line.find(':'));
 }
 
+/// Nodes that hold their clock to be wrong, and so send nothing.
+std::size_t silent_in(World& world) {
+  std::size_t silent = 0;
+  for (NodeId node = 0; node < world.size(); ++node)
+    silent += world.up(node) && world.engine(node).clock_is_wrong();
+  return silent;
+}
+
+/// A healed cluster comes to agree, falls quiet and mends what it loses. A clock that was put right is followed after a wait
+/// of its own: its node may empty itself, or end its silence, long after all agreed. Then all this has to happen again.
+void settle(Cluster& cluster, Us quiet_for) {
+  const Faults& faults = cluster.faults();
+  World& world = cluster.world();
+  for (bool is_settled = false; !is_settled;) {
+    const std::uint64_t emptied = world.total_stats().lives_from_nothing;
+    if (!cluster.agrees_within(patience(faults)))
+      cluster.checker().fail("Agreement", 0, "still no agreement: " + cluster.disagreement());
+    const std::size_t silent = silent_in(world);
+    cluster.falls_quiet_for(std::max(quiet_for, Us{faults.gossip_interval} * 6));
+    cluster.loses_and_mends(faults.slots_lost);
+    is_settled = world.total_stats().lives_from_nothing == emptied && silent_in(world) == silent &&
+                 (silent == 0 || cluster.checker().is_any_outvoted());
+  }
+  // Audits may have found a write of a dead member only now, and it is on its way to all.
+  if (cluster.checker().disagreement() && !cluster.agrees_within(patience(faults)))
+    cluster.checker().fail("Agreement", 0, "lost again: " + cluster.disagreement());
+}
+
 }  // namespace
 
 Outcome run(const Faults& faults, const SeedOptions& options) {
@@ -171,19 +199,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
-    // A clock that was put right is followed after a wait of its own, and may empty its node long after all agreed.
-    for (std::uint64_t emptied = 0, settled = 1; emptied != settled;) {
-      emptied = cluster.world().total_stats().lives_from_nothing;
-      if (!cluster.agrees_within(patience(cluster.faults()))) {
-        cluster.checker().fail("Agreement", 0, "still no agreement: " + cluster.disagreement());
-      }
-      cluster.falls_quiet_for(std::max(options.quiet_for, Us{cluster.faults().gossip_interval} * 6));
-      cluster.loses_and_mends(faults.slots_lost);
-      settled = cluster.world().total_stats().lives_from_nothing;
-    }
-    // Audits may have found a write of a dead member only now, and it is on its way to all.
-    if (cluster.checker().disagreement() && !cluster.agrees_within(patience(cluster.faults())))
-      cluster.checker().fail("Agreement", 0, "lost again: " + cluster.disagreement());
+    settle(cluster, options.quiet_for);
     cluster.writes_in_real_time();
     cluster.resyncs_beside_erasures();
     cluster.writes_with_clocks_apart();
