@@ -69,6 +69,9 @@ struct Link {
   }
   /// The peer resyncs, and the end of that waits for its clock: no other catch-up may take its place.
   [[nodiscard]] bool ends_resync() const { return pending && pending->close.resync; }
+  /// The peer has answered the last offer, and no resync is about to end. Until that answer its digests and reports know nothing
+  /// of what it was sent: on a slow link there would be no end of offers.
+  [[nodiscard]] bool takes_offer() const { return !offered_at && !ends_resync(); }
   /// This node passes its stream on inside the region: that of a member of another region, or of a neighbour that nobody can
   /// dial.
   [[nodiscard]] bool relays() const {

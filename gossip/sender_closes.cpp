@@ -87,8 +87,7 @@ void Sender::on_report(Now now, Link& link) {
   if (link.out == Link::Out::live && is_behind) stop_stream(now, link);
   // The peer has not asked for this catch-up, so it is an offer: on a slow link a report may be older than the last one.
   Stamps closes = relayed_closes();
-  if (link.out == Link::Out::live && !link.offered_at && !link.ends_resync() &&
-      hold_back_uncovered(link, closes))
+  if (link.out == Link::Out::live && link.takes_offer() && hold_back_uncovered(link, closes))
     start_catch_up(now, link, {}, true);
 }
 

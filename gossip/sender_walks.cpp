@@ -177,9 +177,7 @@ void Sender::leave_out_offered(const Link& link, Stamps& held_there) {
 void Sender::consider_offer(Now now, Link& link) {
   const bool has_much_to_say = link.unsent >= limits::link_window_bytes / 2;
   if (clock_watch_.is_wrong() || link.out == Link::Out::walking || has_much_to_say || link.resume_at) return;
-  // Its digests know nothing yet of what it was sent: on a slow link there would be no end of it, however long it waited.
-  if (link.offered_at) return;
-  if (link.ends_resync()) return;
+  if (!link.takes_offer()) return;
   // It has to resync, and nothing less would help it.
   if (!danger(replica_.floors(), link.peer_closed).is_zero()) return;
   // By so late a clock as this node's the peer believes no close of others.

@@ -61,7 +61,7 @@ suites = [
     [wire_dep, recorded], true, false],
   ['gossip', files('gossip/address_test.cpp', 'gossip/audit_test.cpp', 'gossip/catch_up_test.cpp', 'gossip/claim_test.cpp', 'gossip/dialer_test.cpp', 'gossip/engine_test.cpp',
     'gossip/fetch_test.cpp', 'gossip/floors_test.cpp', 'gossip/handshake_test.cpp', 'gossip/hostile_peer_test.cpp', 'gossip/ingress_test.cpp', 'gossip/keeping_test.cpp', 'gossip/knowledge_test.cpp', 'gossip/log_book_test.cpp', 'gossip/loops_test.cpp',
-    'gossip/membership_test.cpp', 'gossip/origin_room_test.cpp', 'gossip/origins_test.cpp', 'gossip/own_clock_test.cpp', 'gossip/random_test.cpp', 'gossip/refusal_test.cpp',
+    'gossip/membership_test.cpp', 'gossip/offer_test.cpp', 'gossip/origin_room_test.cpp', 'gossip/origins_test.cpp', 'gossip/own_clock_test.cpp', 'gossip/random_test.cpp', 'gossip/refusal_test.cpp',
     'gossip/resume_test.cpp', 'gossip/resync_test.cpp', 'gossip/rights_test.cpp', 'gossip/skew_test.cpp', 'gossip/stream_test.cpp',
     'gossip/topology_test.cpp', 'gossip/transfer_test.cpp', 'gossip/versions_test.cpp', 'gossip/wall_time_test.cpp', 'gossip/window_test.cpp'),
     [engine_dep, recorded], true, false],

@@ -20,8 +20,8 @@ class Lru : public EvictionPolicy {
     offer(any_, {cell, block, use.tick}, now);
     if (!use.read) offer(unread_, {cell, block, use.tick}, now);
   }
-  Index::Cell choose(MayGo which, const Block* spare, Seen seen) override {
-    const std::size_t among = seen == Seen::some ? sample_min : 1;
+  Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) override {
+    const std::size_t among = sampling == Sampling::goes_on ? sample_min : 1;
     return which == MayGo::any ? any_.take(spare, false, among) : unread_.take(spare, true);
   }
   void forget() override {
@@ -30,8 +30,8 @@ class Lru : public EvictionPolicy {
   }
 
  private:
-  /// A victim is the oldest of so many at least. Candidates that were used or evicted since have kept others out of the pool,
-  /// and the oldest of the few that are left may be in use.
+  /// While the sampling goes on, a victim is the oldest of so many at least. Candidates that were used or evicted since have
+  /// kept others out of the pool, and the oldest of the few that are left may be in use.
   static constexpr std::size_t sample_min = 12;
   /// Uses longer ago count as made so long ago, or they would seem new when ticks come round.
   static constexpr std::uint32_t age_max = std::uint32_t{1} << 29;

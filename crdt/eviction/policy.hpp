@@ -18,8 +18,9 @@ enum class Eviction : std::uint8_t {
 /// Entries that may be evicted to make room. An entry that is kept for other nodes counts as read.
 enum class MayGo : std::uint8_t { any, unread, none };
 
-/// Entries that the hand has met before a choice. After `some` it can go on, if the policy wants a larger sample.
-enum class Seen : std::uint8_t { some, all };
+/// Whether a policy may put off its choice for a larger sample. The hand has `ended` once it has met every entry, or is near
+/// the end of its search.
+enum class Sampling : std::uint8_t { goes_on, ended };
 
 class EvictionPolicy {
  public:
@@ -32,7 +33,7 @@ class EvictionPolicy {
   /// The hand meets an entry.
   virtual void meet(const Index::Cell& cell, std::uint32_t tick) = 0;
   /// The victim among the entries met: one that may go, was not used since, and is not `spare`. None: the hand has to go on.
-  [[nodiscard]] virtual Index::Cell choose(MayGo which, const Block* spare, Seen seen) = 0;
+  [[nodiscard]] virtual Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) = 0;
   /// The table has gone, and with it the cells.
   virtual void forget() = 0;
 

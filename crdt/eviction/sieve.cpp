@@ -19,7 +19,7 @@ class Sieve : public EvictionPolicy {
     offer(unvisited_, {cell, block, unvisited});
     if (!use.read) offer(unread_, {cell, block, unvisited});
   }
-  Index::Cell choose(MayGo which, const Block* spare, Seen) override {
+  Index::Cell choose(MayGo which, const Block* spare, Sampling) override {
     return which == MayGo::any ? unvisited_.take(spare, false) : unread_.take(spare, true);
   }
   void forget() override {

@@ -106,7 +106,7 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
 }
 
 void Shard::shrink_index() noexcept {
-  // A resync drops entries in the order of their places. Until it ends, the others would crowd one end of a smaller table.
+  // During a resync a rebuild is made all at once, and would hold up writers. A table that is too large can wait.
   if (!confirmed_.empty()) return;
   if (!index_.is_sparse() && !index_.is_rebuilding()) return;
   try {

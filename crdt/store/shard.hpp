@@ -343,7 +343,7 @@ class Shard {
   template <typename Live>
   std::size_t advance_hand(const Block* spare, WallMs now, Live live);
   void meet(const Index::Cell& cell, std::uint32_t tick);
-  [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Seen seen);
+  [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Sampling sampling);
   /// No link has come to its last change: where it is evicted now, others learn of that write by name only.
   [[nodiscard]] bool is_unsent(const Block& block) const;
   bool take_dead(const Block* spare, WallMs now);

@@ -32,6 +32,8 @@ constexpr std::size_t forgotten_share = 8;
 constexpr int overdue_share = 256;
 /// A sifted bucket loses `forgotten_share` of its rows, which is more than so many.
 constexpr std::size_t added_per_bucket_sifted = 4;
+/// Compaction prefetches the group that it comes to in so many steps.
+constexpr std::size_t groups_ahead_of_moves = 12;
 constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 
 }  // namespace
@@ -72,7 +74,7 @@ void Shard::move_leaving(Effort& left) {
   std::size_t group = before;
   std::size_t moved = 0;
   while (group != end && moved < std::min(left.bytes, effort_per_hold.bytes)) {
-    index_.prefetch_group(group - std::min(group, Hand::far_steps));
+    index_.prefetch_group(group - std::min(group, groups_ahead_of_moves));
     index_.visit_group(--group, [&](const Index::Cell& cell) {
       if (arena_.is_leaving(cell.block()) && cell.block()->is_unshared()) moved += move(cell);
     });
@@ -124,13 +126,13 @@ void Shard::meet(const Index::Cell& cell, std::uint32_t tick) {
   policy_->meet(cell, tick);
 }
 
-Index::Cell Shard::choose(MayGo which, const Block* spare, Seen seen) {
+Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling) {
   if (which == MayGo::any && shares_keys() && unread_share_ > whole_share / probation_parts) {
-    if (const Index::Cell cell = policy_->choose(MayGo::unread, spare, seen);
+    if (const Index::Cell cell = policy_->choose(MayGo::unread, spare, sampling);
         cell && !is_unsent(*cell.block()))
       return cell;
   }
-  return policy_->choose(which, spare, seen);
+  return policy_->choose(which, spare, sampling);
 }
 
 [[gnu::noinline]] bool Shard::evict(const Block* spare, MayGo which, WallMs now) {
@@ -147,8 +149,8 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Seen seen) {
     for (std::size_t i = 0; i < step; ++i)
       taken += advance_hand(spare, now, [&](const Index::Cell& cell) { meet(cell, tick); });
     if (taken != 0) return true;
-    const Seen seen = step >= round || left <= round ? Seen::all : Seen::some;
-    if (const Index::Cell cell = choose(which, spare, seen)) {
+    const Sampling sampling = step >= round || left <= round ? Sampling::ended : Sampling::goes_on;
+    if (const Index::Cell cell = choose(which, spare, sampling)) {
       make_stub(cell, Absence::evicted);
       ++evictions;
       return true;

@@ -57,8 +57,6 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
 /// In a round of compaction a sweep does as much as a write with this debt, in bytes.
 constexpr std::size_t debt_per_slot_swept = 1'024;
 constexpr std::size_t debt_of_sweep_max = 8 * 1'024 * 1'024;
-/// A sweep counts the rows that it sifts where a shard has more stubs than this.
-constexpr std::size_t stubs_many = 32 * StubBucket::rows_max;
 
 }  // namespace
 
@@ -242,7 +240,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
       debt = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
       step = std::max(step, stubs - std::min(stubs, shard->stubs()));
-      if (stubs > stubs_many && !shard->is_sifted()) step = std::max(step, StubBucket::rows_max);
+      if (!shard->is_sifted()) step = std::max(step, std::min(stubs, StubBucket::rows_max));
       if (shard->is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
     // The stubs of what expired may take more room than that did.

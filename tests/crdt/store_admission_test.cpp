@@ -107,5 +107,32 @@ TEST_CASE("admission: the bytes hold, also across shards", "[store]") {
   }
 }
 
+TEST_CASE("admission: copies that are read once take a twentieth of a large store that shares keys",
+          "[store]") {
+  constexpr int entries = 2'000;
+  Store store{{.capacity_entries = entries, .shards = 1}, self};
+  const auto keepers =
+      std::make_shared<const Keepers>(std::vector<Keepers::Member>{{self, 1}, {east, 1}}, self, 1);
+  store.share_keys(keepers);
+  std::vector<std::string> kept;
+  for (int i = 0, copies = 0; copies < 5 * entries; ++i) {
+    const std::string key = std::to_string(i);
+    const bool is_full = std::ssize(kept) >= entries;
+    if (!keepers->keeps(store.hash(key))) {
+      if (!is_full) continue;
+      const Write write = put_of(key, "v", hlc(++copies), east);
+      deliver(store, write, at(copies));
+      REQUIRE(store.revive(write.incoming(), {.is_missed = true}, at(copies)) == Applied::stored);
+    } else if (!is_full || i % 50 == 0) {
+      store.set(key, "v", ttl, at(copies));
+      kept.push_back(key);
+    }
+  }
+  const auto is_held = [&](const std::string& key) { return store.ttl(key, at(5 * entries)).has_value(); };
+  const auto copies_held = entries - std::ranges::count_if(kept, is_held);
+  CHECK(copies_held >= entries * 3 / 100);
+  CHECK(copies_held <= entries * 7 / 100);
+}
+
 }  // namespace
 }  // namespace geolru::crdt

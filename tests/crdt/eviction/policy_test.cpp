@@ -33,7 +33,7 @@ class Met {
     for (const Index::Cell& cell : cells) policy->meet(cell, now);
   }
   [[nodiscard]] Index::Cell choose(MayGo which = MayGo::any, const Block* spare = nullptr) const {
-    return policy->choose(which, spare, Seen::all);
+    return policy->choose(which, spare, Sampling::ended);
   }
 
   std::unique_ptr<EvictionPolicy> policy;
@@ -95,9 +95,9 @@ TEST_CASE("lru: a pool whose candidates were all used since waits for a larger s
   met.meet(old, 100);
   for (const Index::Cell& cell : old) cell.block()->note_use({.tick = 100});
   met.meet({in_use}, 100);
-  REQUIRE_FALSE(met.policy->choose(MayGo::any, nullptr, Seen::some));
+  REQUIRE_FALSE(met.policy->choose(MayGo::any, nullptr, Sampling::goes_on));
   met.meet(others, 100);
-  REQUIRE(met.policy->choose(MayGo::any, nullptr, Seen::some) == others.front());
+  REQUIRE(met.policy->choose(MayGo::any, nullptr, Sampling::goes_on) == others.front());
 }
 
 TEST_CASE("lru: the one that is spared stays a candidate", "[eviction]") {

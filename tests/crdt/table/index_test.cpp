@@ -146,12 +146,29 @@ TEST_CASE("index: no end of it gets overfull while all entries go", "[index]") {
 
 TEST_CASE("index: no end of it gets overfull after a resync that was given up", "[index]") {
   Store store{one_shard(), Origin{7}};
-  for (int i = 0; i < 20'000; ++i) store.set(std::to_string(i), "v", Ms{60'000}, at(0));
-  for (ScanPoint point; store.stats().live > 3'000;)
+  const std::size_t entries =
+      GENERATE(8'000u, 20'000u);  // A table that is rebuilt at once, and one in steps.
+  for (std::size_t i = 0; i < entries; ++i) store.set(std::to_string(i), "v", Ms{60'000}, at(0));
+  for (ScanPoint point; store.stats().live > entries * 3 / 20;)
     REQUIRE_FALSE(store.drop_unconfirmed(hlc(1), {}, point, 100));
   store.end_confirming();
   store.sweep(1 << 20, at(0));
   CHECK(store.check() == "");
+}
+
+TEST_CASE("index: it does not shrink during a resync", "[index]") {
+  Store store{one_shard(), Origin{7}};
+  for (int i = 0; i < 8'000; ++i) store.set(std::to_string(i), "v", Ms{60'000}, at(0));
+  deliver(store, put_of("k", "v", hlc(0), Origin{1}), at(0), {.confirms = store.begin_confirming()});
+  for (int i = 500; i < 8'000; ++i) store.erase(std::to_string(i), at(0));
+  const auto freed_by_sweep = [&] {
+    const std::size_t before = store.stats().bytes;
+    store.sweep(1 << 20, at(0));
+    return before - store.stats().bytes;
+  };
+  CHECK(freed_by_sweep() == 0);
+  store.end_confirming();
+  CHECK(freed_by_sweep() > 0);
 }
 
 TEST_CASE("index: a write pays for one step of a growth, not for all of it", "[index]") {
