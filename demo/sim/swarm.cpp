@@ -162,27 +162,36 @@ std::string kind_of(const Outcome& outcome) {
 }
 
 /// Nodes that hold their clock to be wrong, and so send nothing.
-std::size_t silent_in(World& world) {
-  std::size_t silent = 0;
-  for (NodeId node = 0; node < world.size(); ++node)
-    silent += world.up(node) && world.engine(node).clock_is_wrong();
+std::vector<NodeId> silent_in(World& world) {
+  std::vector<NodeId> silent;
+  for (NodeId node = 0; node < world.size(); ++node) {
+    if (world.up(node) && world.engine(node).clock_is_wrong()) silent.push_back(node);
+  }
   return silent;
 }
 
 /// A healed cluster comes to agree, falls quiet and mends what it loses. A clock that was put right is followed after a wait
 /// of its own: its node may empty itself, or end its silence, long after all agreed. Then all this has to happen again.
 void settle(Cluster& cluster, Us quiet_for) {
+  constexpr unsigned rounds_max = 32;
   const Faults& faults = cluster.faults();
   World& world = cluster.world();
-  for (bool is_settled = false; !is_settled;) {
-    const std::uint64_t emptied = world.total_stats().lives_from_nothing;
+  const auto upsets = [&] {
+    const gossip::EngineStats stats = world.total_stats();
+    return stats.lives_from_nothing + stats.clock_outlier_times;
+  };
+  for (unsigned round = 1;; ++round) {
+    const std::uint64_t upsets_before = upsets();
     if (!cluster.agrees_within(patience(faults)))
       cluster.checker().fail("Agreement", 0, "still no agreement: " + cluster.disagreement());
-    const std::size_t silent = silent_in(world);
+    const std::vector<NodeId> silent = silent_in(world);
     cluster.falls_quiet_for(std::max(quiet_for, Us{faults.gossip_interval} * 6));
     cluster.loses_and_mends(faults.slots_lost);
-    is_settled = world.total_stats().lives_from_nothing == emptied && silent_in(world) == silent &&
-                 (silent == 0 || cluster.checker().is_any_outvoted());
+    const bool is_excused = silent.empty() || cluster.checker().is_any_outvoted();
+    if (upsets() == upsets_before && silent_in(world) == silent && is_excused) break;
+    if (round == rounds_max)
+      cluster.checker().fail("Agreement", silent.empty() ? 0 : silent.front(),
+                             "a node stays silent for no reason, or is upset by its clock again and again");
   }
   // Audits may have found a write of a dead member only now, and it is on its way to all.
   if (cluster.checker().disagreement() && !cluster.agrees_within(patience(faults)))
