@@ -234,13 +234,15 @@ void Store::sweep(std::size_t slots, WallMs wall) {
     {
       Hold shard{*this, sweep_shard_};
       const std::size_t stubs = shard->stubs();
-      const bool is_swept = shard->sweep(now, step);
+      // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind while stubs are sifted.
+      const std::size_t looks =
+          std::max(step, shard->is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
+      const bool is_swept = shard->sweep(now, looks);
       note_floor(shard->trim_stubs(now, step));
       done = is_swept && shard->is_sifted() ? done + 1 : 0;
       debt = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
-      step = std::max(step, stubs - std::min(stubs, shard->stubs()));
-      if (!shard->is_sifted()) step = std::max(step, std::min(stubs, StubBucket::rows_max));
+      step = std::max(looks, stubs - std::min(stubs, shard->stubs()));
       if (shard->is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
     // The stubs of what expired may take more room than that did.

@@ -266,6 +266,15 @@ TEST_CASE("memory: one sweep sifts a bounded part of many stubs", "[store][memor
   CHECK(store.stats().stubs > 39'800);
 }
 
+TEST_CASE("memory: the hand keeps its pace while stubs are sifted", "[store][memory]") {
+  Store store{{.max_ttl = ttl, .shards = 1}, self};
+  const int stubs = GENERATE(4'000, 40'000);
+  for (int i = 0; i < stubs; ++i) store.erase(std::to_string(i), at(i < 400 ? 0 : ttl.count()));
+  for (int i = 0; i < 1'000; ++i) store.set("k" + std::to_string(i), "v", Ms{1}, at(ttl.count()));
+  store.sweep(2'500, at(ttl.count() * 3 / 2));
+  CHECK(store.stats().live == 0);
+}
+
 TEST_CASE("memory: the sweep frees the retired blocks of a thread that rests", "[store][memory]") {
   Store store{{}, self};
   {

@@ -161,14 +161,14 @@ TEST_CASE("index: it does not shrink during a resync", "[index]") {
   for (int i = 0; i < 8'000; ++i) store.set(std::to_string(i), "v", Ms{60'000}, at(0));
   deliver(store, put_of("k", "v", hlc(0), Origin{1}), at(0), {.confirms = store.begin_confirming()});
   for (int i = 500; i < 8'000; ++i) store.erase(std::to_string(i), at(0));
-  const auto freed_by_sweep = [&] {
+  const auto sweep_frees_bytes = [&] {
     const std::size_t before = store.stats().bytes;
     store.sweep(1 << 20, at(0));
-    return before - store.stats().bytes;
+    return store.stats().bytes < before;
   };
-  CHECK(freed_by_sweep() == 0);
+  CHECK_FALSE(sweep_frees_bytes());
   store.end_confirming();
-  CHECK(freed_by_sweep() > 0);
+  CHECK(sweep_frees_bytes());
 }
 
 TEST_CASE("index: a write pays for one step of a growth, not for all of it", "[index]") {
