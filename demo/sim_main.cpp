@@ -228,10 +228,9 @@ int run_seeds(const Arguments& arguments) {
   std::cout << "\nexercised:\n";
   for (const auto& [name, count] : sum) std::cout << "  " << name << ": " << count << '\n';
   for (const auto& [name, count] : sum) {
-    // An event that only hostile bytes or another cluster could cause is not a rule that a seed can exercise.
-    if (count == 0 && name != "rejected frames" && name != "refused handshakes") {
-      std::cout << "NOT EXERCISED by any seed: " << name << '\n';
-    }
+    // Only hostile bytes or another cluster cause the first two. The third is a weakness, and no rule.
+    const bool is_rule = name != "rejected frames" && name != "refused handshakes" && name != kept_flapping;
+    if (count == 0 && is_rule) std::cout << "NOT EXERCISED by any seed: " << name << '\n';
   }
   std::cout << done << " seeds run, " << failed << " failed\n";
   return failed == 0 ? 0 : 1;

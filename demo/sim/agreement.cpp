@@ -30,6 +30,18 @@ bool Checker::is_outvoted(Origin origin) const {
   return *own < low - near || *own > high + near;
 }
 
+bool Checker::may_be_outvoted(NodeId node) const {
+  const Ms near = world_.store(node).options().max_drift / 2;
+  unsigned ahead = 0, behind = 0;
+  for (NodeId other = 0; other < world_.size(); ++other) {
+    if (!world_.up(other)) continue;
+    const Ms apart = world_.wall(other) - world_.wall(node);
+    if (apart > near) ++ahead;
+    if (apart < -near) ++behind;
+  }
+  return std::max(ahead, behind) >= 2;
+}
+
 bool Checker::is_any_outvoted() const {
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (world_.up(node) && is_outvoted(world_.store(node).self())) return true;

@@ -50,6 +50,8 @@ class Checker final : public Watcher {
   /// Its clock is an outlier, and rightly so: nodes that agree with each other keep their wall times, and what it
   /// writes is heard by none of them.
   [[nodiscard]] bool is_outvoted(Origin origin) const;
+  /// Two other clocks lie beyond the limit of an outlier, on one side. That is the least that it takes to be one.
+  [[nodiscard]] bool may_be_outvoted(NodeId node) const;
   /// Whether some node is excused from agreement as yet, because its clock is outvoted.
   [[nodiscard]] bool is_any_outvoted() const;
 

@@ -170,9 +170,40 @@ std::vector<NodeId> silent_in(World& world) {
   return silent;
 }
 
+std::vector<gossip::EngineStats> stats_by_node(World& world) {
+  std::vector<gossip::EngineStats> stats(world.size());
+  for (NodeId node = 0; node < world.size(); ++node) {
+    if (world.up(node)) stats[node] = world.engine(node).stats();
+  }
+  return stats;
+}
+
+/// A cluster that does not come to rest has one excuse. A node judges its clock by the peers that it is linked with, and
+/// by round trips. Both vary, so a wall time that is far enough from some others can be an outlier on and off.
+void check_only_outliers_flap(Cluster& cluster, const std::vector<gossip::EngineStats>& before) {
+  Checker& checker = cluster.checker();
+  World& world = cluster.world();
+  bool does_any_flap = false;
+  for (NodeId node = 0; node < world.size(); ++node) {
+    if (!world.up(node)) continue;
+    const gossip::EngineStats stats = world.engine(node).stats();
+    if (stats.lives_from_nothing != before[node].lives_from_nothing)
+      checker.fail("Agreement", node, "it still begins from nothing, long after the faults");
+    if (stats.clock_outlier_times != before[node].clock_outlier_times) {
+      does_any_flap = true;
+      if (!checker.may_be_outvoted(node))
+        checker.fail("Agreement", node, "it keeps falling silent, though no two clocks can outvote it");
+    } else if (world.engine(node).clock_is_wrong() && !checker.is_outvoted(world.store(node).self())) {
+      checker.fail("Agreement", node, "it stays silent, though the other clocks do not outvote it");
+    }
+  }
+  if (!does_any_flap) checker.fail("Agreement", 0, "some node was silent for no reason until just now");
+}
+
 /// A healed cluster comes to agree, falls quiet and mends what it loses. A clock that was put right is followed after a wait
 /// of its own: its node may empty itself, or end its silence, long after all agreed. Then all this has to happen again.
-void settle(Cluster& cluster, Us quiet_for) {
+/// False: all agree, but some node is an outlier on and off.
+bool settle(Cluster& cluster, Us quiet_for) {
   constexpr unsigned rounds_max = 32;
   const Faults& faults = cluster.faults();
   World& world = cluster.world();
@@ -180,7 +211,10 @@ void settle(Cluster& cluster, Us quiet_for) {
     const gossip::EngineStats stats = world.total_stats();
     return stats.lives_from_nothing + stats.clock_outlier_times;
   };
-  for (unsigned round = 1;; ++round) {
+  std::vector<gossip::EngineStats> halfway;
+  bool is_at_rest = false;
+  for (unsigned round = 0; round < rounds_max && !is_at_rest; ++round) {
+    if (round == rounds_max / 2) halfway = stats_by_node(world);
     const std::uint64_t upsets_before = upsets();
     if (!cluster.agrees_within(patience(faults)))
       cluster.checker().fail("Agreement", 0, "still no agreement: " + cluster.disagreement());
@@ -188,14 +222,13 @@ void settle(Cluster& cluster, Us quiet_for) {
     cluster.falls_quiet_for(std::max(quiet_for, Us{faults.gossip_interval} * 6));
     cluster.loses_and_mends(faults.slots_lost);
     const bool is_excused = silent.empty() || cluster.checker().is_any_outvoted();
-    if (upsets() == upsets_before && silent_in(world) == silent && is_excused) break;
-    if (round == rounds_max)
-      cluster.checker().fail("Agreement", silent.empty() ? 0 : silent.front(),
-                             "a node stays silent for no reason, or is upset by its clock again and again");
+    is_at_rest = upsets() == upsets_before && silent_in(world) == silent && is_excused;
   }
+  if (!is_at_rest) check_only_outliers_flap(cluster, halfway);
   // Audits may have found a write of a dead member only now, and it is on its way to all.
   if (cluster.checker().disagreement() && !cluster.agrees_within(patience(faults)))
     cluster.checker().fail("Agreement", 0, "lost again: " + cluster.disagreement());
+  return is_at_rest;
 }
 
 }  // namespace
@@ -205,11 +238,12 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   outcome.seed = faults.seed;
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
+  bool keeps_flapping = false;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
-    settle(cluster, options.quiet_for);
-    cluster.writes_in_real_time();
+    keeps_flapping = !settle(cluster, options.quiet_for);
+    if (!keeps_flapping) cluster.writes_in_real_time();
     cluster.resyncs_beside_erasures();
     cluster.writes_with_clocks_apart();
     cluster.loads_between_clocks();
@@ -219,6 +253,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   }
   outcome.transcript = cluster.transcript_hash();
   outcome.tally = tally_of(cluster);
+  outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }
 

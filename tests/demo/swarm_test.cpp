@@ -69,6 +69,18 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
   REQUIRE(outcome.ok);
 }
 
+TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[sim]") {
+  const std::uint64_t seed =
+      GENERATE(49230ull,   // Some round trips showed a wall time to be off, and others did not.
+               70904ull,   // All nodes but one kept a time that their systems' clocks had left.
+               43272ull,   // Peers that changed the median dialled a node only while it was silent.
+               50597ull);  // A wall time was a millisecond beyond the limit.
+  const Outcome outcome = run(Faults::swarm(seed));
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+  REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 1});
+}
+
 TEST_CASE("simulator: a seed is the same run every time", "[sim]") {
   const auto seed = GENERATE(std::uint64_t{1}, std::uint64_t{17}, std::uint64_t{40});
   const SeedOptions brief{.quiet_for = 5s};
