@@ -251,6 +251,24 @@ TEST_CASE("arena: pinned memory is gone over ever less often, and moved once nob
   CHECK(owner.are_intact());
 }
 
+TEST_CASE("arena: after rounds that gained nothing, compaction does not rest while the excess grows",
+          "[arena]") {
+  Owner owner{64 * mib};
+  for (int i = 0; i < 60'000; ++i) owner.add(1'000).is_pinned = i % 4 == 0;
+  for (std::size_t i = owner.held().size(); i-- > 0;) {
+    if (!owner.held()[i].is_pinned) owner.drop(i);
+  }
+  Arena& arena = owner.arena();
+  for (int round = 0; round < 4; ++round) owner.compact();
+  REQUIRE_FALSE(arena.should_compact(64 * mib));
+  const std::size_t held = arena.held_bytes();
+  for (std::size_t i = owner.held().size(); i-- > 0;) {
+    if (owner.held()[i].fill % 16 == 1) owner.drop(i);  // a quarter of each area's
+  }
+  REQUIRE(arena.held_bytes() == held);
+  CHECK(arena.should_compact(64 * mib));
+}
+
 TEST_CASE("arena: the emptiest areas leave", "[arena]") {
   Owner owner{64 * mib};
   // Of each 2,000 blocks, which fill an area, ever fewer are left: none of the last.
@@ -275,6 +293,22 @@ TEST_CASE("arena: the emptiest areas leave", "[arena]") {
   CHECK(leaving > 0);
   CHECK(leaving < owner.held().size() / 2);
   CHECK(last < first + 2 * mib);
+}
+
+TEST_CASE("arena: blocks may move to one more area though much is held, and to no more", "[arena]") {
+  constexpr std::size_t capacity = 64 * mib, area = mib, bytes = 1'000;
+  Owner owner{capacity};
+  Arena& arena = owner.arena();
+  while (arena.held_bytes() < capacity / 4 * 5) owner.add(bytes);
+  const std::size_t before = arena.held_bytes();
+  arena.begin_compaction(0);
+  for (Held moved{.bytes = bytes}; arena.held_bytes() <= before + area; owner.held().push_back(moved)) {
+    moved.memory = static_cast<std::byte*>(arena.allocate_to_move(bytes, moved.home));
+    if (moved.memory == nullptr) break;
+    std::memset(moved.memory, moved.fill, bytes);
+  }
+  arena.end_compaction();
+  CHECK(arena.held_bytes() == before + area);
 }
 
 TEST_CASE("arena: where addresses end, the heap goes on", "[arena]") {
