@@ -9,11 +9,13 @@ std::optional<ClockStep> WallTime::review(SteadyMs now, WallMs system, const Pee
   const Ms passed = now - reviewed_at_;
   if (follows_ == Follows::nothing || passed < review_period) return std::nullopt;
   reviewed_at_ = now;
+  // With a small drift one review is worth less than a millisecond. Then several save up for one.
+  const Ms forward_most = std::min(near_, near_ * (now - saving_since_).count() / follow_time.count());
+  if (forward_most != Ms{0}) saving_since_ = now;
   const Ms ahead = system - at(now);
   if (ahead <= near_ && ahead >= -near_) {
     step_.reset();
     apart_since_.reset();
-    const Ms forward_most = std::min(near_, near_ * passed.count() / follow_time.count());
     move(std::clamp(ahead, -passed / 10, forward_most));
     return std::nullopt;
   }

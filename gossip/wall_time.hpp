@@ -31,7 +31,11 @@ class WallTime {
 
   /// Begins at the system's clock.
   WallTime(Follows follows, Ms drift_max, SteadyMs now, WallMs system)
-      : follows_{follows}, near_{drift_max / 2}, offset_{apart(system, now)}, reviewed_at_{now} {}
+      : follows_{follows},
+        near_{drift_max / 2},
+        offset_{apart(system, now)},
+        reviewed_at_{now},
+        saving_since_{now} {}
 
   /// The wall time at a steady one.
   [[nodiscard]] WallMs at(SteadyMs now) const {
@@ -72,6 +76,7 @@ class WallTime {
   const Ms near_;
   std::atomic<Ms::rep> offset_;  // written by review() alone
   SteadyMs reviewed_at_;
+  SteadyMs saving_since_;  // for a move forward
   std::optional<Step> step_;
   std::optional<SteadyMs> apart_since_;  // by a larger step, or several
   std::optional<ClockStep::Fate> told_;  // of those, last

@@ -45,10 +45,13 @@ TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
                13534ull,        // A sender doubted its values by the floor of its own writes.
                44796ull,        // A node that had been frozen believed an old answer about the time.
                49800ull,        // A stream that was lost with each write was asked for without a pause.
+               43272ull,        // With a small drift a wall time never moved forward to its system's clock.
+               50597ull,        // The same, by a millisecond more than makes an outlier.
                4205586610ull);  // An ingress caught its neighbours up again and again over a slow link.
   const Outcome outcome = run(Faults::swarm(seed));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
+  REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 0});
 }
 
 TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[sim]") {
@@ -72,9 +75,7 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
 TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[sim]") {
   const std::uint64_t seed =
       GENERATE(49230ull,   // Some round trips showed a wall time to be off, and others did not.
-               70904ull,   // All nodes but one kept a time that their systems' clocks had left.
-               43272ull,   // Peers that changed the median dialled a node only while it was silent.
-               50597ull);  // A wall time was a millisecond beyond the limit.
+               70904ull);  // All nodes but one kept a time that their systems' clocks had left.
   const Outcome outcome = run(Faults::swarm(seed));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);

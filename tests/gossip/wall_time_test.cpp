@@ -18,8 +18,8 @@ struct Clock {
   Ms followed{0};
   std::vector<ClockStep> not_followed;  // as it was told
 
-  explicit Clock(WallTime::Follows follows = WallTime::Follows::the_system_clock)
-      : wall{follows, drift_max, steady, system()} {}
+  explicit Clock(WallTime::Follows follows = WallTime::Follows::the_system_clock, Ms drift = drift_max)
+      : wall{follows, drift, steady, system()} {}
   [[nodiscard]] WallMs truth() const { return WallMs{Ms{1'700'000'000'000}} + steady.time_since_epoch(); }
   [[nodiscard]] WallMs system() const { return truth() + error; }
   /// How far the wall time is ahead of the truth.
@@ -48,6 +48,17 @@ TEST_CASE("wall time: a small difference is followed slowly, and time never goes
     CHECK(clock.ahead() == by);
     CHECK(clock.followed == 0ms);
   }
+}
+
+// Swarm seeds 43272 and 50597: a wall time stayed behind its system's clock for good, and its node was an outlier on and off.
+TEST_CASE("wall time: it moves forward also where the drift allows less than a millisecond for each review",
+          "[wall]") {
+  Clock clock{WallTime::Follows::the_system_clock, 50ms};
+  clock.error = 25ms;
+  clock.run(4s);
+  CHECK(clock.ahead() == 10ms);
+  clock.run(6s);
+  CHECK(clock.ahead() == 25ms);
 }
 
 TEST_CASE("wall time: a larger step that does not last is not followed, whichever way it goes", "[wall]") {
