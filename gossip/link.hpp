@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "crdt/store/walk.hpp"
 #include "gossip/engine.hpp"
 #include "gossip/held_back.hpp"
 #include "gossip/knowledge.hpp"

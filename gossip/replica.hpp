@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "crdt/store/store.hpp"
 #include "gossip/clock_watch.hpp"
 #include "gossip/knowledge.hpp"
 #include "gossip/origin_room.hpp"

@@ -23,64 +23,15 @@
 #include "crdt/store/explanation.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/options.hpp"
+#include "crdt/store/stats.hpp"
 #include "crdt/store/walk.hpp"
+#include "crdt/store/write.hpp"
 #include "crdt/table/placement.hpp"
 #include "crdt/worth.hpp"
-#include "lib/include/geolru/counters.hpp"
 
 namespace geolru::crdt {
 
 class Shard;
-
-/// A local write, and whether the loop has to be woken for it.
-struct Written {
-  Stamp stamp;
-  WallMs expires{};
-  bool wake = false;
-};
-
-/// A load that was stored, and the entry, if there was room for its value.
-struct Loaded : Written {
-  BlockRef block;
-};
-
-enum class Applied {
-  stored,       ///< It won, with its value if it had one.
-  stubbed,      ///< It won, without its value: expired, doubtful, cleared or too large.
-  unchanged,    ///< The held register is the same or newer.
-  forgettable,  ///< Older than anything is remembered. Nothing done.
-  refused,      ///< A limit of the store. Nothing done.
-  outdated,     ///< Floors have risen since the rules were made: make them anew. Nothing done.
-};
-
-/// How an incoming register is to be taken.
-struct ApplyRules {
-  Hlc danger;  ///< A value as of this or before is stored as a stub (receiver rule).
-  std::optional<std::uint64_t> floors_revision;  ///< Of the floors that `danger` was worked out from.
-  bool relay = false;                            ///< Queue its key onward, even if nothing changed.
-  Confirming confirms{};  ///< An equal live version here counts as confirmed in that part. 0: of none.
-  Provenance provenance = Provenance::streamed;  ///< For `explain`.
-  bool is_from_afar = false;                     ///< Another region's write, which this node did not ask for.
-  bool is_missed = false;  ///< A reader of this node waits for it: it may evict any entry.
-};
-
-struct StoreStats : StoreCounters {
-  std::size_t live = 0, stubs = 0;            ///< Entries with and without a value.
-  std::size_t dropped = 0;                    ///< Slots of tables that are yet to be freed, about.
-  std::size_t bytes = 0, capacity_bytes = 0;  ///< In use, bookkeeping included; and the bound.
-  /// Held from the system, free memory between blocks and retired blocks included.
-  std::size_t resident_bytes = 0;
-  std::size_t pinned_bytes = 0;  ///< Of these, what cannot be given back, since callers hold values there.
-  WallMs horizon{};              ///< Stamp time of the oldest stub; the epoch when there is none.
-};
-
-/// Summarises the writes held of one origin above some stamp. Two equal ones: no write of that origin came in between.
-struct Tail {
-  Hlc newest;              ///< Zero: there is none.
-  std::uint64_t puts = 0;  ///< Of its registers, before they were closed.
-  [[nodiscard]] bool empty() const { return newest.is_zero(); }
-  friend bool operator==(const Tail&, const Tail&) = default;
-};
 
 class Store {
  public:

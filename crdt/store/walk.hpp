@@ -64,6 +64,14 @@ struct RingCursor {
   friend bool operator==(const RingCursor&, const RingCursor&) = default;
 };
 
+/// Summarises the writes held of one origin above some stamp. Two equal ones: no write of that origin came in between.
+struct Tail {
+  Hlc newest;              ///< Zero: there is none.
+  std::uint64_t puts = 0;  ///< Of its registers, before they were closed.
+  [[nodiscard]] bool empty() const { return newest.is_zero(); }
+  friend bool operator==(const Tail&, const Tail&) = default;
+};
+
 /// Which change events a link wants.
 enum class Changes : std::uint8_t {
   own,              ///< Local writes.

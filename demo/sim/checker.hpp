@@ -7,6 +7,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "crdt/store/write.hpp"
 #include "demo/sim/history.hpp"
 #include "demo/sim/world.hpp"
 
