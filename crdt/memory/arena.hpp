@@ -84,7 +84,7 @@ class Arena {
   /// Areas that still have blocks go on leaving, and count as pinned until they are empty or needed again.
   void end_compaction() noexcept;
 
-  /// Whether all records agree with each other, for tests. No other thread may use the arena.
+  /// Whether all records agree with each other, for `Store::check`. No other thread may use the arena.
   [[nodiscard]] bool is_consistent() const NOT_CHECKED;
 
   Arena(const Arena&) = delete;

@@ -209,6 +209,7 @@ class Store {
   [[nodiscard]] bool go_on(AuditSums& sums, std::size_t slots);
   [[nodiscard]] bool go_on(AuditList& list, std::size_t slots);
   /// Checks every invariant of the store, under the locks of all shards. Names the first that does not hold; empty: all do.
+  /// No other thread may make or release a block meanwhile.
   [[nodiscard]] std::string_view check();
   /// For tests of audits: forgets a slot without a trace, as only a bug would. False if there is none.
   bool lose(KeyHash hash);

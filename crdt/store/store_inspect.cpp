@@ -136,6 +136,7 @@ std::string_view Store::check() {
     bytes += shard->bytes();
     live += shard->live();
   }
+  if (!arena_->is_consistent()) return "the arena";
   return bytes == bytes_ && live == live_ ? "" : "the totals of all shards";
 }
 
