@@ -103,6 +103,20 @@ TEST_CASE("catch-up: one that loses its link goes on where it had got to", "[str
   CHECK(closed_at(t.b, t.a.origin()) >= geolru::crdt::Hlc::at(t.wires.wall(t.a) - 2s));
 }
 
+TEST_CASE("catch-up: a node that begins from nothing does not go on where its last life had got to",
+          "[stream]") {
+  Behind t;
+  fill_all(t.wires, t.a);
+  snap_after_some(t.wires, t.a, t.b);
+  t.b.wall_offset = 15s;
+  t.wires.set(t.b, "ahead", "v");
+  t.b.wall_offset = 0ms;
+  t.wires.act(t.b, [](Engine& engine, Now now) { engine.wake(now); });
+  REQUIRE(t.b.stats().lives_from_nothing == 1);
+  CHECK(t.wires.run_until([&] { return holds_all(t.wires, t.b); }, 5s));
+  CHECK(t.a.stats().catch_ups_resumed == 0);
+}
+
 TEST_CASE("catch-up: one that is cut off goes on with the same peer, though others hold it all, too",
           "[stream]") {
   Behind t;
