@@ -92,23 +92,35 @@ inline std::map<KeyHash, Held> held_by(Store& store) {
   return held;
 }
 
-/// Two keys of 16 bytes whose hashes under this seed are equal: XXH3 multiplies two halves of such a key, and adds each of
-/// them; where one is zero, nothing but the other is left.
-inline std::pair<std::string, std::string> colliding_keys(std::uint64_t seed, std::uint64_t which) {
+/// The key of 16 bytes in which XXH3 under this seed finds these two halves. It adds their product, the first with its
+/// bytes reversed, the second and the length, and mixes the sum.
+inline std::string key_of_halves(std::uint64_t seed, std::uint64_t first, std::uint64_t second) {
   const auto word = [](std::size_t at) {
     std::uint64_t bits = 0;
     std::memcpy(&bits, XXH3_kSecret + at, sizeof bits);
     return bits;
   };
-  const std::uint64_t low = (word(24) ^ word(32)) + seed;
-  const std::uint64_t high = (word(40) ^ word(48)) - seed;
-  const auto key_of = [](std::uint64_t first, std::uint64_t second) {
-    std::string key(16, '\0');
-    std::memcpy(key.data(), &first, 8);
-    std::memcpy(key.data() + 8, &second, 8);
-    return key;
-  };
-  return {key_of(low, high ^ which), key_of(low ^ __builtin_bswap64(which), high)};
+  first ^= (word(24) ^ word(32)) + seed;
+  second ^= (word(40) ^ word(48)) - seed;
+  std::string key(16, '\0');
+  std::memcpy(key.data(), &first, 8);
+  std::memcpy(key.data() + 8, &second, 8);
+  return key;
+}
+
+/// Two keys whose hashes under this seed are equal: where one half is zero, nothing but the other is left.
+inline std::pair<std::string, std::string> colliding_keys(std::uint64_t seed, std::uint64_t which) {
+  return {key_of_halves(seed, 0, which), key_of_halves(seed, __builtin_bswap64(which), 0)};
+}
+
+/// A key that has this hash under this seed: each step of XXH3's last mixing can be undone.
+inline std::string key_with_hash(std::uint64_t seed, KeyHash hash) {
+  constexpr std::uint64_t inverse = 0x08da'8ee4'1d6d'f849;
+  static_assert(inverse * 0x1656'6791'9e37'79f9 == 1);
+  auto sum = static_cast<std::uint64_t>(hash);
+  sum = (sum ^ sum >> 32) * inverse;
+  sum ^= sum >> 37;
+  return key_of_halves(seed, 0, sum - 16);
 }
 
 inline StoreOptions one_shard() { return {.shards = 1}; }

@@ -244,6 +244,22 @@ TEST_CASE("placement: hashes that agree in half of their bits are spread like ot
   }
 }
 
+TEST_CASE("placement: keys whose hashes agree in half of their bits crowd no part of a store", "[index]") {
+  constexpr std::uint64_t count = 30'000;
+  const unsigned shift = GENERATE(0u, 32u);
+  Store store{{.placement_secret = 0x5eed, .shards = 1}, Origin{7}};
+  const auto key = [&](std::uint64_t i) {
+    return key_with_hash(store.options().hash_seed, KeyHash{i << shift});
+  };
+  REQUIRE(store.hash(key(count)) == KeyHash{count << shift});
+  for (std::uint64_t i = 1; i <= count; ++i) store.set(key(i), "v", Ms{60'000}, at(0));
+  CHECK(store.stats().live == count);
+  REQUIRE(store.check() == "");  // It finds a group that too many look-ups pass by.
+  for (std::uint64_t i = 1; i <= count; ++i) store.erase(key(i), at(0));
+  CHECK(store.stats().stubs == count);
+  CHECK(store.check() == "");
+}
+
 TEST_CASE("placement: hashes that agree in any 49 bits in a row are spread over the shards", "[index]") {
   const Placement placement{0x5eed};
   for (int turn = 0; turn < 64; ++turn) {
