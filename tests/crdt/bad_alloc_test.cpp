@@ -1,4 +1,5 @@
 #include <new>
+#include <tuple>
 
 #include "crdt/store/store_read.hpp"
 #include "tests/catch.hpp"
@@ -166,6 +167,7 @@ TEST_CASE("memory: a call of the engine for which there is none throws, and noth
     AuditList list{.range = sums.range, .parts = {0}, .most = 10};
     return store.go_on(sums, 1 << 20) && store.go_on(list, 1 << 20);
   });
+  fail_each_allocation(store, [&] { return store.fingerprint({}, {{self, hlc(2'000)}}, 1); });
   // This call works in steps, and goes on after the last that it made.
   ScanPoint point;
   for (long nth = 0;
@@ -175,6 +177,81 @@ TEST_CASE("memory: a call of the engine for which there is none throws, and noth
   CHECK(store.stats().live == 0);
   fail_each_allocation(store, [&] { store.begin_from_nothing(Origin{8}, at(0)); });
   CHECK(seen_of(store).empty());
+}
+
+TEST_CASE("memory: a read needs none, of an entry, of a stub or of an unknown key", "[memory]") {
+  Store store{{.capacity_bytes = 256 * 1024, .shards = 4}, self};
+  store.set("entry", "v", ttl, at(0));
+  store.erase("stub", at(0));
+  const std::string key = GENERATE("entry", "stub", "unknown");
+  const KeyHash hash = store.hash(key);
+  CHECK_FALSE(throws_when_failing(0, [&] {
+    const auto held = store.peek(hash);
+    store.prepare_writes({&hash, 1});
+    return std::tuple{store.get(key, at(0)),
+                      store.get_unused(key, at(0)),
+                      store.give(hash, at(0)),
+                      store.ttl(key, at(0)),
+                      store.explain(key, at(0)),
+                      held && store.serves(*held, at(0)),
+                      store.wanted(hash, at(0)),
+                      store.may_be_wanted(hash, at(0)),
+                      store.awaits(hash, {}, at(0)),
+                      store.tail(self, {}),
+                      store.newest(self),
+                      store.stats()};
+  }));
+  CHECK(test::allocations_failed == 0);
+  fail_each_allocation(store, [&] { return store.find_or_begin_load(key, {}, at(0)); });
+}
+
+TEST_CASE("memory: a store takes new settings, frees and ends without any", "[memory]") {
+  std::optional<Store> store{std::in_place, one_shard(), self};
+  for (int i = 0; i < 1'000; ++i) store->set(std::to_string(i % 500), "v", ttl, at(0));
+  const Write write = put_of("k", "v", hlc(0), east);
+  deliver(*store, write, at(0), {.confirms = store->begin_confirming()});
+  const auto keepers =
+      std::make_shared<const Keepers>(std::vector<Keepers::Member>{{self, 1}, {east, 1}}, self, 1);
+  const auto closed = std::make_shared<const Stamps>(Stamps{{east, hlc(0)}});
+  REQUIRE_FALSE(throws_when_failing(0, [&] {
+    store->share_keys(keepers);
+    store->keep_unclosed(closed);
+    store->void_loads(write.meta);
+    store->begin_life(Origin{8});
+    store->end_confirming();
+    store->free_retired();
+  }));
+  CHECK(store->check() == "");
+  CHECK(store->stats().live == 501);
+  CHECK_FALSE(throws_when_failing(0, [&] { store.reset(); }));
+}
+
+TEST_CASE("memory: a value that compaction cannot move leaves a stub or a floor", "[memory]") {
+  constexpr std::size_t count = 6'500;
+  Store store{{.capacity_bytes = 32 << 20}, self};
+  // Each size lies in areas of its own, so that a block moves to a new slab.
+  const auto value_of = [](std::size_t i) { return std::string(1'000 + i, 'v'); };
+  std::vector<Hlc> stamps;
+  for (std::size_t i = 0; i < count; ++i)
+    stamps.push_back(store.set(std::to_string(i), value_of(i), ttl, at(0)).stamp.hlc);
+  for (std::size_t i = 0; i < count; i += 2) store.erase(std::to_string(i), at(0));
+  // These fit the capacity, but not beside slabs that are half used.
+  const std::string large(60'000, 'l');
+  for (int i = 0; i < 200; ++i) {
+    CAPTURE(i);
+    const std::string key = "large" + std::to_string(i);
+    for (long nth = 0; throws_when_failing(nth, [&] { store.set(key, large, ttl, at(0)); }); ++nth)
+      REQUIRE_FALSE(store.peek(store.hash(key)));
+    throws_when_failing(0, [&] { store.sweep(1'000, at(0)); });
+    if (i % 10 == 9) REQUIRE(store.check() == "");
+  }
+  CHECK(store.stats().evictions > 0);
+  const Hlc floor = find_stamp(store.floors(), self);
+  for (std::size_t i = 1; i < count; i += 2) {
+    CAPTURE(i);
+    const auto held = store.peek(store.hash(std::to_string(i)));
+    REQUIRE((held ? !held->block || held->block->value() == value_of(i) : floor >= stamps[i]));
+  }
 }
 
 TEST_CASE("memory: no origin is dropped without its floor where there is none", "[memory]") {

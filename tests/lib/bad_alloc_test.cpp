@@ -64,7 +64,13 @@ std::vector<Call> all_calls() {
   return {
       {"set", [](Cache& cache, Keys keys) { cache.set(keys[0], "v"); }},
       {"overwrite", [](Cache& cache, Keys keys) { cache.set("held", keys[0]); }},
+      {"set bytes", [](Cache& cache, Keys keys) { cache.set(keys[0], std::as_bytes(std::span{keys[1]})); }},
       {"get", [](Cache& cache, Keys keys) { (void)cache.get(keys[0]); }},
+      {"get a hit", [](Cache& cache, Keys) { (void)cache.get("held"); }},
+      {"get_many with a hit",
+       [](Cache& cache, Keys keys) {
+         (void)cache.get_many(std::array{std::string_view{"held"}, keys[0]});
+       }},
       {"get_many", [](Cache& cache, Keys keys) { (void)cache.get_many(keys); }},
       {"get_or_load", [](Cache& cache, Keys keys) { cache.get_or_load(keys[0], load_one); }},
       {"get_or_load_many", [](Cache& cache, Keys keys) { cache.get_or_load_many(keys, load_all); }, false},
@@ -76,6 +82,8 @@ std::vector<Call> all_calls() {
       {"members", [](Cache& cache, Keys) { (void)cache.members(); }},
       {"staleness", [](Cache& cache, Keys) { (void)cache.staleness(); }},
       {"wait", [](Cache& cache, Keys keys) { cache.wait(cache.set(keys[0], "v"), 1, 1ms); }, false},
+      {"wait for a neighbour",
+       [](Cache& cache, Keys keys) { cache.wait(cache.set(keys[0], "v"), {.neighbours = 1}, 1ms); }, false},
       {"erase", [](Cache& cache, Keys) { cache.erase("held"); }},
       {"erase_many", [](Cache& cache, Keys keys) { cache.erase_many(keys); }, false},
       {"clear", [](Cache& cache, Keys) { cache.clear(); }}};
