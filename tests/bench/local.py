@@ -103,6 +103,8 @@ class Local:
 
     def burst(self, samples):
         got = json.loads(self.run("burst", self.entries))
+        samples.add("burst/growth", OURS, got["fills"]["worst_us"])
+        samples.add("burst/growth", "overwrites", got["overwrites"]["worst_us"])
         for kib in BURSTS_KIB:
             for call in ("large", "gets", "sets"):
                 samples.add(f"burst/{kib}/{call}", OURS, got[f"{kib}_full"][call]["worst_us"])
@@ -232,6 +234,7 @@ def trace_rows(samples):
 def worst_rows(samples):
     cases = [(f"expiry/{call}", "nothing expires", f"slowest {call[:-1]} while all expire at once")
              for call in ("gets", "sets")]
+    cases.append(("burst/growth", "overwrites", "slowest set while an empty cache fills"))
     for kib in BURSTS_KIB:
         cases += [(f"burst/{kib}/{call}", "with room", f"slowest {what} in a burst of {kib} KiB values")
                   for call, what in (("large", "set of the burst"), ("gets", "small get"), ("sets", "small set"))]

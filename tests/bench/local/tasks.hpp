@@ -18,7 +18,8 @@ void measure_resident(std::size_t capacity);
 /// The slowest get and set while many entries expire at the same moment, and while nothing happens.
 void measure_expiry(std::size_t entries);
 
-/// The slowest sets of large values, for whose room small ones have to go, and the slowest calls beside them.
+/// The slowest sets of large values, for whose room small ones have to go, and the slowest calls beside them. Before that,
+/// the slowest set while a cache fills.
 void measure_burst(std::size_t entries);
 
 /// Hits on recorded requests, beside those of an exact LRU of as many entries.

@@ -136,6 +136,16 @@ Burst run_burst(Cache& cache, std::size_t bytes, std::size_t count) {
   return burst;
 }
 
+/// Fills an empty cache, whose index grows meanwhile, and then overwrites as often.
+void measure_growth(const Strings& keys, const Values& values) {
+  Cache cache{{.capacity_bytes = keys.size() * 1024 + (std::size_t{64} << 20), .listen = "127.0.0.1:0"}};
+  for (const char* const pass : {"fills", "overwrites"}) {
+    Stopwatch sets;
+    for (std::size_t i = 0; i < keys.size(); ++i) sets.time([&] { cache.set(keys[i], values[i]); });
+    print(pass, sets, ", ");
+  }
+}
+
 }  // namespace
 
 void measure_burst(std::size_t entries) {
@@ -144,6 +154,7 @@ void measure_burst(std::size_t entries) {
   const std::size_t capacity = entries * 180;  // They do not quite fit.
   const std::size_t count = 200;
   std::printf("{");
+  measure_growth(keys, values);
   for (const std::size_t kib : {64, 256, 1024}) {
     const std::size_t some = std::min(count, capacity / 2 / (kib << 10) + 1);
     for (const bool full : {true, false}) {
