@@ -26,7 +26,7 @@ using crdt::WallMs;
 using Mark = std::vector<std::byte>;
 
 /// Raised whenever an old node could misread a new one; and the lowest that this node still speaks.
-inline constexpr std::uint32_t protocol_version = 5;
+inline constexpr std::uint32_t protocol_version = 6;
 inline constexpr std::uint32_t protocol_version_lowest = 4;
 /// From which on nodes keep keys for each other: others are asked for versions that are known, and for nothing else.
 inline constexpr std::uint32_t protocol_version_of_keepers = 5;
