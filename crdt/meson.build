@@ -2,15 +2,34 @@
 # itself unless they ask otherwise: one source would hide what another forgets to include.
 as_one = get_option('tests').allowed() ? [] : ['unity=on', 'unity_size=1000']
 
-crdt_lib = static_library('crdt',
-  'clock.cpp', 'register.cpp',
-  'eviction/keepers.cpp', 'eviction/lru.cpp', 'eviction/policy.cpp', 'eviction/sieve.cpp',
-  'memory/address_range.cpp', 'memory/arena.cpp', 'memory/arena_compaction.cpp', 'memory/block.cpp',
-  'memory/limbo.cpp', 'memory/epoch_domain.cpp', 'memory/thread_number.cpp',
-  'store/shard.cpp', 'store/shard_bounds.cpp', 'store/shard_walk.cpp', 'store/store.cpp', 'store/store_load.cpp',
-  'store/store_inspect.cpp', 'store/store_replication.cpp', 'store/store_room.cpp',
-  'stubs/stub_bucket.cpp', 'stubs/stub_table.cpp',
+crdt_sources = files(
+  'clock.cpp',
+  'eviction/keepers.cpp',
+  'eviction/lru.cpp',
+  'eviction/policy.cpp',
+  'eviction/sieve.cpp',
+  'memory/address_range.cpp',
+  'memory/arena.cpp',
+  'memory/arena_compaction.cpp',
+  'memory/block.cpp',
+  'memory/epoch_domain.cpp',
+  'memory/limbo.cpp',
+  'memory/thread_number.cpp',
+  'register.cpp',
+  'store/shard.cpp',
+  'store/shard_bounds.cpp',
+  'store/shard_walk.cpp',
+  'store/store.cpp',
+  'store/store_inspect.cpp',
+  'store/store_load.cpp',
+  'store/store_replication.cpp',
+  'store/store_room.cpp',
+  'stubs/stub_bucket.cpp',
+  'stubs/stub_table.cpp',
   'table/index.cpp',
+)
+
+crdt_lib = static_library('crdt', crdt_sources,
   dependencies : [xxhash_dep, threads_dep], include_directories : root_inc, implicit_include_directories : false,
   pic : true, override_options : as_one)
 

@@ -22,8 +22,20 @@ geolru_sim = executable('geolru-sim', 'sim_main.cpp', dependencies : [report_dep
 microhttpd_dep = dependency('libmicrohttpd', required : false)
 node_page = microhttpd_dep.found() ? [files('node/page_server.cpp')] : [files('node/no_page.cpp')]
 
-geolru_node = executable('geolru-node', 'node_main.cpp', 'node/background_commands.cpp', 'node/data_commands.cpp',
-  'node/duration.cpp', 'node/flags.cpp', 'node/input.cpp', 'node/inspect_commands.cpp', 'node/node.cpp',
-  'node/probe.cpp', 'node/recent_writes.cpp', 'node/replay.cpp', node_page,
+node_sources = files(
+  'node/background_commands.cpp',
+  'node/data_commands.cpp',
+  'node/duration.cpp',
+  'node/flags.cpp',
+  'node/input.cpp',
+  'node/inspect_commands.cpp',
+  'node/node.cpp',
+  'node/probe.cpp',
+  'node/recent_writes.cpp',
+  'node/replay.cpp',
+  'node_main.cpp',
+)
+
+geolru_node = executable('geolru-node', node_sources, node_page,
   link_with : pages_lib, dependencies : [lib_dep, sim_dep, json_dep, cli_dep, threads_dep, microhttpd_dep], implicit_include_directories : false,
   install : true)

@@ -1,9 +1,24 @@
 lib_inc = include_directories('include')
 
+lib_sources = files(
+  'cache.cpp',
+  'cache_impl.cpp',
+  'cache_read.cpp',
+  'fetch_brake.cpp',
+  'flights.cpp',
+  'forking.cpp',
+  'load_many.cpp',
+  'log.cpp',
+  'setup.cpp',
+  'stats.cpp',
+  'value.cpp',
+  'why.cpp',
+  'write_throttle.cpp',
+  'write_token.cpp',
+)
+
 # Hidden names are reachable in this archive, so the tests link it and not the library itself.
-lib_internal = static_library('geolru_internal',
-  'cache.cpp', 'cache_impl.cpp', 'cache_read.cpp', 'fetch_brake.cpp', 'flights.cpp', 'forking.cpp', 'load_many.cpp', 'log.cpp',
-  'stats.cpp', 'setup.cpp', 'value.cpp', 'why.cpp', 'write_throttle.cpp', 'write_token.cpp',
+lib_internal = static_library('geolru_internal', lib_sources,
   dependencies : [crdt_dep, gossip_dep, threads_dep],
   include_directories : [root_inc, lib_inc], implicit_include_directories : false)
 lib_dep = declare_dependency(link_with : lib_internal, include_directories : [root_inc, lib_inc],

@@ -43,38 +43,137 @@ plugin_dep = declare_dependency(compile_args : '-DGEOLRU_PLUGIN="' + plugin.full
 recorded = declare_dependency(
   compile_args : '-DGEOLRU_RECORDED="' + meson.current_source_dir() / 'gossip/wire/recorded"')
 
+crdt_tests = files(
+  'crdt/audit_test.cpp',
+  'crdt/bad_alloc_test.cpp',
+  'crdt/eviction/hand_test.cpp',
+  'crdt/eviction/keepers_test.cpp',
+  'crdt/eviction/policy_test.cpp',
+  'crdt/explanation_test.cpp',
+  'crdt/memory/block_test.cpp',
+  'crdt/memory/limbo_test.cpp',
+  'crdt/origins_test.cpp',
+  'crdt/register_test.cpp',
+  'crdt/store_admission_test.cpp',
+  'crdt/store_bounds_test.cpp',
+  'crdt/store_confirm_test.cpp',
+  'crdt/store_drain_test.cpp',
+  'crdt/store_load_test.cpp',
+  'crdt/store_memory_test.cpp',
+  'crdt/store_replication_test.cpp',
+  'crdt/store_ring_walk_test.cpp',
+  'crdt/store_room_test.cpp',
+  'crdt/store_soak_test.cpp',
+  'crdt/store_stubs_test.cpp',
+  'crdt/store_walk_test.cpp',
+  'crdt/stubs/stub_table_test.cpp',
+  'crdt/table/index_test.cpp',
+  'crdt/trace_test.cpp',
+  'failing_allocations.cpp',
+)
+
+crdt_threads_tests = files(
+  'crdt/clock_test.cpp',
+  'crdt/memory/arena_test.cpp',
+  'crdt/memory/epoch_domain_test.cpp',
+  'crdt/memory/epoch_domain_threads_test.cpp',
+  'crdt/memory/shared_readers_test.cpp',
+  'crdt/memory/thread_number_test.cpp',
+  'crdt/store_threads_test.cpp',
+)
+
+wire_tests = files(
+  'gossip/wire/codec_test.cpp',
+  'gossip/wire/frame_test.cpp',
+  'gossip/wire/hostile_test.cpp',
+  'gossip/wire/recorded_test.cpp',
+  'gossip/wire/rows_test.cpp',
+)
+
+gossip_tests = files(
+  'gossip/address_test.cpp',
+  'gossip/audit_test.cpp',
+  'gossip/catch_up_test.cpp',
+  'gossip/claim_test.cpp',
+  'gossip/dialer_test.cpp',
+  'gossip/engine_test.cpp',
+  'gossip/fetch_test.cpp',
+  'gossip/floors_test.cpp',
+  'gossip/handshake_test.cpp',
+  'gossip/hostile_peer_test.cpp',
+  'gossip/ingress_test.cpp',
+  'gossip/keeping_test.cpp',
+  'gossip/knowledge_test.cpp',
+  'gossip/log_book_test.cpp',
+  'gossip/loops_test.cpp',
+  'gossip/membership_test.cpp',
+  'gossip/offer_test.cpp',
+  'gossip/origin_room_test.cpp',
+  'gossip/origins_test.cpp',
+  'gossip/own_clock_test.cpp',
+  'gossip/random_test.cpp',
+  'gossip/refusal_test.cpp',
+  'gossip/resume_test.cpp',
+  'gossip/resync_test.cpp',
+  'gossip/rights_test.cpp',
+  'gossip/skew_test.cpp',
+  'gossip/stream_test.cpp',
+  'gossip/topology_test.cpp',
+  'gossip/transfer_test.cpp',
+  'gossip/versions_test.cpp',
+  'gossip/wall_time_test.cpp',
+  'gossip/window_test.cpp',
+)
+
+transport_tests = files(
+  'gossip/failing_system_test.cpp',
+  'gossip/tls_test.cpp',
+  'gossip/transport_test.cpp',
+)
+
+lib_tests = files(
+  'lib/cache_test.cpp',
+  'lib/callback_test.cpp',
+  'lib/capnp_test.cpp',
+  'lib/design_example_test.cpp',
+  'lib/fork_test.cpp',
+  'lib/load_many_test.cpp',
+  'lib/load_test.cpp',
+  'lib/options_test.cpp',
+  'lib/region_test.cpp',
+  'lib/replication_test.cpp',
+  'lib/threads_test.cpp',
+  'lib/typed_test.cpp',
+  'lib/unload_test.cpp',
+  'lib/why_test.cpp',
+  'lib/write_throttle_test.cpp',
+)
+
+lib_bad_alloc_tests = files(
+  'failing_allocations.cpp',
+  'lib/bad_alloc_test.cpp',
+)
+
+sim_tests = files(
+  'demo/cache_load_test.cpp',
+  'demo/checker_test.cpp',
+  'demo/pooled_lru_test.cpp',
+  'demo/scenario_test.cpp',
+  'demo/swarm_test.cpp',
+  'scenario_runner.cpp',
+)
+
 # Name, sources, what is tested, whether it may share the machine with another test, and whether it has threads.
 suites = [
-  ['crdt', files('crdt/explanation_test.cpp', 'crdt/audit_test.cpp', 'crdt/bad_alloc_test.cpp',
-    'crdt/eviction/hand_test.cpp',
-    'crdt/eviction/keepers_test.cpp', 'crdt/eviction/policy_test.cpp', 'crdt/memory/block_test.cpp', 'crdt/memory/limbo_test.cpp', 'crdt/origins_test.cpp',
-    'crdt/register_test.cpp', 'crdt/store_admission_test.cpp', 'crdt/store_bounds_test.cpp', 'crdt/store_confirm_test.cpp',
-    'crdt/store_drain_test.cpp', 'crdt/store_load_test.cpp', 'crdt/store_memory_test.cpp', 'crdt/store_replication_test.cpp',
-    'crdt/store_ring_walk_test.cpp', 'crdt/store_room_test.cpp', 'crdt/store_soak_test.cpp', 'crdt/store_stubs_test.cpp', 'crdt/store_walk_test.cpp',
-    'crdt/stubs/stub_table_test.cpp', 'crdt/table/index_test.cpp', 'crdt/trace_test.cpp', 'failing_allocations.cpp'),
-    [crdt_dep, threads_dep, zstd_dep], true, false],
-  ['crdt_threads', files('crdt/clock_test.cpp', 'crdt/memory/arena_test.cpp', 'crdt/memory/shared_readers_test.cpp', 'crdt/memory/epoch_domain_test.cpp',
-    'crdt/memory/epoch_domain_threads_test.cpp', 'crdt/memory/thread_number_test.cpp', 'crdt/store_threads_test.cpp'),
-    [crdt_dep, threads_dep], true, true],
-  ['wire', files('gossip/wire/codec_test.cpp', 'gossip/wire/frame_test.cpp', 'gossip/wire/hostile_test.cpp',
-    'gossip/wire/recorded_test.cpp', 'gossip/wire/rows_test.cpp'),
-    [wire_dep, recorded], true, false],
-  ['gossip', files('gossip/address_test.cpp', 'gossip/audit_test.cpp', 'gossip/catch_up_test.cpp', 'gossip/claim_test.cpp', 'gossip/dialer_test.cpp', 'gossip/engine_test.cpp',
-    'gossip/fetch_test.cpp', 'gossip/floors_test.cpp', 'gossip/handshake_test.cpp', 'gossip/hostile_peer_test.cpp', 'gossip/ingress_test.cpp', 'gossip/keeping_test.cpp', 'gossip/knowledge_test.cpp', 'gossip/log_book_test.cpp', 'gossip/loops_test.cpp',
-    'gossip/membership_test.cpp', 'gossip/offer_test.cpp', 'gossip/origin_room_test.cpp', 'gossip/origins_test.cpp', 'gossip/own_clock_test.cpp', 'gossip/random_test.cpp', 'gossip/refusal_test.cpp',
-    'gossip/resume_test.cpp', 'gossip/resync_test.cpp', 'gossip/rights_test.cpp', 'gossip/skew_test.cpp', 'gossip/stream_test.cpp',
-    'gossip/topology_test.cpp', 'gossip/transfer_test.cpp', 'gossip/versions_test.cpp', 'gossip/wall_time_test.cpp', 'gossip/window_test.cpp'),
-    [engine_dep, recorded], true, false],
-  ['transport', files('gossip/failing_system_test.cpp', 'gossip/tls_test.cpp', 'gossip/transport_test.cpp'), transport_dep, false, true],
-  ['lib', files('lib/cache_test.cpp', 'lib/callback_test.cpp', 'lib/fork_test.cpp', 'lib/unload_test.cpp', 'lib/capnp_test.cpp', 'lib/design_example_test.cpp', 'lib/load_test.cpp', 'lib/load_many_test.cpp',
-    'lib/options_test.cpp', 'lib/region_test.cpp', 'lib/replication_test.cpp', 'lib/threads_test.cpp', 'lib/typed_test.cpp',
-    'lib/why_test.cpp', 'lib/write_throttle_test.cpp'),
-    [lib_dep, capnp_dep, plugin_dep], false, true],
-  ['lib_bad_alloc', files('lib/bad_alloc_test.cpp', 'failing_allocations.cpp'), lib_dep, true, false],
+  ['crdt', crdt_tests, [crdt_dep, threads_dep, zstd_dep], true, false],
+  ['crdt_threads', crdt_threads_tests, [crdt_dep, threads_dep], true, true],
+  ['wire', wire_tests, [wire_dep, recorded], true, false],
+  ['gossip', gossip_tests, [engine_dep, recorded], true, false],
+  ['transport', transport_tests, transport_dep, false, true],
+  ['lib', lib_tests, [lib_dep, capnp_dep, plugin_dep], false, true],
+  ['lib_bad_alloc', lib_bad_alloc_tests, lib_dep, true, false],
 ]
 
-sim_tests = files('demo/cache_load_test.cpp', 'demo/checker_test.cpp', 'demo/pooled_lru_test.cpp', 'demo/scenario_test.cpp',
-  'demo/swarm_test.cpp', 'scenario_runner.cpp')
 sim_test_deps = [sim_dep, declare_dependency(compile_args : '-DGEOLRU_SCENARIOS="' + meson.current_source_dir() / 'scenarios"')]
 if with_demo.allowed() and have_demo
   sim_tests += files('demo/report_test.cpp')

@@ -4,9 +4,34 @@ if not zstd_dep.found()
   subdir_done()
 endif
 
-sim_lib = static_library('sim', 'agreement.cpp', 'cache_load.cpp', 'checker.cpp', 'cluster.cpp', 'faults.cpp', 'history.cpp',
-  'load_checker.cpp', 'meter.cpp', 'mute_checker.cpp', 'nemesis.cpp', 'network.cpp', 'outlier_checker.cpp', 'plan.cpp',
-  'pooled_lru.cpp', 'recorder.cpp', 'regions.cpp', 'report.cpp', 'right_checker.cpp', 'swarm.cpp', 'trace.cpp',
-  'transcript.cpp', 'wall_checker.cpp', 'workload.cpp', 'world.cpp', 'world_drive.cpp',
+sim_sources = files(
+  'agreement.cpp',
+  'cache_load.cpp',
+  'checker.cpp',
+  'cluster.cpp',
+  'faults.cpp',
+  'history.cpp',
+  'load_checker.cpp',
+  'meter.cpp',
+  'mute_checker.cpp',
+  'nemesis.cpp',
+  'network.cpp',
+  'outlier_checker.cpp',
+  'plan.cpp',
+  'pooled_lru.cpp',
+  'recorder.cpp',
+  'regions.cpp',
+  'report.cpp',
+  'right_checker.cpp',
+  'swarm.cpp',
+  'trace.cpp',
+  'transcript.cpp',
+  'wall_checker.cpp',
+  'workload.cpp',
+  'world.cpp',
+  'world_drive.cpp',
+)
+
+sim_lib = static_library('sim', sim_sources,
   dependencies : [engine_dep, zstd_dep], include_directories : root_inc, implicit_include_directories : false)
 sim_dep = declare_dependency(link_with : sim_lib, include_directories : root_inc, dependencies : [engine_dep, zstd_dep])

@@ -1,7 +1,22 @@
+transport_sources = files(
+  'congestion.cpp',
+  'connection.cpp',
+  'driver.cpp',
+  'driver_outputs.cpp',
+  'driver_tls.cpp',
+  'listener.cpp',
+  'log_thread.cpp',
+  'loop.cpp',
+  'node_clock.cpp',
+  'open_files.cpp',
+  'resolver.cpp',
+  'socket.cpp',
+  'tls_context.cpp',
+  'tls_link.cpp',
+)
+
 # libuv and OpenSSL end here. libuv and Linux define the same structs of TCP, each in its own way: no unity build.
-transport_lib = static_library('transport', 'driver_outputs.cpp', 'congestion.cpp', 'connection.cpp', 'driver.cpp',
-  'driver_tls.cpp', 'listener.cpp', 'loop.cpp', 'node_clock.cpp', 'open_files.cpp', 'resolver.cpp', 'socket.cpp',
-  'log_thread.cpp', 'tls_context.cpp', 'tls_link.cpp',
+transport_lib = static_library('transport', transport_sources,
   dependencies : [engine_dep, openssl_dep, threads_dep, uv_dep], include_directories : root_inc,
   implicit_include_directories : false, pic : true, override_options : 'unity=off')
 

@@ -2,8 +2,17 @@ schema = custom_target('message.capnp', input : 'message.capnp', output : ['@PLA
   command : [capnp_prog, 'compile', '--src-prefix=' + meson.current_source_dir(),
     '-o' + capnpc_cpp.full_path() + ':@OUTDIR@', '@INPUT@'])
 
+wire_sources = files(
+  'columns.cpp',
+  'decode.cpp',
+  'encode.cpp',
+  'frame.cpp',
+  'rows.cpp',
+  'schema.cpp',
+)
+
 # Generated code is included as a system header, which no warning of ours looks into.
-wire_lib = static_library('wire', 'columns.cpp', 'decode.cpp', 'encode.cpp', 'frame.cpp', 'rows.cpp', 'schema.cpp', schema[1],
+wire_lib = static_library('wire', wire_sources, schema[1],
   dependencies : [crdt_dep, capnp_dep, xxhash_dep],
   include_directories : [root_inc, include_directories('.', is_system : true)], implicit_include_directories : false,
   pic : true)
