@@ -127,6 +127,7 @@ gossip_tests = files(
 
 transport_tests = files(
   'gossip/failing_system_test.cpp',
+  'gossip/tls_files_test.cpp',
   'gossip/tls_test.cpp',
   'gossip/transport_test.cpp',
 )

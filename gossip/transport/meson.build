@@ -9,6 +9,7 @@ transport_sources = files(
   'loop.cpp',
   'node_clock.cpp',
   'open_files.cpp',
+  'pem_file.cpp',
   'resolver.cpp',
   'socket.cpp',
   'tls_context.cpp',

@@ -3,20 +3,18 @@
 #include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/kdf.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <strings.h>
 #include <sys/stat.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <span>
 #include <stdexcept>
-#include <system_error>
 #include <utility>
 
 #include "crdt/hexadecimal.hpp"
 #include "gossip/transport/bounds.hpp"
+#include "gossip/transport/pem_file.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -29,13 +27,6 @@ constexpr unsigned char key_cipher[] = {0x13, 0x01};  // TLS_AES_128_GCM_SHA256
 constexpr unsigned char session_context[] = {'g', 'e', 'o', 'l', 'r', 'u'};
 constexpr std::string_view key_salt = "geolru external psk 1";
 constexpr std::string_view identity_prefix = "geolru-1-";
-
-std::string last_error() {
-  const unsigned long error = ERR_peek_last_error();
-  const char* reason = ERR_reason_error_string(error);
-  ERR_clear_error();
-  return reason != nullptr ? reason : "unknown error";
-}
 
 void require(bool holds, const char* what) {
   if (!holds) throw std::runtime_error{"OpenSSL: " + std::string{what} + ": " + last_error()};
@@ -86,7 +77,7 @@ std::string_view view(const ASN1_STRING* string) {
 }
 
 std::string common_name(X509* certificate) {
-  X509_NAME* name = X509_get_subject_name(certificate);
+  const X509_NAME* name = X509_get_subject_name(certificate);
   const int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
   if (at < 0) return {};
   return std::string{view(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)))};
@@ -109,43 +100,6 @@ bool is_named(X509* certificate, const std::string& wanted) {
     if (name->type == GEN_URI && view(name->d.uniformResourceIdentifier) == wanted) return true;
   }
   return X509_check_ip_asc(certificate, wanted.c_str(), 0) == 1;
-}
-
-[[noreturn]] void refuse(const char* member, const std::string& path, const std::string& why) {
-  throw std::invalid_argument{"geolru: Options::tls." + std::string{member} + ", \"" + path + "\", " + why};
-}
-
-struct Free {
-  void operator()(std::FILE* file) const { std::fclose(file); }
-  void operator()(X509* certificate) const { X509_free(certificate); }
-  void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
-};
-using FilePtr = std::unique_ptr<std::FILE, Free>;
-using CertificatePtr = std::unique_ptr<X509, Free>;
-
-/// By "e" a program that the application starts just then does not inherit the file, as it would from OpenSSL's functions
-/// that take a path.
-FilePtr open_file(const char* member, const std::string& path) {
-  FilePtr file{std::fopen(path.c_str(), "re")};
-  if (!file) refuse(member, path, "cannot be read: " + std::generic_category().message(errno));
-  return file;
-}
-
-/// Nobody is there to be asked for a password.
-int no_password(char*, int, int, void*) { return 0; }
-
-/// At least one.
-std::vector<CertificatePtr> read_certificates(const char* member, const std::string& path) {
-  const FilePtr file = open_file(member, path);
-  std::vector<CertificatePtr> read;
-  while (CertificatePtr next{PEM_read_X509_AUX(file.get(), nullptr, no_password, nullptr)})
-    read.push_back(std::move(next));
-  // The end of the file is an error as well.
-  const unsigned long error = ERR_peek_last_error();
-  const bool is_end = ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
-  if (read.empty() || !is_end) refuse(member, path, "holds no certificate that can be read: " + last_error());
-  ERR_clear_error();
-  return read;
 }
 
 }  // namespace
@@ -201,22 +155,25 @@ SslContextPtr TlsContext::make() const {
 
 void TlsContext::use_files(SSL_CTX* context) const {
   ERR_clear_error();
-  bool is_first = true;
-  for (const CertificatePtr& each : read_certificates("certificate", files_->certificate)) {
-    if ((std::exchange(is_first, false) ? SSL_CTX_use_certificate(context, each.get())
-                                        : SSL_CTX_add1_chain_cert(context, each.get())) != 1)
-      refuse("certificate", files_->certificate, "holds a certificate that cannot be used: " + last_error());
+  const PemFile certificate{"certificate", files_->certificate};
+  const std::vector<CertificatePtr> chain = certificate.certificates();
+  for (const CertificatePtr& each : chain) {
+    if ((each == chain.front() ? SSL_CTX_use_certificate(context, each.get())
+                               : SSL_CTX_add1_chain_cert(context, each.get())) != 1)
+      certificate.refuse("holds a certificate that cannot be used: " + last_error());
   }
-  const FilePtr key_file = open_file("key", files_->key);
-  const std::unique_ptr<EVP_PKEY, Free> key{
-      PEM_read_PrivateKey(key_file.get(), nullptr, no_password, nullptr)};
-  if (!key || SSL_CTX_use_PrivateKey(context, key.get()) != 1)
-    refuse("key", files_->key,
-           "holds no key of that certificate that can be read without a password: " + last_error());
-  for (const CertificatePtr& each : read_certificates("ca", files_->ca)) {
+  const PemFile key{"key", files_->key};
+  if (SSL_CTX_use_PrivateKey(context, key.key_of(*chain.front()).get()) != 1)
+    key.refuse("holds a key that cannot be used: " + last_error());
+  const PemFile ca{"ca", files_->ca};
+  for (const CertificatePtr& each : ca.certificates()) {
     if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get()) != 1)
-      refuse("ca", files_->ca, "holds a certificate that cannot be used: " + last_error());
+      ca.refuse("holds a certificate that cannot be used: " + last_error());
   }
+  // Every certificate in the file is a trust anchor. By default OpenSSL accepts only a chain that ends in a root, and
+  // trusting the root would admit the certificates of all its other intermediate CAs.
+  require(X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN) == 1,
+          "partial chains");
 }
 
 TlsContext::Prints TlsContext::look_at_files() const {
@@ -226,8 +183,7 @@ TlsContext::Prints TlsContext::look_at_files() const {
   for (std::size_t i = 0; i < files.size(); ++i) {
     const auto& [member, path] = files[i];
     struct stat found {};
-    if (::stat(path->c_str(), &found) != 0)
-      refuse(member, *path, "cannot be read: " + std::generic_category().message(errno));
+    if (::stat(path->c_str(), &found) != 0) PemFile{member, *path}.refuse_unreadable(errno);
     prints[i] = {.device = found.st_dev,
                  .inode = found.st_ino,
                  .size = found.st_size,

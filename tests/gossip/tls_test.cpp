@@ -50,8 +50,10 @@ class Files {
     const std::unique_ptr<X509, decltype(&X509_free)> made{X509_new(), &X509_free};
     X509_gmtime_adj(X509_getm_notBefore(made.get()), 0);
     X509_gmtime_adj(X509_getm_notAfter(made.get()), 3600);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(made.get()), "CN", MBSTRING_ASC,
+    const std::unique_ptr<X509_NAME, decltype(&X509_NAME_free)> subject{X509_NAME_new(), &X509_NAME_free};
+    X509_NAME_add_entry_by_txt(subject.get(), "CN", MBSTRING_ASC,
                                reinterpret_cast<const unsigned char*>(name), -1, -1, 0);
+    X509_set_subject_name(made.get(), subject.get());
     X509_set_issuer_name(made.get(), X509_get_subject_name(made.get()));
     X509_set_pubkey(made.get(), key.get());
     REQUIRE(X509_sign(made.get(), key.get(), EVP_sha256()) != 0);

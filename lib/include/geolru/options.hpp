@@ -43,6 +43,7 @@ struct TlsFiles {
   std::string key = {};
 
   /// Path of the CA certificates. Every peer's certificate has to be valid now and signed by one of these CAs.
+  /// An intermediate CA suffices. List it without its root, or the root's other CAs are trusted too.
   std::string ca = {};
 
   /// Names that may join: DNS names, URIs or addresses, without wildcards. A peer's certificate needs one of them as a
