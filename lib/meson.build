@@ -62,7 +62,7 @@ cmake_values = {
   'includedir' : get_option('includedir'),
   'requires' : 'capnp libuv libxxhash openssl',
   'version' : meson.project_version(),
-  'minor' : version_parts[0] + '.' + version_parts[1],
+  'major' : version_parts[0],
 }
 foreach name : ['geolru-config.cmake', 'geolru-config-version.cmake']
   configure_file(input : name + '.in', output : name, format : 'cmake@', configuration : cmake_values,
