@@ -27,6 +27,8 @@ crdt_sources = files(
   'stubs/stub_bucket.cpp',
   'stubs/stub_table.cpp',
   'table/index.cpp',
+  'text.cpp',
+  'units.cpp',
 )
 
 crdt_lib = static_library('crdt', crdt_sources,

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "crdt/text.hpp"
+
 namespace geolru::gossip {
 
 namespace {
@@ -133,7 +135,7 @@ bool is_numeric(std::string_view text) {
 }
 
 bool is_loopback(std::string_view text) {
-  const std::string_view host = host_of(text);
+  const std::string host = text::lower(host_of(text));
   return (is_ipv4(host) && host.starts_with("127.")) || host == "[::1]" || host == "localhost" ||
          host == "localhost.";
 }

@@ -25,7 +25,7 @@ struct HostPort {
 
 /// Whether the host of "host:port" is an address, and no name.
 [[nodiscard]] bool is_numeric(std::string_view text);
-/// Whether the host of "host:port" leads to the same machine: 127.0.0.0/8, ::1 or localhost.
+/// Whether the host of "host:port" leads to the same machine: 127.0.0.0/8, ::1 or localhost, in any case.
 [[nodiscard]] bool is_loopback(std::string_view text);
 /// The host of "host:port" as it stands there, brackets and all.
 [[nodiscard]] std::string_view host_of(std::string_view text);

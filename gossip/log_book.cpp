@@ -24,6 +24,7 @@ unsigned times_of(Topic topic) {
     case Topic::led_to_self:
     case Topic::led_astray:
     case Topic::members_full:
+    case Topic::similar_region:
     case Topic::clock_not_followed:
       return 1;
     case Topic::started:

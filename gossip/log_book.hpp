@@ -46,6 +46,7 @@ enum class Topic : std::uint8_t {
   led_astray,   // to another than was expected
   own_address,
   members_full,
+  similar_region,
   own_clock,
   clock_followed,  // the system's
   clock_not_followed,

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "crdt/text.hpp"
 #include "gossip/address.hpp"
 #include "gossip/keeping.hpp"
 #include "gossip/timing.hpp"
@@ -26,7 +27,9 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
       continue;
     }
     if (member.origin == store_.self() || is_taken_here(now, member)) continue;
+    const bool is_new = membership_.find(member.origin) == nullptr;
     if (!membership_.merge(member, store_.clock().now(now.wall))) continue;
+    if (is_new && !member.left) warn_of_similar_region(now, member);
     // A loopback address leads to the teller's machine from there, and to this one from here.
     if (!is_loopback(member.address) || is_loopback(link.remote)) learn_targets(now, member);
     // A new member tells its own neighbours and one node of each other region, which tells its own.
@@ -34,6 +37,15 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
   }
   // The rest goes with the next round of gossip: to find who goes costs a look at all, which a short message may not.
   if (membership_.size() > limits::members_max + members_over_max) bound_members(now);
+}
+
+/// Regions are compared byte by byte, so a slip in one node's configuration silently splits a region in two.
+void Roster::warn_of_similar_region(Now now, const Member& member) {
+  if (member.region == options_.region || !text::looks_alike(member.region, options_.region)) return;
+  outbox_.log(now, Severity::warning, Topic::similar_region, member.region, "member ", Quoted{member.name},
+              " is in region ", Quoted{member.region}, " and this node is in ", Quoted{options_.region},
+              ". The names differ only by case or spaces, but count as two regions; if one region is meant, "
+              "spell it the same on every node");
 }
 
 /// An earlier life at this node's address and under its name, with a later stamp: this node claims its place again. Not at

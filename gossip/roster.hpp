@@ -60,6 +60,7 @@ class Roster {
 
  private:
   [[nodiscard]] bool is_taken_here(Now now, const Member& member);
+  void warn_of_similar_region(Now now, const Member& member);
   void bound_members(Now now);
   void tell_news(const Members& members, const std::function<bool(const Link&)>& wants);
   void learn_targets(Now now, const Member& member);

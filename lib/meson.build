@@ -9,6 +9,7 @@ lib_sources = files(
   'forking.cpp',
   'load_many.cpp',
   'log.cpp',
+  'option_table.cpp',
   'setup.cpp',
   'stats.cpp',
   'value.cpp',

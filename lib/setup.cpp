@@ -8,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <optional>
 #include <random>
 #include <stdexcept>
 #include <string>
@@ -18,7 +19,9 @@
 
 #include "crdt/limits.hpp"
 #include "crdt/mix.hpp"
+#include "crdt/text.hpp"
 #include "gossip/address.hpp"
+#include "lib/option_table.hpp"
 
 namespace geolru {
 namespace {
@@ -61,8 +64,8 @@ gossip::HostPort check_address(const char* member, const std::string& address) {
   if (address.size() <= limits::address_bytes_max) {
     if (auto parsed = gossip::parse_host_port(address)) return *std::move(parsed);
   }
-  refuse(std::string{"Options::"} + member + " holds \"" + address.substr(0, limits::address_bytes_max) +
-         "\", which is no address; write host:port, [v6]:port or :port");
+  refuse(std::string{"Options::"} + member + " holds " + text::quote(address) +
+         ", which is no address; write host:port, [v6]:port or :port");
 }
 
 void check_capacity(std::size_t bytes, const crdt::StoreOptions& store) {
@@ -119,6 +122,21 @@ void check_names(const Options& options) {
   check_name("name", options.name);
 }
 
+/// Trims the addresses, and splits seeds that were given as a list in one string. Text that is all blank stays, to be
+/// refused later: an empty address would silently turn the node into a local cache.
+Options with_tidy_addresses(Options options) {
+  for (std::string* address : {&options.listen, &options.advertise}) {
+    if (const std::string_view trimmed = text::trim(*address); !trimmed.empty())
+      *address = std::string{trimmed};
+  }
+  std::vector<std::string> seeds;
+  for (const std::string& list : options.seeds) {
+    for (std::string& seed : text::split_list(list)) seeds.push_back(std::move(seed));
+  }
+  if (!seeds.empty()) options.seeds = std::move(seeds);
+  return options;
+}
+
 void check_seeds(const Options& options) {
   for (const std::string& seed : options.seeds) {
     const gossip::HostPort parsed = check_address("seeds", seed);
@@ -152,17 +170,24 @@ std::string advertised(const Options& options) {
   return gossip::to_address(listen);
 }
 
-void check_secrets(const std::vector<std::string>& secrets) {
-  if (secrets.size() > limits::secrets_max) {
-    refuse("Options::secrets holds " + std::to_string(secrets.size()) + " secrets; keep at most " +
+void check_secret(const std::string& source, const std::string& secret) {
+  if (secret.size() >= limits::secret_bytes_min && secret.size() <= limits::secret_bytes_max) return;
+  refuse(source + " holds one of " + std::to_string(secret.size()) + " bytes; use a secret of " +
+         std::to_string(limits::secret_bytes_min) + " to " + std::to_string(limits::secret_bytes_max) +
+         " bytes that nobody can guess, as `openssl rand -base64 32` prints");
+}
+
+void check_secrets(const Options& options) {
+  if (options.secrets.size() > limits::secrets_max) {
+    refuse("Options::secrets holds " + std::to_string(options.secrets.size()) + " secrets; keep at most " +
            std::to_string(limits::secrets_max) + ", the one in use and those that it replaces");
   }
-  for (const std::string& secret : secrets) {
-    if (secret.size() >= limits::secret_bytes_min && secret.size() <= limits::secret_bytes_max) continue;
-    refuse("Options::secrets holds one of " + std::to_string(secret.size()) + " bytes; use " +
-           std::to_string(limits::secret_bytes_min) + " to " + std::to_string(limits::secret_bytes_max) +
-           " that nobody can guess, as `openssl rand -base64 32` prints");
-  }
+  for (const std::string& secret : options.secrets) check_secret("Options::secrets", secret);
+  if (options.secret_file.empty()) return;
+  if (!options.secrets.empty())
+    refuse("Options::secrets and Options::secret_file are both set; set one of them");
+  if (options.secret_file.find('\0') != std::string::npos)
+    refuse("Options::secret_file has a zero byte; set it to the path of a file with one secret a line");
 }
 
 bool uses_files(const TlsFiles& tls) {
@@ -188,20 +213,30 @@ void check_files(const TlsFiles& tls) {
   }
 }
 
-/// Plain links stay on this machine, unless they are wanted.
-void check_reach(const char* member, const std::string& address) {
-  if (address.empty() || gossip::is_loopback(address)) return;
-  refuse(std::string{"Options::"} + member + " holds \"" + address +
-         "\", which is not on loopback, and links would be plain; set Options::secrets (or Options::tls) on "
-         "every node of the cluster, or Options::insecure if that is meant");
+/// Returns the first option that leads beyond loopback, with its address, in the words of an error message.
+std::optional<std::string> find_remote_address(const Options& options) {
+  std::vector<std::pair<const char*, std::string_view>> addresses{{"listen", options.listen}};
+  // ":port" is a host that peers see: if that were another machine's, they would have come by way of `listen`.
+  if (!options.advertise.starts_with(':')) addresses.emplace_back("advertise", options.advertise);
+  for (const std::string& seed : options.seeds) addresses.emplace_back("seeds", seed);
+  for (const auto& [member, address] : addresses) {
+    if (!address.empty() && !gossip::is_loopback(address))
+      return std::string{"Options::"} + member + " holds " + text::quote(address);
+  }
+  return std::nullopt;
 }
 
 gossip::Security security(const Options& options) {
-  gossip::Security security{.secrets = options.secrets, .files = std::nullopt, .insecure = options.insecure};
-  check_secrets(options.secrets);
+  gossip::Security security{.secrets = options.secrets,
+                            .files = std::nullopt,
+                            .insecure = options.insecure,
+                            .secret_file = options.secret_file};
+  check_secrets(options);
   if (uses_files(options.tls)) {
-    if (!options.secrets.empty())
-      refuse("Options::secrets and Options::tls are both set; set one of them, the same on every node");
+    if (!security.is_plain()) {
+      refuse(std::string{options.secrets.empty() ? "Options::secret_file" : "Options::secrets"} +
+             " and Options::tls are both set; set one of them, the same on every node");
+    }
     check_files(options.tls);
     security.files = {.certificate = options.tls.certificate,
                       .key = options.tls.key,
@@ -209,10 +244,19 @@ gossip::Security security(const Options& options) {
                       .allow = options.tls.allow};
   }
   if (!security.is_plain() || options.insecure) return security;
-  check_reach("listen", options.listen);
-  // ":port" is a host that peers see: if that were another machine's, they would have come by way of `listen`.
-  if (!options.advertise.starts_with(':')) check_reach("advertise", options.advertise);
-  for (const std::string& seed : options.seeds) check_reach("seeds", seed);
+  // Plain links stay on this machine, unless they are wanted.
+  const std::optional<std::string> remote = find_remote_address(options);
+  if (!remote) return security;
+  const std::optional<std::string> secret = secret_from_env();
+  if (!secret) {
+    refuse(*remote +
+           ", which is not on loopback, and links would be plain; set Options::secrets (or "
+           "Options::secret_file, "
+           "Options::tls or the environment variable GEOLRU_SECRET) on every node of the cluster, or "
+           "Options::insecure if that is meant");
+  }
+  check_secret("the environment variable GEOLRU_SECRET", *secret);
+  security.secrets = {*secret};
   return security;
 }
 
@@ -287,7 +331,8 @@ crdt::StoreOptions store_options(const Options& options) {
 
 }  // namespace
 
-Setup prepare(const Options& options) {
+Setup prepare(const Options& given) {
+  const Options options = with_tidy_addresses(given);
   check_times(options);
   check_names(options);
   check_seeds(options);

@@ -17,7 +17,7 @@ struct Setup {
 };
 
 /// Throws std::invalid_argument, which names the fault and the remedy.
-[[nodiscard]] Setup prepare(const Options& options);
+[[nodiscard]] Setup prepare(const Options& given);
 
 /// 64 random bits, unique to this start of a cache; never 0.
 [[nodiscard]] std::uint64_t draw_unique();

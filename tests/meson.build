@@ -127,6 +127,7 @@ gossip_tests = files(
 
 transport_tests = files(
   'gossip/failing_system_test.cpp',
+  'gossip/secrets_test.cpp',
   'gossip/tls_files_test.cpp',
   'gossip/tls_test.cpp',
   'gossip/transport_test.cpp',
@@ -136,6 +137,7 @@ lib_tests = files(
   'lib/cache_test.cpp',
   'lib/callback_test.cpp',
   'lib/capnp_test.cpp',
+  'lib/config_test.cpp',
   'lib/design_example_test.cpp',
   'lib/fork_test.cpp',
   'lib/load_many_test.cpp',

@@ -273,8 +273,8 @@ void Driver::drop_all(const std::string& reason) {
 
 void Driver::accept(FileDescriptor socket, const Address& remote) {
   guarded([&] {
-    auto connection =
-        Connection::adopt(loop_.get(), *this, make_bytes(TlsRole::accepts), std::move(socket), remote);
+    auto connection = Connection::adopt(loop_.get(), *this, make_bytes(TlsRole::accepts, remote),
+                                        std::move(socket), remote);
     if (!connection) return;
     LinkId link{};
     input([&](Engine& engine, Now now) { link = engine.accepted(now, remote); });

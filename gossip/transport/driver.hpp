@@ -110,7 +110,7 @@ class Driver final : private ConnectionOwner {
   void close_delivered(SteadyMs now);
 
   // Proving, driver_tls.cpp.
-  [[nodiscard]] ByteLink make_bytes(TlsRole role);
+  [[nodiscard]] ByteLink make_bytes(TlsRole role, const Address& remote);
   void shake_hands(Now now);
   void count(TlsFailure failure) {
     tls_failures_[static_cast<std::size_t>(failure)].fetch_add(1, std::memory_order_relaxed);

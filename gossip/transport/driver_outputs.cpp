@@ -53,8 +53,8 @@ void Driver::perform(Dial& dial) {
         Lost{dial.link, "it is beyond loopback, and this node has neither secrets nor TLS files"});
     return;
   }
-  auto connection =
-      Connection::dial(loop_.get(), *this, make_bytes(TlsRole::dials), dial.link, dial.address, error);
+  auto connection = Connection::dial(loop_.get(), *this, make_bytes(TlsRole::dials, dial.address), dial.link,
+                                     dial.address, error);
   if (connection) {
     connections_.insert_or_assign(dial.link, std::move(connection));
   } else {

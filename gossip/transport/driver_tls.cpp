@@ -28,9 +28,9 @@ const char* words_of(TlsFailure failure) {
 
 }  // namespace
 
-ByteLink Driver::make_bytes(TlsRole role) {
+ByteLink Driver::make_bytes(TlsRole role, const Address& remote) {
   if (!tls_) return PlainLink{};
-  return TlsLink{*tls_, role};
+  return TlsLink{*tls_, role, tls_->spelling_for(remote)};
 }
 
 /// A name may lead to another machine than it says.
@@ -82,7 +82,10 @@ void Driver::shake_hands(Now now) {
   if (!tls_) return;
   if (const auto problem = tls_->take_problem())
     warn(Topic::tls_files, {},
-         Words{"the TLS files were not read again, those before stay in use: ", std::string_view{*problem}});
+         Words{tls_->has_secrets()
+                   ? Words{"the secret file was not read again, the previous secrets stay in use: "}
+                   : Words{"the TLS files were not read again, those before stay in use: "},
+               std::string_view{*problem}});
 }
 
 void Driver::handshake_due(Connection& connection) {
@@ -96,6 +99,8 @@ void Driver::failed(Connection& connection, const TlsProblem& problem) {
     connections_.erase(found);
     if (closing->hung_up()) return;
     if (closing->is_shaking() || problem.failure != TlsFailure::unfinished) tell_failure(*closing, problem);
+    if (closing->is_shaking() && closing->is_dialled() && problem.failure == TlsFailure::refused)
+      tls_->on_refused(closing->remote());
     static_cast<void>(closing->flush());  // the alert, as far as the network takes it now
     input([&](Engine& engine, Now now) {
       engine.disconnected(now, closing->link(), words_of(problem.failure));

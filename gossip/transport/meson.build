@@ -11,7 +11,9 @@ transport_sources = files(
   'open_files.cpp',
   'pem_file.cpp',
   'resolver.cpp',
+  'secrets.cpp',
   'socket.cpp',
+  'text_file.cpp',
   'tls_context.cpp',
   'tls_link.cpp',
 )

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/transport/text_file.hpp"
+
 namespace geolru::gossip::transport {
 
 struct FreePem {
@@ -24,7 +26,7 @@ using KeyPtr = std::unique_ptr<EVP_PKEY, FreePem>;
 class PemFile {
  public:
   /// `member` is the name of the option within Options::tls.
-  PemFile(const char* member, std::string path) : member_{member}, path_{std::move(path)} {}
+  PemFile(const char* member, std::string path) : file_{std::string{"tls."} + member, std::move(path)} {}
 
   /// Reads all certificates in the file, in order. The result is never empty.
   [[nodiscard]] std::vector<CertificatePtr> certificates() const;
@@ -34,11 +36,9 @@ class PemFile {
 
   /// Throws. `why` is the predicate of a sentence whose subject is the file.
   [[noreturn]] void refuse(const std::string& why) const;
-  [[noreturn]] void refuse_unreadable(int error_number) const;
 
  private:
-  const char* member_;
-  std::string path_;
+  TextFile file_;
 };
 
 }  // namespace geolru::gossip::transport

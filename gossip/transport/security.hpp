@@ -22,9 +22,10 @@ struct TlsFiles {
 struct Security {
   std::vector<std::string> secrets;  ///< The first is offered, all are accepted.
   std::optional<TlsFiles> files;
-  bool insecure = false;  ///< Plain links may leave this machine.
+  bool insecure = false;         ///< Plain links may leave this machine.
+  std::string secret_file = {};  ///< Path of a file that is used instead of `secrets`.
 
-  [[nodiscard]] bool is_plain() const { return secrets.empty() && !files; }
+  [[nodiscard]] bool is_plain() const { return secrets.empty() && secret_file.empty() && !files; }
 };
 
 /// Why a TLS link did not come to be, or ended.

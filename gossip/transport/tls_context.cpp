@@ -5,16 +5,16 @@
 #include <openssl/kdf.h>
 #include <openssl/x509v3.h>
 #include <strings.h>
-#include <sys/stat.h>
 
-#include <cerrno>
 #include <span>
 #include <stdexcept>
 #include <utility>
 
 #include "crdt/hexadecimal.hpp"
+#include "crdt/limits.hpp"
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/pem_file.hpp"
+#include "gossip/transport/secrets.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -111,16 +111,24 @@ PreSharedKey derive_key(std::string_view secret, std::string_view cluster) {
   return derived;
 }
 
-TlsContext::TlsContext(const Security& security, std::string_view cluster) : files_{security.files} {
+TlsContext::TlsContext(const Security& security, std::string_view cluster)
+    : cluster_{cluster}, files_{security.files} {
   // The loop's thread may still run when the process exits: OpenSSL is not to be torn down before.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
-  for (const std::string& secret : security.secrets) keys_.push_back(derive_key(secret, cluster));
-  if (files_) read_ = look_at_files();
-  context_ = make();
+  if (files_) {
+    watched_ = {{"tls.certificate", files_->certificate}, {"tls.key", files_->key}, {"tls.ca", files_->ca}};
+  } else if (!security.secret_file.empty()) {
+    watched_ = {{"secret_file", security.secret_file}};
+  } else {
+    use_secrets(security.secrets);
+  }
+  read_ = look_at_files();
+  read_files();
 }
 
-TlsContext::~TlsContext() {
-  for (PreSharedKey& key : keys_) OPENSSL_cleanse(key.key.data(), key.key.size());
+void TlsContext::read_files() {
+  context_ = make();
+  if (!files_ && !watched_.empty()) use_secrets(read_secrets(watched_.front()));
 }
 
 SslContextPtr TlsContext::make() const {
@@ -177,21 +185,8 @@ void TlsContext::use_files(SSL_CTX* context) const {
 }
 
 TlsContext::Prints TlsContext::look_at_files() const {
-  const std::array<std::pair<const char*, const std::string*>, 3> files{
-      {{"certificate", &files_->certificate}, {"key", &files_->key}, {"ca", &files_->ca}}};
   Prints prints;
-  for (std::size_t i = 0; i < files.size(); ++i) {
-    const auto& [member, path] = files[i];
-    struct stat found {};
-    if (::stat(path->c_str(), &found) != 0) PemFile{member, *path}.refuse_unreadable(errno);
-    prints[i] = {.device = found.st_dev,
-                 .inode = found.st_ino,
-                 .size = found.st_size,
-                 .modified_s = found.st_mtim.tv_sec,
-                 .modified_ns = found.st_mtim.tv_nsec,
-                 .changed_s = found.st_ctim.tv_sec,
-                 .changed_ns = found.st_ctim.tv_nsec};
-  }
+  for (const TextFile& file : watched_) prints.push_back(file.fingerprint());
   return prints;
 }
 
@@ -203,7 +198,7 @@ void TlsContext::read_again(SteadyMs now) {
     if (found == read_ && now < retry_at_) return;
     read_ = found;
     retry_at_ = now + reread_pause;
-    context_ = make();
+    read_files();
     retry_at_ = SteadyMs::max();
   } catch (const std::exception& error) {
     problem_ = error.what();
@@ -211,7 +206,7 @@ void TlsContext::read_again(SteadyMs now) {
 }
 
 SslPtr TlsContext::begin(TlsRole role, TlsFindings& findings, SteadyMs now) {
-  if (files_) read_again(now);
+  read_again(now);
   SslPtr ssl{SSL_new(context_.get())};
   if (!ssl) return nullptr;
   findings.context = this;
@@ -226,6 +221,28 @@ SslPtr TlsContext::begin(TlsRole role, TlsFindings& findings, SteadyMs now) {
 
 // -- Secrets -----------------------------------------------------------------------------------------------
 
+void TlsContext::use_secrets(const std::vector<std::string>& secrets) {
+  std::vector<PreSharedKey> keys;
+  std::size_t offered = 0;
+  for (const std::string& secret : secrets) {
+    for (const std::string& spelling : spellings_of(secret)) keys.push_back(derive_key(spelling, cluster_));
+    if (offered == 0) offered = keys.size();
+  }
+  keys_ = std::move(keys);
+  offered_keys_ = offered;
+  refusals_.clear();
+}
+
+std::size_t TlsContext::spelling_for(const std::string& address) const {
+  const auto found = refusals_.find(address);
+  return found == refusals_.end() ? 0 : found->second;
+}
+
+void TlsContext::on_refused(const std::string& address) {
+  if (refusals_.size() >= crdt::limits::members_max) refusals_.clear();
+  ++refusals_[address];
+}
+
 const PreSharedKey* TlsContext::find(std::string_view identity) const {
   for (const PreSharedKey& key : keys_) {
     if (key.identity == identity) return &key;
@@ -236,10 +253,11 @@ const PreSharedKey* TlsContext::find(std::string_view identity) const {
 /// `hash` is given when the peer has chosen a suite already: all of them are of SHA-256.
 int TlsContext::offer_key(SSL* ssl, const EVP_MD*, const unsigned char** identity, std::size_t* size,
                           SSL_SESSION** session) {
-  const PreSharedKey& first = findings_of(ssl).context->keys_.front();
-  *session = session_of(ssl, first);
-  *identity = reinterpret_cast<const unsigned char*>(first.identity.data());
-  *size = first.identity.size();
+  const TlsFindings& findings = findings_of(ssl);
+  const PreSharedKey& key = findings.context->keys_[findings.spelling % findings.context->offered_keys_];
+  *session = session_of(ssl, key);
+  *identity = reinterpret_cast<const unsigned char*>(key.identity.data());
+  *size = key.identity.size();
   return *session != nullptr ? 1 : 0;
 }
 

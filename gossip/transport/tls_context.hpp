@@ -5,6 +5,7 @@
 #include <openssl/ssl.h>
 
 #include <array>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +16,7 @@
 #include "gossip/log_book.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "gossip/transport/security.hpp"
+#include "gossip/transport/text_file.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -33,6 +35,8 @@ enum class TlsRole : std::uint8_t { dials, accepts };
 struct PreSharedKey {
   std::string identity;  ///< Printable.
   std::array<unsigned char, 32> key{};
+
+  ~PreSharedKey() { OPENSSL_cleanse(key.data(), key.size()); }
 };
 [[nodiscard]] PreSharedKey derive_key(std::string_view secret, std::string_view cluster);
 
@@ -41,13 +45,13 @@ struct TlsFindings {
   const class TlsContext* context = nullptr;
   std::string subject;       ///< Of its certificate.
   bool is_unwanted = false;  ///< Its certificate is valid and not allowed.
+  std::size_t spelling = 0;  ///< Selects the spelling of the secret that a dialling node offers.
 };
 
 class TlsContext {
  public:
   /// Reads the files. Throws std::invalid_argument: which is wrong and what to do.
   TlsContext(const Security& security, std::string_view cluster);
-  ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
 
@@ -60,18 +64,21 @@ class TlsContext {
 
   [[nodiscard]] bool has_secrets() const { return !keys_.empty(); }
 
+  /// Returns which spelling of the secret to offer at `address`. A handshake can offer only one key, and nodes of protocol
+  /// 5 accept only the exact bytes that they were given. So the secret is offered as given first, and each refusal moves
+  /// on to the next spelling.
+  [[nodiscard]] std::size_t spelling_for(const std::string& address) const;
+  /// Called when the node that was dialled at `address` refuses the handshake.
+  void on_refused(const std::string& address);
+
  private:
-  /// Fingerprint of a file: another content has another.
-  struct Print {
-    std::uint64_t device = 0, inode = 0;
-    std::int64_t size = 0, modified_s = 0, modified_ns = 0, changed_s = 0, changed_ns = 0;
-    friend bool operator==(const Print&, const Print&) = default;
-  };
-  using Prints = std::array<Print, 3>;
+  using Prints = std::vector<TextFile::Fingerprint>;
 
   [[nodiscard]] Prints look_at_files() const;
   [[nodiscard]] SslContextPtr make() const;
   void use_files(SSL_CTX* context) const;
+  void use_secrets(const std::vector<std::string>& secrets);
+  void read_files();
   void read_again(SteadyMs now);
   [[nodiscard]] const PreSharedKey* find(std::string_view identity) const;
   [[nodiscard]] bool may_join(X509* certificate) const;
@@ -81,7 +88,11 @@ class TlsContext {
   static int find_key(SSL* ssl, const unsigned char* identity, std::size_t size, SSL_SESSION** session);
   static int judge(int is_valid, X509_STORE_CTX* chain);
 
-  std::vector<PreSharedKey> keys_;  // the first is offered
+  std::string cluster_;
+  std::vector<PreSharedKey> keys_;               // One for each spelling of each secret. All are accepted.
+  std::size_t offered_keys_ = 0;                 // The keys of the first secret, which lead keys_.
+  std::map<std::string, std::size_t> refusals_;  // By dialled address; at most limits::members_max.
+  std::vector<TextFile> watched_;                // The secret file, the three PEM files, or none.
   std::optional<TlsFiles> files_;
   Prints read_{};                        // of the files, when they were last read
   SteadyMs retry_at_ = SteadyMs::max();  // then also if they have not changed

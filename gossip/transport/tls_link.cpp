@@ -35,6 +35,7 @@ bool is_no_tls(int reason) {
 
 bool TlsLink::begin() {
   findings_ = std::make_unique<TlsFindings>();
+  findings_->spelling = spelling_;
   ssl_ = context_->begin(role_, *findings_);
   if (!ssl_) return false;
   in_ = BIO_new(BIO_s_mem());

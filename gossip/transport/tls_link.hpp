@@ -23,8 +23,10 @@ struct TlsProblem {
 
 class TlsLink {
  public:
-  /// The context outlives the link. Takes up next to nothing until the first shake().
-  TlsLink(TlsContext& context, TlsRole role) : context_{&context}, role_{role} {}
+  /// The context outlives the link. Takes up next to nothing until the first shake(). `spelling` is the result of
+  /// TlsContext::spelling_for(), and matters only to a link that dials.
+  TlsLink(TlsContext& context, TlsRole role, std::size_t spelling = 0)
+      : context_{&context}, role_{role}, spelling_{spelling} {}
 
   // -- Until both ends have proven themselves
   [[nodiscard]] bool is_open() const { return is_open_; }
@@ -53,6 +55,7 @@ class TlsLink {
 
   TlsContext* context_;
   TlsRole role_;
+  std::size_t spelling_;
   std::unique_ptr<TlsFindings> findings_;  // OpenSSL holds its address
   SslPtr ssl_;
   BIO* in_ = nullptr;  // ssl_'s, as the next

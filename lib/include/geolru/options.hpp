@@ -77,7 +77,8 @@ struct Options {
   /// Nodes of other clusters are refused. At most 255 bytes, without control characters.
   std::string cluster = "default";
 
-  /// The group of nodes close to this one; 1 to 255 bytes, without control characters.
+  /// The group of nodes close to this one; 1 to 255 bytes, without control characters. Names are compared byte by byte. A
+  /// node logs a warning when it meets a member whose region differs from its own only by case or spaces.
   std::string region = "default";
 
   /// Display name in `Cache::members()` and logs. At most 255 bytes, without control characters. Empty: host name and
@@ -95,7 +96,7 @@ struct Options {
 
   /// Nodes to join through, "host:port". One that answers is enough. A name may have many addresses, and is resolved again
   /// for each dial. A seed that does not resolve is logged and retried. A load balancer works, too: if it leads back to this
-  /// node, it is dialled again.
+  /// node, it is dialled again. One string may list several seeds, separated by commas, semicolons or white space.
   std::vector<std::string> seeds = {};
 
   /// Time limit of a connection attempt and its handshake; positive.
@@ -128,7 +129,7 @@ struct Options {
   /// Secrets of the cluster: only nodes with one of them may join. Links are encrypted by TLS 1.3 with a key derived from the
   /// secret and `cluster`. A node offers the first and accepts all, so that a secret can be changed without an outage
   /// (docs/security.md). Each 16 to 1,024 random bytes, as `openssl rand -base64 32` prints; at most 16. Not together with
-  /// `tls`.
+  /// `tls` or `secret_file`. A secret with a trailing line end, or other white space around it, matches the same secret without.
   std::vector<std::string> secrets = {};
 
   /// Certificates instead of secrets; links are encrypted by TLS 1.3. Needs all three files; not used if all are empty.
@@ -136,7 +137,8 @@ struct Options {
 
   /// Allows plain links to other machines: whoever reaches the port can then read and write every entry. Without it, a node
   /// with neither `secrets` nor `tls` stays on loopback. The constructor of Cache throws if `listen`, `advertise` or `seeds`
-  /// name another host than a loopback address or "localhost", and the node never dials one.
+  /// name another host than a loopback address or "localhost", and the node never dials one. Before it throws, the constructor
+  /// looks for a secret in the environment variable `GEOLRU_SECRET`, and uses that. `secret_file` counts as `secrets` here.
   bool insecure = false;
 
   /// Replicas of a value in each region once its nodes are full. The nodes of a region then act as one cache that holds more
@@ -149,6 +151,11 @@ struct Options {
   /// result. A caller waits so long for another node before its own loader runs. 0: each node loads for itself, as it always
   /// does in `get_or_load_many`. At most a minute.
   std::chrono::milliseconds load_wait{2'000};
+
+  /// Path of a text file with one secret a line, used instead of `secrets` and by the same rules. Blank lines, lines that start
+  /// with `#` and white space around a secret are ignored. A changed file is read again before the next handshake, and
+  /// existing links stay. While the file is missing or invalid, the previous secrets stay in use, and the log says so.
+  std::string secret_file = {};
 };
 
 /// Options of a single write.

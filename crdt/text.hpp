@@ -1,0 +1,33 @@
+// crdt/text.hpp – helpers for text that people typed or editors saved. Pure functions that ignore the locale.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace geolru::text {
+
+/// Removes white space from both ends: spaces, tabs, line ends, no-break and zero-width spaces, and byte-order marks.
+[[nodiscard]] std::string_view trim(std::string_view text);
+
+/// Converts ASCII letters to lower case.
+[[nodiscard]] std::string lower(std::string_view text);
+
+/// Returns true if the two differ at most by the case of ASCII letters and by white space.
+[[nodiscard]] bool looks_alike(std::string_view one, std::string_view other);
+
+/// Splits at any of the `separators`, trims the items and drops the empty ones.
+[[nodiscard]] std::vector<std::string> split_list(std::string_view text,
+                                                  std::string_view separators = ",; \t\r\n");
+
+/// Removes the first line from `text` and returns it without its line end, which is LF, CRLF or CR.
+std::string_view take_line(std::string_view& text);
+
+/// Returns the content of a text file without its byte-order mark. UTF-16 with a mark, which Windows PowerShell
+/// writes, is converted to UTF-8. Any other content stays as it is.
+[[nodiscard]] std::string decode_file(std::string bytes);
+
+/// Quotes input for an error message: control characters are escaped, and long input is cut short.
+[[nodiscard]] std::string quote(std::string_view text);
+
+}  // namespace geolru::text

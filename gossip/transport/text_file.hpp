@@ -1,0 +1,42 @@
+// gossip/transport/text_file.hpp – a small text file that an option names: a PEM file or the secret file. Thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+namespace geolru::gossip::transport {
+
+/// Text that may hold a key. Its memory is overwritten when it is destroyed.
+struct WipedText {
+  explicit WipedText(std::string content) : text{std::move(content)} {}
+  WipedText(const WipedText&) = delete;
+  WipedText& operator=(const WipedText&) = delete;
+  ~WipedText();
+
+  std::string text;
+};
+
+/// Every method throws std::invalid_argument, which names the option, the path and the cause.
+struct TextFile {
+  /// Changes whenever the content of a file changes.
+  struct Fingerprint {
+    std::uint64_t device = 0, inode = 0;
+    std::int64_t size = 0, modified_s = 0, modified_ns = 0, changed_s = 0, changed_ns = 0;
+    friend bool operator==(const Fingerprint&, const Fingerprint&) = default;
+  };
+
+  /// Returns the text with LF as its line end, without a byte-order mark, and with every line trimmed.
+  [[nodiscard]] WipedText read() const;
+
+  /// The fingerprint of a pipe is constant, because a pipe can be read only once.
+  [[nodiscard]] Fingerprint fingerprint() const;
+
+  /// Throws the error that `why` completes, as in "holds no secret".
+  [[noreturn]] void refuse(const std::string& why) const;
+
+  std::string option;  ///< The member of Options, as in "tls.key".
+  std::string path;
+};
+
+}  // namespace geolru::gossip::transport

@@ -1,0 +1,229 @@
+// Sizes, durations, lists and options as people type them.
+#include <geolru/cache.hpp>
+#include <geolru/config.hpp>
+
+#include <atomic>
+#include <cstdlib>
+#include <map>
+#include <string>
+
+#include "crdt/units.hpp"
+#include "lib/option_table.hpp"
+#include "lib/setup.hpp"
+#include "tests/catch.hpp"
+#include "tests/lib/support.hpp"
+
+using namespace geolru;
+using namespace std::chrono_literals;
+using Catch::Matchers::ContainsSubstring;
+
+namespace {
+
+using Strings = std::vector<std::string>;
+using Texts = std::map<std::string, std::string>;
+
+const std::string a_secret = "a secret, with a comma";
+
+/// Sets environment variables for the length of a scope.
+class Environment {
+ public:
+  explicit Environment(Texts variables) : variables_{std::move(variables)} {
+    for (const auto& [name, value] : variables_) ::setenv(name.c_str(), value.c_str(), 1);
+  }
+  ~Environment() {
+    for (const auto& [name, value] : variables_) ::unsetenv(name.c_str());
+  }
+
+ private:
+  Texts variables_;
+};
+
+template <typename Parse>
+void check_refusals(Parse parse, const Texts& causes) {
+  for (const auto& [input, cause] : causes) {
+    CAPTURE(input);
+    CHECK_THROWS_AS(parse(input), std::invalid_argument);
+    CHECK_THROWS_WITH(parse(input), ContainsSubstring(cause));
+  }
+}
+
+}  // namespace
+
+TEST_CASE("config: sizes count in powers of 1,024 and are never octal", "[lib]") {
+  for (const char* text : {"256MB", "256MiB", "256Mi", "256m", "256 mb", " +256M\r\n", "262144KB", "0.25GB",
+                           "268435456", "268_435_456 bytes", "0x10000000", "0256MB", "256\xc2\xa0MB"}) {
+    CAPTURE(text);
+    CHECK(parse_size(text) == std::size_t{256} << 20);
+  }
+  CHECK(parse_size("010") == 10);
+  CHECK(parse_size("0") == 0);
+  CHECK(parse_size("1e6") == 1'000'000);
+  CHECK(parse_size("1.1k") == 1126);
+  CHECK(parse_size("1EB") == std::size_t{1} << 60);
+  CHECK(parse_size("18446744073709551615") == SIZE_MAX);
+}
+
+TEST_CASE("config: a size that cannot be read names the cause", "[lib]") {
+  check_refusals(parse_size, {{" ", "empty"},
+                              {"-1", "negative"},
+                              {"1,5GB", "comma"},
+                              {"64.000", "thousands"},
+                              {"1.5", "fraction"},
+                              {"MB", "a number is expected"},
+                              {"nan", "a number is expected"},
+                              {"10 Mbit", "\"Mbit\" is not a unit of size"},
+                              {"1 000", "\"000\" is unexpected"},
+                              {"1\x1b[2J", "\"1\\x1b[2J\""},
+                              {"16EiB", "too large"},
+                              {"18446744073709551616", "too large"},
+                              {"1e99999", "too large"}});
+}
+
+TEST_CASE("config: durations take short, long and combined units", "[lib]") {
+  for (const char* text : {"90m", "90min", "90 Minutes", "1.5h", "1h30m", "1 hour 30 min", "5400s",
+                           "5400000MS", "5.4e3s", "090m\n", ".0625d"}) {
+    CAPTURE(text);
+    CHECK(parse_duration(text) == 90min);
+  }
+  CHECK(parse_duration("0") == 0ms);
+  CHECK(parse_duration("0.29s") == 290ms);
+  CHECK(parse_duration("1500us") == 2ms);
+  CHECK(parse_duration("2w") == 14 * 24h);
+  CHECK(text::parse_duration("0.5ms") == 500us);
+  CHECK(text::parse_duration("1.5", 1s) == 1500ms);
+}
+
+TEST_CASE("config: a duration that cannot be read names the cause", "[lib]") {
+  check_refusals(parse_duration, {{"", "empty"},
+                                  {"600", "no unit"},
+                                  {"1h30", "no unit"},
+                                  {"-1s", "negative"},
+                                  {"1,5s", "comma"},
+                                  {"1M", "minutes or months"},
+                                  {"1y", "\"y\" is not a unit of time"},
+                                  {"1s1h", "larger to smaller"},
+                                  {"0.1ms", "rounded to 0"},
+                                  {"1e30s", "too large"}});
+}
+
+TEST_CASE("config: a count is whole and has no unit", "[lib]") {
+  CHECK(text::parse_count("010") == 10);
+  CHECK(text::parse_count("2.5e3") == 2500);
+  check_refusals([](const std::string& input) { return text::parse_count(input); },
+                 {{"-1", "negative"}, {"10k", "unexpected"}, {"10.000", "thousands"}, {"2.5", "fraction"}});
+}
+
+TEST_CASE("config: every option is read from its variable", "[lib]") {
+  const Texts variables{{"GEOLRU_CAPACITY_BYTES", "256MiB"},
+                        {"GEOLRU_CAPACITY_ENTRIES", "010"},
+                        {"GEOLRU_TTL", "10min"},
+                        {"GEOLRU_MAX_TTL", "2d"},
+                        {"GEOLRU_CLUSTER", "shop"},
+                        {"GEOLRU_REGION", " eu-west\r\n"},
+                        {"GEOLRU_NAME", "pod 1"},
+                        {"GEOLRU_LISTEN", ":7400"},
+                        {"GEOLRU_ADVERTISE", "pod:7401"},
+                        {"GEOLRU_SEEDS", "a:1, b:2 [::1]:3,\n"},
+                        {"GEOLRU_CONNECT_TIMEOUT", "1s"},
+                        {"GEOLRU_GOSSIP_INTERVAL", "2s"},
+                        {"GEOLRU_MAX_DRIFT", "3s"},
+                        {"GEOLRU_FETCH_TIMEOUT", "0"},
+                        {"GEOLRU_EVICTION", "SIEVE"},
+                        {"GEOLRU_SECRETS", "one secret, another"},
+                        {"GEOLRU_TLS_CERTIFICATE", "/c"},
+                        {"GEOLRU_TLS_KEY", "/k"},
+                        {"GEOLRU_TLS_CA", "/a"},
+                        {"GEOLRU_TLS_ALLOW", "Cache Node,b"},
+                        {"GEOLRU_INSECURE", "Yes"},
+                        {"GEOLRU_COPIES", "2"},
+                        {"GEOLRU_LOAD_WAIT", "4s"},
+                        {"GEOLRU_SECRET_FILE", "/s"}};
+  REQUIRE(variables.size() == option_table().size());
+  const Environment environment{variables};
+  const Options got = options_from_env({.seeds = {"default:1"}});
+  CHECK(got.capacity_bytes == std::size_t{256} << 20);
+  CHECK(got.capacity_entries == 10);
+  CHECK(got.copies == 2);
+  CHECK(std::vector{*got.ttl, got.max_ttl, got.connect_timeout, got.gossip_interval, got.max_drift,
+                    got.fetch_timeout,
+                    got.load_wait} == std::vector<std::chrono::milliseconds>{10min, 48h, 1s, 2s, 3s, 0s, 4s});
+  CHECK(Strings{got.cluster, got.region, got.name, got.listen, got.advertise} ==
+        Strings{"shop", "eu-west", "pod 1", ":7400", "pod:7401"});
+  CHECK(Strings{got.tls.certificate, got.tls.key, got.tls.ca, got.secret_file} ==
+        Strings{"/c", "/k", "/a", "/s"});
+  CHECK(got.seeds == Strings{"a:1", "b:2", "[::1]:3"});
+  CHECK(got.secrets == Strings{"one secret", "another"});
+  CHECK(got.tls.allow == Strings{"Cache Node", "b"});
+  CHECK(got.eviction == Eviction::sieve);
+  CHECK(got.insecure);
+}
+
+TEST_CASE("config: a blank variable keeps the default, and GEOLRU_SECRET is one secret as given", "[lib]") {
+  const Environment environment{
+      {{"GEOLRU_REGION", ""}, {"GEOLRU_TTL", " "}, {"GEOLRU_SECRET", a_secret + "\n"}}};
+  const Options got = options_from_env({.ttl = 1s, .region = "here", .secrets = {"for development"}});
+  CHECK(got.region == "here");
+  CHECK(got.ttl == 1s);
+  CHECK(got.secrets == Strings{a_secret + "\n"});
+  const Environment rotating{Texts{{"GEOLRU_SECRETS", "previous"}}};
+  CHECK(options_from_env().secrets == Strings{a_secret + "\n", "previous"});
+}
+
+TEST_CASE("config: an error names the variable or the option", "[lib]") {
+  const Environment environment{Texts{{"GEOLRU_MAX_TTL", "600"}}};
+  CHECK_THROWS_WITH(options_from_env(), ContainsSubstring("GEOLRU_MAX_TTL: \"600\""));
+  Options options;
+  set_option(options, "ttl", "10m");
+  CHECK_THROWS_WITH(set_option(options, "ttl", "soon"), ContainsSubstring("ttl: \"soon\""));
+  CHECK(options.ttl == 10min);
+  CHECK_THROWS_WITH(set_option(options, "insecure", "maybe"), ContainsSubstring("true or false"));
+  CHECK_THROWS_WITH(set_option(options, "capacity", "1"),
+                    ContainsSubstring("the options are capacity_bytes, "));
+}
+
+TEST_CASE("config: GEOLRU_SECRET is used only where a secret is missing", "[lib]") {
+  const auto secrets = [](const Options& options) { return prepare(options).loop.security.secrets; };
+  {
+    const Environment environment{Texts{{"GEOLRU_SECRET", a_secret}}};
+    CHECK(secrets({.listen = ":7400"}) == Strings{a_secret});
+    CHECK(secrets({.seeds = {"cache.internal:7400"}}) == Strings{a_secret});
+    CHECK(secrets({.listen = ":7400", .secrets = {"the program's own"}}) == Strings{"the program's own"});
+    CHECK(secrets({.listen = "127.0.0.1:7400"}).empty());
+    CHECK(secrets({.listen = ":7400", .insecure = true}).empty());
+    CHECK(secrets({.listen = ":7400", .secret_file = "/s"}).empty());
+  }
+  CHECK_THROWS_WITH(secrets({.listen = ":7400"}), ContainsSubstring("GEOLRU_SECRET"));
+  const Environment environment{Texts{{"GEOLRU_SECRET", "short"}}};
+  CHECK_THROWS_WITH(secrets({.listen = ":7400"}), ContainsSubstring("GEOLRU_SECRET holds one of 5 bytes"));
+}
+
+TEST_CASE("config: a secret file excludes the other credentials, and must be readable", "[lib]") {
+  CHECK_THROWS_WITH((Cache{{.secrets = {a_secret}, .secret_file = "/s"}}), ContainsSubstring("both set"));
+  CHECK_THROWS_WITH((Cache{{.tls = {"c", "k", "a", {}}, .secret_file = "/s"}}),
+                    ContainsSubstring("both set"));
+  CHECK_THROWS_WITH((Cache{{.listen = "127.0.0.1:0", .secret_file = "/nonexistent"}}),
+                    ContainsSubstring("Options::secret_file, \"/nonexistent\", cannot be read"));
+}
+
+TEST_CASE("config: addresses are trimmed, and one seed may be a list", "[lib]") {
+  const Setup setup =
+      prepare({.listen = " 127.0.0.1:1\n", .seeds = {"LOCALHOST:2, 127.0.0.1:3\r\n", "", "[::1]:4;"}});
+  CHECK(setup.loop.listen == "127.0.0.1:1");
+  CHECK(setup.loop.engine.seeds == Strings{"LOCALHOST:2", "127.0.0.1:3", "[::1]:4"});
+  CHECK_THROWS_WITH(prepare({.seeds = {"\n"}}), ContainsSubstring("Options::seeds holds \"\\x0a\""));
+}
+
+TEST_CASE("config: nodes warn of a region that differs from theirs only by case or spaces", "[lib]") {
+  std::atomic<int> similar{0}, others{0};
+  const auto log = [&](LogLevel level, std::string_view line) {
+    if (level != LogLevel::warning || line.find("only by case or spaces") == std::string_view::npos) return;
+    ++(line.find("\"eu-west\"") != line.npos && line.find("\"EU-West \"") != line.npos ? similar : others);
+  };
+  Cache first{{.region = "eu-west", .listen = "127.0.0.1:0", .log = log}};
+  const Strings seeds{" LOCALHOST:" + std::to_string(Inspector::loop(first).port()) + "\n"};
+  Cache elsewhere{{.region = "eu-west-2", .listen = "127.0.0.1:0", .seeds = seeds, .log = log}};
+  REQUIRE(test::eventually([&] { return first.members().size() == 2; }));
+  Cache mistyped{{.region = "EU-West ", .listen = "127.0.0.1:0", .seeds = seeds, .log = log}};
+  CHECK(test::eventually([&] { return similar == 2; }));
+  CHECK(others == 0);
+}
