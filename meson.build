@@ -3,7 +3,7 @@ project('geolru', 'cpp',
   license : 'MIT',
   meson_version : '>= 1.0.0',
   default_options : ['cpp_std=c++20', 'warning_level=3', 'buildtype=debugoptimized', 'default_library=both',
-    'b_pie=true'])
+    'b_pie=true', 'unity=on', 'unity_size=30'])
 
 cpp = meson.get_compiler('cpp')
 fs = import('fs')
@@ -11,10 +11,26 @@ fs = import('fs')
 # Hidden in every folder, also in those that end up inside the library: only GEOLRU_API is exported.
 add_project_arguments('-fvisibility=hidden', '-fvisibility-inlines-hidden', language : 'cpp')
 add_project_arguments(cpp.get_supported_arguments(
-  '-Wcast-align', '-Wconversion', '-Wnon-virtual-dtor', '-Woverloaded-virtual', '-Wshadow', '-Wthread-safety', '-Wundef',
+  '-Wcast-align', '-Wconversion', '-Wnon-virtual-dtor', '-Woverloaded-virtual', '-Wthread-safety', '-Wundef',
   '-Wno-sign-conversion', '-Wno-missing-field-initializers',
   '-Wno-restrict',  # g++ 12 warns of std::string's own copies: https://gcc.gnu.org/PR105651
 ), language : 'cpp')
+
+# Most of a source's compile time goes into templates that all sources instantiate, so sources are compiled many as one.
+# Names in anonymous namespaces must therefore be unique within a target. A subproject's default options do not apply,
+# so the libraries repeat them.
+library_options = meson.is_subproject() ? ['unity=on', 'unity_size=30'] : []
+unity = get_option('unity') == 'on' or meson.is_subproject()
+if not unity
+  # In a unity build, this warning would report the names of one source in another.
+  add_project_arguments('-Wshadow', language : 'cpp')
+endif
+
+# Compiler arguments of tests and of programs that spend their time in the libraries. Optimizing CLI11, nlohmann/json and
+# Catch2 would take longer than all that these programs ever run in development.
+unoptimized = declare_dependency(compile_args : ['-O0', '-U_FORTIFY_SOURCE'])
+front_end = get_option('quick') ? unoptimized : declare_dependency()
+
 if get_option('optimization') == '3'
   # There g++ 12 takes moved variants for uninitialized.
   add_project_arguments(cpp.get_supported_arguments('-Wno-maybe-uninitialized'), language : 'cpp')

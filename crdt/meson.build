@@ -1,7 +1,3 @@
-# All sources are compiled as one, so that `Store::set` can have its calls inlined. Builds with tests compile each by
-# itself unless they ask otherwise: one source would hide what another forgets to include.
-as_one = get_option('tests').allowed() ? [] : ['unity=on', 'unity_size=1000']
-
 crdt_sources = files(
   'clock.cpp',
   'eviction/keepers.cpp',
@@ -31,9 +27,10 @@ crdt_sources = files(
   'units.cpp',
 )
 
+# `Store::set` has its calls inlined only as long as all sources fit into one unit of the unity build.
 crdt_lib = static_library('crdt', crdt_sources,
   dependencies : [xxhash_dep, threads_dep], include_directories : root_inc, implicit_include_directories : false,
-  pic : true, override_options : as_one)
+  pic : true, override_options : library_options)
 
 # The bottom layer: Cap'n Proto or libuv here is a layering error.
 crdt_dep = declare_dependency(link_with : crdt_lib, include_directories : root_inc, dependencies : threads_dep)

@@ -10,13 +10,13 @@ endif
 subdir('page')
 
 report_lib = static_library('report', 'report/print.cpp', 'report/run_page.cpp', link_with : pages_lib,
-  dependencies : [sim_dep, json_dep], include_directories : root_inc, implicit_include_directories : false)
+  dependencies : [sim_dep, json_dep, front_end], include_directories : root_inc, implicit_include_directories : false)
 report_dep = declare_dependency(link_with : report_lib, dependencies : [sim_dep, json_dep])
 
 # The recorded requests; in the source tree geolru-sim finds them in demo/data.
 data_dir = get_option('prefix') / get_option('datadir') / 'geolru'
 install_subdir('data', install_dir : data_dir, strip_directory : true)
-geolru_sim = executable('geolru-sim', 'sim_main.cpp', dependencies : [report_dep, cli_dep, threads_dep],
+geolru_sim = executable('geolru-sim', 'sim_main.cpp', dependencies : [report_dep, cli_dep, threads_dep, front_end],
   cpp_args : '-DGEOLRU_DEMO_DATA="' + data_dir + '"', implicit_include_directories : false, install : true)
 
 microhttpd_dep = dependency('libmicrohttpd', required : false)
@@ -37,5 +37,5 @@ node_sources = files(
 )
 
 geolru_node = executable('geolru-node', node_sources, node_page,
-  link_with : pages_lib, dependencies : [lib_dep, sim_dep, json_dep, cli_dep, threads_dep, microhttpd_dep], implicit_include_directories : false,
-  install : true)
+  link_with : pages_lib, dependencies : [lib_dep, sim_dep, json_dep, cli_dep, threads_dep, microhttpd_dep, front_end],
+  implicit_include_directories : false, install : true)

@@ -15,10 +15,9 @@ foreach harness : harnesses
     fuzzers += executable('fuzz_' + name, name + '_fuzz.cpp', dependencies : harness[1],
       include_directories : root_inc, implicit_include_directories : false, link_args : '-fsanitize=fuzzer')
   elif not for_threads
-    test('replay_' + name,
-      executable('replay_' + name, name + '_fuzz.cpp', 'replay_main.cpp', dependencies : harness[1],
-        include_directories : root_inc, implicit_include_directories : false),
-      args : fs.is_dir(corpus) ? [corpus] : [], env : test_env, timeout : 300)
+    replay = executable('replay_' + name, name + '_fuzz.cpp', 'replay_main.cpp', dependencies : [harness[1], unoptimized],
+      include_directories : root_inc, implicit_include_directories : false)
+    test('replay_' + name, replay, args : fs.is_dir(corpus) ? [corpus] : [], env : test_env, timeout : 300)
   endif
 endforeach
 if get_option('fuzz')

@@ -21,7 +21,7 @@ lib_sources = files(
 # Hidden names are reachable in this archive, so the tests link it and not the library itself.
 lib_internal = static_library('geolru_internal', lib_sources,
   dependencies : [crdt_dep, gossip_dep, threads_dep],
-  include_directories : [root_inc, lib_inc], implicit_include_directories : false)
+  include_directories : [root_inc, lib_inc], implicit_include_directories : false, override_options : library_options)
 lib_dep = declare_dependency(link_with : lib_internal, include_directories : [root_inc, lib_inc],
   dependencies : [crdt_dep, gossip_dep, threads_dep])
 

@@ -18,23 +18,28 @@ else
   if not catch.found()
     subdir_done()
   endif
-  catch_main = static_library('catch_main', 'catch_main.cpp', dependencies : catch)
+  catch_main = static_library('catch_main', 'catch_main.cpp', dependencies : [catch, unoptimized])
   catch_dep = declare_dependency(link_whole : catch_main, dependencies : catch)
 endif
 
-# In g++ 12 these two see ghosts in std::optional and std::vector once Catch2 has inlined everything.
-quiet = cpp.get_supported_arguments('-Wno-maybe-uninitialized', '-Wno-free-nonheap-object')
-flags = quiet + (sanitized ? ['-DGEOLRU_SANITIZED'] : [])
+flags = sanitized ? ['-DGEOLRU_SANITIZED'] : []
 
-# Clang 14 finds no begin() of ranges in what it precompiled.
-pch = cpp.get_id() == 'gcc' ? ['pch/catch.hpp'] : []
-
-# Most of the time a test takes to build goes into optimizing Catch2's macros, and twice that under a sanitizer.
-test_options = ['unity=off', 'optimization=' + (sanitized ? '0' : '1')]
+# Meson's own unity build would make the helpers of different test files collide. This tool gives each file a namespace.
+join_tests = find_program('../tools/join-tests')
+files_per_unit = 20
+# These sources are compiled by themselves. They define or specialize names of other namespaces, or reuse a name from a
+# header that other tests include.
+never_joined = [
+  'failing_allocations.cpp',
+  'failing_system_test.cpp',
+  'keeping_test.cpp',
+  'scenario_runner.cpp',
+  'typed_test.cpp',
+]
 
 # A library that uses the cache, for a process that loads and unloads it.
-plugin = shared_module('unload_plugin', 'lib/plugin.cpp', dependencies : lib_dep, include_directories : root_inc,
-  implicit_include_directories : false, link_depends : 'lib/plugin.map',
+plugin = shared_module('unload_plugin', 'lib/plugin.cpp', dependencies : [lib_dep, unoptimized],
+  include_directories : root_inc, implicit_include_directories : false, link_depends : 'lib/plugin.map',
   link_args : '-Wl,--version-script=' + meson.current_source_dir() / 'lib/plugin.map')
 plugin_dep = declare_dependency(compile_args : '-DGEOLRU_PLUGIN="' + plugin.full_path() + '"',
   dependencies : cpp.find_library('dl', required : false))
@@ -189,8 +194,23 @@ foreach suite : suites
   if for_threads and not suite[4]
     continue
   endif
-  program = executable('test_' + suite[0], suite[1], dependencies : [suite[2], catch_dep], include_directories : root_inc,
-    implicit_include_directories : false, cpp_args : flags, cpp_pch : pch, override_options : test_options)
+  sources = []
+  units = {}
+  joined = 0
+  foreach source : suite[1]
+    if not unity or fs.name(source) in never_joined
+      sources += source
+    else
+      unit = 'joined_@0@_@1@.cpp'.format(suite[0], joined / files_per_unit)
+      units += {unit : units.get(unit, []) + [source]}
+      joined += 1
+    endif
+  endforeach
+  foreach unit, parts : units
+    sources += custom_target(unit, input : parts, output : unit, command : [join_tests, '@OUTPUT@', '@INPUT@'])
+  endforeach
+  program = executable('test_' + suite[0], sources, dependencies : [suite[2], catch_dep, unoptimized],
+    include_directories : root_inc, implicit_include_directories : false, cpp_args : flags, override_options : 'unity=off')
   programs += {suite[0] : program}
   test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1200, depends : plugin,
     workdir : meson.project_build_root())

@@ -14,6 +14,6 @@ endif
 
 example_programs = []
 foreach name, needs : examples
-  example_programs += executable(name, name + '.cpp', dependencies : [geolru_dep, needs],
+  example_programs += executable(name, name + '.cpp', dependencies : [geolru_dep, needs, front_end],
     implicit_include_directories : false)
 endforeach

@@ -1,5 +1,4 @@
 transport_sources = files(
-  'congestion.cpp',
   'connection.cpp',
   'driver.cpp',
   'driver_outputs.cpp',
@@ -18,10 +17,14 @@ transport_sources = files(
   'tls_link.cpp',
 )
 
-# libuv and OpenSSL end here. libuv and Linux define the same structs of TCP, each in its own way: no unity build.
-transport_lib = static_library('transport', transport_sources,
-  dependencies : [engine_dep, openssl_dep, threads_dep, uv_dep], include_directories : root_inc,
+# libuv's and Linux's headers define the structs of TCP differently, so this source cannot join the unity build.
+congestion_lib = static_library('congestion', 'congestion.cpp', include_directories : root_inc,
   implicit_include_directories : false, pic : true, override_options : 'unity=off')
+
+# libuv and OpenSSL end here.
+transport_lib = static_library('transport', transport_sources, objects : congestion_lib.extract_objects('congestion.cpp'),
+  dependencies : [engine_dep, openssl_dep, threads_dep, uv_dep], include_directories : root_inc,
+  implicit_include_directories : false, pic : true, override_options : library_options)
 
 transport_dep = declare_dependency(link_with : transport_lib, include_directories : root_inc,
   dependencies : [engine_dep, threads_dep])
