@@ -146,6 +146,7 @@ void Connector::open_link(Now now, const Dialer::Due& due, const Address& place)
   link.doubtful = is_doubtful(now, due);
   link.opened_at = link.heard_at = link.framed_at = link.taken_at = now.steady;
   dialer_.dialled(due.target, id);
+  link.dialled_as = due.is_seed ? dialer_.seed_of(id) : due.target;
   outbox_.add(Dial{id, place});
 }
 

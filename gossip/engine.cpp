@@ -65,6 +65,10 @@ void Engine::connected(Now now, LinkId link) {
   state_->greet(now, *found);
 }
 
+void Engine::bound_to(LinkId link, Address local) {
+  if (Link* found = state_->links.find(link)) found->local = std::move(local);
+}
+
 void Engine::sends_by(LinkId link, std::string congestion) {
   if (Link* found = state_->links.find(link)) found->congestion = std::move(congestion);
 }

@@ -119,6 +119,8 @@ class Engine {
                 const std::string& problem);
   /// The connection of a Dial stands.
   void connected(Now now, LinkId link);
+  /// Reports the local address of a connection's socket. Called before the peer's greeting is received.
+  void bound_to(LinkId link, Address local);
   /// By which algorithm the system sends on a connection, for people who ask.
   void sends_by(LinkId link, std::string congestion);
   /// Somebody connected from `remote`. The id is this engine's; a full house hangs up at once. Of too many who have yet to

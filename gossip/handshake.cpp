@@ -82,6 +82,7 @@ void Engine::State::on_hello(Now now, Link& link, const Hello& hello) {
   }
   if (!link.dialled) greet(now, link);
   links.establish(link);
+  roster.note_answer(now, link);
   connector.note_answer(now, link);
   sender.recall_tails(link);
   if (settle_duplicate(now, link)) on_established(now, link);
@@ -123,7 +124,6 @@ void Engine::State::on_established(Now now, Link& link) {
     outbox.log(now, Severity::info, Topic::joined, link, "joined cluster ", Quoted{options.cluster}, " by ",
                name_of(link));
   }
-  roster.learn_own_host(now);
   // The peer's digest tells whether it needs to hear of the others, too.
   const Member* own = membership.find(self());
   if (own != nullptr && own->stamp != link.told_member)

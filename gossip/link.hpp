@@ -204,7 +204,9 @@ struct Link {
   // The peer: handshake.cpp, connector.cpp, roster.cpp. `peer` is valid once it has greeted, the rest from the beginning.
   Hello peer;
   Address remote;
-  Hlc told_member;                          // the stamp of this node's own register in the greeting
+  Address local;       // this end of the socket; empty if the driver has not reported it
+  Address dialled_as;  // the seed or member address that was dialled, which may be a name
+  Hlc told_member;     // the stamp of this node's own register in the greeting
   std::optional<SteadyMs> members_sent_at;  // all of them
   std::string congestion;                   // as the driver says
   Origin expected = Origin::none;           // whom a dial hopes to find

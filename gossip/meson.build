@@ -23,6 +23,7 @@ engine_sources = files(
   'origin_room.cpp',
   'origins.cpp',
   'outbox.cpp',
+  'own_host.cpp',
   'receiver.cpp',
   'replica.cpp',
   'rights_claimed.cpp',

@@ -21,6 +21,7 @@ constexpr std::size_t members_over_max = limits::members_max / 16;
 }  // namespace
 
 void Roster::on_members(Now now, const Link& link, const Members& members) {
+  bool has_peer_changed = false;
   for (const Member& member : members.members) {
     if (!store_.clock().admit(member.stamp, now.wall)) {
       ++stats_.refused_stamps;
@@ -30,11 +31,14 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
     const bool is_new = membership_.find(member.origin) == nullptr;
     if (!membership_.merge(member, store_.clock().now(now.wall))) continue;
     if (is_new && !member.left) warn_of_similar_region(now, member);
+    has_peer_changed = has_peer_changed || links_.with(member.origin) != nullptr;
     // A loopback address leads to the teller's machine from there, and to this one from here.
     if (!is_loopback(member.address) || is_loopback(link.remote)) learn_targets(now, member);
     // A new member tells its own neighbours and one node of each other region, which tells its own.
     if (members.are_news && !link.is_near) news_.insert(member.origin);
   }
+  // A peer's address tells whether the link to that peer passes through a balancer.
+  if (has_peer_changed) learn_own_host(now);
   // The rest goes with the next round of gossip: to find who goes costs a look at all, which a short message may not.
   if (membership_.size() > limits::members_max + members_over_max) bound_members(now);
 }
@@ -150,45 +154,32 @@ void Roster::tell_news(const Members& members, const std::function<bool(const Li
   }
 }
 
-/// The host under which this node is reached, where its owner left that to be found out: as peers see it. Those on other
-/// machines know better than those on this one; and those that this node dialled, which see it itself, better than those
-/// that dialled a balancer, perhaps. While any of the best sees it where it was, it stays: behind a translation of addresses
-/// they differ.
-void Roster::learn_own_host(Now now) {
-  if (std::exchange(met_afar_, met_afar_ || std::ranges::any_of(links_.established(),
-                                                                [](const auto& entry) {
-                                                                  return !is_loopback(entry.second->remote);
-                                                                })) != met_afar_ &&
-      is_loopback(options_.advertise))
-    write_self(now, false);
-  if (!options_.advertise.starts_with(':')) return;
-  const auto rank_of = [](const Link& link) {
-    return (is_loopback(link.peer.seen_as) ? 0 : 2) + (link.dialled ? 1 : 0);
-  };
-  std::map<std::string, std::size_t> views;
-  int best = -1;
-  for (const auto& [origin, link] : links_.established()) {
-    const auto seen = parse_host_port(link->peer.seen_as);
-    if (!seen || seen->host.empty() || rank_of(*link) < best) continue;
-    if (rank_of(*link) > best) views.clear();
-    best = rank_of(*link);
-    ++views[seen->host];
+void Roster::note_answer(Now now, const Link& link) {
+  if (!dialer_.seed_of(link.id).empty()) own_host_.on_seed_answered(link.remote);
+  if (!met_afar_ && !is_loopback(link.remote)) {
+    met_afar_ = true;
+    if (is_loopback(options_.advertise)) write_self(now, false);
   }
-  if (views.empty() || views.contains(own_host_)) return;
-  const auto most =
-      std::ranges::max_element(views, {}, &std::map<std::string, std::size_t>::value_type::second);
-  if (!own_host_.empty())
+  learn_own_host(now);
+}
+
+void Roster::learn_own_host(Now now) {
+  if (!options_.advertise.starts_with(':')) return;
+  const std::string before = own_host_.get();
+  if (!own_host_.review()) return;
+  if (!before.empty()) {
     outbox_.log(now, Severity::info, Topic::own_address, std::string_view{}, "this node is seen at ",
-                most->first, ", no longer at ", own_host_);
-  own_host_ = most->first;
-  write_self(now, false);
+                own_host_.get(), ", no longer at ", before);
+  }
+  const Member* own = membership_.find(store_.self());
+  write_self(now, own != nullptr && own->left);
 }
 
 std::string Roster::own_address() const {
   std::string address = options_.advertise;
   if (address.starts_with(':')) {
     const auto port = parse_host_port(address);
-    address = own_host_.empty() || !port ? std::string{} : to_address(own_host_, port->port);
+    address = own_host_.get().empty() || !port ? std::string{} : to_address(own_host_.get(), port->port);
   }
   return met_afar_ && is_loopback(address) ? std::string{} : address;
 }

@@ -13,6 +13,7 @@
 #include "gossip/links.hpp"
 #include "gossip/membership.hpp"
 #include "gossip/outbox.hpp"
+#include "gossip/own_host.hpp"
 
 namespace geolru::gossip {
 
@@ -29,7 +30,8 @@ class Roster {
         dialer_{dialer},
         clock_watch_{clock_watch},
         outbox_{outbox},
-        stats_{stats} {}
+        stats_{stats},
+        own_host_{links, membership} {}
 
   // -- This node -------------------------------------------------------------------------------------
 
@@ -41,8 +43,8 @@ class Roster {
   void review_self(Now now);
   /// The address that others are told to dial; empty: none, or it is not known as yet.
   [[nodiscard]] std::string own_address() const;
-  /// A peer has told at which host it sees this node.
-  void learn_own_host(Now now);
+  /// Called when a link is established. The peer's greeting says at which host it sees this node.
+  void note_answer(Now now, const Link& link);
   /// Tells all peers of a register that this node wrote.
   void announce(const Member& own);
 
@@ -61,6 +63,7 @@ class Roster {
  private:
   [[nodiscard]] bool is_taken_here(Now now, const Member& member);
   void warn_of_similar_region(Now now, const Member& member);
+  void learn_own_host(Now now);
   void bound_members(Now now);
   void tell_news(const Members& members, const std::function<bool(const Link&)>& wants);
   void learn_targets(Now now, const Member& member);
@@ -74,8 +77,8 @@ class Roster {
   const ClockWatch& clock_watch_;
   Outbox& outbox_;
   EngineStats& stats_;
+  OwnHost own_host_;
   WallMs began_{};         // this life
-  std::string own_host_;   // as peers see it
   bool met_afar_ = false;  // a peer that is not on this machine
   SteadyMs wrote_self_{};
   SteadyMs next_self_{};

@@ -40,6 +40,7 @@ class Wires {
   struct Node {
     std::size_t index = 0;
     std::string host;
+    std::string private_host;  ///< If set, the host of its sockets, which a NAT translates to `host`.
     Ms wall_offset{};
     std::unique_ptr<crdt::Store> store;
     std::unique_ptr<Engine> engine;
@@ -55,6 +56,7 @@ class Wires {
                                  [&](const Log& log) { return log.text.find(part) != std::string::npos; });
     }
     [[nodiscard]] std::string address() const { return host + ":7400"; }
+    [[nodiscard]] std::string socket_host() const { return private_host.empty() ? host : private_host; }
     [[nodiscard]] Origin origin() const { return store->self(); }
     [[nodiscard]] const EngineStats& stats() const { return engine->stats(); }
   };
@@ -82,6 +84,8 @@ class Wires {
   std::map<std::string, std::vector<Address>> names;
   bool silent = false;                              ///< Dials to addresses of nobody get no answer.
   std::map<Address, std::vector<Node*>> balancers;  ///< Addresses that lead to each of these in turn.
+  /// The source hosts of balancers that are proxies. Other balancers preserve the dialler's host.
+  std::map<Address, std::string> proxy_hosts;
 
   enum class Listens : std::uint8_t { no, yes };
 
@@ -293,9 +297,12 @@ class Wires {
       act(node, [&](Engine& engine, Now at) { engine.disconnected(at, dial.link, "unreachable"); });
       return;
     }
+    const std::string source = proxy_hosts.contains(dial.address) ? proxy_hosts[dial.address] : node.host;
     Wire& wire = wires_[next_wire_++];
     wire.ends[0] = {from, dial.link};
-    wire.ends[1] = {(*peer)->index, (*peer)->engine->accepted(now(**peer), node.host + ":50000")};
+    wire.ends[1] = {(*peer)->index, (*peer)->engine->accepted(now(**peer), source + ":50000")};
+    (*peer)->engine->bound_to(wire.ends[1].link, (*peer)->socket_host() + ":7400");
+    node.engine->bound_to(dial.link, node.socket_host() + ":50000");
     drain(**peer);
     act(node, [&](Engine& engine, Now at) { engine.connected(at, dial.link); });
   }
