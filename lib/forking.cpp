@@ -10,6 +10,7 @@
 #include "crdt/memory/arena.hpp"
 #include "crdt/memory/thread_number.hpp"
 #include "crdt/mutex.hpp"
+#include "gossip/transport/housekeeper.hpp"
 #include "gossip/transport/open_files.hpp"
 #include "lib/flights.hpp"
 
@@ -50,15 +51,18 @@ void Forking::before() NOT_CHECKED {
   mutex.lock();
   Flights::before_fork();
   gossip::transport::OpenFiles::before_fork();
+  gossip::transport::Chore::before_fork();
 }
 
 void Forking::after_in_parent() NOT_CHECKED {
+  gossip::transport::Chore::after_fork(false);
   gossip::transport::OpenFiles::after_fork(false);
   Flights::after_fork();
   mutex.unlock();
 }
 
 void Forking::after_in_child() NOT_CHECKED {
+  gossip::transport::Chore::after_fork(true);
   gossip::transport::OpenFiles::after_fork(true);
   crdt::Arena::after_fork_in_child();
   crdt::ThreadNumber::after_fork_in_child();

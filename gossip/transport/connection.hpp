@@ -95,6 +95,7 @@ class Connection {
 
   [[nodiscard]] LinkId link() const { return link_; }
   [[nodiscard]] const Address& remote() const { return remote_; }
+  [[nodiscard]] Address local() const { return local_address(file()); }
   [[nodiscard]] bool is_dialled() const { return is_dialled_; }
   [[nodiscard]] FrameReader& reader() { return reader_; }
 

@@ -232,6 +232,11 @@ void Driver::arm(SteadyMs now) {
       timer_.get(), [](uv_timer_t*) {}, static_cast<std::uint64_t>(wait.count()), 0);
 }
 
+bool Driver::is_leaving() {
+  const crdt::Lock lock{engine_mutex_};
+  return leave_by_.has_value();
+}
+
 bool Driver::is_done(SteadyMs now) {
   {
     const crdt::Lock lock{engine_mutex_};
@@ -280,15 +285,20 @@ void Driver::accept(FileDescriptor socket, const Address& remote) {
     input([&](Engine& engine, Now now) { link = engine.accepted(now, remote); });
     connection->start(link);
     connection->suit_distance();
-    input([&](Engine& engine, Now) { engine.sends_by(link, connection->congestion()); });
+    input([&](Engine& engine, Now) {
+      engine.bound_to(link, connection->local());
+      engine.sends_by(link, connection->congestion());
+    });
     connections_.insert_or_assign(link, std::move(connection));
   });
 }
 
 void Driver::connected(Connection& connection) {
   guarded([&] {
+    silent_closes_.forget(connection.remote());
     connection.suit_distance();
     input([&](Engine& engine, Now now) {
+      engine.bound_to(connection.link(), connection.local());
       engine.sends_by(connection.link(), connection.congestion());
       engine.connected(now, connection.link());
     });
@@ -339,6 +349,7 @@ void Driver::lost(Connection& connection, const char* reason) {
     connections_.erase(found);
     if (closing->hung_up()) return;
     note_unfinished(*closing, reason);
+    note_closed_by_peer(*closing);
     input([&](Engine& engine, Now now) { engine.disconnected(now, closing->link(), reason); });
   });
 }

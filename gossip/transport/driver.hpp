@@ -20,6 +20,7 @@
 #include "gossip/transport/loop.hpp"
 #include "gossip/transport/notice.hpp"
 #include "gossip/transport/resolver.hpp"
+#include "gossip/transport/silent_closes.hpp"
 #include "gossip/transport/tls_context.hpp"
 #include "gossip/transport/upkeep.hpp"
 #include "gossip/transport/waker.hpp"
@@ -56,8 +57,7 @@ class Driver final : private ConnectionOwner {
   }
   void end_claim(crdt::KeyHash hash) noexcept;
   void leave(Ms flush_for);
-  void finish_log(Ms patience) { log_thread_.finish(patience); }
-  void join_log() { log_thread_.join(); }
+  [[nodiscard]] LogThread& log() { return log_thread_; }
   [[nodiscard]] TlsStats tls_stats() const;
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
@@ -83,6 +83,7 @@ class Driver final : private ConnectionOwner {
     return {.steady = steady, .wall = clock_.at(steady)};
   }
   void arm(SteadyMs now);
+  [[nodiscard]] bool is_leaving();
   [[nodiscard]] bool is_done(SteadyMs now);
   void drop_all(const std::string& reason);
   void suit_distances(SteadyMs now);
@@ -119,6 +120,7 @@ class Driver final : private ConnectionOwner {
   void tell(std::vector<Log> lines);
   void tell_failure(const Connection& connection, const TlsProblem& problem);
   void note_unfinished(const Connection& connection, const char* reason);
+  void note_closed_by_peer(const Connection& connection);
   void check_listening(const std::string& listen, const FileDescriptor& socket) const;
 
   void accept(FileDescriptor socket, const Address& remote);
@@ -175,6 +177,7 @@ class Driver final : private ConnectionOwner {
   std::vector<LinkId> hung_up_;
   std::deque<LinkId> shaking_;  // a step of their handshake is due, in this order
   LogBook book_;                // of lines about peers that have not proven themselves
+  SilentCloses silent_closes_;
   std::vector<char> read_buffer_ = std::vector<char>(read_buffer_bytes);
   std::vector<std::byte> open_buffer_;  // empty: links are plain
   std::uint64_t turns_ = 0;

@@ -80,7 +80,7 @@ void Driver::perform(Claimed& claimed) { claim_notice_(claimed.hash, claimed.ans
 void Driver::hang_up(LinkId link, SteadyMs give_up_at) {
   const auto found = connections_.find(link);
   if (found == connections_.end() || found->second->hung_up()) return;
-  note_unfinished(*found->second, "no handshake in time");
+  if (!is_leaving()) note_unfinished(*found->second, "no handshake in time");
   found->second->hang_up(give_up_at);
   hung_up_.push_back(link);
 }

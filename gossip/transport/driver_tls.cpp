@@ -35,7 +35,7 @@ ByteLink Driver::make_bytes(TlsRole role, const Address& remote) {
 
 /// A name may lead to another machine than it says.
 void Driver::check_listening(const std::string& listen, const FileDescriptor& socket) const {
-  if (tls_ || may_be_plain_ || is_loopback(local_address(socket))) return;
+  if (tls_ || may_be_plain_ || is_loopback(local_address(socket.get()))) return;
   throw std::invalid_argument{"geolru: Options::listen is \"" + listen +
                               "\", which others can reach, and links would be plain; set Options::secrets or "
                               "Options::tls, or Options::insecure if that is meant"};
@@ -112,13 +112,24 @@ void Driver::failed(Connection& connection, const TlsProblem& problem) {
 void Driver::note_unfinished(const Connection& connection, const char* reason) {
   if (!connection.is_shaking()) return;
   if (connection.is_dialled() || connection.was_heard()) {
-    const std::string_view guess =
-        connection.was_heard() ? "" : "; perhaps it has neither secrets nor certificates";
     tell_failure(connection,
-                 {TlsFailure::unfinished, Words{"it was not finished: ", std::string_view{reason}, guess}});
+                 {TlsFailure::unfinished, Words{"it was not finished: ", std::string_view{reason}}});
   } else {
     count(TlsFailure::unfinished);
   }
+}
+
+/// Logs the likely cause if the peer keeps closing connections without answering the ClientHello.
+void Driver::note_closed_by_peer(const Connection& connection) {
+  if (!connection.is_dialled()) return;
+  const Address& remote = connection.remote();
+  if (!connection.is_shaking() || connection.was_heard()) return silent_closes_.forget(remote);
+  if (!silent_closes_.note(steady_now(), remote)) return;
+  warn(Topic::tls_failed, remote,
+       Words{remote,
+             " keeps closing connections without answering the TLS handshake; perhaps it has neither secrets "
+             "nor "
+             "certificates, or is a proxy with no node behind it"});
 }
 
 void Driver::tell_failure(const Connection& connection, const TlsProblem& problem) {

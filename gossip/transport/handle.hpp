@@ -25,6 +25,7 @@ class UvLoop {
   UvLoop() {
     const OpenFiles::Change change;
     OpenFiles::fill_standard_streams();
+    OpenFiles::require_free(descriptors_to_start);
     std::vector<int> before;
     OpenFiles::for_each_io_uring([&](int fd) { before.push_back(fd); });
     const std::function note_if_new = [&](int fd) {
@@ -53,6 +54,10 @@ class UvLoop {
   [[nodiscard]] uv_loop_t* get() { return &loop_; }
 
  private:
+  /// The first uv_loop_init of a process aborts if it cannot open its global signal pipe. By then it has opened the epoll
+  /// instance and up to two io_uring instances.
+  static constexpr std::size_t descriptors_to_start = 5;
+
   /// The descriptors of the loop itself. libuv has no function that tells, but keeps its structs as they are.
   [[nodiscard]] std::array<int, 7> files() const {
     return {loop_.backend_fd,

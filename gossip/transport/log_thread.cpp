@@ -9,10 +9,16 @@
 
 namespace geolru::gossip::transport {
 
-LogThread::LogThread(Function log) : log_{std::move(log)} {
-  if (!log_) return;
+LogThread::LogThread(Function log, Lifetime lifetime) : log_{std::move(log)}, lifetime_{lifetime} {
+  const crdt::Lock lock{mutex_};
+  if (log_ && lifetime_ == Lifetime::permanent) start();
+}
+
+void LogThread::start() {
+  if (thread_.joinable()) thread_.join();  // The previous thread has left run().
   const SignalsBlocked blocked;
   thread_ = std::thread{[this] { run(); }};
+  is_running_ = true;
 }
 
 void LogThread::tell(Log&& line) noexcept {
@@ -24,8 +30,9 @@ void LogThread::tell(Log&& line) noexcept {
     return;
   }
   try {
+    if (!is_running_) start();
     lines_.push_back(std::move(line));
-  } catch (...) {  // out of memory
+  } catch (...) {  // out of memory or threads
     ++lost_;
     return;
   }
@@ -37,18 +44,33 @@ void LogThread::finish(Ms patience) {
   finishing_ = true;
   changed_.notify_all();
   if (!thread_.joinable() || std::this_thread::get_id() == thread_.get_id()) return;
-  if (!lock.wait_for(changed_, patience, [this]() REQUIRES(mutex_) { return finished_; })) lines_.clear();
+  if (!lock.wait_for(changed_, patience, [this]() REQUIRES(mutex_) { return !is_running_; })) lines_.clear();
 }
 
 void LogThread::join() {
   finish(patience_max);
-  if (thread_.joinable()) thread_.join();
+  std::thread last;
+  {
+    const crdt::Lock lock{mutex_};
+    last = std::move(thread_);
+  }
+  if (last.joinable()) last.join();
+}
+
+void LogThread::join_if_idle() {
+  std::thread idle;
+  {
+    const crdt::Lock lock{mutex_};
+    if (!is_running_) idle = std::move(thread_);
+  }
+  if (idle.joinable()) idle.join();
 }
 
 void LogThread::run() {
   crdt::WaitableLock lock{mutex_};
   for (;;) {
-    lock.wait(changed_, [this]() REQUIRES(mutex_) { return finishing_ || !lines_.empty(); });
+    if (lifetime_ == Lifetime::permanent)
+      lock.wait(changed_, [this]() REQUIRES(mutex_) { return finishing_ || !lines_.empty(); });
     if (lines_.empty()) break;
     const Log line = std::move(lines_.front());
     lines_.pop_front();
@@ -66,7 +88,7 @@ void LogThread::run() {
     if (::getpid() != process) return;
     lock.lock();
   }
-  finished_ = true;
+  is_running_ = false;
   changed_.notify_all();
 }
 

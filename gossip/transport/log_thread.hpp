@@ -17,8 +17,13 @@ class LogThread {
  public:
   using Function = std::function<void(Severity, std::string_view)>;
 
-  /// Starts the thread, unless `log` is empty. Throws std::system_error.
-  explicit LogThread(Function log);
+  enum class Lifetime : std::uint8_t {
+    permanent,   ///< The thread runs from construction on.
+    while_busy,  ///< A thread is started when a line arrives, and ends when no line is left.
+  };
+
+  /// There is no thread if `log` is empty. Throws std::system_error.
+  explicit LogThread(Function log, Lifetime lifetime = Lifetime::permanent);
   /// Joins.
   ~LogThread() { join(); }
   LogThread(const LogThread&) = delete;
@@ -32,8 +37,11 @@ class LogThread {
   void finish(Ms patience);
   /// The same, for at most a second; then waits until the log returns, if it is being called. Not from the log itself.
   void join();
+  /// Frees the stack of a thread that has ended for lack of lines.
+  void join_if_idle();
 
  private:
+  void start() REQUIRES(mutex_);
   void run();
   template <typename Call>
   static void call(Call tell) noexcept;
@@ -41,15 +49,15 @@ class LogThread {
   static constexpr Ms patience_max{1'000};
 
   const Function log_;
+  const Lifetime lifetime_;
 
   crdt::Mutex mutex_;
   std::condition_variable changed_;
   std::deque<Log> lines_ GUARDED_BY(mutex_);  // Invariant: log_lines_max at most.
   std::uint64_t lost_ GUARDED_BY(mutex_) = 0;
   bool finishing_ GUARDED_BY(mutex_) = false;
-  bool finished_ GUARDED_BY(mutex_) = false;
-
-  std::thread thread_;
+  bool is_running_ GUARDED_BY(mutex_) = false;
+  std::thread thread_ GUARDED_BY(mutex_);
 };
 
 }  // namespace geolru::gossip::transport

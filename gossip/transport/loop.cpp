@@ -1,22 +1,32 @@
 #include "gossip/transport/loop.hpp"
 
+#include <optional>
 #include <thread>
 #include <utility>
 
 #include "crdt/mutex.hpp"
 #include "gossip/transport/driver.hpp"
+#include "gossip/transport/local_driver.hpp"
 #include "gossip/transport/signals.hpp"
 
 namespace geolru::gossip {
 
+/// Has exactly one of the two drivers.
 struct Loop::State {
-  State(LoopOptions options, crdt::Store& store, NodeClock& clock)
-      : driver{std::move(options), store, clock} {
+  State(LoopOptions options, crdt::Store& store, NodeClock& clock) {
+    if (!store.options().replicated) {
+      local.emplace(std::move(options), store, clock);
+      return;
+    }
+    driver.emplace(std::move(options), store, clock);
     const transport::SignalsBlocked blocked;
-    thread = std::thread{[this] { driver.run(); }};
+    thread = std::thread{[this] { driver->run(); }};
   }
 
-  transport::Driver driver;
+  transport::LogThread& log() { return driver ? driver->log() : local->log(); }
+
+  std::optional<transport::Driver> driver;
+  std::optional<transport::LocalDriver> local;
   crdt::Mutex close_mutex;
   std::thread thread GUARDED_BY(close_mutex);  // joined once
 };
@@ -26,45 +36,58 @@ Loop::Loop(LoopOptions options, crdt::Store& store, NodeClock& clock)
 
 Loop::~Loop() {
   close(Ms{1'000});
-  state_->driver.join_log();  // first of all, since the log may use what is about to go
+  state_->log().join();  // first of all, since the log may use what is about to go
 }
 
-void Loop::wake() { state_->driver.wake(); }
+void Loop::wake() {
+  if (state_->driver) state_->driver->wake();
+}
 
-void Loop::ask(const std::function<void(Engine&, Now)>& question) { state_->driver.ask(question); }
+void Loop::ask(const std::function<void(Engine&, Now)>& question) {
+  state_->driver ? state_->driver->ask(question) : state_->local->ask(question);
+}
 
-void Loop::on_progress(std::function<void()> notice) { state_->driver.on_progress(std::move(notice)); }
+void Loop::on_progress(std::function<void()> notice) {
+  if (state_->driver) state_->driver->on_progress(std::move(notice));
+}
 
-bool Loop::is_alone() const { return state_->driver.is_alone(); }
+bool Loop::is_alone() const { return !state_->driver || state_->driver->is_alone(); }
 
-void Loop::expedite() { state_->driver.expedite(); }
+void Loop::expedite() {
+  if (state_->driver) state_->driver->expedite();
+}
 
-std::size_t Loop::fetch(std::span<const crdt::KeyHash> hashes) { return state_->driver.fetch(hashes); }
+std::size_t Loop::fetch(std::span<const crdt::KeyHash> hashes) {
+  return state_->driver ? state_->driver->fetch(hashes) : 0;
+}
 
 void Loop::claim(crdt::KeyHash hash) {
   ask([hash](Engine& engine, Now now) { engine.claim(now, hash); });
 }
 
-void Loop::end_claim(crdt::KeyHash hash) noexcept { state_->driver.end_claim(hash); }
+void Loop::end_claim(crdt::KeyHash hash) noexcept {
+  if (state_->driver) state_->driver->end_claim(hash);
+}
 
 void Loop::on_claimed(std::function<void(crdt::KeyHash, Claimed::Answer)> notice) {
-  state_->driver.on_claimed(std::move(notice));
+  if (state_->driver) state_->driver->on_claimed(std::move(notice));
 }
 
 void Loop::on_fetch_ended(std::function<void(crdt::KeyHash, bool)> notice) {
-  state_->driver.on_fetch_ended(std::move(notice));
+  if (state_->driver) state_->driver->on_fetch_ended(std::move(notice));
 }
 
 void Loop::close(Ms flush_for) {
-  state_->driver.leave(flush_for);
+  if (state_->driver) state_->driver->leave(flush_for);
   const crdt::Lock lock{state_->close_mutex};
+  if (state_->local) state_->local->close();
   if (state_->thread.joinable()) state_->thread.join();
 }
 
-void Loop::finish_log(Ms patience) { state_->driver.finish_log(patience); }
+void Loop::finish_log(Ms patience) { state_->log().finish(patience); }
 
-TlsStats Loop::tls_stats() const { return state_->driver.tls_stats(); }
+TlsStats Loop::tls_stats() const { return state_->driver ? state_->driver->tls_stats() : TlsStats{}; }
 
-int Loop::port() const { return state_->driver.port(); }
+int Loop::port() const { return state_->driver ? state_->driver->port() : 0; }
 
 }  // namespace geolru::gossip

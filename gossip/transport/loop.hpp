@@ -1,4 +1,5 @@
 // gossip/transport/loop.hpp – runs one engine over TCP: a libuv loop on one background thread.
+// The engine of a store that is not replicated needs neither, and runs on a thread that all such engines share.
 // Thread-safe. The engine is serialised by a mutex here; `ask` is how other threads reach it.
 #pragma once
 

@@ -2,14 +2,18 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <bitset>
+#include <cerrno>
 #include <cstdlib>
 #include <memory>
 #include <string_view>
+#include <system_error>
+#include <vector>
 
 #include "crdt/mutex.hpp"
 
@@ -58,6 +62,24 @@ void OpenFiles::fill_standard_streams() {
     fd = ::open("/dev/null", O_RDWR);  // the lowest number that is free
   } while (fd >= 0 && fd <= STDERR_FILENO);
   if (fd >= 0) ::close(fd);
+}
+
+void OpenFiles::require_free(std::size_t count) {
+  std::vector<int> probes;
+  probes.reserve(count);
+  int error = 0;
+  while (probes.size() < count && error == 0) {
+    const int fd = ::eventfd(0, EFD_CLOEXEC);
+    if (fd >= 0) {
+      probes.push_back(fd);
+    } else {
+      error = errno;
+    }
+  }
+  for (const int fd : probes) ::close(fd);
+  if (error == 0) return;
+  throw std::system_error{error, std::generic_category(),
+                          "geolru: a cache with peers cannot open its file descriptors; raise `ulimit -n`"};
 }
 
 /// Not by std::filesystem: its directory iterator ends the process where an allocation fails.

@@ -31,6 +31,9 @@ class OpenFiles {
   /// libuv and others take for the stream.
   static void fill_standard_streams();
 
+  /// Throws std::system_error unless the process can open `count` more descriptors at this moment.
+  static void require_free(std::size_t count);
+
   /// Calls `visit(descriptor)` for each io_uring instance of the process. Throws only if `visit` does.
   static void for_each_io_uring(const std::function<void(int)>& visit);
 

@@ -140,15 +140,15 @@ FileDescriptor listen_at(const std::string& where) {
   throw std::system_error(error, std::generic_category(), "listen " + where + why);
 }
 
-Address local_address(const FileDescriptor& socket) {
+Address local_address(int socket) {
   SocketAddress local;
   local.size = sizeof local.storage;
-  if (::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&local.storage), &local.size) != 0) return {};
+  if (::getsockname(socket, reinterpret_cast<sockaddr*>(&local.storage), &local.size) != 0) return {};
   return to_address(local);
 }
 
 std::uint16_t local_port(const FileDescriptor& socket) {
-  const auto parsed = parse_host_port(local_address(socket));
+  const auto parsed = parse_host_port(local_address(socket.get()));
   return parsed ? parsed->port : std::uint16_t{0};
 }
 

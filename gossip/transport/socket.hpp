@@ -56,7 +56,7 @@ struct Lookup {
 [[nodiscard]] FileDescriptor listen_at(const std::string& where);
 
 /// The address that a socket is bound to; empty if it is unknown.
-[[nodiscard]] Address local_address(const FileDescriptor& socket);
+[[nodiscard]] Address local_address(int socket);
 /// The port of that.
 [[nodiscard]] std::uint16_t local_port(const FileDescriptor& socket);
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "gossip/transport/bounds.hpp"
+#include "gossip/transport/socket.hpp"
 #include "gossip/transport/tls_context.hpp"
 #include "gossip/transport/tls_link.hpp"
 #include "tests/gossip/transport_nodes.hpp"
@@ -190,6 +191,25 @@ TEST_CASE("tls: no secret against a secret does not link, whoever dials", "[tls]
   CHECK(eventually([&] { return dials.loop.tls_stats().tls_unfinished > 0; }));
   CHECK(eventually([&] { return listens.stats().rejected_frames > 0; }));
   for (Node* node : {&proven, &plain, &listens, &dials}) CHECK(node->stats().links_opened == 0);
+}
+
+TEST_CASE("tls: a peer is suspected of having no secret only if it keeps closing in silence", "[tls]") {
+  const std::string guess = "perhaps it has neither secrets nor certificates";
+  Node plain{settings({})};
+  Node dials_plain{settings({red}, {plain.at()})};
+  // The kernel completes connections to this socket, but nobody answers them, as across a cut.
+  const auto mute = transport::listen_at("127.0.0.1:0");
+  Node dials_mute{settings({red}, {transport::local_address(mute.get())})};
+  auto crashing = transport::listen_at("127.0.0.1:0");
+  Node dials_crashing{settings({red}, {transport::local_address(crashing.get())})};
+  CHECK(eventually([&] { return static_cast<bool>(transport::accept_one(crashing).socket); }));
+  crashing = {};
+
+  CHECK(eventually([&] { return dials_plain.lines.with(guess) > 0; }, 30s));
+  for (Node* node : {&dials_mute, &dials_crashing}) {
+    CHECK(eventually([&] { return node->lines.with("it was not finished") > 0; }));
+    CHECK(node->lines.with(guess) == 0);
+  }
 }
 
 TEST_CASE("tls: a secret is changed node by node without an outage", "[tls]") {

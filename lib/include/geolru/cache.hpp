@@ -222,7 +222,7 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
-  /// Leaves the cluster: sends pending writes, for at most a second, and ends the background thread. The cache then goes on
+  /// Leaves the cluster: sends pending writes, for at most a second, and ends the background work. The cache then goes on
   /// as a local one with all its entries. Calls of `wait` that are under way return false. Waits up to another second until
   /// `Options::log` has received the pending lines, unless it is called from there, and drops the rest. Idempotent.
   /// Never throws: without memory for its goodbye, the node leaves as if it had crashed.

@@ -1,0 +1,62 @@
+#include "gossip/transport/local_driver.hpp"
+
+#include <algorithm>
+#include <new>
+#include <utility>
+#include <variant>
+
+#include "gossip/transport/tls_context.hpp"
+
+namespace geolru::gossip::transport {
+
+LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clock)
+    : log_{std::move(options.log), LogThread::Lifetime::while_busy},
+      clock_{clock},
+      engine_{options.engine, store, clocks()},
+      upkeep_{store} {
+  // No link will use the files, but a wrong path is reported here as on any other node.
+  if (!options.security.is_plain()) static_cast<void>(TlsContext{options.security, options.engine.cluster});
+  chore_.emplace([this](SteadyMs period_start) { return turn(period_start); });
+}
+
+Now LocalDriver::clocks() const {
+  const SteadyMs steady = steady_now();
+  return {.steady = steady, .wall = clock_.at(steady)};
+}
+
+void LocalDriver::ask(const std::function<void(Engine&, Now)>& question) {
+  const crdt::Lock lock{engine_mutex_};
+  question(engine_, clocks());
+  forward_log();
+}
+
+void LocalDriver::close() {
+  chore_.reset();
+  clock_.end_reviews();
+  const crdt::Lock lock{engine_mutex_};
+  forward_log();
+}
+
+/// Without peers, the engine's only outputs are log lines.
+void LocalDriver::forward_log() {
+  while (std::optional<Output> output = engine_.poll()) {
+    if (Log* line = std::get_if<Log>(&*output)) log_.tell(std::move(*line));
+  }
+}
+
+SteadyMs LocalDriver::turn(SteadyMs period_start) noexcept {
+  try {
+    const Now now = clocks();
+    static_cast<void>(clock_.review(now.steady, PeerMedian{}));  // Corrects the coarse clock after a suspend.
+    upkeep_.run({.steady = period_start, .wall = now.wall});
+    log_.join_if_idle();
+    const crdt::Lock lock{engine_mutex_};
+    if (now.steady >= engine_.deadline()) engine_.wake(clocks());
+    forward_log();
+    return std::min(upkeep_.due(), engine_.deadline());
+  } catch (const std::bad_alloc&) {
+    return period_start + sweep_period;
+  }
+}
+
+}  // namespace geolru::gossip::transport

@@ -1,0 +1,38 @@
+// gossip/transport/silent_closes.hpp – recognises a peer that does not speak TLS. Loop-bound.
+//
+// Such a peer closes every connection without answering the ClientHello. So does a node that is leaving or has just
+// crashed, but only for a moment.
+#pragma once
+
+#include <map>
+
+#include "crdt/limits.hpp"
+#include "gossip/engine.hpp"
+
+namespace geolru::gossip::transport {
+
+class SilentCloses {
+ public:
+  /// Called when `remote` closed a dialled connection before sending a byte. Returns true if it has done nothing else
+  /// for a while.
+  [[nodiscard]] bool note(SteadyMs now, const Address& remote) {
+    if (runs_.size() >= crdt::limits::links_max && !runs_.contains(remote)) runs_.erase(runs_.begin());
+    Run& run = runs_.try_emplace(remote, Run{.since = now}).first->second;
+    return ++run.closes >= closes_min && now - run.since >= duration_min;
+  }
+
+  /// Called for every other outcome of dialling `remote`.
+  void forget(const Address& remote) { runs_.erase(remote); }
+
+ private:
+  static constexpr std::size_t closes_min = 3;
+  static constexpr Ms duration_min{2'000};  // Longer than a node takes to leave.
+
+  struct Run {
+    SteadyMs since;
+    std::size_t closes = 0;
+  };
+  std::map<Address, Run> runs_;
+};
+
+}  // namespace geolru::gossip::transport
