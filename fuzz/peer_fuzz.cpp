@@ -158,11 +158,15 @@ class Siege {
   }
   Claim claim() {
     Claim claim{.hash = victim_.store->hash("k" + std::to_string(input_.next() & 7)),
-                .kind = static_cast<Claim::Kind>(input_.next() % 6),
+                .kind = static_cast<Claim::Kind>(input_.next() % 7),
                 .above = {hlc(), origin()},
                 .or_same = input_.flag(),
                 .is_held = input_.flag(),
-                .is_passed_on = input_.flag()};
+                .is_passed_on = input_.flag(),
+                .ticket = input_.next() & 3u,
+                .round_ticket = input_.next() & 3u,
+                .lease = input_.next() & 3u,
+                .result = {.kind = static_cast<LoadResult::Kind>(input_.next() % 5)}};
     for (crdt::Outgoing& record : records()) {
       if (!record.block || !claim.records.empty()) continue;
       claim.hash = record.meta.hash;

@@ -172,9 +172,11 @@ void Engine::expedite(Now now) {
 
 void Engine::fetch(Now now, std::span<const crdt::KeyHash> hashes) { state_->fetcher.fetch(now, hashes); }
 
-void Engine::claim(Now now, crdt::KeyHash hash) { state_->rights.claim(now, hash); }
+void Engine::claim(Now now, crdt::KeyHash hash, ClaimId id) { state_->rights.claim(now, hash, id); }
 
-void Engine::end_claim(Now now, crdt::KeyHash hash) { state_->rights.end_claim(now, hash); }
+void Engine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result) {
+  state_->rights.end_claim(now, hash, id, result);
+}
 
 void Engine::leave(Now now) { state_->leave(now); }
 

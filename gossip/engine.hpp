@@ -69,14 +69,22 @@ struct FetchEnded {
   crdt::KeyHash hash;
   bool found;
 };  ///< The value that fetch() was to get is in the store; or it is not to be had, or not wanted any more.
+/// Identifies one call of claim(). The caller chooses it, and does not reuse it.
+enum class ClaimId : std::uint64_t {};
+/// The answer to one call of claim().
 struct Claimed {
-  crdt::KeyHash hash;
+  crdt::KeyHash hash{};
   enum class Answer : std::uint8_t {
-    granted,  ///< This node loads, for all of its region. Answer with end_claim().
-    found,    ///< Another has loaded, or held the value: it is here, or can be fetched.
-    alone,    ///< There is nobody to ask, or none answered in time: this node loads for itself.
-  } answer;
-};  ///< How claim() ended.
+    granted,  ///< The caller holds the lease and loads for the region. It must call end_claim().
+    found,    ///< A value is in the store, or can be fetched.
+    alone,    ///< The caller loads without a lease.
+    shared,   ///< The caller returns `value` without storing it. Its load began after the claim was made.
+  } answer = Answer::alone;
+  ClaimId id{};
+  crdt::BlockRef value = {};  ///< For Answer::shared. Null if the source has no value.
+  bool was_fetched =
+      false;  ///< The previous holder of the lease has just asked other nodes for the key in vain.
+};
 using Output = std::variant<Resolve, Dial, Send, Hangup, Log, FetchEnded, Claimed>;
 
 enum class Liveness : std::uint8_t { alive, suspect, unreachable, left };
@@ -161,11 +169,11 @@ class Engine {
   /// Readers miss the values of these stubs: asks the nearest peers for them, one after another. Every hash is
   /// answered by a FetchEnded, also one that is no stub.
   void fetch(Now now, std::span<const crdt::KeyHash> hashes);
-  /// This node wants to load a key: asks a keeper of it for the value or the right to. Answered by a Claimed within
-  /// `load_wait`.
-  void claim(Now now, crdt::KeyHash hash);
-  /// The load of who has the right is over, with its value in the store or without.
-  void end_claim(Now now, crdt::KeyHash hash);
+  /// Asks an owner of a key for its value or for the lease on loading it. A Claimed answers within `load_wait`.
+  void claim(Now now, crdt::KeyHash hash, ClaimId id);
+  /// Ends the lease of a claim and passes `result` to the claims that wait for it, or withdraws an unanswered claim. A loaded
+  /// value must have been offered to the store before. Does nothing for any other claim.
+  void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Leaves the cluster: streams what is left, says goodbye. `gone()` once every link has taken it all.
   void leave(Now now);
   [[nodiscard]] bool gone() const;

@@ -60,8 +60,8 @@ bool Fetcher::begin(Now now, crdt::KeyHash hash, Fetching::Reach reach) {
   return true;
 }
 
-/// The keepers of the own region by rank, and the member that kept the key before or will next; the node that wrote it;
-/// the nearest node of another region, which looks around there.
+/// Returns the peers to ask, in order: the key's owners in this region and their successor, the writer of the version, and
+/// the nearest node of another region, which asks the owners there.
 std::vector<LinkId> Fetcher::order_of_asking(crdt::KeyHash hash, crdt::Version version,
                                              Fetching::Reach reach) {
   const crdt::Keepers* const keepers = keeping_.keepers();
@@ -72,10 +72,9 @@ std::vector<LinkId> Fetcher::order_of_asking(crdt::KeyHash hash, crdt::Version v
     const bool may_ask = version != crdt::Version{} || link->peer.version >= protocol_version_of_keepers;
     if (may_ask) order.push_back(link->id);
   };
-  // One more than that, as this node may be among them.
-  for (const Origin origin : keepers->ranked(hash, keepers->copies() + 2)) {
+  for (const Link* owner : keeping_.owners_by_rank(hash)) {
     if (order.size() > keepers->copies()) break;
-    if (origin != store_.self()) add(links_.with(origin));
+    add(owner);
   }
   const Link* const writer = links_.with(version.origin);
   if (reach == Fetching::Reach::region) {
@@ -117,7 +116,7 @@ Link* Fetcher::next_to_ask(Now now, crdt::KeyHash hash, Fetching& fetching) {
     if (link == nullptr || link->unsent >= limits::link_window_bytes) continue;
     // Where keys are shared perhaps nobody else has the value: whoever is late is waited for.
     if (link->is_mute(now.steady, keeping_.keepers() ? timeout_ : patience_with(*link))) continue;
-    // The keeper that gave the right to load has no value.
+    // The owner that was asked for the lease would have offered the value if it had one.
     const bool gave_right = rights_.asked_last(hash) == link->id;
     if (link->peer_silent || gave_right || fetching.find(link->id) != fetching.asked.end()) continue;
     // The receiver rule would not let its value in.

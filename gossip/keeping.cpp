@@ -62,6 +62,19 @@ bool Keeping::has_room_for_loads(Origin member) const {
   return peer == members.end() || peer->origin != member || peer->weight > capacity_of(store_.options());
 }
 
+std::vector<const Link*> Keeping::owners_by_rank(crdt::KeyHash hash) const {
+  std::vector<const Link*> owners;
+  // Two more than the owners, so that one other successor remains if this node is among them.
+  for (const Origin origin : keepers_->ranked(hash, keepers_->copies() + 2)) {
+    if (origin == store_.self()) {
+      owners.push_back(nullptr);
+    } else if (const Link* link = links_.with(origin)) {
+      owners.push_back(link);
+    }
+  }
+  return owners;
+}
+
 void Keeping::review_room() {
   if (!keepers_) return;
   const crdt::StoreStats held = store_.stats();

@@ -26,6 +26,9 @@ class Keeping {
 
   /// Null: every node keeps every key.
   [[nodiscard]] const crdt::Keepers* keepers() const { return keepers_.get(); }
+  /// Returns the links to the owners of a key, best first, and to the members that owned it before or would own it next. A
+  /// null entry stands for this node. Members without a link are left out. Requires keepers().
+  [[nodiscard]] std::vector<const Link*> owners_by_rank(crdt::KeyHash hash) const;
   /// This node was, when it last looked.
   [[nodiscard]] bool is_full() const { return is_full_; }
 

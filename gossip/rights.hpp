@@ -1,11 +1,17 @@
-// gossip/rights.hpp – the right to load a key: one node of the region has it at a time, given by a keeper of the key, and the
-// others wait for its value. Serialised by the engine.
-// rights_claimed.cpp asks for the rights that this node wants, rights_given.cpp gives those of the keys that it keeps. This
-// node may be its own keeper, and then answers itself.
+// gossip/rights.hpp – leases on loading a key. The owner of a key grants the lease to one node of the region at a time, and
+// the other nodes wait for that node's result. Serialised by the engine.
+//
+// Waiting nodes are served in rounds. A round consists of the claims in the owner's queue at the moment it grants the lease.
+// The loader starts after all of them were made, so they may take its result even if that is not stored: "no value", or a
+// value that a write overtook. Later claims take only a stored value, and otherwise form the next round. A claim therefore
+// waits for at most two loads.
+//
+// rights_claimed.cpp requests leases for this node; rights_given.cpp grants the leases of the keys that this node owns. When
+// this node owns a key that it claims, the two halves call each other directly.
 #pragma once
 
 #include <algorithm>
-#include <deque>
+#include <list>
 #include <map>
 #include <vector>
 
@@ -22,23 +28,22 @@ class Rights {
   Rights(const EngineOptions& options, Replica& replica, const Links& links, const Keeping& keeping,
          const Transfers& transfers, Sender& sender, Outbox& outbox, Timers& timers, EngineStats& stats);
 
-  /// This node wants to load a key: answered by a Claimed.
-  void claim(Now now, crdt::KeyHash hash);
-  /// A load that was granted the right has ended, with its value in the store or without one.
-  void end_claim(Now now, crdt::KeyHash hash);
-  /// There is room now to tell a keeper that this node has given up a right.
-  void tell_owed_end(Now now, crdt::KeyHash hash, Link& keeper);
-  /// From now on this node loads for itself, as it leaves.
+  /// See Engine::claim and Engine::end_claim.
+  void claim(Now now, crdt::KeyHash hash, ClaimId id);
+  void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
+  /// Sends the end of a lease that was deferred because the send window was full.
+  void tell_owed_end(Now now, crdt::KeyHash hash, Link& owner);
+  /// Called when this node leaves. Later claims load without a lease.
   void stop_claiming() { claims_none_ = true; }
-  /// The keeper that was asked for the right to load a key, last; nobody: none was.
+  /// Returns the owner that was last asked for the lease of a key, or an id that no link has.
   [[nodiscard]] LinkId asked_last(crdt::KeyHash hash) const {
     const auto it = claiming_.find(hash);
-    return it == claiming_.end() ? nobody : it->second.keeper;
+    return it == claiming_.end() ? nobody : it->second.owner;
   }
 
-  /// A large value came, or is not to be had: whoever waits for it is given it now, or the right to load it.
+  /// Called when the transfer of a large value has ended, with or without the value. Ends a lease that waited for it.
   void end_transfer(crdt::KeyHash hash);
-  /// Empty, or the invariant that does not hold.
+  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     return std::max(claiming_.size(), rights_.size()) <= crdt::limits::claims_max
                ? std::string_view{}
@@ -50,72 +55,97 @@ class Rights {
   void forget(LinkId gone);
 
  private:
-  /// This node itself, where links stand for others.
+  /// Stand in for a link: this node itself, and no known node.
   static constexpr LinkId this_node{};
-  /// No node of which this one knows.
   static constexpr LinkId nobody{~std::uint64_t{0}};
+  static constexpr Ticket every_ticket = ~Ticket{0};
 
-  /// One key that this node wants to load.
+  /// The claims of this node on one key.
   struct Claiming {
     enum class Phase : std::uint8_t {
-      asks,     ///< The keeper has yet to answer.
-      waits,    ///< Another node holds the right.
-      holds,    ///< This node does, and loads.
-      forlorn,  ///< It does, and the keeper is gone: the next is to be told.
+      asks,     ///< The owner has not answered yet.
+      waits,    ///< Another node holds the lease.
+      holds,    ///< This node holds the lease.
+      forlorn,  ///< This node holds the lease, its grantor is lost, and the next owner has to be told.
+    };
+    struct Waiter {
+      ClaimId id{};
+      Ticket ticket = 0;
+      SteadyMs deadline{};  // Then the caller loads without the lease.
     };
 
     Phase phase = Phase::asks;
-    unsigned loads = 1;               // of this node, which share the right: a write here lets another begin
-    bool is_held = false;             // by another node, as a keeper said
-    std::vector<LinkId> order;        // the keepers by rank
-    std::size_t next = 0;             // in `order`; the keepers before it were asked or passed over
-    LinkId keeper = nobody;           // the one that was asked last
-    crdt::Version refused;            // the last that was given and is of no use here
-    bool may_be_vouched_for = false;  // It was passed on: a keeper that holds it may yet give it.
-    SteadyMs silent_at{};             // unless the keeper says something before
-    SteadyMs over_at{};               // then this node loads without the right; or has it no more
+    std::list<Waiter> waiters;  // Unanswered claims, oldest first. Empty only while the lease is held.
+    bool is_held = false;       // An owner has said that another node holds the lease.
+    std::vector<LinkId> order;  // The owners by rank.
+    std::size_t next = 0;       // Index into `order`. Earlier owners were asked or skipped.
+    LinkId owner = nobody;      // The owner that was asked last.
+    Ticket round_ticket = 0;    // Claims up to this ticket belong to any round that `owner` has running.
+    crdt::Version refused;      // The last version that was offered and could not be stored here.
+    bool may_be_vouched_for =
+        false;             // That version was only forwarded; an owner that holds it may offer it again.
+    SteadyMs silent_at{};  // The next owner is asked unless this one is heard from before.
+    // While this node holds the lease:
+    ClaimId holder{};
+    std::uint64_t lease = 0;  // The grantor's number for the lease; 0 if `owner` did not grant it.
+    SteadyMs lease_until{};
 
     [[nodiscard]] bool has_right() const { return phase == Phase::holds || phase == Phase::forlorn; }
+    /// Returns when review_claim() has something to do.
+    [[nodiscard]] SteadyMs due() const;
   };
 
-  /// The right to load one key that this node keeps.
+  /// The lease on one key that this node owns.
   struct Right {
+    /// A waiting node. One of protocol 5 has no tickets: it joins no round, and gets a stored value or the lease.
     struct Claimant {
-      LinkId who{};  // or this_node
+      LinkId who{};
       crdt::Version above;
       bool or_same = false;
-      bool is_held = false;  // by another, as a keeper said that is gone
+      bool is_held = false;     // A lost owner told the claimant that another node holds the lease.
+      Ticket ticket = 0;        // The newest claim of the node.
+      Ticket round_ticket = 0;  // Its newest claim in the current round; 0 if there is none.
     };
 
-    LinkId holder{};  // or this_node; nobody: it has yet to tell
+    LinkId holder{};          // `nobody` while the owner waits for the holder's message or for a large value.
+    std::uint64_t lease = 0;  // 0 if another owner granted the lease. Such a lease has no round.
     SteadyMs until{};
-    bool is_given_up = false;    // before that
-    std::deque<Claimant> queue;  // each waits once
-    SteadyMs next_word{};        // when the queue is told that it waits
+    bool is_given_up = false;   // The lease ends at the next review.
+    LoadResult result;          // Set when the holder ends the lease.
+    std::list<Claimant> queue;  // At most one entry for each node.
+    SteadyMs next_word{};       // When the waiting nodes are next told that this owner is alive.
 
     [[nodiscard]] auto find(LinkId who) { return std::ranges::find(queue, who, &Claimant::who); }
   };
 
   void ask_for_right(Now now, crdt::KeyHash hash, Claiming& claim);
   [[nodiscard]] Claim wish_for(Now now, crdt::KeyHash hash, const Claiming& claim);
-  void end_claiming(crdt::KeyHash hash, Claimed::Answer answer);
-  void take_answer(Now now, crdt::KeyHash hash, LinkId from, Claim::Kind kind);
-  void take_value(Now now, Link& link, const ReceivedClaim& claim);
+  void answer_waiters(Claiming& claim, Ticket up_to, Claimed answer);
+  void answer_and_prune(Claiming& claim, Ticket up_to, const Claimed& answer);
+  void drop_claiming(crdt::KeyHash hash);
+  void take_answer(Now now, LinkId from, const Claim& answer);
+  void take_grant(Now now, Claiming& claim, const Claim& grant);
+  void take_value(Now now, Link& link, const ReceivedClaim& given);
   [[nodiscard]] bool take_given(Now now, Link& link, const crdt::Incoming& record, bool is_passed_on);
-  void give_up_right(Now now, crdt::KeyHash hash, LinkId keeper);
-  void tell_end(Now now, crdt::KeyHash hash, Link& keeper);
+  void end_lease(Now now, crdt::KeyHash hash, Claiming& claim, const LoadResult& result);
+  void give_up_right(Now now, crdt::KeyHash hash, LinkId owner, std::uint64_t lease = 0,
+                     const LoadResult& result = {});
+  void tell_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t lease, const LoadResult& result);
   void tell_next_keeper(Now now, crdt::KeyHash hash, Claiming& claim);
   void review_claim(Now now, crdt::KeyHash hash);
 
-  void take_ask(Now now, crdt::KeyHash hash, const Right::Claimant& claimant);
+  void take_ask(Now now, crdt::KeyHash hash, Right::Claimant claimant);
   void take_holder(Now now, crdt::KeyHash hash, LinkId who);
-  void take_end(Now now, crdt::KeyHash hash, LinkId who);
-  void grant(Now now, crdt::KeyHash hash, Right& right, LinkId who);
+  void take_end(Now now, crdt::KeyHash hash, LinkId who, std::uint64_t lease, const LoadResult& result);
+  void grant(Now now, crdt::KeyHash hash, Right& right, const Right::Claimant& claimant);
   void pass_right(Now now, crdt::KeyHash hash);
-  void pass_on(Now now, const Link& from, const crdt::Incoming& record);
-  [[nodiscard]] bool give_value(Now now, crdt::KeyHash hash, const Right::Claimant& claimant);
-  void give_record(LinkId who, crdt::Outgoing record, bool is_passed_on);
-  void answer(Now now, crdt::KeyHash hash, LinkId who, Claim::Kind kind);
+  [[nodiscard]] bool serve(Now now, crdt::KeyHash hash, const Right::Claimant& claimant,
+                           const LoadResult& result);
+  void pass_on(Now now, const Link& from, const ReceivedClaim& end);
+  [[nodiscard]] std::optional<crdt::Outgoing> value_for(Now now, crdt::KeyHash hash,
+                                                        const Right::Claimant& claimant);
+  void give_value(Now now, const Right::Claimant& claimant, crdt::Outgoing record, bool is_passed_on);
+  void answer(Now now, LinkId who, Claim message);
 
   const Ms fetch_timeout_, load_wait_;
   Replica& replica_;
@@ -128,8 +158,11 @@ class Rights {
   Timers& timers_;
   EngineStats& stats_;
   bool claims_none_ = false;
-  std::map<crdt::KeyHash, Claiming> claiming_;  // Invariant: limits::claims_max at most.
-  std::map<crdt::KeyHash, Right> rights_;       // Invariant: limits::claims_max at most.
+  Ticket last_ticket_ = 0;
+  std::uint64_t last_lease_ = 0;
+  std::map<crdt::KeyHash, Claiming>
+      claiming_;  // Invariant: at most limits::claims_max, with as many waiters each.
+  std::map<crdt::KeyHash, Right> rights_;  // Invariant: at most limits::claims_max.
 };
 
 }  // namespace geolru::gossip

@@ -1,5 +1,5 @@
-// gossip/rights_claimed.cpp – before a key is loaded here, its first keeper in this region is asked for the value or the right to
-// load it. Serialised.
+// gossip/rights_claimed.cpp – before this node loads a key, it asks the key's first owner in the region for the value or for
+// the lease. Serialised.
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +7,25 @@
 
 namespace geolru::gossip {
 namespace limits = crdt::limits;
+
+namespace {
+
+/// Returns the answer for claims that were made before the load with this result began.
+Claimed answer_by_result(crdt::KeyHash hash, const LoadResult& result) {
+  switch (result.kind) {
+    case LoadResult::Kind::value:
+    case LoadResult::Kind::nothing:
+      return {.hash = hash, .answer = Claimed::Answer::shared, .value = result.value, .was_fetched = true};
+    case LoadResult::Kind::failed:
+    case LoadResult::Kind::withheld:
+      return {.hash = hash, .answer = Claimed::Answer::alone, .was_fetched = true};
+    case LoadResult::Kind::none:
+      break;
+  }
+  return {.hash = hash, .answer = Claimed::Answer::found};
+}
+
+}  // namespace
 
 Rights::Rights(const EngineOptions& options, Replica& replica, const Links& links, const Keeping& keeping,
                const Transfers& transfers, Sender& sender, Outbox& outbox, Timers& timers, EngineStats& stats)
@@ -22,43 +41,41 @@ Rights::Rights(const EngineOptions& options, Replica& replica, const Links& link
       timers_{timers},
       stats_{stats} {}
 
-void Rights::claim(Now now, crdt::KeyHash hash) {
+void Rights::claim(Now now, crdt::KeyHash hash, ClaimId id) {
   const auto begun = claiming_.find(hash);
-  if (begun != claiming_.end()) {
-    // Another load of this node's is under way: the right is this node's, until the last of them has ended.
-    if (begun->second.has_right()) outbox_.add(Claimed{hash, Claimed::Answer::granted});
-    ++begun->second.loads;
-    return;
-  }
-  const crdt::Keepers* const keepers = keeping_.keepers();
-  const bool shares = keepers && load_wait_ != Ms::zero() && fetch_timeout_ != Ms::zero();
-  if (!shares || replica_.is_withheld() || claims_none_ || claiming_.size() >= limits::claims_max) {
-    outbox_.add(Claimed{hash, Claimed::Answer::alone});
-    return;
-  }
+  const bool is_first = begun == claiming_.end();
+  const bool shares = keeping_.keepers() && load_wait_ != Ms::zero() && fetch_timeout_ != Ms::zero() &&
+                      !replica_.is_withheld() && !claims_none_;
+  // A claim on a key whose lease this node holds follows a write that overtook the holder's load. It does not wait for that
+  // load, and it does not prolong the lease.
+  const bool may_wait = is_first
+                            ? claiming_.size() < limits::claims_max
+                            : !begun->second.has_right() && begun->second.waiters.size() < limits::claims_max;
+  if (!shares || !may_wait)
+    return outbox_.add(Claimed{.hash = hash, .answer = Claimed::Answer::alone, .id = id});
+
   Claiming& claim = claiming_[hash];
-  claim.over_at = now.steady + load_wait_;
   try {
-    for (const Origin origin : keepers->ranked(hash, keepers->copies() + 2)) {
-      if (origin == store_.self()) {
-        claim.order.push_back(this_node);
-      } else if (const Link* link = links_.with(origin)) {
-        claim.order.push_back(link->id);
-      }
+    claim.waiters.push_back({.id = id, .ticket = ++last_ticket_, .deadline = now.steady + load_wait_});
+    if (is_first) {
+      for (const Link* link : keeping_.owners_by_rank(hash))
+        claim.order.push_back(link == nullptr ? this_node : link->id);
     }
     ask_for_right(now, hash, claim);
   } catch (...) {
-    // No load follows, so others would wait in vain.
-    claiming_.erase(hash);
-    if (const auto own = rights_.find(hash); own != rights_.end() && own->second.holder == this_node) {
-      own->second.is_given_up = true;
-      timers_.now(Timer::rights);
+    // No load follows, so other nodes must not wait for one.
+    if (is_first) {
+      claiming_.erase(hash);
+      if (const auto own = rights_.find(hash); own != rights_.end() && own->second.holder == this_node) {
+        own->second.is_given_up = true;
+        timers_.now(Timer::rights);
+      }
     }
     throw;
   }
 }
 
-/// Asks the next keeper. With none left the load needs no right: nobody else can be asked for it, either.
+/// Asks the current owner, or the next one that is responsive. If none is left, the waiters load without a lease.
 void Rights::ask_for_right(Now now, crdt::KeyHash hash, Claiming& claim) {
   claim.phase = Claiming::Phase::asks;
   for (; claim.next < claim.order.size(); ++claim.next) {
@@ -67,22 +84,31 @@ void Rights::ask_for_right(Now now, crdt::KeyHash hash, Claiming& claim) {
     if (who != this_node && (link == nullptr || link->unsent >= limits::link_window_bytes ||
                              link->is_mute(now.steady, fetch_timeout_)))
       continue;
-    const Claim wish = wish_for(now, hash, claim);
-    claim.keeper = who;
+    Claim wish = wish_for(now, hash, claim);
+    if (std::exchange(claim.owner, who) != who) {
+      wish.is_held = claim.is_held;
+      claim.round_ticket = 0;
+    }
+    if (link == nullptr || link->peer.version >= protocol_version_of_rounds) {
+      wish.ticket = claim.waiters.back().ticket;
+      wish.round_ticket = claim.round_ticket;
+    }
     claim.silent_at = now.steady + fetch_timeout_;
-    timers_.hasten(Timer::claims, std::min(claim.silent_at, claim.over_at));
-    if (link == nullptr) return take_ask(now, hash, {this_node, wish.above, wish.or_same, wish.is_held});
+    timers_.hasten(Timer::claims, claim.due());
+    if (link == nullptr)
+      return take_ask(now, hash, {this_node, wish.above, wish.or_same, wish.is_held, wish.ticket});
     if (!link->value_asked_at) link->value_asked_at = now.steady;
     return outbox_.send(*link, wish);
   }
-  end_claiming(hash, Claimed::Answer::alone);
+  answer_and_prune(claim, every_ticket, {.hash = hash, .answer = Claimed::Answer::alone});
 }
 
+/// Returns a request that names the newest version known here, so that the owner offers only a value that wins over it.
 Claim Rights::wish_for(Now now, crdt::KeyHash hash, const Claiming& claim) {
-  Claim wish{.hash = hash, .kind = Claim::Kind::ask, .is_held = claim.is_held};
+  Claim wish{.hash = hash, .kind = Claim::Kind::ask};
   if (const auto held = store_.peek(hash)) {
     wish.above = held->meta.version();
-    // A stub may get its very value back.
+    // A stub can take the value of its own version.
     wish.or_same = !held->block && store_.wanted(hash, now.wall).has_value();
   }
   if (const auto clear = store_.peek(crdt::clear_hash); clear && clear->meta.version() > wish.above) {
@@ -96,57 +122,93 @@ Claim Rights::wish_for(Now now, crdt::KeyHash hash, const Claiming& claim) {
   return wish;
 }
 
-void Rights::end_claiming(crdt::KeyHash hash, Claimed::Answer answer) {
-  claiming_.erase(hash);
-  if (claiming_.empty()) timers_.stop(Timer::claims);
-  outbox_.add(Claimed{hash, answer});
+/// Gives `answer` to the waiting claims up to a ticket.
+void Rights::answer_waiters(Claiming& claim, Ticket up_to, Claimed answer) {
+  for (; !claim.waiters.empty() && claim.waiters.front().ticket <= up_to; claim.waiters.pop_front()) {
+    answer.id = claim.waiters.front().id;
+    outbox_.add(answer);
+  }
 }
 
-/// A keeper answers. A value of this node's own keeping lies here already; one that travels apart can be fetched.
-void Rights::take_answer(Now now, crdt::KeyHash hash, LinkId from, Claim::Kind kind) {
+/// Like answer_waiters(), and destroys `claim` if no waiter is left.
+void Rights::answer_and_prune(Claiming& claim, Ticket up_to, const Claimed& answer) {
+  answer_waiters(claim, up_to, answer);
+  if (claim.waiters.empty()) drop_claiming(answer.hash);
+}
+
+void Rights::drop_claiming(crdt::KeyHash hash) {
+  claiming_.erase(hash);
+  if (claiming_.empty()) timers_.stop(Timer::claims);
+}
+
+/// Handles an owner's answer that carries no record.
+void Rights::take_answer(Now now, LinkId from, const Claim& answer) {
+  const crdt::KeyHash hash = answer.hash;
   const auto it = claiming_.find(hash);
-  const bool is_expected = it != claiming_.end() && it->second.keeper == from;
-  if (!is_expected || it->second.has_right()) {
-    // It was given up, or is held already: by another keeper's word.
-    if (kind == Claim::Kind::granted && !is_expected) give_up_right(now, hash, from);
+  if (it == claiming_.end() || it->second.owner != from) {
+    // This node no longer waits for that owner, so it returns the lease.
+    if (answer.kind == Claim::Kind::granted) give_up_right(now, hash, from);
     return;
   }
   Claiming& claim = it->second;
-  switch (kind) {
+  if (claim.has_right()) return;
+  switch (answer.kind) {
     case Claim::Kind::granted:
-      claim.phase = Claiming::Phase::holds;
-      claim.over_at = now.steady + load_wait_;
-      outbox_.add(Claimed{hash, Claimed::Answer::granted});
-      return;
+      return take_grant(now, claim, answer);
     case Claim::Kind::queued:
       if (!std::exchange(claim.is_held, true)) ++stats_.rights_waited;
       claim.phase = Claiming::Phase::waits;
-      // With the time that the next keeper waits for the holder's word, that is one `fetch_timeout`.
+      // Together with the time that the next owner waits for the holder's message, this makes one `fetch_timeout`.
       claim.silent_at = from == this_node ? SteadyMs::max() : now.steady + fetch_timeout_ * 3 / 4;
       return;
     case Claim::Kind::value:
-      return end_claiming(hash, Claimed::Answer::found);
+      // The value is in this node's store, or it is large and can be fetched.
+      return answer_and_prune(claim, every_ticket, {.hash = hash, .answer = Claimed::Answer::found});
+    case Claim::Kind::result:
+      return answer_and_prune(claim, answer.round_ticket, answer_by_result(hash, answer.result));
     default:
       return;
   }
 }
 
-/// A value that loses against what is known here is of no use: this node asks again, for something later.
-void Rights::take_value(Now now, Link& link, const ReceivedClaim& given) {
-  const crdt::Incoming& record = given.records.front();
-  const auto it = claiming_.find(given.hash);
-  if (it == claiming_.end() || it->second.keeper != link.id || it->second.has_right()) return;
-  if (take_given(now, link, record, given.is_passed_on))
-    return end_claiming(given.hash, Claimed::Answer::found);
-  it->second.refused = record.meta.version();
-  it->second.may_be_vouched_for = given.is_passed_on;
-  it->second.is_held = false;  // the load that gave it has ended
-  ask_for_right(now, given.hash, it->second);
+/// The oldest claim runs the loader. The other claims of this node wait for its result.
+void Rights::take_grant(Now now, Claiming& claim, const Claim& grant) {
+  const Claiming::Waiter first = claim.waiters.front();
+  // A grant for earlier claims may be of a lease that has ended. The owner answers the current request as well.
+  if (grant.ticket != 0 && grant.ticket < first.ticket) return;
+  answer_waiters(claim, first.ticket,
+                 {.hash = grant.hash,
+                  .answer = Claimed::Answer::granted,
+                  .was_fetched = grant.result.kind != LoadResult::Kind::none});
+  claim.phase = Claiming::Phase::holds;
+  claim.holder = first.id;
+  claim.lease = grant.lease;
+  claim.lease_until = now.steady + load_wait_;
 }
 
-/// Takes the value of a stub, or a later version than is known here. True if that is here now, or a later one.
+/// Handles an offered value. If it cannot be stored here, claims in the round of its load return it all the same, and the
+/// other claims ask for a later version.
+void Rights::take_value(Now now, Link& link, const ReceivedClaim& given) {
+  const crdt::KeyHash hash = given.hash;
+  const crdt::Incoming& record = given.records.front();
+  const auto it = claiming_.find(hash);
+  if (it == claiming_.end() || it->second.owner != link.id || it->second.has_right()) return;
+  Claiming& claim = it->second;
+  if (take_given(now, link, record, given.is_passed_on))
+    return answer_and_prune(claim, every_ticket, {.hash = hash, .answer = Claimed::Answer::found});
+  if (given.round_ticket != 0)
+    answer_waiters(claim, given.round_ticket, answer_by_result(hash, LoadResult::of(record.value)));
+  if (claim.waiters.empty()) return drop_claiming(hash);
+  claim.refused = record.meta.version();
+  claim.may_be_vouched_for = given.is_passed_on;
+  claim.round_ticket = std::max(claim.round_ticket, given.ticket);
+  claim.is_held = false;  // The load that produced the value has ended.
+  ask_for_right(now, hash, claim);
+}
+
+/// Merges an offered record. Returns true if this node now serves that version or a later one.
 bool Rights::take_given(Now now, Link& link, const crdt::Incoming& record, bool is_passed_on) {
-  // A keeper that passes a value on has not looked whether it was overwritten: this node has to know that by itself.
+  // An owner that only forwards a value has not checked whether it was overwritten, so its watermarks do not count.
   if (store_.wanted(record.meta.hash, now.wall) == record.meta.version()) {
     static_cast<void>(replica_.revive(now, link, record, {.is_missed = true, .is_late = is_passed_on}));
   } else {
@@ -156,56 +218,77 @@ bool Rights::take_given(Now now, Link& link, const crdt::Incoming& record, bool 
   return held && held->meta.version() >= record.meta.version() && store_.serves(*held, now.wall);
 }
 
-/// A right that the load had no more is another load's.
-void Rights::end_claim(Now now, crdt::KeyHash hash) {
+void Rights::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result) {
   const auto it = claiming_.find(hash);
-  if (it == claiming_.end() || !it->second.has_right() || --it->second.loads != 0) return;
-  const Claiming ended = claiming_.extract(it).mapped();
-  if (claiming_.empty()) timers_.stop(Timer::claims);
-  give_up_right(now, hash, ended.keeper);
+  if (it == claiming_.end()) return;
+  Claiming& claim = it->second;
+  if (claim.has_right() && claim.holder == id) return end_lease(now, hash, claim, result);
+  // The caller has stopped waiting, or its lease has expired.
+  std::erase_if(claim.waiters, [&](const Claiming::Waiter& each) { return each.id == id; });
+  if (!claim.has_right() && claim.waiters.empty()) end_lease(now, hash, claim, {});
 }
 
-/// At the keeper that gave it, and at this node itself, where others may have come to ask meanwhile.
-void Rights::give_up_right(Now now, crdt::KeyHash hash, LinkId keeper) {
-  if (Link* const link = links_.find(keeper)) tell_end(now, hash, *link);
-  take_end(now, hash, this_node);
+/// Ends the lease that this node holds or waits for, and destroys `claim`.
+void Rights::end_lease(Now now, crdt::KeyHash hash, Claiming& claim, const LoadResult& result) {
+  Claiming ended = std::move(claim);
+  drop_claiming(hash);
+  answer_waiters(ended, every_ticket, answer_by_result(hash, result));
+  give_up_right(now, hash, ended.owner, ended.lease, result);
 }
 
-void Rights::tell_owed_end(Now now, crdt::KeyHash hash, Link& keeper) {
-  // Another load of the key has begun meanwhile: the right goes on.
-  if (asked_last(hash) != keeper.id) tell_end(now, hash, keeper);
+/// Tells the owner, and also this node itself, where other nodes may have queued after they lost that owner.
+void Rights::give_up_right(Now now, crdt::KeyHash hash, LinkId owner, std::uint64_t lease,
+                           const LoadResult& result) {
+  if (Link* const link = links_.find(owner)) tell_end(now, hash, *link, lease, result);
+  take_end(now, hash, this_node, owner == this_node ? lease : 0, result);
 }
 
-/// The keeper is owed it while its link has no room.
-void Rights::tell_end(Now now, crdt::KeyHash hash, Link& keeper) {
-  if (!outbox_.has_room(keeper, Say::data)) {
-    auto& owed = keeper.owed.ended_loads;
+void Rights::tell_owed_end(Now now, crdt::KeyHash hash, Link& owner) {
+  // If this node has claimed the key again, the lease goes on. Otherwise the result is gone, as it was not kept.
+  if (asked_last(hash) != owner.id) tell_end(now, hash, owner, 0, {.kind = LoadResult::Kind::withheld});
+}
+
+/// Sends the end of a lease, or defers it while the send window is full.
+void Rights::tell_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t lease,
+                      const LoadResult& result) {
+  if (!outbox_.has_room(owner, Say::data)) {
+    auto& owed = owner.owed.ended_loads;
     const bool is_new = std::ranges::find(owed, hash) == owed.end();
     if (is_new && owed.size() < limits::claims_max) owed.push_back(hash);
     return;
   }
-  Claim word{.hash = hash, .kind = Claim::Kind::ends};
+  Claim end{.hash = hash, .kind = Claim::Kind::ends};
+  if (owner.peer.version >= protocol_version_of_rounds) {
+    end.lease = lease;
+    end.result = result.for_peers();
+  }
   auto held = replica_.show(hash);
   if (held && store_.serves(*held, now.wall)) {
     if (crdt::is_large(*held->block)) {
-      sender_.pump(now, keeper);  // By its register the keeper knows that the value is coming.
-    } else {
-      word.records.push_back(*std::move(held));
+      sender_.pump(now, owner);  // The record tells the owner that a large value is on its way.
+    } else if (end.result.is(*held->block) || end.result.kind == LoadResult::Kind::none ||
+               end.result.kind == LoadResult::Kind::withheld) {
+      // Any other record would take the place of the result that the round waits for.
+      end.result.value = {};
+      end.records.push_back(*std::move(held));
     }
   }
-  outbox_.send(keeper, word);
+  outbox_.send(owner, end);
+}
+
+SteadyMs Rights::Claiming::due() const {
+  const SteadyMs own = phase == Phase::holds ? lease_until : silent_at;
+  return waiters.empty() ? own : std::min(own, waiters.front().deadline);
 }
 
 void Rights::review_claimed(Now now) {
   std::vector<crdt::KeyHash> due;
   timers_.stop(Timer::claims);
   for (const auto& [hash, claim] : claiming_) {
-    const SteadyMs next =
-        claim.phase == Claiming::Phase::holds ? claim.over_at : std::min(claim.over_at, claim.silent_at);
-    if (next <= now.steady) {
+    if (claim.due() <= now.steady) {
       due.push_back(hash);
     } else {
-      timers_.hasten(Timer::claims, next);
+      timers_.hasten(Timer::claims, claim.due());
     }
   }
   for (const crdt::KeyHash hash : due) review_claim(now, hash);
@@ -215,42 +298,39 @@ void Rights::review_claim(Now now, crdt::KeyHash hash) {
   const auto it = claiming_.find(hash);
   if (it == claiming_.end()) return;
   Claiming& claim = it->second;
-  if (claim.has_right() && now.steady >= claim.over_at) {
-    // A keeper that was told of it later takes it to last longer.
-    const LinkId keeper = claim.keeper;
-    claiming_.erase(it);
-    give_up_right(now, hash, keeper);
-  } else if (claim.has_right()) {
-    tell_next_keeper(now, hash, claim);
-  } else if (now.steady >= claim.over_at) {
+  while (!claim.waiters.empty() && now.steady >= claim.waiters.front().deadline) {
     ++stats_.rights_timed_out;
-    give_up_right(now, hash, claim.keeper);
-    end_claiming(hash, Claimed::Answer::alone);
-  } else {
-    ++claim.next;
-    ask_for_right(now, hash, claim);
+    answer_waiters(claim, claim.waiters.front().ticket, {.hash = hash, .answer = Claimed::Answer::alone});
   }
+  // The holder ends an expired lease itself, because an owner that learnt of the lease late expects it to last longer.
+  if (claim.has_right() ? now.steady >= claim.lease_until : claim.waiters.empty())
+    return end_lease(now, hash, claim, {});
+  if (claim.phase == Claiming::Phase::forlorn) return tell_next_keeper(now, hash, claim);
+  if (now.steady < claim.due()) return timers_.hasten(Timer::claims, claim.due());
+  ++claim.next;
+  ask_for_right(now, hash, claim);
 }
 
-/// The keeper that gave the right is gone: who comes to the next is to wait for this node's load, too.
+/// Called when the grantor of this node's lease is lost. Tells the next owner, so that nodes which ask there keep waiting.
 void Rights::tell_next_keeper(Now now, crdt::KeyHash hash, Claiming& claim) {
   claim.phase = Claiming::Phase::holds;
-  timers_.hasten(Timer::claims, claim.over_at);
+  claim.lease = 0;
+  timers_.hasten(Timer::claims, claim.due());
   while (++claim.next < claim.order.size()) {
-    claim.keeper = claim.order[claim.next];
-    if (claim.keeper == this_node) return take_holder(now, hash, this_node);
-    if (Link* const link = links_.find(claim.keeper)) {
+    claim.owner = claim.order[claim.next];
+    if (claim.owner == this_node) return take_holder(now, hash, this_node);
+    if (Link* const link = links_.find(claim.owner)) {
       if (outbox_.has_room(*link, Say::data))
         outbox_.send(*link, Claim{.hash = hash, .kind = Claim::Kind::holds});
       return;
     }
   }
-  claim.keeper = nobody;
+  claim.owner = nobody;
 }
 
 void Rights::forget(LinkId gone) {
   for (auto& [hash, claim] : claiming_) {
-    if (claim.keeper != gone) continue;
+    if (claim.owner != gone) continue;
     if (claim.has_right()) claim.phase = Claiming::Phase::forlorn;
     claim.silent_at = SteadyMs{};
     timers_.now(Timer::claims);

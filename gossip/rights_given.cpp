@@ -1,5 +1,5 @@
-// gossip/rights_given.cpp – a keeper gives the right to load a key to one node of the region at a time. The others wait for its
-// value. Serialised.
+// gossip/rights_given.cpp – the owner of a key grants its lease to one node of the region at a time, and gives the result of
+// the load to the nodes that wait. Serialised.
 #include <algorithm>
 #include <utility>
 
@@ -10,80 +10,111 @@ namespace limits = crdt::limits;
 
 void Rights::on_claim(Now now, Link& link, const ReceivedClaim& claim) {
   if (!link.is_near) return;
-  const crdt::Incoming* record = claim.records.empty() ? nullptr : &claim.records.front();
   switch (claim.kind) {
     case Claim::Kind::ask:
-      return take_ask(now, claim.hash, {link.id, claim.above, claim.or_same, claim.is_held});
+      return take_ask(now, claim.hash,
+                      {link.id, claim.above, claim.or_same, claim.is_held, claim.ticket,
+                       std::min(claim.round_ticket, claim.ticket)});
     case Claim::Kind::holds:
       return take_holder(now, claim.hash, link.id);
     case Claim::Kind::ends:
-      if (record == nullptr) return take_end(now, claim.hash, link.id);
-      static_cast<void>(take_given(now, link, *record, false));
-      return pass_on(now, link, *record);
+      if (claim.records.empty()) return take_end(now, claim.hash, link.id, claim.lease, claim.copy_result());
+      static_cast<void>(take_given(now, link, claim.records.front(), false));
+      return pass_on(now, link, claim);
     default:
-      if (record != nullptr) return take_value(now, link, claim);
-      return take_answer(now, claim.hash, link.id, claim.kind);
+      if (!claim.records.empty()) return take_value(now, link, claim);
+      return take_answer(now, link.id,
+                         {.hash = claim.hash,
+                          .kind = claim.kind,
+                          .ticket = claim.ticket,
+                          .round_ticket = claim.round_ticket,
+                          .lease = claim.lease,
+                          .result = claim.copy_result()});
   }
 }
 
-void Rights::take_ask(Now now, crdt::KeyHash hash, const Right::Claimant& claimant) {
-  if (give_value(now, hash, claimant)) return;
-  // This node may hold the right by the word of a keeper that others have found gone before it.
+void Rights::take_ask(Now now, crdt::KeyHash hash, Right::Claimant claimant) {
+  if (auto held = value_for(now, hash, claimant)) {
+    // The value is not a round's result. If the claimant refuses it, it must not join a round that is running already.
+    claimant.round_ticket = 0;
+    if (rights_.contains(hash)) claimant.ticket = 0;
+    return give_value(now, claimant, *std::move(held), false);
+  }
+  // This node may hold a lease from an owner that other nodes have lost earlier than it has.
   const auto own = claiming_.find(hash);
   if (own != claiming_.end() && own->second.has_right()) take_holder(now, hash, this_node);
   const bool is_new = !rights_.contains(hash);
-  // Nobody keeps count of more.
-  if (is_new && rights_.size() >= limits::claims_max)
-    return answer(now, hash, claimant.who, Claim::Kind::granted);
+  Claim granted{.hash = hash, .kind = Claim::Kind::granted, .ticket = claimant.ticket};
+  // Beyond the limit every claimant loads, and the lease is not tracked.
+  if (is_new && rights_.size() >= limits::claims_max) return answer(now, claimant.who, granted);
   Right& right = rights_[hash];
-  if (is_new && !claimant.is_held) return grant(now, hash, right, claimant.who);
+  if (is_new && !claimant.is_held) return grant(now, hash, right, claimant);
   if (is_new) {
-    // Its holder learns just now that this node is the keeper, too.
+    // The holder has lost the same owner, and is about to report here.
     right.holder = nobody;
     right.until = now.steady + fetch_timeout_ / 4;
     right.next_word = right.until;
   }
-  if (right.holder == claimant.who) return answer(now, hash, claimant.who, Claim::Kind::granted);
+  if (right.holder == claimant.who) {
+    if (claimant.ticket != 0) granted.lease = right.lease;
+    return answer(now, claimant.who, granted);
+  }
   const auto waits = right.find(claimant.who);
   if (waits == right.queue.end()) {
     right.queue.push_back(claimant);
   } else {
+    claimant.round_ticket = std::max(claimant.round_ticket, waits->round_ticket);
     *waits = claimant;
   }
   timers_.hasten(Timer::rights, std::min(right.until, right.next_word));
-  answer(now, hash, claimant.who, Claim::Kind::queued);
+  answer(now, claimant.who, {.hash = hash, .kind = Claim::Kind::queued});
 }
 
-void Rights::grant(Now now, crdt::KeyHash hash, Right& right, LinkId who) {
+/// Grants the lease, and makes the claims in the queue its round.
+void Rights::grant(Now now, crdt::KeyHash hash, Right& right, const Right::Claimant& claimant) {
   ++stats_.rights_given;
-  right.holder = who;
+  right.holder = claimant.who;
+  right.lease = ++last_lease_;
   right.until = now.steady + load_wait_;
   right.is_given_up = false;
-  // Nodes that wait already are told so in time.
+  for (Right::Claimant& each : right.queue) each.round_ticket = each.ticket;
+  // Nodes that are waiting already keep their schedule of reminders.
   if (right.queue.empty()) right.next_word = now.steady + fetch_timeout_ / 2;
   timers_.hasten(Timer::rights, right.queue.empty() ? right.until : right.next_word);
-  answer(now, hash, who, Claim::Kind::granted);
+  Claim granted{.hash = hash, .kind = Claim::Kind::granted, .ticket = claimant.ticket};
+  const bool follows_load = std::exchange(right.result, {}).kind != LoadResult::Kind::none;
+  if (claimant.ticket != 0) {
+    granted.lease = right.lease;
+    if (follows_load) granted.result.kind = LoadResult::Kind::withheld;
+  }
+  answer(now, claimant.who, std::move(granted));
 }
 
-/// It holds the right by the word of a keeper that is gone. Where another holds it here, that goes on.
+/// Records that `who` holds a lease from a lost owner. If another node holds the lease here, that lease stays.
 void Rights::take_holder(Now now, crdt::KeyHash hash, LinkId who) {
   const auto held = rights_.find(hash);
   if (held != rights_.end() ? held->second.holder != nobody : rights_.size() >= limits::claims_max) return;
   Right& right = rights_[hash];
   right.holder = who;
+  right.lease = 0;
   right.until = now.steady + load_wait_;
   right.next_word = now.steady + fetch_timeout_ / 2;
   timers_.hasten(Timer::rights, right.until);
 }
 
-/// The holder gives up the right, with the value in the store or without; or a node waits no more.
-void Rights::take_end(Now now, crdt::KeyHash hash, LinkId who) {
+/// Called when the holder ends its lease, or a node stops waiting.
+void Rights::take_end(Now now, crdt::KeyHash hash, LinkId who, std::uint64_t lease,
+                      const LoadResult& result) {
   const auto held = rights_.find(hash);
   if (held == rights_.end()) return;
-  std::erase_if(held->second.queue, [&](const Right::Claimant& each) { return each.who == who; });
-  if (held->second.holder != who) return;
-  if (!transfers_.contains(hash)) return pass_right(now, hash);
-  held->second.holder = nobody;  // The large value that it loaded is coming: its last piece ends the right.
+  Right& right = held->second;
+  std::erase_if(right.queue, [&](const Right::Claimant& each) { return each.who == who; });
+  if (right.holder != who) return;
+  // A load under another lease may have begun before the claims of this round were made.
+  const bool is_of_round = lease != 0 && lease == right.lease;
+  right.result = is_of_round || !result.is_answer() ? result.for_peers() : LoadResult{};
+  if (right.result.is_answer() || !transfers_.contains(hash)) return pass_right(now, hash);
+  right.holder = nobody;  // A large value is on its way. Its last chunk ends the lease.
 }
 
 void Rights::end_transfer(crdt::KeyHash hash) {
@@ -93,64 +124,97 @@ void Rights::end_transfer(crdt::KeyHash hash) {
   timers_.now(Timer::rights);
 }
 
-/// To the next who waits; those who wait for a value that is here by now are given that.
+/// Ends a lease: serves the nodes that can be served, and grants the next lease to the first of the others.
 void Rights::pass_right(Now now, crdt::KeyHash hash) {
   const auto held = rights_.find(hash);
-  while (!held->second.queue.empty()) {
-    const Right::Claimant next = held->second.queue.front();
-    held->second.queue.pop_front();
-    if (!give_value(now, hash, next)) return grant(now, hash, held->second, next.who);
-  }
-  rights_.erase(held);
+  Right& right = held->second;
+  std::erase_if(right.queue,
+                [&](const Right::Claimant& each) { return serve(now, hash, each, right.result); });
+  if (right.queue.empty()) return static_cast<void>(rights_.erase(held));
+  const Right::Claimant next = right.queue.front();
+  right.queue.pop_front();
+  grant(now, hash, right, next);
 }
 
-/// The value that was loaded goes to all who wait, whether or not this node holds it. A node that has no use for it asks
-/// again.
-void Rights::pass_on(Now now, const Link& from, const crdt::Incoming& record) {
-  const crdt::KeyHash hash = record.meta.hash;
-  const auto held = rights_.find(hash);
-  if (held == rights_.end()) return;
-  const auto waiting = std::exchange(held->second.queue, {});
-  if (held->second.holder == from.id) rights_.erase(held);
-  const crdt::Outgoing loaded{record.meta, crdt::BlockRef{crdt::Block::make(record.key, record.value)}};
-  for (const Right::Claimant& each : waiting) {
-    if (each.who == from.id) continue;
-    if (each.who != this_node) {
-      give_record(each.who, loaded, true);
-    } else if (!give_value(now, hash, each)) {
-      take_ask(now, hash, each);
-    }
+/// Gives a waiting node the result of a load, or the value that is stored here. Returns false if it has claims left.
+bool Rights::serve(Now now, crdt::KeyHash hash, const Right::Claimant& claimant, const LoadResult& result) {
+  auto held = value_for(now, hash, claimant);
+  const bool holds_result = held && result.is(*held->block);
+  // A failure releases every claim, since the next round would probably fail as well.
+  const Ticket up_to = result.kind == LoadResult::Kind::failed ? claimant.ticket : claimant.round_ticket;
+  const bool tells_result =
+      held ? result.is_answer() && !holds_result : result.kind != LoadResult::Kind::none;
+  if (tells_result && up_to != 0) {
+    answer(now, claimant.who,
+           {.hash = hash, .kind = Claim::Kind::result, .round_ticket = up_to, .result = result});
+    if (up_to >= claimant.ticket) return true;
   }
-}
-
-/// False: none is held here that is of use there.
-bool Rights::give_value(Now now, crdt::KeyHash hash, const Right::Claimant& claimant) {
-  auto held = replica_.give(now, hash);
   if (!held) return false;
-  const crdt::Version version = held->meta.version();
-  if (version < claimant.above || (version == claimant.above && !claimant.or_same)) return false;
-  if (claimant.who == this_node) {
-    take_answer(now, hash, this_node, Claim::Kind::value);
-  } else {
-    ++stats_.values_out_by_fetch;
-    give_record(claimant.who, *std::move(held), false);
-  }
+  Right::Claimant offered = claimant;
+  if (!holds_result) offered.round_ticket = 0;
+  give_value(now, offered, *std::move(held), false);
   return true;
 }
 
-void Rights::give_record(LinkId who, crdt::Outgoing record, bool is_passed_on) {
-  Link* const link = links_.find(who);
-  if (link == nullptr || !outbox_.has_room(*link, Say::data)) return;
-  Claim word{.hash = record.meta.hash, .kind = Claim::Kind::value, .is_passed_on = is_passed_on};
-  if (!crdt::is_large(*record.block)) word.records.push_back(std::move(record));
-  outbox_.send(*link, word);
+/// Forwards the record in the end of a lease to all waiting nodes, whether or not this node stored it. A node that refuses
+/// the record asks again.
+void Rights::pass_on(Now now, const Link& from, const ReceivedClaim& end) {
+  const crdt::KeyHash hash = end.hash;
+  const auto held = rights_.find(hash);
+  if (held == rights_.end()) return;
+  const crdt::Incoming& record = end.records.front();
+  const crdt::Outgoing loaded{record.meta, crdt::BlockRef{crdt::Block::make(record.key, record.value)}};
+  const bool ends_lease = held->second.holder == from.id;
+  const bool is_result = ends_lease && end.result == LoadResult::Kind::value && end.lease != 0 &&
+                         end.lease == held->second.lease;
+  const auto waiting = std::exchange(held->second.queue, {});
+  if (ends_lease) rights_.erase(held);
+  for (Right::Claimant each : waiting) {
+    if (each.who == from.id) continue;
+    if (each.who == this_node) {
+      // The record was merged here already.
+      const LoadResult result = is_result ? LoadResult{LoadResult::Kind::value, loaded.block} : LoadResult{};
+      if (!serve(now, hash, each, result)) take_ask(now, hash, each);
+      continue;
+    }
+    if (!ends_lease) each.ticket = each.round_ticket;  // Its later claims are too late for the running round.
+    if (!is_result) each.round_ticket = 0;
+    give_value(now, each, loaded, true);
+  }
 }
 
-void Rights::answer(Now now, crdt::KeyHash hash, LinkId who, Claim::Kind kind) {
-  if (who == this_node) return take_answer(now, hash, this_node, kind);
+/// Returns the value that is stored here, if it wins over what the claimant knows.
+std::optional<crdt::Outgoing> Rights::value_for(Now now, crdt::KeyHash hash,
+                                                const Right::Claimant& claimant) {
+  auto held = replica_.give(now, hash);
+  if (!held) return std::nullopt;
+  const crdt::Version version = held->meta.version();
+  if (version < claimant.above || (version == claimant.above && !claimant.or_same)) return std::nullopt;
+  return held;
+}
+
+/// Offers a value. The tickets of `claimant` go into the message; see Claim for what they promise.
+void Rights::give_value(Now now, const Right::Claimant& claimant, crdt::Outgoing record, bool is_passed_on) {
+  Claim offer{.hash = record.meta.hash,
+              .kind = Claim::Kind::value,
+              .is_passed_on = is_passed_on,
+              .ticket = claimant.ticket,
+              .round_ticket = claimant.round_ticket};
+  if (claimant.who == this_node) return take_answer(now, this_node, offer);
+  if (!is_passed_on) ++stats_.values_out_by_fetch;
+  Link* const link = links_.find(claimant.who);
+  if (link == nullptr || !outbox_.has_room(*link, Say::data)) return;
+  if (!crdt::is_large(*record.block)) offer.records.push_back(std::move(record));
+  outbox_.send(*link, offer);
+}
+
+void Rights::answer(Now now, LinkId who, Claim message) {
+  if (who == this_node) return take_answer(now, this_node, message);
   Link* const link = links_.find(who);
-  if (link != nullptr && outbox_.has_room(*link, Say::control))
-    outbox_.send(*link, Claim{.hash = hash, .kind = kind});
+  if (link == nullptr || !outbox_.has_room(*link, Say::control)) return;
+  if (message.result.value && !outbox_.has_room(*link, Say::data))
+    message.result = {.kind = LoadResult::Kind::withheld};
+  outbox_.send(*link, message);
 }
 
 void Rights::review_given(Now now) {
@@ -165,7 +229,8 @@ void Rights::review_given(Now now) {
     if (right.queue.empty()) continue;
     if (now.steady >= right.next_word) {
       right.next_word = now.steady + fetch_timeout_ / 2;
-      for (const Right::Claimant& each : right.queue) answer(now, hash, each.who, Claim::Kind::queued);
+      const Claim queued{.hash = hash, .kind = Claim::Kind::queued};
+      for (const Right::Claimant& each : right.queue) answer(now, each.who, queued);
     }
     timers_.hasten(Timer::rights, right.next_word);
   }

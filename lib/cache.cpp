@@ -27,10 +27,10 @@ void refuse_size(const char* what, std::size_t bytes, std::size_t most) {
 
 Cache::Cache(Options options) {
   Setup setup = prepare(options);
-  Forking::watch();
+  ForkRegistration::require_handlers();
   impl_ = std::make_unique<Impl>(std::move(setup), std::move(options));
-  // A child that is forked is to find no cache here, and to leave that of its parent as it is.
-  impl_->heirloom.emplace(
+  // In a forked child this object becomes empty, and the state that it shares with the parent is never destroyed.
+  impl_->fork_registration.emplace(
       [](void* cache) {
         Impl* const impl = static_cast<Cache*>(cache)->impl_.release();
         impl->inherited = true;
@@ -45,15 +45,6 @@ void Cache::close() {
 }
 
 // -- Reading -----------------------------------------------------------------------------------------
-
-std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const SetOptions& options,
-                                 const Value* rejected) {
-  const crdt::Ms ttl = impl().ttl_of(options);
-  if (!rejected) {
-    if (std::optional<Value> found = impl().find(key, nullptr)) return found;
-  }
-  return impl().load(key, loader, ttl, options.wait_at_most, rejected);
-}
 
 bool Cache::contains(std::string_view key) const {
   return impl().store.ttl(key, impl().clock.now()).has_value();
@@ -72,7 +63,6 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   const WriteThrottle::Permit permit{impl().throttle, key.size() + value.size()};
   crdt::Store::Draft draft = impl().store.draft(key, value);
   const crdt::Written written = impl().store.set(std::move(draft), ttl, impl().clock.now());
-  impl().flights.written(key);
   return impl().wrote(written);
 }
 
@@ -98,7 +88,6 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
 WriteToken Cache::erase(std::string_view key) {
   check_key(key);
   const crdt::Written written = impl().store.erase(key, impl().clock.now());
-  impl().flights.written(key);
   return impl().wrote(written);
 }
 
@@ -113,7 +102,6 @@ WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
 
 WriteToken Cache::clear() {
   const crdt::Written written = impl().store.clear(impl().clock.now());
-  impl().flights.written_all();
   return impl().wrote(written);
 }
 
@@ -127,8 +115,6 @@ bool Cache::wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds tim
 bool Cache::wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout) {
   return wait(token, WaitFor{.regions = regions}, timeout);
 }
-
-void Cache::note_decode_miss() { SharedLoadCounters::count(impl().counters.decode_misses); }
 
 // -- Inspector ---------------------------------------------------------------------------------------
 

@@ -20,43 +20,20 @@
 #include "crdt/mutex.hpp"
 #include "crdt/store/store.hpp"
 #include "gossip/transport/loop.hpp"
-#include "lib/fetch_brake.hpp"
-#include "lib/flights.hpp"
 #include "lib/forking.hpp"
+#include "lib/loader.hpp"
 #include "lib/setup.hpp"
-#include "lib/waits.hpp"
 #include "lib/write_throttle.hpp"
 
 namespace geolru {
 
-/// LoadCounters that all threads count in. Thread-safe.
-struct SharedLoadCounters {
-  std::atomic<std::uint64_t> loads{0}, loads_empty{0}, loads_failed{0}, loads_shared{0}, decode_misses{0};
-
-  static void count(std::atomic<std::uint64_t>& counter) { counter.fetch_add(1, std::memory_order_relaxed); }
-  [[nodiscard]] LoadCounters now() const {
-    return {loads, loads_empty, loads_failed, loads_shared, decode_misses};
-  }
-};
-
 /// 16 digits.
 [[nodiscard]] std::string to_hexadecimal(crdt::Origin origin);
 
-/// Keys that a call for many prepares for at once.
+/// Maximum number of keys whose memory is prefetched together.
 inline constexpr std::size_t batch_keys_max = 16;
 /// A batch of writes ends earlier once it has so many bytes.
 inline constexpr std::size_t batch_bytes_max = 256 * 1024;
-
-/// Keys that one call of a loader is given at most.
-inline constexpr std::size_t loads_at_once = 1'024;
-static_assert(loads_at_once <= crdt::limits::loads_per_shard_max, "the results of all can be stored");
-
-/// A key that is not held here, and where its value goes.
-struct Missed {
-  std::string_view key;
-  std::optional<Value>* value;
-  const Value* rejected = nullptr;  ///< It is held, and counts as missed.
-};
 
 /// Throws std::length_error.
 [[noreturn, gnu::cold]] void refuse_size(const char* what, std::size_t bytes, std::size_t most);
@@ -64,55 +41,17 @@ struct Missed {
 inline void check_key(std::string_view key) {
   if (key.size() > crdt::limits::key_bytes_max) refuse_size("key", key.size(), crdt::limits::key_bytes_max);
 }
-/// Throws std::length_error.
-void check_loaded(std::string_view value);
-
-/// In a child that a loader forked, the loads are none of its own.
-struct LeavesAlone {
-  ~LeavesAlone() {
-    if (inherited) std::ranges::for_each(loads, &crdt::Load::abandon);
-  }
-  const bool& inherited;
-  std::span<crdt::Load> loads;
-};
 
 struct Cache::Impl {
   explicit Impl(Setup&& setup, Options&& options);
 
-  /// The held value, unless it is the one that the caller rejected.
-  [[nodiscard]] std::optional<Value> find(std::string_view key, const Value* rejected);
-  /// Appends the values of up to `batch_keys_max` keys. Notes which of them others may have.
-  void find_batch(std::span<const std::string_view> keys, std::vector<std::optional<Value>>& values);
-  /// The result of a look-up that found nothing here: loaded, or asked of others for the next time.
-  [[nodiscard]] std::optional<Value> miss(std::string_view key);
-  /// Waits for another caller's loader no longer than `wait_at_most` if given. Throws std::length_error as well.
-  [[nodiscard]] std::optional<Value> load(std::string_view key, LoaderRef loader, crdt::Ms ttl,
-                                          std::optional<crdt::Ms> wait_at_most, const Value* rejected);
-  /// A value from elsewhere, or the loader's: run here only if no other node of the region is to, or none is heard of.
-  [[nodiscard]] std::optional<Value> load_in_region(std::string_view key, LoaderRef loader, crdt::Ms ttl,
-                                                    const Value* rejected);
-  /// The loader's value, unless one is held by now.
-  [[nodiscard]] std::optional<Value> run(std::string_view key, LoaderRef loader, crdt::Ms ttl,
-                                         const Value* rejected);
-  /// The held value, or a load that has begun.
-  [[nodiscard]] std::optional<crdt::Load> take_or_begin_load(const Missed& missed);
-  /// The value that a loader returned, null if it had none, stored unless a write came meanwhile.
-  [[nodiscard]] std::optional<Value> finish(crdt::Load load, std::string_view key, const std::string* loaded,
-                                            crdt::Ms ttl);
-
-  /// Fills in the values that other nodes give within `fetch_timeout`, and takes those keys out.
-  void fetch_many(std::vector<Missed>& missed);
-  /// Fills in the loader's values, or those of callers that load the same keys.
-  void load_many(std::span<const Missed> missed, ManyLoaderRef loader, crdt::Ms ttl,
-                 std::optional<crdt::Ms> wait_at_most);
-  /// The same for what one call of the loader takes. Adds to `others` the keys that other callers load.
-  void load_group(std::span<const Missed> missed, ManyLoaderRef loader, crdt::Ms ttl,
-                  std::vector<std::pair<Missed, FlightRef>>& others);
-
-  /// Lets values come that other nodes may hold, and waits for all of them no longer than `at_most`. Whether any came.
-  [[nodiscard]] bool fetch(std::span<const std::string_view> keys, crdt::Ms at_most);
-  void fetch_in_background(std::string_view key);
-  [[nodiscard]] bool may_fetch() const;
+  /// Returns the value that this node holds, and counts a hit or a miss.
+  [[nodiscard]] std::optional<Value> find(std::string_view key);
+  /// The same for many keys. If `hits` is not null, it receives which keys were found.
+  [[nodiscard]] std::vector<std::optional<Value>> find_many(std::span<const std::string_view> keys,
+                                                            std::vector<bool>* hits);
+  /// Returns the result of `get` or `fetch` for a key that this node does not hold.
+  [[nodiscard]] std::optional<Value> miss(std::string_view key, Reading reading);
 
   /// The TTL a write gets. Throws std::invalid_argument.
   [[nodiscard]] crdt::Ms ttl_of(const SetOptions& options) const {
@@ -130,12 +69,12 @@ struct Cache::Impl {
     return token;
   }
   void keep_up();
-  /// `write(i, hash, wall)`, which writes `key_of(i)` and copies `bytes_of(i)`, for each i below `count`. The token is that of
-  /// the last.
+  /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies `bytes_of(i)` bytes.
+  /// Returns the token of the last write.
   template <typename KeyOf, typename BytesOf, typename Write>
   WriteToken write_many(std::size_t count, KeyOf key_of, BytesOf bytes_of, Write write) {
     WriteToken token;
-    // Writes of others meanwhile rely on the wake-up that these may have taken upon them: not too late, then.
+    // The loop is woken after each batch, because concurrent writers rely on a wake-up that this call owes.
     for (std::size_t i = 0; i < count;) {
       crdt::Written last;
       bool wake = false;
@@ -151,7 +90,6 @@ struct Cache::Impl {
       try {
         for (; i < end; ++i) {
           last = write(i, next[i - begin], wall);
-          flights.written(key_of(i));
           wake = wake || last.wake;
         }
       } catch (...) {
@@ -169,26 +107,20 @@ struct Cache::Impl {
   void close();
 
   const crdt::Ms default_ttl;
-  const crdt::Ms fetch_timeout;  // 0: of a local cache, or not wished for
-  const crdt::Ms load_wait;
   const bool replicated;
   const std::string region;
-  decltype(Options::loader) loader;
+  decltype(Options::loader) default_loader;
   const std::string name;
 
   gossip::NodeClock clock;
   crdt::Store store;
   WriteThrottle throttle{store};
-  Flights flights;
-  FetchBrake fetch_brake;
-  Waits<bool> fetches;  // whether the value was found
-  Waits<gossip::Claimed::Answer> claims;
-  mutable SharedLoadCounters counters;
+  Loader loader;
   std::atomic<bool> closed{false};
   std::atomic<std::uint32_t> writes_after_close{0};
 
-  bool inherited = false;  // This is a child of the process that made the cache: nothing here may be touched.
-  std::optional<Forking::Heirloom> heirloom;
+  bool inherited = false;  // True in a forked child, which must not touch any other member.
+  std::optional<ForkRegistration> fork_registration;
 
   crdt::Mutex close_mutex;  // held while closing
 
@@ -199,8 +131,6 @@ struct Cache::Impl {
 
   gossip::Loop loop;  // Last: its thread uses the members above.
 };
-
-[[noreturn]] void refuse_inherited();
 
 inline Cache::Impl& Cache::impl() const {
   if (!impl_) [[unlikely]]

@@ -1,4 +1,5 @@
-// lib/cache_read.cpp – the way of a hit, in one piece for the compiler.
+// lib/cache_read.cpp – the reading calls of a Cache. A hit is handled in this file alone, so that the compiler can inline all
+// of it. Misses go to the Loader.
 #include <algorithm>
 #include <array>
 
@@ -8,34 +9,65 @@
 #include "lib/cache_impl.hpp"
 
 namespace geolru {
+namespace {
 
-std::optional<Value> Cache::Impl::find(std::string_view key, const Value* rejected) {
+/// Returns a Miss for each key without a value. `rejected` is empty or has an element for each key.
+std::vector<Miss> misses_among(std::span<const std::string_view> keys, std::span<std::optional<Value>> values,
+                               std::span<const Value> rejected = {}) {
+  std::vector<Miss> misses;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (!values[i]) misses.push_back({keys[i], &values[i], rejected.empty() ? nullptr : &rejected[i]});
+  }
+  return misses;
+}
+
+}  // namespace
+
+std::optional<Value> Cache::Impl::find(std::string_view key) {
   const auto reading = store.begin_reading();
   const crdt::Block* block = store.find(reading, key, store.prepare(reading, key), clock.coarse_now());
-  if (block == nullptr || (rejected && block->value() == rejected->view())) return std::nullopt;
+  if (block == nullptr) return std::nullopt;
   return std::optional<Value>{std::in_place, *block, block->value()};
 }
 
-void Cache::Impl::find_batch(std::span<const std::string_view> keys,
-                             std::vector<std::optional<Value>>& values) {
+std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::string_view> keys,
+                                                         std::vector<bool>* hits) {
+  std::vector<std::optional<Value>> values;
+  values.reserve(keys.size());
   std::array<crdt::Store::Lookup, batch_keys_max> prepared;
-  const auto reading = store.begin_reading();
-  for (std::size_t i = 0; i < keys.size(); ++i) prepared[i] = store.prepare(reading, keys[i]);
-  for (std::size_t i = 0; i < keys.size(); ++i) prepared[i].prepare_block();
-  const crdt::WallMs wall = clock.coarse_now();
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (const crdt::Block* block = store.find(reading, keys[i], prepared[i], wall)) {
-      values.emplace_back(std::in_place, *block, block->value());
-    } else {
-      values.emplace_back();
+  while (values.size() < keys.size()) {
+    const auto batch = keys.subspan(values.size(), std::min(keys.size() - values.size(), batch_keys_max));
+    const auto reading = store.begin_reading();
+    for (std::size_t i = 0; i < batch.size(); ++i) prepared[i] = store.prepare(reading, batch[i]);
+    for (std::size_t i = 0; i < batch.size(); ++i) prepared[i].prepare_block();
+    const crdt::WallMs wall = clock.coarse_now();
+    for (std::size_t i = 0; i < batch.size(); ++i) {
+      if (const crdt::Block* block = store.find(reading, batch[i], prepared[i], wall)) {
+        values.emplace_back(std::in_place, *block, block->value());
+      } else {
+        values.emplace_back();
+      }
     }
   }
+  if (hits != nullptr) {
+    hits->resize(values.size());
+    for (std::size_t i = 0; i < values.size(); ++i) (*hits)[i] = values[i].has_value();
+  }
+  return values;
 }
 
-std::optional<Value> Cache::Impl::miss(std::string_view key) {
-  if (loader) return load(key, LoaderRef::to(loader), default_ttl, std::nullopt, nullptr);
-  fetch_in_background(key);
-  return std::nullopt;
+[[gnu::noinline]] std::optional<Value> Cache::Impl::miss(std::string_view key, Reading reading) {
+  std::optional<Value> value;
+  const Miss missed{key, &value};
+  if (reading == Reading::fetch) {
+    loader.fetch({&missed, 1});
+  } else if (default_loader) {
+    check_key(key);
+    loader.load(missed, default_loader, {.ttl = default_ttl, .wait_at_most = std::nullopt});
+  } else {
+    loader.fetch_in_background(key);
+  }
+  return value;
 }
 
 std::optional<Value> Cache::get(std::string_view key) {
@@ -47,23 +79,68 @@ std::optional<Value> Cache::get(std::string_view key) {
     if (block != nullptr) [[likely]]
       return std::optional<Value>{std::in_place, *block, block->value()};
   }
-  return impl().miss(key);
+  return impl().miss(key, Reading::get);
+}
+
+std::optional<Value> Cache::fetch(std::string_view key) {
+  bool hit = false;
+  return look_up(key, Reading::fetch, hit);
 }
 
 std::vector<std::optional<Value>> Cache::get_many(std::span<const std::string_view> keys) {
+  return look_up_many(keys, Reading::get, nullptr);
+}
+
+std::vector<std::optional<Value>> Cache::fetch_many(std::span<const std::string_view> keys) {
+  return look_up_many(keys, Reading::fetch, nullptr);
+}
+
+std::optional<Value> Cache::look_up(std::string_view key, Reading reading, bool& hit) {
+  std::optional<Value> value = impl().find(key);
+  hit = value.has_value();
+  if (!hit) value = impl().miss(key, reading);
+  return value;
+}
+
+std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::string_view> keys, Reading reading,
+                                                      std::vector<bool>* hits) {
   Impl& cache = impl();
-  std::vector<std::optional<Value>> values;
-  values.reserve(keys.size());
-  while (values.size() < keys.size()) {
-    const std::size_t begin = values.size();
-    const auto batch = keys.subspan(begin, std::min(keys.size() - begin, batch_keys_max));
-    cache.find_batch(batch, values);
-    for (std::size_t i = 0; i < batch.size(); ++i) {
-      std::optional<Value>& value = values[begin + i];
-      if (!value) value = cache.miss(batch[i]);
-    }
+  std::vector<std::optional<Value>> values = cache.find_many(keys, hits);
+  if (reading == Reading::fetch) {
+    cache.loader.fetch(misses_among(keys, values));
+    return values;
+  }
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (!values[i]) values[i] = cache.miss(keys[i], reading);
   }
   return values;
 }
+
+std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const SetOptions& options,
+                                 const Value* rejected, bool* hit) {
+  Impl& cache = impl();
+  const crdt::Ms ttl = cache.ttl_of(options);
+  std::optional<Value> value = rejected ? std::nullopt : cache.find(key);
+  if (hit != nullptr) *hit = value.has_value();
+  if (value) return value;
+  check_key(key);
+  cache.loader.load({key, &value, rejected}, loader, {.ttl = ttl, .wait_at_most = options.wait_at_most});
+  return value;
+}
+
+std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_view> keys,
+                                                   ManyLoaderRef loader, const SetOptions& options,
+                                                   std::span<const Value> rejected, std::vector<bool>* hits) {
+  Impl& cache = impl();
+  for (const std::string_view key : keys) check_key(key);
+  const crdt::Ms ttl = cache.ttl_of(options);
+  auto values =
+      rejected.empty() ? cache.find_many(keys, hits) : std::vector<std::optional<Value>>(keys.size());
+  cache.loader.load_many(misses_among(keys, values, rejected), loader,
+                         {.ttl = ttl, .wait_at_most = options.wait_at_most});
+  return values;
+}
+
+void Cache::note_decode_miss(bool was_hit) { impl().loader.note_decode_miss(was_hit); }
 
 }  // namespace geolru

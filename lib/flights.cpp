@@ -2,23 +2,20 @@
 #include "lib/flights.hpp"
 
 #include <algorithm>
-#include <chrono>
-#include <functional>
 #include <stdexcept>
 #include <type_traits>
 #include <utility>
 
-#include "crdt/check.hpp"
-
 namespace geolru {
 namespace {
 
-// Neither needs a destructor, so that the library may be unloaded and threads may outlive it.
-constinit crdt::Mutex waits_mutex;  // guards Flight::waits_for of all flights
+// Neither has a destructor, so the library can be unloaded while threads that used it are running.
+constinit crdt::Mutex waits_mutex;  // Guards Flight::waits_for_ of all flights.
 constinit thread_local const Leading* innermost = nullptr;
 static_assert(std::is_trivially_destructible_v<crdt::Mutex>);
 
-/// A thread that exits or is cancelled unwinds without an exception of C++: the others then get one that says so.
+/// Returns the exception that is being handled. A thread that exits or is cancelled unwinds without a C++ exception, so its
+/// followers get one that says so.
 std::exception_ptr current_error() noexcept {
   if (std::exception_ptr error = std::current_exception()) return error;
   try {
@@ -30,137 +27,129 @@ std::exception_ptr current_error() noexcept {
 
 }  // namespace
 
-Leading::Leading(std::span<const FlightRef> flights) : flights_{flights}, outer_{innermost} {
-  innermost = this;
-}
+Leading::Leading() : outer_{innermost} { innermost = this; }
 
 Leading::~Leading() { innermost = outer_; }
 
-/// Notes for as long as it lives that the calling thread waits for a flight, and so do the flights that it leads. A thread
-/// that leads none can be waited for by nobody, and need not be noted.
+/// Records, for its lifetime, that the flights which the calling thread leads wait for another flight. A thread that leads
+/// no flight cannot be part of a cycle, and records nothing.
 class Waiting {
  public:
   explicit Waiting(const Flight& flight) {
     if (innermost == nullptr) return;
     const crdt::Lock lock{waits_mutex};
-    refuse_to_wait_for_myself(flight);
-    note(&flight);
+    refuse_cycle(flight);
+    for_each_led([&](Flight& led) { led.waits_for_ = &flight; });
   }
   ~Waiting() {
     if (innermost == nullptr) return;
     const crdt::Lock lock{waits_mutex};
-    note(nullptr);
+    for_each_led([](Flight& led) { led.waits_for_ = nullptr; });
   }
   Waiting(const Waiting&) = delete;
   Waiting& operator=(const Waiting&) = delete;
 
  private:
-  static void note(const Flight* flight) {
-    for (const Leading* led = innermost; led != nullptr; led = led->outer_) {
-      for (const FlightRef& each : led->flights_) each->waits_for = flight;
+  template <typename Visit>
+  static void for_each_led(Visit visit) {
+    for (const Leading* leading = innermost; leading != nullptr; leading = leading->outer_) {
+      for (Flight* led = leading->first_; led != nullptr; led = led->next_led_) visit(*led);
     }
   }
-  static bool is_mine(const Flight& flight) {
-    for (const Leading* led = innermost; led != nullptr; led = led->outer_) {
-      if (std::ranges::any_of(led->flights_, [&](const FlightRef& each) { return each.get() == &flight; }))
-        return true;
-    }
-    return false;
-  }
-  /// The flights on the way are alive: each is waited for by the leader of the one before.
-  static void refuse_to_wait_for_myself(const Flight& first) {
-    for (const Flight* flight = &first; flight != nullptr; flight = flight->waits_for) {
-      if (!is_mine(*flight)) continue;
-      throw std::logic_error{
-          "geolru: a loader loads its own key again, itself or by way of other threads' loaders, and would "
-          "wait "
-          "for itself for ever; let it get the value from its source, or load another key"};
+  /// Every flight in the chain is alive, because the leader of the previous one waits for it.
+  static void refuse_cycle(const Flight& first) {
+    for (const Flight* flight = &first; flight != nullptr; flight = flight->waits_for_) {
+      for_each_led([&](const Flight& led) {
+        if (&led != flight) return;
+        throw std::logic_error{
+            "geolru: a loader loads its own key again, itself or by way of other threads' loaders, and would "
+            "wait for itself for ever; let it get the value from its source, or load another key"};
+      });
     }
   }
 };
 
-void Flights::before_fork() NOT_CHECKED { waits_mutex.lock(); }
-void Flights::after_fork() NOT_CHECKED { waits_mutex.unlock(); }
-
-Flights::~Flights() {
-  std::size_t aloft = 0;
-  for (Part& part : parts_) {
-    const crdt::Lock lock{part.mutex};
-    aloft += part.flights.size();
-  }
-  GEOLRU_CHECK(aloft == aloft_.load(std::memory_order_relaxed));
-}
-
-Flights::Boarding Flights::board(std::string_view key) {
-  Part& part = part_of(key);
-  const crdt::Lock lock{part.mutex};
-  if (const auto found = part.flights.find(key); found != part.flights.end()) return {found->second, false};
-  FlightRef flight = std::make_shared<Flight>();
-  part.flights.emplace(key, flight);
-  aloft_.fetch_add(1, std::memory_order_relaxed);
-  return {std::move(flight), true};
-}
-
-bool Flights::follow(const FlightRef& flight, std::optional<crdt::Ms> at_most) {
-  const auto has_landed = [&]() REQUIRES(flight->mutex) { return flight->landed; };
+bool Flight::wait(std::optional<crdt::Ms> at_most) {
+  const auto has_ended = [this]() REQUIRES(mutex_) { return has_ended_; };
   if (at_most) {
-    // Such a wait ends by itself, so it can close no cycle.
-    crdt::WaitableLock lock{flight->mutex};
-    return lock.wait_for(flight->landing, std::clamp(*at_most, crdt::Ms::zero(), wait_max), has_landed);
+    // A wait with a timeout cannot deadlock.
+    crdt::WaitableLock lock{mutex_};
+    return lock.wait_for(ended_, std::clamp(*at_most, crdt::Ms::zero(), wait_max), has_ended);
   }
-  const Waiting waiting{*flight};
-  crdt::WaitableLock lock{flight->mutex};
-  lock.wait(flight->landing, has_landed);
+  const Waiting waiting{*this};
+  crdt::WaitableLock lock{mutex_};
+  lock.wait(ended_, has_ended);
   return true;
 }
 
-std::optional<Value> Flights::outcome(const FlightRef& flight) {
-  const crdt::Lock lock{flight->mutex};
-  if (flight->error) std::rethrow_exception(flight->error);
-  return flight->outcome;
+std::optional<Value> Flight::outcome() {
+  const crdt::Lock lock{mutex_};
+  if (error_) std::rethrow_exception(error_);
+  return result_;
 }
 
-void Flights::land(std::string_view key, const FlightRef& flight, const std::optional<Value>& outcome) {
-  remove(key, flight);
-  const crdt::Lock lock{flight->mutex};
-  flight->outcome = outcome;
-  flight->landed = true;
-  flight->landing.notify_all();
-}
+void Flights::before_fork() NOT_CHECKED { waits_mutex.lock(); }
+void Flights::after_fork() NOT_CHECKED { waits_mutex.unlock(); }
 
-void Flights::crash(std::string_view key, const FlightRef& flight) {
-  remove(key, flight);
-  std::exception_ptr error = current_error();
-  const crdt::Lock lock{flight->mutex};
-  flight->error = std::move(error);
-  flight->landed = true;
-  flight->landing.notify_all();
-}
-
-void Flights::remove(std::string_view key, const FlightRef& flight) {
+Flights::Seat Flights::join(std::string_view key, const Value* rejected, crdt::WallMs now,
+                            std::optional<Value>& held) {
   Part& part = part_of(key);
   const crdt::Lock lock{part.mutex};
-  const auto found = part.flights.find(key);
-  if (found == part.flights.end() || found->second != flight) return;  // a write detached it
-  part.flights.erase(found);
-  aloft_.fetch_sub(1, std::memory_order_relaxed);
-}
-
-void Flights::detach(std::string_view key) {
-  Part& part = part_of(key);
-  const crdt::Lock lock{part.mutex};
-  const auto found = part.flights.find(key);
-  if (found == part.flights.end()) return;
-  part.flights.erase(found);
-  aloft_.fetch_sub(1, std::memory_order_relaxed);
-}
-
-void Flights::detach_all() {
-  for (Part& part : parts_) {
-    const crdt::Lock lock{part.mutex};
-    aloft_.fetch_sub(part.flights.size(), std::memory_order_relaxed);
-    part.flights.clear();
+  Seat seat;
+  const auto newest = part.flights.find(key);
+  if (newest != part.flights.end() && store_.is_current(newest->second->load_)) {
+    seat.flight = newest->second;
+    return seat;
   }
+  held = find_or_begin(key, rejected, now, seat);
+  if (held) return seat;
+  seat.flight = std::make_shared<Flight>();
+  seat.flight->load_ = seat.load->begun();
+  seat.leads = true;
+  // An overtaken flight goes on for the callers that it has.
+  part.flights.insert_or_assign(std::string{key}, seat.flight);
+  return seat;
+}
+
+std::optional<Value> Flights::restart(std::string_view key, const Value* rejected, crdt::WallMs now,
+                                      Seat& seat) {
+  const crdt::Lock lock{part_of(key).mutex};
+  std::optional<Value> held = find_or_begin(key, rejected, now, seat);
+  seat.flight->load_ = seat.load->begun();
+  return held;
+}
+
+/// Returns the stored value, or begins a load and puts it into `seat`.
+std::optional<Value> Flights::find_or_begin(std::string_view key, const Value* rejected, crdt::WallMs now,
+                                            Seat& seat) {
+  auto found = store_.find_or_begin_load(key, rejected ? std::optional{rejected->view()} : std::nullopt, now);
+  if (const auto* held = std::get_if<crdt::BlockRef>(&found)) return Value{**held, (*held)->value()};
+  seat.load = std::get<crdt::Load>(std::move(found));
+  return std::nullopt;
+}
+
+void Flights::complete(std::string_view key, Seat& seat, const std::optional<Value>& result) {
+  end(key, seat, result, nullptr);
+}
+
+void Flights::fail(std::string_view key, Seat& seat) { end(key, seat, std::nullopt, current_error()); }
+
+void Flights::end(std::string_view key, Seat& seat, const std::optional<Value>& result,
+                  std::exception_ptr error) {
+  {
+    Part& part = part_of(key);
+    const crdt::Lock lock{part.mutex};
+    const auto newest = part.flights.find(key);
+    if (newest != part.flights.end() && newest->second == seat.flight) part.flights.erase(newest);
+  }
+  seat.leads = false;
+  seat.load.reset();
+  Flight& flight = *seat.flight;
+  const crdt::Lock lock{flight.mutex_};
+  flight.result_ = result;
+  flight.error_ = std::move(error);
+  flight.has_ended_ = true;
+  flight.ended_.notify_all();
 }
 
 }  // namespace geolru

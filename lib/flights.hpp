@@ -1,17 +1,17 @@
-// lib/flights.hpp – one load per key, however many ask, and no caller is given what was loaded before a
-// write it knows of. Thread-safe; no lock is held while a loader runs.
-// Which flight waits for which is known to the process, so that loaders may load from other caches, too.
+// lib/flights.hpp – lets the callers that miss the same key share one load, called a flight. The first caller leads the
+// flight and the others follow it. Thread-safe; no lock is held while a loader runs.
+//
+// A caller joins a flight only while the store says that no write has overtaken it. So no caller gets a result that was
+// loaded before a write which this node had applied when the call began, however that write arrived.
 #pragma once
 
 #include <array>
-#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <exception>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -19,82 +19,86 @@
 #include <geolru/value.hpp>
 
 #include "crdt/mutex.hpp"
-#include "crdt/stamp.hpp"
+#include "crdt/store/store.hpp"
 
 namespace geolru {
 
-/// Longer waits last as long, so that no deadline overflows.
+/// Longer timeouts are cut to this, so that no deadline overflows.
 inline constexpr crdt::Ms wait_max = std::chrono::hours{24 * 365};
 
-/// The load of one key, and the callers that wait for it. One loader call may lead many.
-struct Flight {
-  /// The flight of any cache that its leader waits for without a time limit. Guarded by the process's lock for waits.
-  const Flight* waits_for = nullptr;
+/// The load of one key, as its followers see it.
+class Flight {
+ public:
+  /// Waits for the outcome, no longer than `at_most` if given. Returns false on a timeout. Throws std::logic_error if the
+  /// wait would never end, because the leader waits for the calling thread, directly or through other flights.
+  [[nodiscard]] bool wait(std::optional<crdt::Ms> at_most);
+  /// Returns the result of a flight that has ended, or throws its exception.
+  [[nodiscard]] std::optional<Value> outcome();
 
-  crdt::Mutex mutex;
-  std::condition_variable landing;
-  bool landed GUARDED_BY(mutex) = false;
-  std::optional<Value> outcome GUARDED_BY(mutex);
-  std::exception_ptr error GUARDED_BY(mutex);
+ private:
+  friend class Flights;
+  friend class Leading;
+  friend class Waiting;
+
+  crdt::Load::Begun load_;  // Guarded by the mutex of the flight's part of Flights.
+  const Flight* waits_for_ =
+      nullptr;  // The flight that the leader waits for. Guarded by the process's lock for waits.
+  Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
+
+  crdt::Mutex mutex_;
+  std::condition_variable ended_;
+  bool has_ended_ GUARDED_BY(mutex_) = false;
+  std::optional<Value> result_ GUARDED_BY(mutex_);
+  std::exception_ptr error_ GUARDED_BY(mutex_);
 };
 
-using FlightRef = std::shared_ptr<Flight>;
-
-/// Notes for as long as it lives that the calling thread leads these flights, and runs their loader.
+/// Records, for its lifetime, the flights whose loader the calling thread runs. Flight::wait uses these records to detect
+/// deadlocks. They cover the whole process, since a loader may use other caches.
 class Leading {
  public:
-  explicit Leading(std::span<const FlightRef> flights);
+  Leading();
   ~Leading();
   Leading(const Leading&) = delete;
   Leading& operator=(const Leading&) = delete;
 
+  /// The flight must outlive this object.
+  void add(Flight& flight) { flight.next_led_ = std::exchange(first_, &flight); }
+
  private:
   friend class Waiting;
-  const std::span<const FlightRef> flights_;
-  const Leading* const outer_;  // The flights of this thread whose loader boarded these; null: none.
+  Flight* first_ = nullptr;
+  const Leading* const outer_;  // The enclosing load of this thread, or null.
 };
 
+/// The flights of one cache.
 class Flights {
  public:
-  Flights() = default;
-  ~Flights();
-  Flights(const Flights&) = delete;
-  Flights& operator=(const Flights&) = delete;
+  explicit Flights(crdt::Store& store) : store_{store} {}
 
-  /// Around a fork, by the thread that forks.
+  /// The forking thread calls these around a fork.
   static void before_fork();
   static void after_fork();
 
-  struct Boarding {
-    FlightRef flight;
-    bool leads = false;  ///< The caller runs the loader and must `land` or `crash` the flight.
+  /// One caller's part in a flight.
+  struct Seat {
+    std::shared_ptr<Flight> flight;  ///< Null if no load is needed.
+    bool leads = false;              ///< The caller has yet to call `complete` or `fail`.
+    std::optional<crdt::Load> load;  ///< The leader's load in the store.
   };
 
-  /// Joins the flight of `key`, or begins one. A leader calls this before it begins its load in the store.
-  [[nodiscard]] Boarding board(std::string_view key);
+  /// Joins the flight of `key`, or begins one. If the store has a value other than `rejected` by now, no flight begins, and
+  /// `held` is set instead.
+  [[nodiscard]] Seat join(std::string_view key, const Value* rejected, crdt::WallMs now,
+                          std::optional<Value>& held);
+  /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew, so that writes
+  /// during the wait do not void it. Returns the stored value instead, if there is one other than `rejected`.
+  [[nodiscard]] std::optional<Value> restart(std::string_view key, const Value* rejected, crdt::WallMs now,
+                                             Seat& seat);
 
-  /// Waits for a flight, no longer than `at_most` if given. False if it has not landed by then. Throws std::logic_error
-  /// where the wait would never end: the flight's leader waits, maybe by way of others, for the calling thread.
-  [[nodiscard]] static bool follow(const FlightRef& flight, std::optional<crdt::Ms> at_most);
-  /// Returns or throws the outcome of a flight that has landed.
-  [[nodiscard]] static std::optional<Value> outcome(const FlightRef& flight);
-
-  /// Ends a flight. Its value is in the store by now, so that a later caller finds it there or here.
-  void land(std::string_view key, const FlightRef& flight, const std::optional<Value>& outcome);
-  /// The same from within a `catch (...)`: those that wait get the exception.
-  void crash(std::string_view key, const FlightRef& flight);
-
-  /// After a write of `key` in the store: later callers begin a flight of their own.
-  ///
-  /// A relaxed look at `aloft_` is enough. Writes and the beginnings of loads take the lock of the key's shard: either the
-  /// load came first, then this sees it aloft, or the write, then the loader sees what the writer knew of.
-  void written(std::string_view key) {
-    if (aloft_.load(std::memory_order_relaxed) != 0) detach(key);
-  }
-  /// The same for all keys.
-  void written_all() {
-    if (aloft_.load(std::memory_order_relaxed) != 0) detach_all();
-  }
+  /// Ends a flight with a result. The leader stores the result first, so that later callers find it.
+  void complete(std::string_view key, Seat& seat, const std::optional<Value>& result);
+  /// Ends a flight with the exception that is being handled.
+  void fail(std::string_view key, Seat& seat);
 
  private:
   struct KeyHasher {
@@ -103,17 +107,21 @@ class Flights {
   };
 
   struct alignas(64) Part {
-    crdt::Mutex mutex;
-    std::unordered_map<std::string, FlightRef, KeyHasher, std::equal_to<>> flights GUARDED_BY(mutex);
+    crdt::Mutex mutex;  // Taken before the lock of a store's shard.
+    /// The newest flight of each key.
+    std::unordered_map<std::string, std::shared_ptr<Flight>, KeyHasher, std::equal_to<>> flights
+        GUARDED_BY(mutex);
   };
 
-  [[nodiscard]] Part& part_of(std::string_view key) { return parts_[KeyHasher{}(key) % parts_.size()]; }
-  void detach(std::string_view key);
-  void detach_all();
-  void remove(std::string_view key, const FlightRef& flight);
+  [[nodiscard]] Part& part_of(std::string_view key) {
+    return in_flight_[KeyHasher{}(key) % in_flight_.size()];
+  }
+  [[nodiscard]] std::optional<Value> find_or_begin(std::string_view key, const Value* rejected,
+                                                   crdt::WallMs now, Seat& seat);
+  void end(std::string_view key, Seat& seat, const std::optional<Value>& result, std::exception_ptr error);
 
-  std::array<Part, 16> parts_;
-  std::atomic<std::size_t> aloft_{0};  // Invariant: the flights in all parts.
+  crdt::Store& store_;
+  std::array<Part, 16> in_flight_;
 };
 
 }  // namespace geolru

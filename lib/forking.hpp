@@ -1,38 +1,36 @@
 // lib/forking.hpp – keeps a forked child from using its parent's caches. Thread-safe.
 // The child has one thread. The loops of its parent's caches do not run there, and a lock that another thread held at the
-// fork is never released. So the child closes the descriptors of the caches, and touches nothing else of them.
+// fork is never released. So the child closes the descriptors of those caches, and touches nothing else of them.
 #pragma once
 
 namespace geolru {
 
-class Forking {
+/// Registers an object that a forked child must not use.
+class ForkRegistration {
  public:
-  /// Makes sure that children do so. Throws std::bad_alloc.
-  static void watch();
+  /// Throws std::bad_alloc if the library's fork handlers could not be installed.
+  static void require_handlers();
 
-  /// Something that a child must leave alone, for as long as it lives.
-  class Heirloom {
-   public:
-    /// In a child `disown(what)` is called once, before anything else happens there; not to be destroyed afterwards.
-    Heirloom(void (*disown)(void* what), void* what);
-    ~Heirloom();
-    Heirloom(const Heirloom&) = delete;
-    Heirloom& operator=(const Heirloom&) = delete;
-
-   private:
-    friend class Forking;
-    void (*const disown_)(void* what);
-    void* const what_;
-    Heirloom* next_ = nullptr;
-    Heirloom** place_ = nullptr;  // Invariant: the pointer to this object.
-  };
+  /// A child calls `disown(object)` once, before fork() returns there. The child must not destroy the registration.
+  ForkRegistration(void (*disown)(void* object), void* object);
+  ~ForkRegistration();
+  ForkRegistration(const ForkRegistration&) = delete;
+  ForkRegistration& operator=(const ForkRegistration&) = delete;
 
  private:
   static void before();
   static void after_in_parent();
   static void after_in_child();
 
-  static const int registered_;  // 0, or an error
+  static const int install_error_;  // The result of pthread_atfork().
+
+  void (*const disown_)(void* object);
+  void* const object_;
+  ForkRegistration* next_ = nullptr;
+  ForkRegistration** place_ = nullptr;  // Invariant: `*place_ == this`.
 };
+
+/// Throws the std::logic_error that a call on a parent's cache gets in a forked child.
+[[noreturn]] void refuse_inherited();
 
 }  // namespace geolru

@@ -94,7 +94,7 @@ Stats Cache::stats() const {
   stats.origin = to_hexadecimal(impl().store.self());
   add(stats, impl().store.stats(), impl().clock.now());
   stats.writes_delayed = impl().throttle.delayed();
-  static_cast<LoadCounters&>(stats) = impl().counters.now();
+  impl().loader.add_counters(stats);
   static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
   impl().loop.ask([&](gossip::Engine& engine, gossip::Now) {
     static_cast<ReplicationCounters&>(stats) = engine.stats();

@@ -1,4 +1,4 @@
-// lib/waits.hpp – callers that wait for the loop's answer about a key. Thread-safe.
+// lib/waits.hpp – lets callers block until the loop thread answers a request. Thread-safe.
 #pragma once
 
 #include <condition_variable>
@@ -10,16 +10,16 @@
 
 namespace geolru {
 
-template <typename Answer>
+template <typename Key, typename Answer>
 class Waits {
  public:
-  /// One caller's wait. Begin it before asking, so that no answer is missed.
+  /// One caller's wait. Construct it before sending the request, so that the answer cannot be missed.
   class Wait {
    public:
-    Wait(Waits& waits, crdt::KeyHash hash) : waits_{waits} {
+    Wait(Waits& waits, Key key) : waits_{waits} {
       const crdt::Lock lock{waits_.mutex_};
       is_over_ = waits_.over_;
-      place_ = waits_.all_.emplace(hash, this);
+      place_ = waits_.all_.emplace(key, this);
     }
     ~Wait() {
       const crdt::Lock lock{waits_.mutex_};
@@ -28,7 +28,7 @@ class Waits {
     Wait(const Wait&) = delete;
     Wait& operator=(const Wait&) = delete;
 
-    /// The answer; none within `timeout`, or once there will be none any more.
+    /// Returns the answer, or nullopt after `timeout` or end_all().
     [[nodiscard]] std::optional<Answer> until_answered(crdt::Ms timeout) {
       crdt::WaitableLock lock{waits_.mutex_};
       lock.wait_for(answered_, timeout, [this] { return answer_ || is_over_; });
@@ -39,26 +39,26 @@ class Waits {
     friend class Waits;
     Waits& waits_;
     std::condition_variable answered_;
-    std::optional<Answer> answer_;  // this and the next: guarded by the mutex of the waits
-    bool is_over_ = false;
-    typename std::multimap<crdt::KeyHash, Wait*>::iterator place_;
+    std::optional<Answer> answer_;  // Guarded by `waits_.mutex_`.
+    bool is_over_ = false;          // Guarded by `waits_.mutex_`.
+    typename std::multimap<Key, Wait*>::iterator place_;
   };
 
-  /// Wakes every call that waits for it.
-  void answer(crdt::KeyHash hash, Answer answer) {
+  /// Wakes every caller that waits for `key`.
+  void answer(Key key, const Answer& answer) {
     const crdt::Lock lock{mutex_};
-    for (auto [each, end] = all_.equal_range(hash); each != end; ++each) {
+    for (auto [each, end] = all_.equal_range(key); each != end; ++each) {
       Wait& wait = *each->second;
       if (wait.answer_) continue;
       wait.answer_ = answer;
       wait.answered_.notify_one();
     }
   }
-  /// Nothing will be answered any more.
+  /// Ends all present and future waits without an answer.
   void end_all() {
     const crdt::Lock lock{mutex_};
     over_ = true;
-    for (const auto& [hash, wait] : all_) {
+    for (const auto& [key, wait] : all_) {
       wait->is_over_ = true;
       wait->answered_.notify_one();
     }
@@ -66,7 +66,7 @@ class Waits {
 
  private:
   crdt::Mutex mutex_;
-  std::multimap<crdt::KeyHash, Wait*> all_ GUARDED_BY(mutex_);
+  std::multimap<Key, Wait*> all_ GUARDED_BY(mutex_);
   bool over_ GUARDED_BY(mutex_) = false;
 };
 

@@ -122,6 +122,7 @@ gossip_tests = files(
   'gossip/resume_test.cpp',
   'gossip/resync_test.cpp',
   'gossip/rights_test.cpp',
+  'gossip/rounds_test.cpp',
   'gossip/skew_test.cpp',
   'gossip/stream_test.cpp',
   'gossip/topology_test.cpp',

@@ -21,6 +21,16 @@ class Store;
 /// the key does not meet it any more.
 class Load {
  public:
+  /// Describes a load for `Store::is_current`. Any thread may keep a copy, also after the load has ended.
+  struct Begun {
+    KeyHash hash{};
+    std::uint64_t ticket = 0;  ///< Identifies the load in its shard; 0 if the shard had too many loads.
+    Hlc as_of;
+    WallMs ends_by{};  ///< The latest expiry of the loaded entry.
+    Origin life = Origin::none;
+    std::uint32_t resync_steps = 0;  ///< The store's count when the load began.
+  };
+
   Load(Load&& other) noexcept { *this = std::move(other); }
   Load& operator=(Load&& other) noexcept {
     if (this == &other) return *this;
@@ -36,16 +46,10 @@ class Load {
 
   [[nodiscard]] KeyHash hash() const { return begun_.hash; }
   [[nodiscard]] Hlc as_of() const { return begun_.as_of; }
+  [[nodiscard]] const Begun& begun() const { return begun_; }
 
  private:
   friend class Store;
-  struct Begun {
-    KeyHash hash{};
-    std::uint64_t ticket = 0;  ///< Among the loads under way; 0: there was no room.
-    Hlc as_of;
-    WallMs ends_by{};  ///< The latest end of an entry that it loads.
-    Origin life = Origin::none;
-  };
 
   Load(Store& store, const Begun& begun) : store_{&store}, begun_{begun} {}
   void give_up();
@@ -62,6 +66,8 @@ class LoadsUnderWay {
   [[nodiscard]] std::uint64_t enter(KeyHash hash, Version held);
   /// False if the load was void.
   bool leave(KeyHash hash, std::uint64_t ticket);
+  /// Returns whether the load is under way and not void.
+  [[nodiscard]] bool contains(KeyHash hash, std::uint64_t ticket) const;
 
   /// A record of this key has come, whether or not it won: void are the loads that began before it did.
   void record_came(KeyHash hash, Version version) {

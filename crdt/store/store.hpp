@@ -92,6 +92,10 @@ class Store {
   std::optional<Loaded> finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
                                     WallMs wall);
 
+  /// Returns whether a load is under way and nothing has overtaken it: no write of its key, clear, resync or new incarnation.
+  /// Only then may a new caller take its result.
+  [[nodiscard]] bool is_current(const Load::Begun& load);
+
   /// A register has come that is not to be stored, since it was refused or is past its retention here: it voids
   /// loads of its key all the same.
   void void_loads(const Meta& came);
@@ -160,7 +164,7 @@ class Store {
   /// longest, which leaves a floor of Origin::others. False if nothing could be dropped.
   bool make_room_for_origins(const WorthOf& worth_of);
   /// While a resync is pending, loads as of this or before are not stored either. Zero: none.
-  void set_pending_floor(Hlc pending) { pending_floor_.store(pending.raw, std::memory_order_release); }
+  void set_pending_floor(Hlc pending);
 
   /// A part of a resync that nothing was confirmed in yet.
   [[nodiscard]] Confirming begin_confirming() {
@@ -311,6 +315,7 @@ class Store {
   std::atomic<std::uint64_t> too_large_{0};
   alignas(64) std::atomic<std::uint64_t> floor_max_{0};
   std::atomic<std::uint64_t> pending_floor_{0};
+  std::atomic<std::uint32_t> resync_steps_{0};  // Counts the changes of `pending_floor_`.
   std::atomic<std::uint64_t> floors_revision_{0};
   std::atomic<std::uint32_t> confirming_{0};
 

@@ -22,6 +22,11 @@ bool LoadsUnderWay::leave(KeyHash hash, std::uint64_t ticket) {
   return true;
 }
 
+bool LoadsUnderWay::contains(KeyHash hash, std::uint64_t ticket) const {
+  const auto [begin, end] = good_.equal_range(hash);
+  return std::any_of(begin, end, [&](const auto& load) { return load.second.ticket == ticket; });
+}
+
 [[gnu::noinline]] void LoadsUnderWay::void_all_but(KeyHash hash, Version held) {
   const auto [begin, end] = good_.equal_range(hash);
   for (auto it = begin; it != end;) it = it->second.held == held ? std::next(it) : good_.erase(it);
@@ -52,7 +57,8 @@ std::variant<BlockRef, Load> Store::find_or_begin_load(std::string_view key,
 
 Load Store::begin_load(const LockedKey& locked, WallMs wall) {
   const Version held = locked.known ? locked.meta().version() : Version{};
-  Load::Begun begun{.hash = locked.key.hash, .life = self()};
+  Load::Begun begun{
+      .hash = locked.key.hash, .life = self(), .resync_steps = resync_steps_.load(std::memory_order_acquire)};
   if (options_.replicated) {
     const Hlc overwritten = std::max(held.as_of, locked.shard.cleared().as_of);
     // Other nodes stamp their writes from now on at this time or later.
@@ -69,6 +75,21 @@ Load Store::begin_load(const LockedKey& locked, WallMs wall) {
   clock_.lift(begun.as_of);  // so that later writes of this node, the load included, are stamped above it
   begun.ticket = locked.shard.loads.enter(locked.key.hash, held);
   return {*this, begun};
+}
+
+bool Store::is_current(const Load::Begun& load) {
+  if (load.life != self()) return false;
+  // A resync stands for writes that a peer has forgotten, and one of them may be of this key.
+  if (load.resync_steps != resync_steps_.load(std::memory_order_acquire) && may_be_overwritten(load.as_of))
+    return false;
+  Shard& shard = *shards_[shard_of(load.hash)];
+  const std::lock_guard lock{shard.mutex};
+  return shard.loads.contains(load.hash, load.ticket);
+}
+
+void Store::set_pending_floor(Hlc pending) {
+  if (pending_floor_.exchange(pending.raw, std::memory_order_acq_rel) != pending.raw)
+    resync_steps_.fetch_add(1, std::memory_order_release);
 }
 
 void Store::void_loads(const Meta& came) {

@@ -45,8 +45,9 @@ class Sessions {
 
   /// The user of a session, which is active now; nullopt: log in, please.
   std::optional<std::string> user_of(const std::string& id) {
-    const auto user = find("session:" + id);
-    if (!user || !find("active:" + id)) return std::nullopt;
+    // Not `get`: a full node holds only some of the sessions, and has to ask its neighbours for the others.
+    const auto user = cache_.fetch("session:" + id);
+    if (!user || !cache_.fetch("active:" + id)) return std::nullopt;
     // One write for many requests: they all would say the same.
     if (cache_.ttl("active:" + id).value_or(0ms) < idle_ / 2) cache_.set("active:" + id, "", {.ttl = idle_});
     return std::string{user->view()};
@@ -59,11 +60,6 @@ class Sessions {
  private:
   /// Waits for the write, and for all that was written here before.
   bool reaches_all(geolru::WriteToken write) { return cache_.wait(write, other_regions_, 1s); }
-
-  /// A session that was evicted here is asked of the nodes that keep it. There is nowhere else to load it from.
-  std::optional<geolru::Value> find(const std::string& key) {
-    return cache_.get_or_load(key, [](std::string_view) { return std::nullopt; });
-  }
 
   /// 128 bits that nobody can guess.
   static std::string new_id() {

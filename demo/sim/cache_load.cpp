@@ -78,18 +78,24 @@ void CacheLoad::get_or_load(NodeId node, const std::string& key, Ms ttl, std::si
   flight->second.bytes = bytes;
   flight->second.began = world_.now();
   const auto then = [this, node, hash = flight->first.second, id = flight->second.id](
-                        gossip::Claimed::Answer answer) { go_on(node, hash, id, answer); };
+                        const gossip::Claimed& claimed) { go_on(node, hash, id, claimed); };
   if (!world_.claim(node, key, then) && !world_.fetch(node, key)) begin_load(flight);
 }
 
-/// Another node of the region has loaded; or this one is to, unless somebody else holds the value.
-void CacheLoad::go_on(NodeId node, KeyHash hash, std::uint64_t id, gossip::Claimed::Answer answer) {
+/// Continues with the answer to a claim, as the library does.
+void CacheLoad::go_on(NodeId node, KeyHash hash, std::uint64_t id, const gossip::Claimed& claimed) {
   const auto flight = find(node, hash, id);
   if (flight == flights_.end()) return;
-  flight->second.has_right = answer == gossip::Claimed::Answer::granted;
+  using Answer = gossip::Claimed::Answer;
+  if (claimed.answer == Answer::granted) flight->second.lease = claimed.id;
   const Flight before = flight->second;
-  if (answer == gossip::Claimed::Answer::found && land(flight)) return note_found(node, before);
-  if (!world_.fetch(node, flight->second.key)) begin_load(flight);
+  if (claimed.answer == Answer::found && land(flight)) return note_found(node, before);
+  if (claimed.answer == Answer::shared) {
+    counts_of(node).by_neighbour += before.readers;
+    flights_.erase(flight);
+    return note_found(node, before);
+  }
+  if (claimed.was_fetched || !world_.fetch(node, flight->second.key)) begin_load(flight);
 }
 
 void CacheLoad::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
@@ -141,7 +147,7 @@ bool CacheLoad::land(Flights::iterator flight) {
   (flight->second.is_far ? counts.by_other_region : counts.by_neighbour) += flight->second.readers;
   const Flight landed = std::move(flight->second);
   flights_.erase(flight);
-  if (landed.has_right) world_.end_claim(node, landed.key);
+  if (landed.lease) world_.end_claim(node, landed.key, *landed.lease, {});
   return true;
 }
 
@@ -208,7 +214,7 @@ void CacheLoad::end_load(NodeId node, KeyHash hash, std::uint64_t id) {
   count_load_ended(node, hash);
   counts_of(node).by_loader += landed.readers;
   world_.finish_load(node, *landed.load, landed.ttl, landed.bytes);
-  if (landed.has_right) world_.end_claim(node, landed.key);
+  if (landed.lease) world_.end_claim(node, landed.key, *landed.lease, world_.last_loaded(landed.bytes));
 }
 
 void CacheLoad::count_load(NodeId node, KeyHash hash) {

@@ -53,9 +53,9 @@ class CacheLoad final : public Watcher {
     std::size_t bytes = 0;
     Us began{};
     std::uint64_t readers = 0;
-    bool is_far = false;         // whether the value that came last was sent by another region
-    bool has_right = false;      // to load, of all nodes of the region
-    std::optional<LoadId> load;  // once the fetch has ended
+    bool is_far = false;                   // whether the value that came last was sent by another region
+    std::optional<gossip::ClaimId> lease;  // Set while this node loads for its region.
+    std::optional<LoadId> load;            // once the fetch has ended
   };
   /// As in RegionReport.
   struct ReadCounts {
@@ -73,7 +73,7 @@ class CacheLoad final : public Watcher {
   void get_or_load(NodeId node, const std::string& key, Ms ttl, std::size_t bytes);
   void note_sender(NodeId to, NodeId from, const crdt::Incoming& record);
   void note_sender(NodeId to, NodeId from, KeyHash hash);
-  void go_on(NodeId node, KeyHash hash, std::uint64_t flight, gossip::Claimed::Answer answer);
+  void go_on(NodeId node, KeyHash hash, std::uint64_t flight, const gossip::Claimed& claimed);
   void note_found(NodeId node, const Flight& flight);
   void look_again(NodeId node, KeyHash hash, std::uint64_t flight);
   /// False: there is no value here.

@@ -5,54 +5,79 @@
 
 namespace geolru::sim {
 
-void RightChecker::claims(NodeId node, KeyHash hash) {
+namespace {
+
+std::optional<std::string> loaded_bytes(const crdt::BlockRef& value) {
+  return value ? std::optional<std::string>{value->value()} : std::nullopt;
+}
+
+}  // namespace
+
+void RightChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
   if (waits_.size() <= node) waits_.resize(node + 1);
-  const auto waits = std::ranges::find(waits_[node], hash, &Wait::hash);
-  if (waits != waits_[node].end()) {
-    ++waits->loads;
-    return;
-  }
   waits_[node].push_back({.hash = hash,
+                          .id = id,
                           .since = world_.now_at(node).steady,
                           .at = world_.now(),
                           .membership = is_prompt_ ? membership(world_.region(node)) : std::nullopt});
 }
 
-void RightChecker::claimed(NodeId node, KeyHash hash, gossip::Claimed::Answer answer) {
-  const auto wait = std::ranges::find(waits_[node], hash, &Wait::hash);
-  if (wait == waits_[node].end()) return;
-  const auto before = wait->membership;
-  const unsigned loads = wait->loads;
-  waits_[node].erase(wait);
-  if (answer != gossip::Claimed::Answer::granted) return;
-  const std::size_t region = world_.region(node);
-  auto& holders = holders_[{region, hash}];
-  std::erase_if(
-      holders, [&](const Holder& holder) { return world_.now() - holder.since > Us{load_wait + late_most}; });
-  auto now = is_prompt_ ? membership(region) : std::nullopt;
-  if (now != before) now.reset();
-  if (const auto own = std::ranges::find(holders, node, &Holder::node); own != holders.end()) {
-    // It goes on with the right that it had, or has a new one, if a value came meanwhile. So its end is not known.
-    own->since = world_.now();
-    own->membership.reset();
-    own->loads += loads;
-    return;
-  }
+void RightChecker::claimed(NodeId node, const gossip::Claimed& claimed) {
+  if (waits_.size() <= node) return;
+  const auto found = std::ranges::find(waits_[node], claimed.id, &Wait::id);
+  if (found == waits_[node].end()) return;
+  Wait wait = *found;
+  waits_[node].erase(found);
+  if (wait.membership && wait.membership != membership(world_.region(node))) wait.membership.reset();
+  if (wait.membership && wait.loads > 2)
+    checker_.fail("Rounds", node,
+                  "a reader has waited for " + std::to_string(wait.loads) + " loads of others");
+  if (claimed.answer == gossip::Claimed::Answer::granted) check_grant(node, wait);
+  if (claimed.answer == gossip::Claimed::Answer::shared) check_shared(node, wait, claimed.value);
+}
+
+void RightChecker::check_grant(NodeId node, const Wait& wait) {
+  auto& holders = leases_of(node, wait.hash).holders;
   for (const Holder& holder : holders) {
     const bool is_over = world_.now() - holder.since >= Us{load_wait - late_most};
-    if (is_over || !now || holder.membership != now) continue;
+    if (is_over || !wait.membership || holder.membership != wait.membership) continue;
     checker_.fail("Rights", node,
                   "it may load a key that node " + world_.name(holder.node) + " has loaded for " +
                       std::to_string((world_.now() - holder.since).count() / 1'000) + " ms");
   }
-  holders.push_back({node, world_.now(), now, loads});
+  holders.push_back({node, wait.id, world_.now(), wait.membership});
 }
 
-void RightChecker::forget(NodeId node, KeyHash hash) {
-  const auto held = holders_.find({world_.region(node), hash});
-  if (held == holders_.end()) return;
-  std::erase_if(held->second, [&](Holder& holder) { return holder.node == node && --holder.loads == 0; });
-  if (held->second.empty()) holders_.erase(held);
+void RightChecker::check_shared(NodeId node, const Wait& wait, const crdt::BlockRef& value) {
+  const auto& results = leases_of(node, wait.hash).results;
+  const auto result = results.find(loaded_bytes(value));
+  if (result == results.end() || result->second < wait.at)
+    checker_.fail("Shared results", node, "a reader was given a result that no load after its call has had");
+}
+
+void RightChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
+                              const gossip::LoadResult& result) {
+  Leases& leases = leases_of(node, hash);
+  const auto holder = std::ranges::find(leases.holders, id, &Holder::id);
+  if (holder == leases.holders.end()) return;
+  if (result.is_answer()) {
+    Us& granted = leases.results[loaded_bytes(result.value)];
+    granted = std::max(granted, holder->since);
+  }
+  // A load that outlasts its lease runs beside the next one.
+  const bool is_in_time = world_.now() - holder->since < Us{load_wait - late_most};
+  if (result.kind != gossip::LoadResult::Kind::none && is_in_time) count_load(*holder, hash);
+  leases.holders.erase(holder);
+}
+
+/// Counts a load that ends now for the claims that have waited for it.
+void RightChecker::count_load(const Holder& holder, KeyHash hash) {
+  for (NodeId node = 0; node < waits_.size(); ++node) {
+    if (world_.region(node) != world_.region(holder.node)) continue;
+    for (Wait& wait : waits_[node]) {
+      if (wait.hash == hash && world_.now() - std::max(wait.at, holder.since) > Us{overlap_min}) ++wait.loads;
+    }
+  }
 }
 
 void RightChecker::stepped(NodeId node) {
@@ -70,8 +95,8 @@ void RightChecker::stepped(NodeId node) {
 
 void RightChecker::crashing(NodeId node) {
   if (waits_.size() > node) waits_[node].clear();
-  for (auto& [key, holders] : holders_)
-    std::erase_if(holders, [&](const Holder& holder) { return holder.node == node; });
+  for (auto& [key, leases] : leases_)
+    std::erase_if(leases.holders, [&](const Holder& holder) { return holder.node == node; });
 }
 
 std::optional<std::size_t> RightChecker::membership(std::size_t region) {

@@ -61,17 +61,19 @@ void Transcript::read(NodeId node, const std::string& key, const std::optional<s
   if (out_) line() << world_.name(node) << ": get " << key << " = " << (value ? *value : "nothing") << "\n";
 }
 
-void Transcript::claims(NodeId node, KeyHash hash) {
+void Transcript::claims(NodeId node, KeyHash hash, gossip::ClaimId) {
   if (out_) line() << world_.name(node) << ": wants to load " << key(hash) << "\n";
 }
 
-void Transcript::claimed(NodeId node, KeyHash hash, gossip::Claimed::Answer answer) {
+void Transcript::claimed(NodeId node, const gossip::Claimed& claimed) {
   constexpr std::array answers{" is granted the right to load ", " is told of a value of ",
-                               " loads for itself "};
-  if (out_) line() << world_.name(node) << answers[static_cast<std::size_t>(answer)] << key(hash) << "\n";
+                               " loads for itself ", " takes the result of another load of "};
+  if (out_)
+    line() << world_.name(node) << answers[static_cast<std::size_t>(claimed.answer)] << key(claimed.hash)
+           << "\n";
 }
 
-void Transcript::ends_claim(NodeId node, KeyHash hash) {
+void Transcript::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId, const gossip::LoadResult&) {
   if (out_) line() << world_.name(node) << ": needs the right to load " << key(hash) << " no more\n";
 }
 
@@ -164,7 +166,8 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedClaim>(&received)) {
     constexpr std::array kinds{
         "asks for the right to load ", "holds the right to load ", "gives up the right to load ",
-        "grants the right to load ",   "another loads ",           "there is a value of "};
+        "grants the right to load ",   "another loads ",           "there is a value of ",
+        "the result of a load of "};
     return kinds[static_cast<std::size_t>(m->kind)] + key(m->hash) + (m->records.empty() ? "" : ":") +
            describe(m->records);
   }

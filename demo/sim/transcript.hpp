@@ -19,9 +19,9 @@ class Transcript final : public Watcher {
   void read(NodeId node, const std::string& key, const std::optional<std::string>& value) override;
   [[nodiscard]] bool reads_all() const override { return out_ != nullptr; }
   void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
-  void claims(NodeId node, KeyHash hash) override;
-  void claimed(NodeId node, KeyHash hash, gossip::Claimed::Answer answer) override;
-  void ends_claim(NodeId node, KeyHash hash) override;
+  void claims(NodeId node, KeyHash hash, gossip::ClaimId id) override;
+  void claimed(NodeId node, const gossip::Claimed& claimed) override;
+  void ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) override;
   void crashing(NodeId node) override;
   void started(NodeId node) override;
   void said(NodeId node, gossip::Severity severity, const std::string& text) override;

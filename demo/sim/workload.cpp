@@ -61,34 +61,56 @@ void MixedLoad::operate(NodeId node) {
   }
   if (is(f.erases)) return world_.erase(node, k);
   if (is(f.gets)) return static_cast<void>(world_.get(node, k));
-  if (is(f.loads)) return load(node, k);
+  if (is(f.loads)) return random_.chance(100) ? herd(node, k) : load(node, k);
   if (is(f.races)) return race(k);
   if (random_.chance(100)) world_.clear(node);
 }
 
-void MixedLoad::load(NodeId node, const std::string& key) {
-  const bool asks = world_.claim(node, key, [this, node, key](gossip::Claimed::Answer answer) {
-    if (answer == gossip::Claimed::Answer::found) return static_cast<void>(world_.get(node, key));
-    begin_load(node, key, answer == gossip::Claimed::Answer::granted);
-  });
-  if (!asks) begin_load(node, key, false);
+void MixedLoad::herd(NodeId first, const std::string& key) {
+  for (NodeId node = 0; node < world_.size(); ++node) {
+    if (world_.region(node) == world_.region(first) && world_.up(node) && !world_.paused(node))
+      load(node, key);
+  }
 }
 
-void MixedLoad::begin_load(NodeId node, const std::string& key, bool has_right) {
+void MixedLoad::load(NodeId node, const std::string& key) {
+  const bool asks = world_.claim(node, key, [this, node, key](const gossip::Claimed& claimed) {
+    using Answer = gossip::Claimed::Answer;
+    if (claimed.answer == Answer::granted) return begin_load(node, key, claimed.id);
+    if (claimed.answer == Answer::alone) return begin_load(node, key, std::nullopt);
+    static_cast<void>(world_.get(node, key));
+  });
+  if (!asks) begin_load(node, key, std::nullopt);
+}
+
+/// One loader in five finds nothing, and one in ten throws. Writes overtake some of the others.
+void MixedLoad::begin_load(NodeId node, const std::string& key, std::optional<gossip::ClaimId> lease) {
+  using Kind = gossip::LoadResult::Kind;
   const LoadId load = world_.begin_load(node, key);
   const Ms ttl = random_.pick(faults_.ttls);
   const auto takes = 1 + random_.below(static_cast<std::uint64_t>(faults_.load_max.count()) * 1000);
-  world_.events().after(Us{static_cast<std::int64_t>(takes)}, [this, node, key, load, ttl, has_right,
+  const auto draw = random_.below(10);
+  const Kind kind = draw < 2 ? Kind::nothing : draw < 3 ? Kind::failed : Kind::value;
+  world_.events().after(Us{static_cast<std::int64_t>(takes)}, [this, node, key, load, ttl, lease, kind,
                                                                life = world_.lives(node)] {
-    end_load(node, load, ttl);
+    gossip::LoadResult result{.kind = kind};
+    if (kind != Kind::value) {
+      world_.give_up_load(node, load);
+    } else {
+      result = end_load(node, load, ttl) ? world_.last_loaded() : gossip::LoadResult{.kind = Kind::failed};
+    }
     const bool is_there = world_.up(node) && world_.lives(node) == life && !world_.paused(node);
-    if (has_right && is_there) world_.end_claim(node, key);
+    if (lease && is_there) world_.end_claim(node, key, *lease, result);
   });
 }
 
-void MixedLoad::end_load(NodeId node, LoadId load, Ms ttl) {
-  if (!running_ || !world_.up(node) || world_.paused(node)) return world_.give_up_load(node, load);
+bool MixedLoad::end_load(NodeId node, LoadId load, Ms ttl) {
+  if (!running_ || !world_.up(node) || world_.paused(node)) {
+    world_.give_up_load(node, load);
+    return false;
+  }
   if (!world_.finish_load(node, load, ttl)) ++loads_refused_;
+  return true;
 }
 
 void MixedLoad::race(const std::string& key) {

@@ -37,9 +37,12 @@ class MixedLoad {
  private:
   void next(NodeId node, std::uint64_t round);
   void operate(NodeId node);
+  /// Every node of a region loads the key at the same moment.
+  void herd(NodeId first, const std::string& key);
   void load(NodeId node, const std::string& key);
-  void begin_load(NodeId node, const std::string& key, bool has_right);
-  void end_load(NodeId node, LoadId load, Ms ttl);
+  void begin_load(NodeId node, const std::string& key, std::optional<gossip::ClaimId> lease);
+  /// Returns false if the load was given up.
+  bool end_load(NodeId node, LoadId load, Ms ttl);
   /// Some nodes write and load one key within the time that clocks may be apart.
   void race(const std::string& key);
   /// Within that time, or an eighth of it.

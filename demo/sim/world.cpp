@@ -305,19 +305,21 @@ bool World::fetch(NodeId id, const std::string& key) {
   return true;
 }
 
-bool World::claim(NodeId id, const std::string& key, std::function<void(gossip::Claimed::Answer)> then) {
+bool World::claim(NodeId id, const std::string& key, std::function<void(const gossip::Claimed&)> then) {
   if (options_.copies == 0) return false;
   const KeyHash wanted = hash(key);
-  nodes_[id]->claims[wanted].push_back(std::move(then));
-  for (Watcher* w : watchers_) w->claims(id, wanted);
-  nodes_[id]->engine->claim(now_at(id), wanted);
+  const gossip::ClaimId claim{++last_claim_};
+  nodes_[id]->claims.emplace(claim, std::move(then));
+  for (Watcher* w : watchers_) w->claims(id, wanted, claim);
+  nodes_[id]->engine->claim(now_at(id), wanted, claim);
   drain(id);
   return true;
 }
 
-void World::end_claim(NodeId id, const std::string& key) {
-  for (Watcher* w : watchers_) w->ends_claim(id, hash(key));
-  nodes_[id]->engine->end_claim(now_at(id), hash(key));
+void World::end_claim(NodeId id, const std::string& key, gossip::ClaimId claim,
+                      const gossip::LoadResult& result) {
+  for (Watcher* w : watchers_) w->ends_claim(id, hash(key), claim, result);
+  nodes_[id]->engine->end_claim(now_at(id), hash(key), claim, result);
   drain(id);
 }
 

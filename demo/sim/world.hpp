@@ -92,9 +92,9 @@ class Watcher {
   virtual void clock_changing(NodeId) {}  ///< It still shows what it showed.
   virtual void wall_set(NodeId) {}        ///< Its wall time begins anew at the system's clock.
   virtual void started(NodeId) {}
-  virtual void claims(NodeId, KeyHash) {}  ///< It asks for the right to load a key.
-  virtual void claimed(NodeId, KeyHash, gossip::Claimed::Answer) {}
-  virtual void ends_claim(NodeId, KeyHash) {}
+  virtual void claims(NodeId, KeyHash, gossip::ClaimId) {}  ///< The node asks for the lease on loading a key.
+  virtual void claimed(NodeId, const gossip::Claimed&) {}
+  virtual void ends_claim(NodeId, KeyHash, gossip::ClaimId, const gossip::LoadResult&) {}
   virtual void said(NodeId, gossip::Severity, const std::string&) {}
   virtual void happened(const std::string& /*what*/) {}  ///< A fault, for people.
 };
@@ -176,8 +176,13 @@ class World : private Hosts {
   bool fetch(NodeId node, const std::string& key);
   /// Asks for the right to load a key, and goes on with the answer unless the node is down or paused by then. False: in this
   /// world nobody shares keys.
-  bool claim(NodeId node, const std::string& key, std::function<void(gossip::Claimed::Answer)> then);
-  void end_claim(NodeId node, const std::string& key);
+  bool claim(NodeId node, const std::string& key, std::function<void(const gossip::Claimed&)> then);
+  void end_claim(NodeId node, const std::string& key, gossip::ClaimId claim,
+                 const gossip::LoadResult& result);
+  /// Returns the value of the latest finish_load(), stored or not, as the result for end_claim().
+  [[nodiscard]] gossip::LoadResult last_loaded(std::size_t bytes = 0) const {
+    return gossip::LoadResult::of(value(last_write_, bytes, {}));
+  }
   /// The write that a value was made by, or 0.
   [[nodiscard]] static std::uint64_t write_id(const std::string& value);
 
@@ -218,9 +223,8 @@ class World : private Hosts {
     std::uint32_t life = 0;
     bool leaving = false;
     std::unique_ptr<crdt::Store> store;
-    std::map<LoadId, UnderWay> loads;  // of the store
-    std::map<KeyHash, std::vector<std::function<void(gossip::Claimed::Answer)>>>
-        claims;  // yet to be answered
+    std::map<LoadId, UnderWay> loads;                                               // of the store
+    std::map<gossip::ClaimId, std::function<void(const gossip::Claimed&)>> claims;  // Not answered yet.
     std::unique_ptr<gossip::Engine> engine;
     WallClock clock;
     std::unique_ptr<gossip::WallTime> wall_time;
@@ -273,6 +277,7 @@ class World : private Hosts {
   std::vector<Watcher*> watchers_;
   std::uint64_t last_write_ = 0;
   std::uint64_t last_load_ = 0;
+  std::uint64_t last_claim_ = 0;
   unsigned records_lost_ = 0;  // per mille
   gossip::EngineStats retired_;
   StoreCounters retired_stores_;

@@ -102,14 +102,11 @@ void World::carry_out(NodeId id, gossip::Output& output) {
 
 /// An output changes nothing by itself: the users who wait go on right after it.
 void World::answer_claim(NodeId id, const gossip::Claimed& claimed) {
-  for (Watcher* w : watchers_) w->claimed(id, claimed.hash, claimed.answer);
-  auto waiting = nodes_[id]->claims.extract(claimed.hash);
+  for (Watcher* w : watchers_) w->claimed(id, claimed);
+  auto waiting = nodes_[id]->claims.extract(claimed.id);
   if (waiting.empty()) return;
-  events_.after(Us{0}, [this, id, life = nodes_[id]->life, answer = claimed.answer,
-                        waiting = std::move(waiting.mapped())] {
-    for (const auto& then : waiting) {
-      if (up(id) && nodes_[id]->life == life && !paused(id)) then(answer);
-    }
+  events_.after(Us{0}, [this, id, life = nodes_[id]->life, claimed, then = std::move(waiting.mapped())] {
+    if (up(id) && nodes_[id]->life == life && !paused(id)) then(claimed);
   });
 }
 

@@ -94,8 +94,10 @@ std::size_t Driver::fetch(std::span<const crdt::KeyHash> hashes) {
 }
 
 /// It may stream to the keeper, and so lose records where memory runs out.
-void Driver::end_claim(crdt::KeyHash hash) noexcept {
-  const auto end = [&](Engine& engine, Now now) { guarded([&] { engine.end_claim(now, hash); }); };
+void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {
+  const auto end = [&](Engine& engine, Now now) {
+    guarded([&] { engine.end_claim(now, hash, id, result); });
+  };
   ask(std::cref(end));
   if (failed_) waker_->wake();
 }

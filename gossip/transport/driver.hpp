@@ -52,10 +52,8 @@ class Driver final : private ConnectionOwner {
   void on_fetch_ended(std::function<void(crdt::KeyHash, bool)> notice) {
     fetch_notice_.set(std::move(notice));
   }
-  void on_claimed(std::function<void(crdt::KeyHash, Claimed::Answer)> notice) {
-    claim_notice_.set(std::move(notice));
-  }
-  void end_claim(crdt::KeyHash hash) noexcept;
+  void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
+  void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   void leave(Ms flush_for);
   [[nodiscard]] LogThread& log() { return log_thread_; }
   [[nodiscard]] TlsStats tls_stats() const;
@@ -153,7 +151,7 @@ class Driver final : private ConnectionOwner {
 
   Notice<> progress_notice_;
   Notice<crdt::KeyHash, bool> fetch_notice_;
-  Notice<crdt::KeyHash, Claimed::Answer> claim_notice_;
+  Notice<const Claimed&> claim_notice_;
 
   crdt::Mutex fetch_mutex_;
   std::vector<crdt::KeyHash> to_fetch_ GUARDED_BY(fetch_mutex_);

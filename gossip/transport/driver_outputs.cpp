@@ -75,7 +75,7 @@ void Driver::perform(Log& log) { log_thread_.tell(std::move(log)); }
 
 void Driver::perform(FetchEnded& ended) { fetch_notice_(ended.hash, ended.found); }
 
-void Driver::perform(Claimed& claimed) { claim_notice_(claimed.hash, claimed.answer); }
+void Driver::perform(Claimed& claimed) { claim_notice_(claimed); }
 
 void Driver::hang_up(LinkId link, SteadyMs give_up_at) {
   const auto found = connections_.find(link);

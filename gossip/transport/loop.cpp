@@ -61,15 +61,15 @@ std::size_t Loop::fetch(std::span<const crdt::KeyHash> hashes) {
   return state_->driver ? state_->driver->fetch(hashes) : 0;
 }
 
-void Loop::claim(crdt::KeyHash hash) {
-  ask([hash](Engine& engine, Now now) { engine.claim(now, hash); });
+void Loop::claim(crdt::KeyHash hash, ClaimId id) {
+  ask([hash, id](Engine& engine, Now now) { engine.claim(now, hash, id); });
 }
 
-void Loop::end_claim(crdt::KeyHash hash) noexcept {
-  if (state_->driver) state_->driver->end_claim(hash);
+void Loop::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {
+  if (state_->driver) state_->driver->end_claim(hash, id, result);
 }
 
-void Loop::on_claimed(std::function<void(crdt::KeyHash, Claimed::Answer)> notice) {
+void Loop::on_claimed(std::function<void(const Claimed&)> notice) {
   if (state_->driver) state_->driver->on_claimed(std::move(notice));
 }
 

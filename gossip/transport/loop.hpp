@@ -63,11 +63,11 @@ class Loop {
   /// anything is fetched.
   void on_fetch_ended(std::function<void(crdt::KeyHash, bool found)> notice);
 
-  /// Asks for the right to load a key, and says that it is not needed any more: see Engine::claim. Any thread.
-  void claim(crdt::KeyHash hash);
-  void end_claim(crdt::KeyHash hash) noexcept;
+  /// See Engine::claim and Engine::end_claim. Any thread.
+  void claim(crdt::KeyHash hash, ClaimId id);
+  void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   /// Calls `notice` on the loop thread for every claim that was answered. Must not throw; set it before anything is claimed.
-  void on_claimed(std::function<void(crdt::KeyHash, Claimed::Answer)> notice);
+  void on_claimed(std::function<void(const Claimed&)> notice);
 
   /// Leaves the cluster, flushes for at most `flush_for`, joins the thread. Idempotent.
   void close(Ms flush_for);

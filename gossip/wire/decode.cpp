@@ -408,13 +408,21 @@ ReceivedVersions decode_one(schema::Versions::Reader from, Reading& reading) {
 }
 
 ReceivedClaim decode_one(schema::Claim::Reader from, Reading& reading) {
-  require(from.getKind() <= schema::ClaimKind::VALUE, "an unknown claim");
+  require(from.getKind() <= schema::ClaimKind::RESULT, "an unknown claim");
+  require(from.getResult() <= schema::LoadResult::WITHHELD, "an unknown result of a load");
   ReceivedClaim to{.hash = crdt::KeyHash{from.getHash()},
                    .kind = static_cast<Claim::Kind>(from.getKind()),
                    .above = {Hlc{from.getAsOf()}, Origin{from.getOrigin()}},
                    .or_same = from.getOrSame(),
                    .is_held = from.getIsHeld(),
-                   .is_passed_on = from.getIsPassedOn()};
+                   .is_passed_on = from.getIsPassedOn(),
+                   .ticket = from.getTicket(),
+                   .round_ticket = from.getRoundTicket(),
+                   .lease = from.getLease(),
+                   .result = static_cast<LoadResult::Kind>(from.getResult())};
+  const auto loaded = from.getLoaded().asChars();
+  require(loaded.size() <= limits::whole_value_bytes_max, "a loaded value too long");
+  to.loaded = {loaded.begin(), loaded.size()};
   to.records = decode_one(reading.look(from.getRecords()), reading.rules).records;
   require(to.records.size() <= 1, "too many records");
   for (const crdt::Incoming& record : to.records)

@@ -375,7 +375,9 @@ Frame encode_one(const Versions& versions) {
 
 Frame encode_one(const Claim& claim) {
   const RecordSizes sizes{claim.records};
-  return build(capnp::sizeInWords<schema::Claim>() + sizes.message_words(),
+  const std::string_view loaded = claim.result.value ? claim.result.value->value() : std::string_view{};
+  GEOLRU_CHECK(loaded.size() <= limits::whole_value_bytes_max);
+  return build(capnp::sizeInWords<schema::Claim>() + sizes.message_words() + (loaded.size() + 7) / 8,
                [&](schema::Message::Builder root) {
                  auto to = root.initClaim();
                  to.setHash(static_cast<std::uint64_t>(claim.hash));
@@ -386,6 +388,11 @@ Frame encode_one(const Claim& claim) {
                  to.setIsHeld(claim.is_held);
                  to.setIsPassedOn(claim.is_passed_on);
                  fill(claim.records, sizes, to.initRecords());
+                 to.setTicket(claim.ticket);
+                 to.setRoundTicket(claim.round_ticket);
+                 to.setLease(claim.lease);
+                 to.setResult(static_cast<schema::LoadResult>(claim.result.kind));
+                 if (!loaded.empty()) to.setLoaded(kj::arrayPtr(loaded.data(), loaded.size()).asBytes());
                });
 }
 

@@ -262,23 +262,39 @@ struct Versions {
 }
 
 enum ClaimKind {
-  ask @0;               # The sender wants the value, or the right to load it.
-  holds @1;             # It has the right, from a keeper that is gone.
-  ends @2;              # It gives up the right, or the wait for it.
-  granted @3;           # The receiver has the right.
-  queued @4;            # Another has it: the receiver waits.
-  value @5;             # There is a value.
+  ask @0;               # The sender wants the value or the lease.
+  holds @1;             # The sender holds a lease whose grantor is lost.
+  ends @2;              # The sender ends its lease or stops waiting.
+  granted @3;           # The receiver holds the lease.
+  queued @4;            # Another node holds the lease, and the receiver waits.
+  value @5;             # Offers a stored value.
+  result @6;            # Answers claims with the result of a load. Only sent to a node that has sent a ticket.
+}
+
+enum LoadResult {
+  none @0;              # No loader ran.
+  value @1;             # The loader returned the value in `records`, or else that in `loaded`.
+  nothing @2;           # The source has no value.
+  failed @3;            # The loader threw.
+  withheld @4;          # A loader ran, but its result is not passed on.
 }
 
 struct Claim {
-  # About the right to load a key, between a node and a keeper of it in the same region.
+  # About the lease on loading a key, between a node and an owner of the key in the same region.
 
   hash @0 :UInt64;
   kind @1 :ClaimKind;
-  asOf @2 :UInt64;      # Of an ask: only a later version is of use to the sender.
-  origin @3 :UInt64;    # Of that version. 0: it knows of none.
-  orSame @4 :Bool;      # Or that version.
-  isHeld @5 :Bool;      # Of an ask: another node holds the right, as a keeper said that is gone.
-  isPassedOn @6 :Bool;  # Of a value: another node has just loaded it. The sender need not hold it.
-  records @7 :Records;  # Of no stream, with a value: at most one, if it does not travel apart.
+  asOf @2 :UInt64;      # In `ask`: the sender can only use a later version.
+  origin @3 :UInt64;    # The origin of that version; 0 if the sender knows of none.
+  orSame @4 :Bool;      # The sender can use that version as well.
+  isHeld @5 :Bool;      # In `ask`: a lost owner said that another node holds the lease.
+  isPassedOn @6 :Bool;  # In `value`: another node has just loaded the value. The sender need not hold it.
+  records @7 :Records;  # At most one record, outside any stream, with a value that is not large.
+
+  # Since protocol 6. Claim in message.hpp describes these fields for each kind.
+  ticket @8 :UInt64;
+  roundTicket @9 :UInt64;
+  lease @10 :UInt64;
+  result @11 :LoadResult;
+  loaded @12 :Data;     # At most 256 KiB.
 }

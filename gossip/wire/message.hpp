@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "crdt/limits.hpp"
 #include "crdt/register.hpp"
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
@@ -30,6 +31,8 @@ inline constexpr std::uint32_t protocol_version = 6;
 inline constexpr std::uint32_t protocol_version_lowest = 4;
 /// From which on nodes keep keys for each other: others are asked for versions that are known, and for nothing else.
 inline constexpr std::uint32_t protocol_version_of_keepers = 5;
+/// The first version whose claims carry tickets and the results of loads.
+inline constexpr std::uint32_t protocol_version_of_rounds = 6;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of both sides. What must be equal in a cluster, and who is speaking.
@@ -240,26 +243,68 @@ struct ReceivedVersions {
   std::vector<crdt::Incoming> records;
 };
 
-/// About the right to load a key, between a node and a keeper of it in the same region.
+/// How the load under a lease ended.
+struct LoadResult {
+  enum class Kind : std::uint8_t {
+    none,      ///< No loader ran.
+    value,     ///< The loader returned a value, which may or may not have been stored.
+    nothing,   ///< The source has no value.
+    failed,    ///< The loader threw.
+    withheld,  ///< A loader ran, but its result is not passed on.
+  };
+  Kind kind = Kind::none;
+  crdt::BlockRef value = {};  ///< Set for Kind::value, unless the message carries the value in a record.
+
+  /// Returns a result with a copy of `bytes`.
+  [[nodiscard]] static LoadResult of(std::string_view bytes) {
+    return {Kind::value, crdt::BlockRef{crdt::Block::make({}, bytes)}};
+  }
+  /// Returns whether a waiting caller can return this result.
+  [[nodiscard]] bool is_answer() const { return kind == Kind::value || kind == Kind::nothing; }
+  /// Returns whether the loader returned the value in `block`.
+  [[nodiscard]] bool is(const crdt::Block& block) const { return value && value->value() == block.value(); }
+  /// Returns this result, or Kind::withheld if the value is too large for a message.
+  [[nodiscard]] LoadResult for_peers() const {
+    const bool fits = !value || value->value().size() <= crdt::limits::whole_value_bytes_max;
+    return fits ? *this : LoadResult{.kind = Kind::withheld};
+  }
+};
+
+/// Numbers the claims of one node in the order in which they were made, from 1.
+using Ticket = std::uint64_t;
+
+/// A message about the lease on loading a key, between a node and an owner of the key in the same region. Peers before
+/// `protocol_version_of_rounds` send no ticket, and are sent no ticket, lease number or result.
 struct Claim {
   enum class Kind : std::uint8_t {
-    ask,      ///< The sender wants the value, or the right to load it.
-    holds,    ///< It has the right, from a keeper that is gone.
-    ends,     ///< It gives up the right, or the wait for it. With what it stored, if it did.
-    granted,  ///< The receiver has the right.
-    queued,   ///< Another has it: the receiver waits.
-    value,    ///< There is one. Not in here if it travels apart: then it can be fetched.
+    ask,      ///< The sender wants the value or the lease.
+    holds,    ///< The sender holds a lease whose grantor is lost.
+    ends,     ///< The sender ends its lease or stops waiting. Carries the value that it serves, if any.
+    granted,  ///< The receiver holds the lease.
+    queued,   ///< Another node holds the lease, and the receiver waits.
+    value,    ///< Offers a stored value. A large value is left out and can be fetched.
+    result,   ///< Answers claims with the result of a load, which must not be stored.
   };
   crdt::KeyHash hash{};
   Kind kind = Kind::ask;
-  crdt::Version above;        ///< Of an ask: only a later version is of use to the sender,
-  bool or_same = false;       ///< or this one.
-  bool is_held = false;       ///< Of an ask: another node holds the right, as a keeper said that is gone.
-  bool is_passed_on = false;  ///< Of a value: another node has just loaded it. The sender need not hold it.
-  std::vector<crdt::Outgoing> records;  ///< At most one, with a value that does not travel apart.
+  crdt::Version above = {};  ///< In `ask`: the sender can only use a later version.
+  bool or_same = false;      ///< In `ask`: the sender can use the version `above` as well.
+  bool is_held = false;      ///< In `ask`: a lost owner said that another node holds the lease.
+  bool is_passed_on =
+      false;  ///< In `value`: another node has just loaded the value. The sender need not hold it.
+  std::vector<crdt::Outgoing> records = {};  ///< At most one record, with a value that is not large.
+  /// In `ask`: the sender's newest claim. In `granted`: the claim that is answered. In `value`: the newest claim that
+  /// precedes every lease which the sender has running or will grant.
+  Ticket ticket = 0;
+  /// In `result` and `value`: claims up to this one may return the result or the value without storing it. In `ask`: the
+  /// `ticket` of a `value` that the sender refused, with which those claims join the running round.
+  Ticket round_ticket = 0;
+  std::uint64_t lease = 0;  ///< In `granted` and `ends`: the owner's number for the lease.
+  /// In `ends` and `result`: how the load ended. In `granted`: Kind::withheld if a load of the key has just ended.
+  LoadResult result = {};
 };
 
-/// The same as it arrives: the views point into the frame.
+/// A Claim as it arrives. The views point into the frame.
 struct ReceivedClaim {
   crdt::KeyHash hash{};
   Claim::Kind kind = Claim::Kind::ask;
@@ -268,6 +313,16 @@ struct ReceivedClaim {
   bool is_held = false;
   bool is_passed_on = false;
   std::vector<crdt::Incoming> records;
+  Ticket ticket = 0;
+  Ticket round_ticket = 0;
+  std::uint64_t lease = 0;
+  LoadResult::Kind result = LoadResult::Kind::none;
+  std::string_view loaded;  ///< The value of the result, unless it is in `records`.
+
+  [[nodiscard]] LoadResult copy_result() const {
+    return result == LoadResult::Kind::value && records.empty() ? LoadResult::of(loaded)
+                                                                : LoadResult{.kind = result};
+  }
 };
 
 using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Close, Refused, Fetch, Fetched, Audit,

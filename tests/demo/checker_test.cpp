@@ -329,15 +329,45 @@ TEST_CASE("checker: a second right to load a key is seen, and a wait past load_w
   RightChecker checker{world, cluster.checker(), true};
   const KeyHash key = world.hash("k");
   const auto gets_right = [&](NodeId node) {
-    checker.claims(node, key);
-    return violated([&] { checker.claimed(node, key, geolru::gossip::Claimed::Answer::granted); });
+    const geolru::gossip::ClaimId id{node};
+    checker.claims(node, key, id);
+    return violated([&] { checker.claimed(node, {key, geolru::gossip::Claimed::Answer::granted, id}); });
   };
   REQUIRE(gets_right(0) == "nothing");
   REQUIRE_THAT(gets_right(1), Catch::Matchers::ContainsSubstring("Rights"));
-  checker.ends_claim(0, key);
+  checker.ends_claim(0, key, {}, {});
   REQUIRE(gets_right(1) == "nothing");
-  checker.claims(0, world.hash("other"));
+  checker.claims(0, world.hash("other"), {});
   REQUIRE_THAT(violated([&] { world.events().run_until(12s); }), Catch::Matchers::ContainsSubstring("Waits"));
+}
+
+TEST_CASE("checker: a wait for a third load is seen, and a shared result that is older than its claim",
+          "[sim]") {
+  using geolru::gossip::Claimed;
+  using geolru::gossip::ClaimId;
+  Faults faults = pair_of_nodes();
+  faults.regions = 1;
+  faults.copies = 1;
+  Cluster cluster{faults};
+  World& world = cluster.world();
+  world.events().run_until(6s);
+  RightChecker checker{world, cluster.checker(), true};
+  const KeyHash key = world.hash("k");
+  const auto takes_result = [&](std::uint64_t id) {
+    return violated([&] { checker.claimed(1, {key, Claimed::Answer::shared, ClaimId{id}}); });
+  };
+  const auto load = [&](std::uint64_t claims_meanwhile) {
+    checker.claims(0, key, ClaimId{100});
+    checker.claimed(0, {key, Claimed::Answer::granted, ClaimId{100}});
+    world.events().run_until(world.now() + 10ms);
+    checker.claims(1, key, ClaimId{claims_meanwhile});
+    world.events().run_until(world.now() + 200ms);
+    checker.ends_claim(0, key, ClaimId{100}, {.kind = geolru::gossip::LoadResult::Kind::nothing});
+  };
+  for (const std::uint64_t id : {1, 2, 3}) load(id);
+  CHECK_THAT(takes_result(1), Catch::Matchers::ContainsSubstring("Rounds"));
+  CHECK(takes_result(2) == "nothing");
+  CHECK_THAT(takes_result(3), Catch::Matchers::ContainsSubstring("Shared results"));
 }
 
 TEST_CASE("checker: nodes that were cut apart do not count as agreeing", "[sim]") {

@@ -40,7 +40,8 @@ TEST_CASE_METHOD(Region, "claim: a value at the keeper is the answer", "[gossip]
   CHECK(keeper.stats().rights_given == 0);
 }
 
-TEST_CASE_METHOD(Region, "claim: after nothing the next who waits has the right, and so on", "[gossip]") {
+TEST_CASE_METHOD(Region, "claim: after a lease without a load the next who waits has the right, and so on",
+                 "[gossip]") {
   for (Wires::Node* node : nodes) wires.claim(*node, "k");
   std::set<const Wires::Node*> loaded;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
@@ -71,7 +72,7 @@ TEST_CASE_METHOD(Region, "claim: a right ends after load_wait, and nobody waits 
   CHECK(sum(&EngineStats::rights_timed_out) == 2);
 }
 
-TEST_CASE_METHOD(Region, "claim: the right stays until the last load of its node has ended", "[gossip]") {
+TEST_CASE_METHOD(Region, "claim: a second load of the holder does not prolong its lease", "[gossip]") {
   Wires::Node& holder = *ranked("k")[1];
   Wires::Node& waits = *ranked("k")[2];
   for (Wires::Node* node : {&holder, &holder, &waits}) {
@@ -79,9 +80,6 @@ TEST_CASE_METHOD(Region, "claim: the right stays until the last load of its node
     wires.run(5ms);
   }
   wires.end_claim(holder, "k");  // of the first load, which a write here has overtaken
-  wires.run(5ms);
-  CHECK_FALSE(answer(waits));
-  wires.end_claim(holder, "k");
   wires.run(5ms);
   CHECK(answer(waits) == Answer::granted);
 }
@@ -390,7 +388,7 @@ TEST_CASE_METHOD(Region, "claim: two loads of one node have one right", "[gossip
   wires.run(5ms);
   wires.claim(asks, "k");
   CHECK(asks.claimed.size() == 2);
-  CHECK(answer(asks) == Answer::granted);
+  CHECK(answer(asks) == Answer::alone);
   CHECK(sum(&EngineStats::rights_given) == 1);
 }
 

@@ -48,7 +48,7 @@ struct Region {
     wires.run(takes);
     static_cast<void>(node.store->finish_load(std::move(begun), key, value, hour, wires.wall(node)));
     wires.act(node, [](Engine& engine, Now at) { engine.wake(at); });
-    wires.end_claim(node, key);
+    wires.end_claim(node, key, LoadResult::of(value));
   }
   std::uint64_t sum(std::uint64_t EngineStats::*counter) {
     std::uint64_t all = 0;

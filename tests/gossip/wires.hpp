@@ -49,6 +49,7 @@ class Wires {
     std::vector<Address> dialled;
     std::vector<FetchEnded> fetched;
     std::vector<Claimed> claimed;
+    std::uint64_t claims = 0;
     std::size_t inputs_at_once = 0;  ///< Wake-ups without time passing: a timer that never settles.
 
     [[nodiscard]] bool logged(std::string_view part) const {
@@ -131,12 +132,19 @@ class Wires {
     act(node, [&](Engine& engine, Now at) { engine.fetch(at, hashes); });
   }
 
-  /// A reader wants to load a key; and is done with it.
-  void claim(Node& node, std::string_view key) {
-    act(node, [&](Engine& engine, Now at) { engine.claim(at, node.store->hash(key)); });
+  /// A reader wants to load a key.
+  ClaimId claim(Node& node, std::string_view key) {
+    const ClaimId id{++node.claims};
+    act(node, [&](Engine& engine, Now at) { engine.claim(at, node.store->hash(key), id); });
+    return id;
   }
-  void end_claim(Node& node, std::string_view key) {
-    act(node, [&](Engine& engine, Now at) { engine.end_claim(at, node.store->hash(key)); });
+  /// Ends the claim that was granted last.
+  void end_claim(Node& node, std::string_view key, const LoadResult& result = {}) {
+    ClaimId id{};
+    for (const Claimed& each : node.claimed) {
+      if (each.answer == Claimed::Answer::granted && each.hash == node.store->hash(key)) id = each.id;
+    }
+    act(node, [&](Engine& engine, Now at) { engine.end_claim(at, node.store->hash(key), id, result); });
   }
 
   // -- Time --------------------------------------------------------------------------------------------

@@ -398,3 +398,47 @@ TEST_CASE("load: what the cache cannot hold is returned all the same", "[lib]") 
   const std::string large(2'000, 'v');
   CHECK(text(cache.get_or_load("k", [&](auto) { return large; })) == large);
 }
+
+TEST_CASE("load: a resync or a new incarnation detaches a running load", "[lib][net]") {
+  Cache cache{{.listen = "127.0.0.1:0"}};
+  HeldLoader loader{"old"};
+  Background load{cache, loader};
+  crdt::Store& store = Inspector::store(cache);
+  if (GENERATE(true, false)) {
+    store.set_pending_floor(crdt::Hlc::at(Inspector::clock(cache).now()));
+  } else {
+    cache.close();
+    store.begin_life(crdt::Origin{4711});
+  }
+  CHECK(text(cache.get_or_load("k", [](auto) { return "fresh"; }, {.wait_at_most = 0ms})) == "fresh");
+  loader.let_go();
+  CHECK(load.join() == "old");
+}
+
+TEST_CASE("load: a value that does not decode counts as one miss, whichever call reads it", "[lib]") {
+  Cache cache{{.loader = [](std::string_view) { return Loaded{"no number"}; }}};
+  TypedCache<int> typed{cache};
+  const std::vector<std::string_view> keys{"k"};
+  const std::vector<std::function<void()>> reads{
+      [&] { CHECK_FALSE(typed.get("k")); },
+      [&] { CHECK_FALSE(typed.get_many(keys)[0]); },
+      [&] { CHECK_FALSE(typed.fetch("k")); },
+      [&] { CHECK_FALSE(typed.fetch_many(keys)[0]); },
+      [&] { CHECK(typed.get_or_load("k", [](auto) { return 1; }) == 1); },
+      [&] {
+        CHECK(typed.get_or_load_many(keys, [](auto) { return std::vector{std::pair{"k", 1}}; })[0] == 1);
+      },
+      [&] { CHECK_FALSE(typed.get("loaded by the options")); }};
+  for (std::size_t i = 0; i < reads.size(); ++i) {
+    CAPTURE(i);
+    cache.set("k", "no number");
+    reads[i]();
+    const Stats stats = cache.stats();
+    CHECK(stats.hits == 0);
+    CHECK(stats.misses == i + 1);
+    CHECK(stats.decode_misses == i + 1);
+  }
+  typed.set("k", 1);
+  CHECK(typed.get("k") == 1);
+  CHECK(cache.stats().hits == 1);
+}

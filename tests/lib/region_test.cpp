@@ -1,6 +1,8 @@
 #include <geolru/cache.hpp>
+#include <geolru/typed.hpp>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <memory>
@@ -102,40 +104,152 @@ TEST_CASE("region: of all callers on all nodes one runs its loader", "[lib][net]
   }
 }
 
-TEST_CASE("region: after a loader that returned nothing the next node runs its own", "[lib][net]") {
-  Region region{3, patient()};
-  Loader loader;
-  std::atomic<int> empty{0};
-  on_all(region, 4, [&](Cache& cache) {
-    const auto value = cache.get_or_load(
-        "k", [&](std::string_view) { return loader.call([](int) { return std::optional<std::string>{}; }); });
-    if (!value) ++empty;
-  });
-  CHECK(loader.calls == 3);
-  CHECK(loader.running_most == 1);
-  CHECK(empty == 12);
+namespace {
+
+using Row = std::optional<std::string>;
+
+std::uint64_t total(Region& region, std::uint64_t Counters::*counter) {
+  std::uint64_t sum = 0;
+  for (auto& node : region.nodes()) sum += node->stats().*counter;
+  return sum;
 }
 
-TEST_CASE("region: after a loader that threw the next node loads for all", "[lib][net]") {
-  Region region{3, patient()};
+/// Holds the first loader until all other nodes wait for it.
+void await_queue(Region& region, int nth) {
+  if (nth == 0)
+    eventually([&] { return total(region, &Counters::rights_waited) == region.nodes().size() - 1; });
+}
+
+}  // namespace
+
+TEST_CASE("region: loads that store nothing serve all nodes in two rounds", "[lib][net]") {
+  Region region{5, patient()};
+  const bool is_overtaken = GENERATE(false, true);
   Loader loader;
-  std::atomic<int> right{0}, thrown{0};
+  std::atomic<int> second{0};
+  on_all(region, 1, [&](Cache& cache) {
+    const auto value = cache.get_or_load("k", [&](std::string_view) {
+      return loader.call([&](int nth) -> Row {
+        await_queue(region, nth);
+        if (!is_overtaken) return std::nullopt;
+        cache.erase("k");
+        return std::to_string(nth);
+      });
+    });
+    if (is_overtaken ? value == "1" : !value) ++second;
+  });
+  CHECK(loader.calls == 2);
+  CHECK(loader.running_most == 1);
+  CHECK(second == (is_overtaken ? 4 : 5));
+  CHECK(total(region, &Counters::loads_not_stored) == (is_overtaken ? 2 : 0));
+  for (auto& node : region.nodes()) CHECK_FALSE(node->contains("k"));
+}
+
+TEST_CASE("region: after a loader that threw the waiting nodes load side by side", "[lib][net]") {
+  Region region{4, patient()};
+  Loader loader;
+  std::atomic<int> thrown{0}, side_by_side{0};
   on_all(region, 1, [&](Cache& cache) {
     try {
-      const auto value = cache.get_or_load("k", [&](std::string_view) {
-        return loader.call([](int nth) -> std::optional<std::string> {
+      cache.get_or_load("k", [&](std::string_view) {
+        return loader.call([&](int nth) -> Row {
+          await_queue(region, nth);
           if (nth == 0) throw std::runtime_error{"the source is away"};
+          if (eventually([&] { return loader.calls == 4; })) ++side_by_side;
           return "v";
         });
       });
-      if (value && value->view() == "v") ++right;
     } catch (const std::runtime_error&) {
       ++thrown;
     }
   });
-  CHECK(loader.calls == 2);
   CHECK(thrown == 1);
-  CHECK(right == 2);
+  CHECK(side_by_side == 3);
+}
+
+TEST_CASE("region: a call after a remote erase or clear does not share an older load", "[lib][net]") {
+  Region region{2, patient()};
+  Cache &writer = *region.nodes()[0], &reader = *region.nodes()[1];
+  const bool clears = GENERATE(false, true), is_many = GENERATE(false, true);
+  const auto read = [&](auto row) {
+    if (!is_many) return reader.get_or_load("k", [&](auto) -> Row { return row(); });
+    const std::vector<std::string_view> keys{"k"};
+    return reader.get_or_load_many(keys, [&](auto) { return std::vector{std::pair{"k", row()}}; })[0];
+  };
+  std::atomic<bool> has_begun{false}, may_end{false};
+  std::thread slow{[&] {
+    read([&] {
+      has_begun = true;
+      eventually([&] { return may_end.load(); });
+      return std::string{"old"};
+    });
+  }};
+  CHECK(eventually([&] { return has_begun.load(); }));
+  CHECK(writer.wait(clears ? writer.clear() : writer.erase("k"), {.neighbours = 1}, 20s));
+  CHECK(read([] { return std::string{"new"}; }) == "new");
+  may_end = true;
+  slow.join();
+}
+
+TEST_CASE("region: a call after an erase does not share the round that its node waits in", "[lib][net]") {
+  Region region{3, patient()};
+  auto& nodes = region.nodes();
+  std::atomic<int> loads{0}, may_end{0}, row{1};
+  const auto load = [&](std::string_view) -> Row {
+    const int seen = row, nth = ++loads;
+    eventually([&] { return may_end >= nth; });
+    return nth == 1 ? Row{} : std::to_string(seen);
+  };
+  std::array<std::optional<Value>, 4> got;
+  std::vector<std::jthread> calls;
+  const auto call = [&](std::size_t node) {
+    calls.emplace_back([&, node, i = calls.size()] { got[i] = nodes[node]->get_or_load("k", load); });
+  };
+  call(0);
+  CHECK(eventually([&] { return loads == 1; }));
+  for (const std::size_t node : {1, 2}) {
+    call(node);
+    CHECK(eventually([&] { return total(region, &Counters::rights_waited) == node; }));
+  }
+  may_end = 1;
+  CHECK(eventually([&] { return loads == 2; }));  // One of the two loads row 1 for both.
+  const std::size_t waits = nodes[1]->stats().loads == 1 ? 2 : 1;
+  row = 2;
+  CHECK(nodes[0]->wait(nodes[0]->erase("k"), {.neighbours = 2}, 20s));
+  call(waits);
+  std::this_thread::sleep_for(100ms);
+  may_end = 3;
+  calls.clear();
+  CHECK(got[3] == "2");
+  CHECK(nodes[waits]->stats().loads_shared == 0);
+}
+
+TEST_CASE("region: fetch and fetch_many wait for the node that holds a key, and call no loader",
+          "[lib][net]") {
+  Options options = patient();
+  options.capacity_entries = 100;
+  std::atomic<int> loads{0};
+  options.loader = [&](std::string_view) { return ++loads, Row{"loaded"}; };
+  Region region{2, options};
+  Cache &a = *region.nodes()[0], &b = *region.nodes()[1];
+  TypedCache<int> written{a, "n:"}, read{b, "n:"};
+  for (int i = 0; i < 160; ++i) REQUIRE(a.wait(written.set(std::to_string(i), i), {.neighbours = 1}, 20s));
+  std::vector<std::string> elsewhere;
+  for (int i = 0; i < 160; ++i) {
+    const std::string key = std::to_string(i);
+    if (written.contains(key) && !read.contains(key)) elsewhere.push_back(key);
+  }
+  REQUIRE(elsewhere.size() >= 4);
+  CHECK(b.fetch("n:" + elsewhere[0]));
+  CHECK(read.fetch(elsewhere[1]) == std::stoi(elsewhere[1]));
+  const std::vector<std::string_view> keys{elsewhere[2], "absent", elsewhere[3], elsewhere[2]};
+  const int third = std::stoi(elsewhere[2]), fourth = std::stoi(elsewhere[3]);
+  CHECK(read.fetch_many(keys) == std::vector<std::optional<int>>{third, std::nullopt, fourth, third});
+  CHECK_FALSE(b.fetch("absent"));
+  CHECK(loads == 0);
+  // A fetched value that does not decode has counted as a miss already.
+  CHECK_FALSE(TypedCache<bool>{b, "n:"}.fetch(elsewhere.back()));
+  CHECK(b.stats().hits + b.stats().misses == 8);
 }
 
 TEST_CASE("region: a loader slower than load_wait holds nobody up longer than that", "[lib][net]") {
@@ -246,7 +360,7 @@ TEST_CASE("region: two full nodes hold more than each of them", "[lib][net]") {
   CHECK(found > 140);
 }
 
-TEST_CASE("region: a value that no node can hold is loaded by each, one after another", "[lib][net]") {
+TEST_CASE("region: a value that no node can hold or share is loaded by each", "[lib][net]") {
   Region region{3, {.capacity_bytes = 1 << 20}};
   const std::string large(2 << 20, 'v');
   Loader loader;
@@ -258,5 +372,5 @@ TEST_CASE("region: a value that no node can hold is loaded by each, one after an
   });
   CHECK(right == 3);
   CHECK(loader.calls == 3);
-  CHECK(loader.running_most == 1);
+  CHECK(total(region, &Counters::loads_not_stored) == 3);
 }

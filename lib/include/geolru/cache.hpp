@@ -69,8 +69,9 @@ concept ManyLoader = requires(Loader& loader, std::span<const std::string_view> 
   { std::invoke(loader, keys) } -> KeyedValues<Loaded>;
 };
 
-/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. No call blocks but `get_or_load`,
-/// `get_or_load_many`, `get` and `get_many` with `Options::loader`, `wait` and `close`. Any call may throw std::bad_alloc.
+/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. No call blocks but `fetch`, `fetch_many`,
+/// `get_or_load`, `get_or_load_many`, `get` and `get_many` with `Options::loader`,
+/// `wait` and `close`. Any call may throw std::bad_alloc.
 ///
 /// A forked child does not inherit the caches of its parent. It closes their descriptors as it begins; there, their
 /// destructors and `close` do nothing, and every other call throws std::logic_error. If a loader forks, the call that
@@ -100,20 +101,29 @@ class GEOLRU_API Cache {
   /// two keys. With `Options::loader`, misses are loaded one after another, and the first exception ends the call.
   [[nodiscard]] std::vector<std::optional<Value>> get_many(std::span<const std::string_view> keys);
 
+  /// Like `get`, but a miss waits up to `Options::fetch_timeout` for the nodes that hold the key. Never calls a loader.
+  /// Use it for values that are only ever `set`, such as sessions: once the nodes of a region are full, each holds only a
+  /// part of the keys, and `get` misses the others. A fetched value counts as a miss and in `Stats::fetches_found`.
+  [[nodiscard]] std::optional<Value> fetch(std::string_view key);
+
+  /// The results of `fetch` for `keys`, in their order. All misses are asked for at once, and share one `fetch_timeout`.
+  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys);
+
   /// The value of `key`. On a miss the cache asks the nearest node that holds it, for up to `Options::fetch_timeout`, and
   /// then calls `loader(key)` and stores the result with `options`.
   ///   - Callers of one key share one loader call, on the thread of the first caller. They all get its result or its
   ///     exception. `SetOptions::wait_at_most` limits how long a caller waits for another caller's loader.
-  ///   - If another node of the region is loading the key, the call takes that node's result, or runs the loader after
-  ///     `Options::load_wait`.
+  ///   - One node of the region loads the key at a time. The call takes that node's value if it was stored. It takes nullopt,
+  ///     or a value that was not stored, only from a load that began after this node asked. So it waits for two loads of
+  ///     other nodes at most. It runs its own loader if the other node's loader throws, or after `Options::load_wait`.
   ///   - nullopt is not stored. A result too large for this cache (see `set`) is returned and not stored.
   ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the call, and
   ///     `max_drift` earlier if the cache has peers.
   ///
   /// A set, erase or clear that begins after the loader began wins over the loaded value, on every node. If the write came
-  /// to this node before the loader returned, the value is not stored; the callers get it all the same, except for callers
-  /// that came after a write of this cache. Clocks may differ by up to `Options::max_drift`, which has two costs for a
-  /// cache with peers:
+  /// to this node before the loader returned, the value is not stored; the callers get it all the same. A call that begins
+  /// after this node has applied the write, wherever it was made, does not share that load. Clocks may differ by up to
+  /// `Options::max_drift`, which has two costs for a cache with peers:
   ///   - The load also loses to another node's write of the last `max_drift` before the call, if that write has not arrived
   ///     yet. The key is then not stored until `max_drift` after the write.
   ///   - If this node knew of a write of the key, or of a clear, from the last `max_drift` before the call, the loaded value
@@ -128,7 +138,7 @@ class GEOLRU_API Cache {
     auto call = [&loader](std::string_view wanted) -> std::optional<std::string> {
       return std::invoke(loader, wanted);
     };
-    return load(key, LoaderRef::to(call), options, nullptr);
+    return load(key, LoaderRef::to(call), options, nullptr, nullptr);
   }
 
   /// The values of `keys`, in their order, with one loader call for all misses. They are first asked of the nearest nodes
@@ -152,7 +162,7 @@ class GEOLRU_API Cache {
         loaded.emplace_back(std::string_view{each.first}, std::forward<decltype(each)>(each).second);
       return loaded;
     };
-    return load_many(keys, ManyLoaderRef::to(call), options, {});
+    return load_many(keys, ManyLoaderRef::to(call), options, {}, nullptr);
   }
 
   /// Whether `get` would find a value. Does not touch the LRU order.
@@ -240,6 +250,8 @@ class GEOLRU_API Cache {
     void* loader;
     Loaded (*call)(void* loader, Wanted wanted);
 
+    Loaded operator()(Wanted wanted) const { return call(loader, wanted); }
+
     template <typename Loader>
     static CallRef to(Loader& loader) {
       return {&loader, [](void* self, Wanted wanted) { return (*static_cast<Loader*>(self))(wanted); }};
@@ -249,13 +261,19 @@ class GEOLRU_API Cache {
   using LoadedMany = std::vector<std::pair<std::string, std::string>>;
   using ManyLoaderRef = CallRef<LoadedMany, std::span<const std::string_view>>;
 
-  /// Like `get_or_load`, but takes `rejected`, if it is still what is stored, for a miss.
+  // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit. Pointers may be null.
+  enum class Reading : std::uint8_t { get, fetch };
+  std::optional<Value> look_up(std::string_view key, Reading reading, bool& hit);
+  std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,
+                                                 std::vector<bool>* hits);
+  /// Like `get_or_load`, but a stored value that equals `rejected` counts as absent.
   std::optional<Value> load(std::string_view key, LoaderRef loader, const SetOptions& options,
-                            const Value* rejected);
-  /// Like `get_or_load_many`. `rejected` is empty, or has for each key a value that counts as a miss.
+                            const Value* rejected, bool* hit);
+  /// Like `get_or_load_many`. `rejected` is empty, or has for each key a value that counts as absent.
   std::vector<std::optional<Value>> load_many(std::span<const std::string_view> keys, ManyLoaderRef loader,
-                                              const SetOptions& options, std::span<const Value> rejected);
-  void note_decode_miss();
+                                              const SetOptions& options, std::span<const Value> rejected,
+                                              std::vector<bool>* hits);
+  void note_decode_miss(bool was_hit);
 
   /// Throws std::logic_error in a child of the process that made the cache.
   [[nodiscard]] Impl& impl() const;

@@ -28,6 +28,8 @@ struct LoadCounters {
   std::uint64_t loads_failed = 0;  ///< Of these, those whose call threw or returned a value that is too long.
   std::uint64_t loads_shared = 0;  ///< Keys that were left to a loader call under way.
   std::uint64_t decode_misses = 0;  ///< Values that a TypedCache could not decode; each counts as a miss.
+  /// Loaded values that were returned but not stored: a write overtook the load, or the value is too large for this cache.
+  std::uint64_t loads_not_stored = 0;
 };
 
 /// Counters of replication.
@@ -128,6 +130,7 @@ inline constexpr CounterName counter_names[] = {
     {"loads_failed", &Counters::loads_failed},
     {"loads_shared", &Counters::loads_shared},
     {"decode_misses", &Counters::decode_misses},
+    {"loads_not_stored", &Counters::loads_not_stored},
     {"frames_in", &Counters::frames_in},
     {"frames_out", &Counters::frames_out},
     {"bytes_in", &Counters::bytes_in},

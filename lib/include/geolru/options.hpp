@@ -119,7 +119,7 @@ struct Options {
   /// said, also where no node can be joined.
   std::function<void(LogLevel level, std::string_view text)> log = nullptr;
 
-  /// How long a missed value is fetched from other nodes before the loader runs. `get` without a loader does not wait for
+  /// How long `fetch` waits for other nodes, and a load before its loader runs. `get` without a loader does not wait for
   /// the fetch. 0: other nodes are not asked. At most a minute.
   std::chrono::milliseconds fetch_timeout{250};
 

@@ -90,8 +90,8 @@ struct Codec<std::vector<std::byte>> {
   }
 };
 
-/// Typed access to a Cache, which has to outlive it. Values that do not decode are misses, and counted in
-/// `Stats::decode_misses`. Calls throw what those of Cache throw, and what the codec throws.
+/// Typed access to a Cache, which has to outlive it. A value that does not decode counts in `Stats::misses` and
+/// `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec throws.
 template <typename T>
 class TypedCache {
   static_assert(Encodable<T>, "specialise geolru::Codec<T> with encode() and decode(), see geolru/typed.hpp");
@@ -102,18 +102,19 @@ class TypedCache {
 
   /// The value of `key`; nullopt: there is none that decodes. `Options::loader` is asked on a miss, by the key
   /// with its prefix.
-  [[nodiscard]] std::optional<T> get(std::string_view key) {
-    const std::optional<Value> found = cache_->get(Key{prefix_, key});
-    return found ? decode(*found) : std::nullopt;
-  }
+  [[nodiscard]] std::optional<T> get(std::string_view key) { return look_up(key, Cache::Reading::get); }
 
   /// The result of `get` for each of `keys`, one for one, as fast as `Cache::get_many`.
   [[nodiscard]] std::vector<std::optional<T>> get_many(std::span<const std::string_view> keys) {
-    std::vector<std::optional<T>> values;
-    values.reserve(keys.size());
-    for (const std::optional<Value>& found : cache_->get_many(Keys{prefix_, keys}.all()))
-      values.push_back(found ? decode(*found) : std::nullopt);
-    return values;
+    return look_up_many(keys, Cache::Reading::get);
+  }
+
+  /// As `Cache::fetch`: a miss waits for the nodes that hold the key.
+  [[nodiscard]] std::optional<T> fetch(std::string_view key) { return look_up(key, Cache::Reading::fetch); }
+
+  /// As `Cache::fetch_many`.
+  [[nodiscard]] std::vector<std::optional<T>> fetch_many(std::span<const std::string_view> keys) {
+    return look_up_many(keys, Cache::Reading::fetch);
   }
 
   /// As `Cache::set_many`.
@@ -175,14 +176,15 @@ class TypedCache {
       return to_string(*loaded);
     };
     const Key full{prefix_, key};
-    std::optional<Value> value = cache_->load(full, Cache::LoaderRef::to(call), options, nullptr);
+    bool hit = false;
+    std::optional<Value> value = cache_->load(full, Cache::LoaderRef::to(call), options, nullptr, &hit);
     if (loaded || !value) return loaded;
-    if (std::optional<T> decoded = decode(*value)) return decoded;
+    if (std::optional<T> decoded = decode(*value, hit)) return decoded;
 
     const Value rejected = *std::exchange(value, std::nullopt);
-    value = cache_->load(full, Cache::LoaderRef::to(call), options, &rejected);
+    value = cache_->load(full, Cache::LoaderRef::to(call), options, &rejected, nullptr);
     if (loaded || !value) return loaded;
-    if (std::optional<T> decoded = decode(*value)) return decoded;
+    if (std::optional<T> decoded = decode(*value, false)) return decoded;
     // Another program overwrote it meanwhile with another that does not decode.
     return std::invoke(loader, key);
   }
@@ -211,17 +213,18 @@ class TypedCache {
     std::vector<std::size_t> places;  // of what does not decode
     std::vector<std::string_view> again;
     std::vector<Value> rejected;
-    const std::vector<std::optional<Value>> found = cache_->load_many(full.all(), load, options, {});
+    std::vector<bool> hits;
+    const std::vector<std::optional<Value>> found = cache_->load_many(full.all(), load, options, {}, &hits);
     for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (!found[i] || (values[i] = decode(*found[i]))) continue;
+      if (!found[i] || (values[i] = decode(*found[i], hits[i]))) continue;
       places.push_back(i);
       again.push_back(full.all()[i]);
       rejected.push_back(*found[i]);
     }
     if (again.empty()) return values;
-    const std::vector<std::optional<Value>> anew = cache_->load_many(again, load, options, rejected);
+    const std::vector<std::optional<Value>> anew = cache_->load_many(again, load, options, rejected, nullptr);
     for (std::size_t i = 0; i < again.size(); ++i) {
-      if (anew[i]) values[places[i]] = decode(*anew[i]);
+      if (anew[i]) values[places[i]] = decode(*anew[i], false);
     }
     return values;
   }
@@ -281,9 +284,26 @@ class TypedCache {
     return std::string{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
   }
 
-  std::optional<T> decode(const Value& value) {
+  std::optional<T> look_up(std::string_view key, Cache::Reading reading) {
+    bool hit = false;
+    const std::optional<Value> found = cache_->look_up(Key{prefix_, key}, reading, hit);
+    return found ? decode(*found, hit) : std::nullopt;
+  }
+
+  std::vector<std::optional<T>> look_up_many(std::span<const std::string_view> keys, Cache::Reading reading) {
+    std::vector<bool> hits;
+    const std::vector<std::optional<Value>> found =
+        cache_->look_up_many(Keys{prefix_, keys}.all(), reading, &hits);
+    std::vector<std::optional<T>> values;
+    values.reserve(keys.size());
+    for (std::size_t i = 0; i < found.size(); ++i)
+      values.push_back(found[i] ? decode(*found[i], hits[i]) : std::nullopt);
+    return values;
+  }
+
+  std::optional<T> decode(const Value& value, bool was_hit) {
     std::optional<T> decoded = Codec<T>::decode(value.bytes());
-    if (!decoded) cache_->note_decode_miss();
+    if (!decoded) cache_->note_decode_miss(was_hit);
     return decoded;
   }
 

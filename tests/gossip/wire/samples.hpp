@@ -186,6 +186,11 @@ inline std::vector<Message> all() {
       Claim{.hash = crdt::KeyHash{7}, .kind = Claim::Kind::ask, .is_held = true},
       Claim{.hash = crdt::KeyHash{7}, .kind = Claim::Kind::queued},
       claim_with_value(),
+      Claim{.hash = crdt::KeyHash{7}, .kind = Claim::Kind::granted, .ticket = 3, .lease = 9},
+      Claim{.hash = crdt::KeyHash{7},
+            .kind = Claim::Kind::result,
+            .round_ticket = 2,
+            .result = LoadResult::of("row")},
       Audit{},
       Audit{.range = audit_range(),
             .key = 0xfedcba9876543210,
@@ -236,7 +241,11 @@ inline Message resend(const Received& received) {
                        .or_same = message.or_same,
                        .is_held = message.is_held,
                        .is_passed_on = message.is_passed_on,
-                       .records = resend(message.records)};
+                       .records = resend(message.records),
+                       .ticket = message.ticket,
+                       .round_ticket = message.round_ticket,
+                       .lease = message.lease,
+                       .result = message.copy_result()};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedPiece>) {
           Piece piece{
               .wanted = message.wanted, .offset = message.offset, .content_hash = message.content_hash};
@@ -335,6 +344,8 @@ class Text {
   void add(const Claim& m) {
     line("claim", static_cast<std::uint64_t>(m.hash), static_cast<int>(m.kind), m.above.as_of.raw,
          n(m.above.origin), m.or_same, m.is_held, m.is_passed_on);
+    line(m.ticket, m.round_ticket, m.lease, static_cast<int>(m.result.kind),
+         std::string{m.result.value ? m.result.value->value() : ""});
     add(m.records);
   }
   void add(const KeyVersion& wanted) {
