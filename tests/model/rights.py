@@ -1,21 +1,28 @@
 #!/usr/bin/env python3
 """tests/model/rights.py [RULE [FIRST LAST]]: the right to load one key, in a region of a few nodes that die and stall.
 
-EpochDomain come to all nodes. Loaders are quick, slow or return nothing; a value soon expires. Without arguments: all rules
-together keep every promise for all seeds, and each rule is missed by some seed when it is left out. With RULE only that
-rule is left out. Status 1 otherwise. Versions, clears and links without room are not part of this model.
+Readers come to all nodes. Loaders are quick or slow, and may return nothing or throw; a value soon expires.
+Without arguments: all rules together keep every promise for all seeds, and each rule is missed by some seed when it is
+left out. With RULE only that rule is left out. Status 1 otherwise.
+Versions, clears and links without room are not part of this model.
 
 The promises:
   single   no node is given the right beside a holder. Two cases are excused, until no right is left: a node stalls, or
            a node died within a second and the node that is given the right had yet to be told of the holder;
   long     a node waits for LOAD_WAIT at most;
   idle     a node waits for IDLE at most while no node has the right;
+  loads    a node waits for two loads of others at most, while no node has failed;
+  fresh    a node takes "nothing" only from a load that began after it asked;
   herd     800 readers at 8 nodes cause one load, and all are served, when nothing fails.
 
 The rules:
   right    a keeper gives the right to one node at a time, and the others queue;
   value    the holder's value goes to all nodes that wait;
   nothing  a load without a value ends the right;
+  round    the nodes in the queue when the right is given take that load's result, stored or not;
+  later    nodes that ask after that do not;
+  rejoins  a node that cannot use the value of one load joins the round of the next, even if that has begun;
+  throws   an exception releases all nodes that wait;
   link     the loss of the holder's link ends it;
   age      LOAD_WAIT ends it;
   wait     a node that has waited for LOAD_WAIT loads without the right;
@@ -30,7 +37,8 @@ import sys
 
 # The rules, each with a promise that is broken without it.
 RULES = {"right": "single", "value": "herd", "nothing": "idle", "link": "idle", "age": "idle", "wait": "long",
-         "words": "single", "silence": "idle", "held": "single", "tells": "single", "back": "idle"}
+         "words": "single", "silence": "idle", "held": "single", "tells": "single", "back": "idle",
+         "round": "loads", "later": "fresh", "rejoins": "loads", "throws": "loads"}
 FETCH, LOAD_WAIT, SECOND, SUSPECT = 24, 192, 96, 288     # in units of about 10 ms
 DELAY, NOTICE, KEEPERS = 2, 3, 3                         # NOTICE: until the loss of a link is known, at most
 IDLE = 2 * FETCH + 4 * DELAY + NOTICE
@@ -41,6 +49,7 @@ class Claim:
     def __init__(self, now, order):
         self.phase, self.is_held, self.order, self.next = "asks", False, order, 0
         self.keeper, self.silent_at, self.over_at, self.begun = None, NEVER, now + LOAD_WAIT, now
+        self.lease, self.loads, self.rejoins_at = None, 0, None
 
     def has_right(self):
         return self.phase in ("holds", "forlorn")
@@ -50,12 +59,13 @@ class Right:
     def __init__(self, holder, until, next_word):
         self.holder, self.until, self.next_word, self.queue = holder, until, next_word, []
         self.is_given_up = False
+        self.lease, self.asked, self.round = None, {}, {}  # asked, round: by node, the claim that it has made
 
 
 class Node:
     def __init__(self, world, number):
         self.world, self.number, self.gone, self.asked_at = world, number, set(), {}
-        self.claim = self.right = self.load = None       # a load: (when it ends, whether with a value)
+        self.claim = self.right = self.load = None       # a load: (when it ends, its result, when it began)
         self.expires, self.readers, self.idle = 0, 0, 0
 
     def has(self, rule):
@@ -84,7 +94,7 @@ class Node:
             claim.keeper, claim.silent_at = who, now + FETCH
             if who != self.number:
                 self.asked_at.setdefault(who, now)
-            return self.say(who, "ask", claim.is_held)
+            return self.say(who, "ask", (claim.is_held, claim, claim.rejoins_at == who))
         self.load_alone()
 
     def load_alone(self):
@@ -93,36 +103,56 @@ class Node:
     def serve(self):
         self.world.served, self.readers = self.world.served + self.readers, 0
 
-    def answered(self, keeper, kind, expires):
+    def answered(self, keeper, kind, extra):
         claim, now = self.claim, self.world.time
         if claim is None or claim.keeper != keeper or claim.has_right():
             if kind == "granted" and (claim is None or claim.keeper != keeper) and self.has("back"):
                 self.say(keeper, "ends", 0)
         elif kind == "granted":
+            if extra[0] is not claim:
+                return
             self.world.note_grant(self)
+            claim.lease = extra[1]
             claim.phase, claim.over_at = "holds", now + LOAD_WAIT
             self.load = self.world.new_load()
+        elif kind == "result":
+            for_claim, (_, result, began) = extra
+            if for_claim is not claim:
+                return
+            if result == "throws":
+                return self.load_alone()
+            if began < claim.begun:
+                self.world.broken.add("fresh")
+            self.claim = None
+            self.serve()
         elif kind == "queued":
             claim.is_held, claim.phase = True, "waits"
             claim.silent_at = NEVER if keeper == self.number else now + FETCH * 3 // 4
         else:
+            expires, for_claim, in_round = extra
+            if for_claim is claim and self.has("rejoins"):
+                claim.rejoins_at = keeper
+            claim.is_held = False
             self.expires = max(self.expires, expires)
-            if self.serves():
+            if self.serves() or in_round is claim:
                 self.claim = None
                 self.serve()
             else:
                 self.ask()
 
     def end_load(self):
-        if self.load[1]:
+        if self.load[1] == "value":
             self.expires = self.world.time + self.world.lifetime()
-        self.load = None
+        load, self.load = self.load, None
         self.serve()
         if self.claim is not None:
-            self.give_up_right()
+            self.world.note_load(load)
+            self.give_up_right(load)
 
-    def give_up_right(self):
-        keeper, self.claim = self.claim.keeper, None
+    def give_up_right(self, load=None):
+        keeper, lease, self.claim = self.claim.keeper, self.claim.lease, None
+        if keeper is not None and load is not None and load[1] != "value":
+            self.say(keeper, "loaded", (lease, load))    # in the protocol, a part of "ends"
         if keeper is not None:
             self.say(keeper, "ends", self.expires if self.serves() else 0)
         if keeper != self.number:
@@ -155,19 +185,23 @@ class Node:
                 self.say(claim.keeper, "holds", 0)
 
     # As a keeper.
-    def take_ask(self, who, is_held):
+    def take_ask(self, who, is_held, claim, rejoins):
         if self.claim is not None and self.claim.has_right():
             self.take_holder(self.number)                # by the word of another keeper, which others found gone
         right, now = self.right, self.world.time
         if self.serves():
-            return self.say(who, "value", self.expires)
+            return self.say(who, "value", (self.expires, claim if right is None else None, None))
         if right is None and not (is_held and self.has("held")) or not self.has("right"):
             self.right = Right(None, 0, 0)
+            self.right.asked[who] = claim
             return self.grant(who)
         if right is None:
             right = self.right = Right(None, now + FETCH // 4, now + FETCH // 4)
+        right.asked[who] = claim
         if right.holder == who:
-            return self.say(who, "granted", 0)
+            return self.say(who, "granted", (claim, right.lease))
+        if rejoins:
+            right.round[who] = claim
         if who not in right.queue:
             right.queue.append(who)
         self.say(who, "queued", 0)
@@ -177,7 +211,23 @@ class Node:
         right.holder, right.until, right.is_given_up = who, now + LOAD_WAIT, False
         if not right.queue:
             right.next_word = now + FETCH // 2
-        self.say(who, "granted", 0)
+        right.lease = object()
+        right.round = {each: right.asked[each] for each in right.queue} if self.has("round") else {}
+        self.say(who, "granted", (right.asked[who], right.lease))
+
+    def take_result(self, who, lease, load):
+        right = self.right
+        if right is None or right.holder != who:
+            return
+        if load[1] == "throws":
+            takers = right.asked if self.has("throws") else {}
+        elif lease is None or lease is not right.lease:
+            return
+        else:
+            takers = right.round if self.has("later") else right.asked
+        for each in [each for each in right.queue if takers.get(each) is right.asked[each]]:
+            right.queue.remove(each)
+            self.say(each, "result", (right.asked[each], load))
 
     def take_holder(self, who):
         if self.right is None:
@@ -192,10 +242,12 @@ class Node:
         if right is None:
             return
         right.queue = [each for each in right.queue if each != who]
+        is_holder, in_round = right.holder == who, right.round
         if expires and self.has("value"):
             waiting, right.queue = right.queue, []
             for each in waiting:
-                self.say(each, "value", expires)
+                claims = (right.asked[each], in_round.get(each)) if is_holder else (None, None)
+                self.say(each, "value", (expires, *claims))
         if right.holder == who and (expires or self.has("nothing")):
             self.pass_right()
 
@@ -204,7 +256,7 @@ class Node:
             who = self.right.queue.pop(0)
             if not self.serves():
                 return self.grant(who)
-            self.say(who, "value", self.expires)
+            self.say(who, "value", (self.expires, self.right.asked[who], None))
         self.right = None
 
     def review_right(self):
@@ -226,7 +278,9 @@ class Node:
     def hear(self, who, kind, extra):
         self.asked_at.pop(who, None)
         if kind == "ask":
-            self.take_ask(who, extra)
+            self.take_ask(who, *extra)
+        elif kind == "loaded":
+            self.take_result(who, *extra)
         elif kind == "holds":
             self.take_holder(who)
         elif kind == "ends":
@@ -268,10 +322,18 @@ class World:
         takes, chance = self.random.randint(5, 70), self.random.random()
         if self.fails and chance < 0.1:
             takes = self.random.randint(LOAD_WAIT, 2 * LOAD_WAIT)
-        return self.time + takes, not self.fails or chance < 0.7
+        result = "value" if not self.fails or chance < 0.5 else "nothing" if chance < 0.8 else "throws"
+        return self.time + takes, result, self.time
+
+    def note_load(self, load):
+        """Counts a load for the nodes that have waited for it for longer than some messages take."""
+        for claim in [n.claim for n in self.nodes if n.claim and not n.claim.has_right()]:
+            claim.loads += self.time - max(claim.begun, load[2]) > 4 * DELAY
+            if claim.loads > 2 and not self.stopped:
+                self.broken.add("loads")
 
     def lifetime(self):
-        return self.random.randint(1, 60) if self.fails else NEVER
+        return max(1, self.random.randint(-30, 60)) if self.fails else NEVER
 
     def send(self, from_, to, kind, extra):
         queue = self.links.setdefault((from_, to), [])
