@@ -65,6 +65,7 @@ class World(processes.Nodes):
 
     def __init__(self, build, log_dir, seed):
         super().__init__(pathlib.Path(build) / "demo/geolru-node", log_dir)
+        self.build = pathlib.Path(build)
         self.seed = seed
         self.notes = []
 
