@@ -193,6 +193,7 @@ endif
 suites += [['sim', sim_tests, sim_test_deps, true, false]]
 
 programs = {}
+unit_programs = [plugin]
 foreach suite : suites
   if for_threads and not suite[4]
     continue
@@ -215,9 +216,11 @@ foreach suite : suites
   program = executable('test_' + suite[0], sources, dependencies : [suite[2], catch_dep, unoptimized],
     include_directories : root_inc, implicit_include_directories : false, cpp_args : flags, override_options : 'unity=off')
   programs += {suite[0] : program}
+  unit_programs += program
   test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1200, depends : plugin,
-    workdir : meson.project_build_root())
+    workdir : meson.project_build_root(), suite : 'unit')
 endforeach
+alias_target('unit-tests', unit_programs)
 
 if with_demo.allowed() and have_demo
   test('e2e', find_program('e2e/run'), args : meson.project_build_root(), depends : geolru_node, env : test_env,

@@ -1,26 +1,57 @@
-# All steps of tests/run, on each Debian that is supported.
+# The steps of `tests/run ci` for every push, on each supported Debian, and those of `tests/run nightly` once a day.
 name: tests
 on:
   push:
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 permissions:
   contents: read
+env:
+  CI: "true"
 jobs:
-  all:
+  ci:
+    name: ${{ matrix.steps }} (${{ matrix.debian }})
     strategy:
       fail-fast: false
       matrix:
         debian: [bookworm, trixie]
+        steps:
+          - conventions lint clang-tidy site
+          - gcc models swarm
+          - page compat install bench
+          - asan
+          - tsan
     runs-on: ubuntu-latest
     container: debian:${{ matrix.debian }}
-    timeout-minutes: 90
+    timeout-minutes: 30
     steps:
-      # Without git the action would fetch no history, and the last tag is compared with.
+      # Without git the action would fetch no history, and tests/compat builds an earlier commit.
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
-      - run: tests/run
-        env:
-          CI: "true"
+      - run: tests/run ${{ matrix.steps }}
+
+  nightly:
+    name: ${{ matrix.steps }}
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - separate tsan-e2e arm64
+          - swarm-long
+          - fuzz
+          - mutants
+          - bench-full
+    runs-on: ubuntu-latest
+    container: debian:bookworm
+    timeout-minutes: 360
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
+      - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory "$PWD"
+      - run: tests/run ${{ matrix.steps }}
