@@ -25,7 +25,6 @@ node_page = microhttpd_dep.found() ? [files('node/page_server.cpp')] : [files('n
 node_sources = files(
   'node/background_commands.cpp',
   'node/data_commands.cpp',
-  'node/duration.cpp',
   'node/flags.cpp',
   'node/input.cpp',
   'node/inspect_commands.cpp',

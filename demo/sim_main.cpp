@@ -6,10 +6,14 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <iomanip>
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <sstream>
 #include <thread>
 
+#include "crdt/text.hpp"
+#include "crdt/units.hpp"
 #include "demo/report/print.hpp"
 #include "demo/report/run_page.hpp"
 #include "demo/sim/faults.hpp"
@@ -22,6 +26,7 @@ namespace {
 
 using namespace geolru::sim;
 namespace fs = std::filesystem;
+namespace text = geolru::text;
 
 /// Where the traces that ship are: in the source tree, or beside the program.
 fs::path shipped(const std::string& file) {
@@ -42,6 +47,31 @@ void show_progress(double done) {
             << static_cast<int>(done * 100) << "%";
   if (done >= 1) std::cerr << "\r" << std::string(width + 8, ' ') << "\r";
   std::cerr << std::flush;
+}
+
+/// Reads a value with the library's parser and hands it on in plain decimal. CLI11 alone would take "010" as 8 and "-1"
+/// as 2^64 - 1.
+template <typename Parse>
+CLI::Validator read_by(Parse parse) {
+  const auto rewrite = [parse](std::string& value) -> std::string {
+    try {
+      if (value == "000") return "a comma separates the items of a list, not thousands";
+      std::ostringstream plain;
+      plain << std::setprecision(17) << parse(value);
+      value = plain.str();
+      return {};
+    } catch (const std::invalid_argument& problem) {
+      return problem.what();
+    }
+  };
+  return {rewrite, ""};
+}
+CLI::Validator a_size() { return read_by(text::parse_size); }
+CLI::Validator a_count() {
+  return read_by([](const std::string& value) { return text::parse_count(value); });
+}
+CLI::Validator a_number() {
+  return read_by([](const std::string& value) { return text::parse_number(value); });
 }
 
 struct Arguments {
@@ -116,10 +146,10 @@ int run_plan(Arguments& arguments) {
   plan.warm_up = parse_time(arguments.warm_up);
   plan.load.ttl = std::chrono::duration_cast<Ms>(parse_time(arguments.ttl));
   plan.load.load_time = Ms{arguments.load_ms};
-  for (const auto& text : arguments.cuts) plan.cuts.push_back(parse_cut(text));
-  for (const auto& text : arguments.crashes) plan.crashes.push_back(parse_stop(text));
-  for (const auto& text : arguments.restarts) plan.restarts.push_back(parse_stop(text));
-  for (const auto& text : arguments.pauses) plan.pauses.push_back(parse_pause(text));
+  for (const auto& each : arguments.cuts) plan.cuts.push_back(parse_cut(each));
+  for (const auto& each : arguments.crashes) plan.crashes.push_back(parse_stop(each));
+  for (const auto& each : arguments.restarts) plan.restarts.push_back(parse_stop(each));
+  for (const auto& each : arguments.pauses) plan.pauses.push_back(parse_pause(each));
   Records records{arguments};
   const Report report = carry_out(plan, records.transcript(), show_progress, records.recorder());
   records.end(verdict_of(report));
@@ -139,6 +169,9 @@ int run_story(Arguments& arguments) {
       std::chrono::duration_cast<std::chrono::seconds>(trace.requests.back().at / plan.load.trace_speed);
   const auto from = length / 2;
   const auto to = length * 3 / 4;
+  if (to <= from)
+    throw std::invalid_argument(
+        "the story needs a trace whose times (t_ms) span at least 3 s at this --speed");
   arguments.duration = std::to_string(length.count() + 1) + "s";
   arguments.cuts = {plan.regions.front() + ':' + std::to_string(from.count()) + "s.." +
                     std::to_string(to.count()) + 's'};
@@ -242,10 +275,12 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
   const char* load = "Load";
   const char* faults = "Faults";
   app.add_option("--regions", plan.regions, "Regions, separated by commas; see --list-regions")
+      ->transform([](const std::string& name) { return text::lower(text::trim(name)); })
       ->delimiter(',')
       ->capture_default_str()
       ->group(cluster);
   app.add_option("--nodes-per-region", plan.nodes_per_region, "Nodes in each region")
+      ->transform(a_count())
       ->check(CLI::Range(1, 100))
       ->capture_default_str()
       ->group(cluster);
@@ -253,66 +288,84 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
                  "Of each node, everything included. Of several, separated by commas, the nodes of a "
                  "region take one "
                  "each, in turn")
+      ->transform(a_size())
+      ->type_name("SIZE")
       ->delimiter(',')
       ->check(CLI::PositiveNumber)
       ->capture_default_str()
       ->group(cluster);
   app.add_option("--capacity-entries", plan.capacity_entries,
                  "Of each node, or several as above; 0: bounded by bytes alone")
+      ->transform(a_count())
       ->delimiter(',')
       ->capture_default_str()
       ->group(cluster);
   app.add_option("--copies", plan.copies,
                  "Nodes of a region that keep a key for the others; 0: all keep every key")
+      ->transform(a_count())
       ->capture_default_str()
       ->group(cluster);
   app.add_option("--bandwidth", plan.bytes_per_s, "Bytes per second of each connection; 0: unlimited")
+      ->transform(a_size())
+      ->type_name("SIZE")
       ->capture_default_str()
       ->group(cluster);
   app.add_flag("!--no-fetches", plan.fetches, "A miss asks no other node: its loader runs at once")
       ->group(cluster);
   app.add_option("--trace", plan.trace,
-                 "Requests from a file (key size ttl t_ms), .zst or plain, instead of Zipf")
+                 "Requests from a file (key size ttl t_ms), plain, gzip or zstd, instead of Zipf")
       ->check(CLI::ExistingFile)
       ->group(load);
   app.add_option("--speed", plan.load.trace_speed,
                  "How much faster than recorded a trace with times is played")
+      ->transform(a_number())
       ->check(CLI::PositiveNumber)
       ->capture_default_str()
       ->group(load);
   app.add_option("--keys", plan.load.keys, "Keys of the Zipf load")
+      ->transform(a_count())
       ->check(CLI::Range(1, 10'000'000))
       ->capture_default_str()
       ->group(load);
   app.add_option("--zipf", plan.load.zipf, "Its exponent")
+      ->transform(a_number())
       ->check(CLI::Range(0.0, 5.0))
       ->capture_default_str()
       ->group(load);
   app.add_option("--rate", plan.load.operations_per_s, "Operations per second of each node")
-      ->check(CLI::PositiveNumber)
+      ->transform(a_number())
+      ->check(CLI::Range(1e-6, 1e6))
       ->capture_default_str()
       ->group(load);
   app.add_option("--writes", plan.load.writes_per_mille, "Per mille of operations that overwrite")
+      ->transform(a_count())
       ->check(CLI::Range(0, 1000))
       ->capture_default_str()
       ->group(load);
   app.add_option("--value-bytes", plan.load.value_bytes, "Size of the Zipf load's values")
+      ->transform(a_size())
+      ->type_name("SIZE")
       ->check(CLI::Range(0, 8 * 1024 * 1024))
       ->capture_default_str()
       ->group(load);
   app.add_option("--load-ms", arguments.load_ms, "How long a loader takes, in milliseconds of virtual time")
+      ->transform(
+          read_by([](const std::string& value) { return text::parse_milliseconds(value, Ms{1}).count(); }))
       ->check(CLI::Range(0, 3'600'000))
       ->capture_default_str()
       ->group(load);
   app.add_option("--ttl", arguments.ttl, "Time to live where a trace has none")
+      ->type_name("DURATION")
       ->capture_default_str()
       ->group(load);
   app.add_option(
          "--warm-up", arguments.warm_up,
          "Virtual time under load before anything is counted; times of faults are since its beginning")
+      ->type_name("DURATION")
       ->capture_default_str()
       ->group(load);
   app.add_option("--duration", arguments.duration, "Virtual time after that")
+      ->type_name("DURATION")
       ->capture_default_str()
       ->group(load);
   app.add_option("--cut", arguments.cuts, "REGION:FROM..TO: cut off from all others; may be repeated")
@@ -334,6 +387,7 @@ int run(int argc, char** argv) {
       "geolru-sim"};
   app.fallthrough();
   auto* seed = app.add_option("--seed", arguments.plan.seed, "Everything random follows from it; printed")
+                   ->transform(a_count())
                    ->capture_default_str();
   app.add_flag("--json", arguments.json, "Print the report as JSON");
   auto* trace_out =
@@ -353,7 +407,10 @@ int run(int argc, char** argv) {
   auto* swarm =
       app.add_subcommand("swarm", "Run seeds, each a random cluster with a random subset of all faults");
   swarm->add_option("--seeds", arguments.seeds, "A..B")->capture_default_str();
-  swarm->add_option("--jobs", arguments.jobs, "Processes")->check(CLI::Range(1, 256))->capture_default_str();
+  swarm->add_option("--jobs", arguments.jobs, "Processes")
+      ->transform(a_count())
+      ->check(CLI::Range(1, 256))
+      ->capture_default_str();
   CLI11_PARSE(app, argc, argv);
 
   if (list) {

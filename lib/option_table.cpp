@@ -99,13 +99,17 @@ std::chrono::milliseconds parse_duration(std::string_view text) { return text::p
 
 std::span<const OptionSetter> option_table() { return option_setters; }
 
-void set_option(Options& options, std::string_view name, std::string_view text) {
+const OptionSetter& find_option(std::string_view name) {
   std::string known;
   for (const OptionSetter& setter : option_table()) {
-    if (setter.name == name) return set_from(name, setter, options, text);
+    if (setter.name == name) return setter;
     known.append(known.empty() ? "" : ", ").append(setter.name);
   }
   throw std::invalid_argument{"geolru: " + text::quote(name) + " is not an option; the options are " + known};
+}
+
+void set_option(Options& options, std::string_view name, std::string_view text) {
+  set_from(name, find_option(name), options, text);
 }
 
 std::optional<std::string> secret_from_env() { return read_variable("GEOLRU_SECRET"); }

@@ -22,6 +22,9 @@ struct OptionSetter {
 /// Returns one setter for each member of Options that is not a callback.
 [[nodiscard]] std::span<const OptionSetter> option_table();
 
+/// Returns the setter called `name`. Throws std::invalid_argument, which lists the known names, if there is none.
+[[nodiscard]] const OptionSetter& find_option(std::string_view name);
+
 /// Sets the option called `name`. Throws std::invalid_argument, which names the option, if it is unknown or the text
 /// cannot be parsed.
 void set_option(Options& options, std::string_view name, std::string_view text);

@@ -171,6 +171,7 @@ sim_tests = files(
   'demo/pooled_lru_test.cpp',
   'demo/scenario_test.cpp',
   'demo/swarm_test.cpp',
+  'demo/trace_test.cpp',
   'scenario_runner.cpp',
 )
 

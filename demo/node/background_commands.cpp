@@ -4,8 +4,9 @@
 #include <map>
 #include <stdexcept>
 
-#include "demo/node/duration.hpp"
+#include "crdt/units.hpp"
 #include "demo/node/node.hpp"
+#include "geolru/config.hpp"
 
 namespace geolru::demo {
 namespace {
@@ -26,7 +27,7 @@ std::map<std::string, std::string> parse_settings(const Arguments& arguments, st
 }
 
 double parse_factor(const std::string& text) {
-  const double factor = parse_number(text, "factor");
+  const double factor = text::parse_number(text, "factor");
   if (factor <= 0) throw std::invalid_argument{"a factor is above 0"};
   return factor;
 }
@@ -49,8 +50,8 @@ Json replay(Node& node, const Arguments& arguments) {
   const std::string& share_text = settings["share"];
   const std::size_t slash = share_text.find('/');
   if (slash == std::string::npos) throw std::invalid_argument{"write a share as share=0/6: the first of six"};
-  const auto share = parse_count(share_text.substr(0, slash), "share");
-  const auto of = parse_count(share_text.substr(slash + 1), "number of shares");
+  const auto share = text::parse_count(share_text.substr(0, slash), "share");
+  const auto of = text::parse_count(share_text.substr(slash + 1), "number of shares");
   if (share >= of)
     throw std::invalid_argument{"shares count from 0: share=0/" + std::to_string(of) + " is the first"};
 

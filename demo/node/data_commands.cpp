@@ -5,8 +5,9 @@
 #include <stdexcept>
 #include <thread>
 
-#include "demo/node/duration.hpp"
+#include "crdt/units.hpp"
 #include "demo/node/node.hpp"
+#include "geolru/config.hpp"
 
 namespace geolru::demo {
 namespace {
@@ -63,8 +64,8 @@ Json ttl(Node& node, const Arguments& arguments) {
 }
 
 Json fill(Node& node, const Arguments& arguments) {
-  const std::uint64_t entries = parse_count(arguments[0], "number of entries");
-  const std::string value(parse_count(arguments[1], "size in bytes"), 'x');
+  const std::uint64_t entries = text::parse_count(arguments[0], "number of entries");
+  const std::string value(parse_size(arguments[1]), 'x');
   const std::string prefix = arguments.size() > 2 ? arguments[2] : "key";
   const auto start = steady_clock::now();
   std::uint64_t written = 0;
@@ -77,7 +78,7 @@ Json fill(Node& node, const Arguments& arguments) {
 
 /// How many of the entries that `fill` wrote are here.
 Json count(Node& node, const Arguments& arguments) {
-  const std::uint64_t entries = parse_count(arguments[0], "number of entries");
+  const std::uint64_t entries = text::parse_count(arguments[0], "number of entries");
   const std::string prefix = arguments.size() > 1 ? arguments[1] : "key";
   std::uint64_t here = 0;
   for (std::uint64_t i = 0; i < entries; ++i) here += node.cache.contains(prefix + std::to_string(i)) ? 1 : 0;
@@ -88,8 +89,8 @@ Json count(Node& node, const Arguments& arguments) {
 Json wait(Node& node, const Arguments& arguments) {
   if (!node.last_write)
     throw std::invalid_argument{"nothing was written here yet: wait is for the last write"};
-  WaitFor wanted{.regions = parse_count(arguments[0], "number of regions")};
-  if (arguments.size() > 2) wanted.neighbours = parse_count(arguments[2], "number of neighbours");
+  WaitFor wanted{.regions = text::parse_count(arguments[0], "number of regions")};
+  if (arguments.size() > 2) wanted.neighbours = text::parse_count(arguments[2], "number of neighbours");
   const auto deadline = steady_clock::now() + parse_duration(arguments[1]);
   for (;;) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - steady_clock::now());

@@ -1,31 +1,33 @@
 #include "demo/node/flags.hpp"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <map>
 #include <stdexcept>
 
-#include "demo/node/duration.hpp"
+#include "crdt/text.hpp"
+#include "lib/option_table.hpp"
 
 namespace geolru::demo {
 namespace {
 
 using std::chrono::milliseconds;
 
-template <typename Duration>
-void add_duration(CLI::App& app, const std::string& flag, Duration& into, const std::string& what) {
-  app.add_option_function<std::string>(
-         flag,
-         [&into](const std::string& text) {
-           try {
-             into = parse_duration(text);
-           } catch (const std::invalid_argument& problem) {
-             throw CLI::ValidationError{problem.what()};
-           }
-         },
-         what)
-      ->type_name("DURATION");
+/// Adds the flag of an option that the library parses: "--max-ttl" sets "max_ttl".
+void add_parsed(CLI::App& app, Options& options, const std::string& flag, const std::string& type,
+                const std::string& help) {
+  std::string name = flag.substr(2);
+  std::ranges::replace(name, '-', '_');
+  const auto set = [&options, flag, name](const std::string& value) {
+    try {
+      find_option(name).set(options, value);
+    } catch (const std::invalid_argument& problem) {
+      throw CLI::ValidationError{flag, problem.what()};
+    }
+  };
+  app.add_option_function<std::string>(flag, set, help)->type_name(type);
 }
 
 void log_with_time(LogLevel level, std::string_view text) {
@@ -52,14 +54,12 @@ void set_log(Options& options, const std::string& level_name) {
 }
 
 void add_cache_flags(CLI::App& app, Options& options) {
-  app.add_option("--capacity-bytes", options.capacity_bytes, "Everything: keys, values, bookkeeping (64MiB)")
-      ->transform(CLI::AsSizeValue(false))
-      ->type_name("SIZE");
-  app.add_option("--capacity-entries", options.capacity_entries,
-                 "Live entries; 0: bounded by bytes alone (0)");
-  add_duration(app, "--ttl", options.ttl, "Time to live of writes that name none (--max-ttl)");
-  add_duration(app, "--max-ttl", options.max_ttl,
-               "Nothing lives longer; the same in the whole cluster (24h)");
+  add_parsed(app, options, "--capacity-bytes", "SIZE", "Everything: keys, values, bookkeeping (64MiB)");
+  add_parsed(app, options, "--capacity-entries", "COUNT", "Live entries; 0: bounded by bytes alone (0)");
+  add_parsed(app, options, "--ttl", "DURATION", "Time to live of writes that name none (--max-ttl)");
+  add_parsed(app, options, "--max-ttl", "DURATION",
+             "Nothing lives longer; the same in the whole cluster (24h)");
+  add_parsed(app, options, "--eviction", "POLICY", "lru or sieve (lru)");
 }
 
 void add_cluster_flags(CLI::App& app, Options& options) {
@@ -70,19 +70,20 @@ void add_cluster_flags(CLI::App& app, Options& options) {
       ->type_name("ADDRESS");
   app.add_option("--advertise", options.advertise, "What others are told to dial (what they see)")
       ->type_name("ADDRESS");
-  app.add_option("--seed", options.seeds, "host:port of a node to join by; repeatable")
+  app.add_option("--seed,--seeds", options.seeds,
+                 "host:port of a node to join by, or a list of them; repeatable")
       ->type_name("ADDRESS")
       ->allow_extra_args(false);
-  add_duration(app, "--connect-timeout", options.connect_timeout, "For a connection and its handshake (5s)");
-  add_duration(app, "--gossip-interval", options.gossip_interval, "Between digests to random peers (1s)");
-  add_duration(app, "--max-drift", options.max_drift,
-               "How far clocks may differ; the same in the whole cluster (500ms)");
-  add_duration(app, "--fetch-timeout", options.fetch_timeout,
-               "For a value that is missed here, from other nodes; 0s: never (250ms)");
-  app.add_option("--copies", options.copies,
-                 "Nodes of a region that keep a value for the others; 0: all (1)");
-  add_duration(app, "--load-wait", options.load_wait,
-               "For another node's load of the same key; 0s: each node loads for itself (2s)");
+  add_parsed(app, options, "--connect-timeout", "DURATION", "For a connection and its handshake (5s)");
+  add_parsed(app, options, "--gossip-interval", "DURATION", "Between digests to random peers (1s)");
+  add_parsed(app, options, "--max-drift", "DURATION",
+             "How far clocks may differ; the same in the whole cluster (500ms)");
+  add_parsed(app, options, "--fetch-timeout", "DURATION",
+             "For a value that is missed here, from other nodes; 0s: never (250ms)");
+  add_parsed(app, options, "--copies", "COUNT",
+             "Nodes of a region that keep a value for the others; 0: all (1)");
+  add_parsed(app, options, "--load-wait", "DURATION",
+             "For another node's load of the same key; 0s: each node loads for itself (2s)");
 }
 
 void add_security_flags(CLI::App& app, Options& options) {
@@ -90,6 +91,9 @@ void add_security_flags(CLI::App& app, Options& options) {
          "--secret", options.secrets,
          "Shared by the whole cluster, 16 bytes or more; the first is offered, all are accepted; repeatable")
       ->allow_extra_args(false);
+  app.add_option("--secret-file", options.secret_file,
+                 "A file with one secret a line; read again when it changes")
+      ->type_name("PATH");
   app.add_option("--tls-cert", options.tls.certificate, "This node's certificate, in PEM")->type_name("PATH");
   app.add_option("--tls-key", options.tls.key, "The key of that")->type_name("PATH");
   app.add_option("--tls-ca", options.tls.ca, "Certificates that those of peers have to lead to")
@@ -112,6 +116,7 @@ Parsed parse_flags(int argc, char** argv) {
   add_cluster_flags(app, flags.options);
   add_security_flags(app, flags.options);
   app.add_option("--log-level", log_level, "To standard error (warning)")
+      ->transform([](const std::string& level) { return text::lower(text::trim(level)); })
       ->check(CLI::IsMember({"debug", "info", "warning", "error", "off"}));
   app.add_flag("--json", flags.json, "Answer in JSON");
   app.add_option("--page", flags.page,

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "demo/node/duration.hpp"
+#include "crdt/units.hpp"
 #include "demo/page/pages.hpp"
 
 namespace geolru::demo {
@@ -28,7 +28,7 @@ struct Address {
 Address parse_address(const std::string& where) {
   const std::size_t colon = where.rfind(':');
   const std::uint64_t port =
-      parse_count(colon == std::string::npos ? where : where.substr(colon + 1), "port");
+      text::parse_count(colon == std::string::npos ? where : where.substr(colon + 1), "port");
   if (port > 65535) throw std::invalid_argument{"--page " + where + ": a port is at most 65535"};
   Address address{.host = colon == std::string::npos ? "127.0.0.1" : where.substr(0, colon)};
   sockaddr_in v4{};

@@ -2,6 +2,7 @@
 #include "demo/sim/cache_load.hpp"
 
 #include <algorithm>
+#include <cmath>
 
 namespace geolru::sim {
 
@@ -33,12 +34,15 @@ void CacheLoad::next_drawn(NodeId node) {
 
 void CacheLoad::next_traced(std::size_t index, Us round_began) {
   const auto& requests = options_.trace->requests;
+  const double spacing = 1e6 / (options_.operations_per_s * static_cast<double>(world_.size()));
   if (index == requests.size()) {
     index = 0;
-    round_began = world_.now();
+    // Every round has to advance virtual time, or a trace of one request would repeat for ever at one instant.
+    const bool keeps_own_pace = options_.trace->timed && world_.now() > round_began;
+    round_began =
+        world_.now() + (keeps_own_pace ? Us{0} : Us{std::max<std::int64_t>(1, std::llround(spacing))});
   }
   const Request& r = requests[index];
-  const double spacing = 1e6 / (options_.operations_per_s * static_cast<double>(world_.size()));
   const double offset = options_.trace->timed ? static_cast<double>(Us{r.at}.count()) / options_.trace_speed
                                               : spacing * static_cast<double>(index);
   world_.events().at(round_began + Us{static_cast<std::int64_t>(offset)}, [this, index, round_began] {

@@ -3,10 +3,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <sstream>
 #include <stdexcept>
 #include <type_traits>
+
+#include "crdt/text.hpp"
+#include "crdt/units.hpp"
 
 namespace geolru::sim {
 
@@ -227,7 +228,12 @@ constexpr std::array all_knobs{
     knob<&Faults::records_lost>("records_lost"),
 };
 
+/// A switch for `dial_only=1`. It is not among `all_knobs`, because shrinking would then turn one field twice.
+constexpr Knob one_dial_only{"one_dial_only", 0, [](const Faults& f) { return to_number(f.dial_only != 0); },
+                             [](Faults& f, std::int64_t to) { f.dial_only = to != 0 ? 1 : 0; }};
+
 const Knob& find_knob(const std::string& name) {
+  if (name == one_dial_only.name) return one_dial_only;
   const auto it = std::ranges::find(all_knobs, name, &Knob::name);
   if (it != all_knobs.end()) return *it;
   std::string problem = "there is no '" + name + "' to change; there are";
@@ -240,15 +246,14 @@ const Knob& find_knob(const std::string& name) {
 std::span<const Knob> knobs() { return all_knobs; }
 
 void turn(Faults& faults, const std::string& changes) {
-  std::istringstream list{changes};
-  for (std::string change; std::getline(list, change, ',');) {
-    const auto equals = change.find('=');
-    const Knob k = find_knob(change.substr(0, equals));
-    std::int64_t number = 0;
-    const char* begin = change.data() + (equals == std::string::npos ? change.size() : equals + 1);
-    const char* end = change.data() + change.size();
-    const auto [read, error] = std::from_chars(begin, end, number);
-    if (error != std::errc{} || read != end || number < k.least) {
+  for (const std::string& change : text::split_list(changes, ",")) {
+    const std::size_t equals = std::min(change.find('='), change.size());
+    const Knob k = find_knob(std::string{text::trim(change.substr(0, equals))});
+    const auto number = equals == change.size()
+                            ? -1
+                            : static_cast<std::int64_t>(text::parse_count(change.substr(equals + 1),
+                                                                          std::string{"value of "} + k.name));
+    if (number < k.least) {
       throw std::invalid_argument("'" + change + "' is not " + k.name + "=NUMBER, at least " +
                                   std::to_string(k.least));
     }

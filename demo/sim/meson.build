@@ -1,5 +1,6 @@
-# The simulator: as a library for the demo, the tests and the benchmarks. It needs nothing but what the cache needs, and zstd.
+# The simulator: as a library for the demo, the tests and the benchmarks. It needs nothing but what the cache needs, zstd and zlib.
 zstd_dep = dependency('libzstd', required : with_demo.enabled() or with_tests.enabled())
+zlib_dep = dependency('zlib', required : zstd_dep.found())
 if not zstd_dep.found()
   subdir_done()
 endif
@@ -9,6 +10,7 @@ sim_sources = files(
   'cache_load.cpp',
   'checker.cpp',
   'cluster.cpp',
+  'decompress.cpp',
   'faults.cpp',
   'history.cpp',
   'load_checker.cpp',
@@ -33,5 +35,5 @@ sim_sources = files(
 )
 
 sim_lib = static_library('sim', sim_sources,
-  dependencies : [engine_dep, zstd_dep], include_directories : root_inc, implicit_include_directories : false)
-sim_dep = declare_dependency(link_with : sim_lib, include_directories : root_inc, dependencies : [engine_dep, zstd_dep])
+  dependencies : [engine_dep, zlib_dep, zstd_dep], include_directories : root_inc, implicit_include_directories : false)
+sim_dep = declare_dependency(link_with : sim_lib, include_directories : root_inc, dependencies : [engine_dep, zlib_dep, zstd_dep])

@@ -2,11 +2,11 @@
 #include "demo/sim/plan.hpp"
 
 #include <algorithm>
-#include <cmath>
 #include <map>
 #include <stdexcept>
 #include <utility>
 
+#include "crdt/units.hpp"
 #include "demo/sim/checker.hpp"
 #include "demo/sim/meter.hpp"
 #include "demo/sim/regions.hpp"
@@ -40,24 +40,7 @@ Span parse_span(const std::string& text, const char* shape, const char* fault) {
 
 }  // namespace
 
-Us parse_time(const std::string& text) {
-  std::size_t end = 0;
-  double number = -1;
-  try {
-    number = std::stod(text, &end);
-  } catch (const std::exception&) {
-  }
-  const std::string unit = text.substr(std::min(end, text.size()));
-  const double seconds = unit.empty() || unit == "s" ? 1
-                         : unit == "ms"              ? 1e-3
-                         : unit == "m"               ? 60
-                         : unit == "h"               ? 3600
-                                                     : 0;
-  if (end == 0 || !(number >= 0) || seconds == 0) {
-    throw std::invalid_argument("'" + text + "' is not a time: write 250ms, 30s, 2m or 1h");
-  }
-  return Us{std::llround(number * seconds * 1e6)};
-}
+Us parse_time(const std::string& text) { return text::parse_duration(text, std::chrono::seconds{1}); }
 
 PlannedCut parse_cut(const std::string& text) {
   const Span span = parse_span(text, "REGION:FROM..TO, as in eu-west:30s..60s", "cut");

@@ -50,7 +50,7 @@ struct Plan {
   std::vector<PlannedPause> pauses;
 };
 
-/// "30s", "250ms", "2m" or plain seconds. Throws std::invalid_argument.
+/// Parses a duration as the library does, and takes a bare number as seconds. Throws std::invalid_argument.
 [[nodiscard]] Us parse_time(const std::string& text);
 /// "REGION:FROM..TO", "NODE:AT" and "NODE:FROM..TO".
 [[nodiscard]] PlannedCut parse_cut(const std::string& text);

@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <sstream>
 #include <stdexcept>
 
+#include "crdt/units.hpp"
 #include "demo/sim/cluster.hpp"
 
 namespace geolru::sim {
@@ -344,14 +344,7 @@ void add(Tally& sum, const Tally& more) {
 }
 
 std::pair<std::uint64_t, std::uint64_t> parse_seeds(const std::string& text) {
-  const auto number = [&text](std::string_view part) {
-    std::uint64_t n = 0;
-    const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), n);
-    if (part.empty() || error != std::errc{} || end != part.data() + part.size()) {
-      throw std::invalid_argument("seeds are written A..B or A, not '" + text + "'");
-    }
-    return n;
-  };
+  const auto number = [](std::string_view part) { return text::parse_count(part, "seed (of A..B or A)"); };
   const auto dots = text.find("..");
   if (dots == std::string::npos) return {number(text), number(text)};
   const std::string_view view = text;

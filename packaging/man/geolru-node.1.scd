@@ -14,17 +14,33 @@ geolru-node - one node of a geo-distributed LRU cache
 and takes commands from its standard input, one a line, until that ends. *help* lists them. Answers go to the standard
 output, one line for each command, and the log to the standard error.
 
-Without *--listen* and *--seed* it is a local cache. Beyond the loopback it needs *--secret* or *--tls-cert*, or
-*--insecure*.
+Without *--listen* and *--seed* it is a local cache. Beyond the loopback it needs *--secret*, *--secret-file*,
+*GEOLRU\_SECRET* or *--tls-cert*, or else *--insecure*.
 
 # OPTIONS
 
 @options@
+# VALUES
+
+A _SIZE_ is a number of bytes with an optional unit, such as *4096*, *256MB* or *1.5GiB*. All units are powers of 1,024.
+A _DURATION_ is written like *250ms*, *30s*, *10min*, *1h30m* or *7d*. Only *0* needs no unit. Units ignore case, and a leading
+zero does not make a number octal.
+
+A trace has one request a line: _key_ [_size_ [_ttl_ [_t\_ms_]]], with the size in bytes, the time to live in seconds and the
+time in milliseconds since the first request. Spaces, tabs, commas or semicolons separate the columns. A header row may name
+them in any order. Blank lines and comments that start with *#* are skipped. The file may be compressed with gzip or zstd.
+
+# ENVIRONMENT
+
+*GEOLRU\_SECRET*
+	The secret of the cluster. It is used if an address is beyond the loopback and no option gives a secret or certificates or
+	allows plain links. Other users can read *--secret* in the list of processes, so prefer this variable or *--secret-file*.
+
 # EXAMPLES
 
 To look into a running cluster from its region:
 
-	$ geolru-node --region eu-west --seed cache.internal:7400 --secret "$SECRET"++
+	$ geolru-node --region eu-west --seed cache.internal:7400 --secret-file /run/secrets/cache++
 why user:42++
 members
 

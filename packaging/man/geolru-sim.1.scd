@@ -29,6 +29,16 @@ Without a subcommand it runs the cluster, the load and the faults that the optio
 # OPTIONS
 
 @options@
+# VALUES
+
+A _SIZE_ is a number of bytes with an optional unit, such as *4096*, *256MB* or *1.5GiB*. All units are powers of 1,024.
+A _DURATION_ is written like *250ms*, *30s*, *10min*, *1h30m* or *7d*. A number without a unit counts in seconds. Units ignore case, and a leading
+zero does not make a number octal.
+
+A trace has one request a line: _key_ [_size_ [_ttl_ [_t\_ms_]]], with the size in bytes, the time to live in seconds and the
+time in milliseconds since the first request. Spaces, tabs, commas or semicolons separate the columns. A header row may name
+them in any order. Blank lines and comments that start with *#* are skipped. The file may be compressed with gzip or zstd.
+
 # EXAMPLES
 
 Three regions, of which one is cut off for ten seconds:

@@ -50,3 +50,14 @@ TEST_CASE("reads: the report counts each once", "[sim]") {
 TEST_CASE("simulator: a planned run is the same every time, loads that take time included", "[sim]") {
   REQUIRE(to_json(busy_run()) == to_json(busy_run()));
 }
+
+TEST_CASE("report: the JSON has the flat keys for hits and fetches", "[sim]") {
+  const Report report = busy_run();
+  const RegionReport& region = report.regions[0];
+  const auto told = to_json(report)["regions"][0];
+  REQUIRE(region.fetched_near.count != region.fetched_far.count);
+  CHECK(told.at("hits") == region.by_this_node);
+  CHECK(told.at("hit_ratio") == static_cast<double>(region.by_this_node) / static_cast<double>(region.gets));
+  CHECK(told.at("fetched_from_own_region") == region.fetched_near.count);
+  CHECK(told.at("fetched_from_others") == region.fetched_far.count);
+}
