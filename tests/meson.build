@@ -228,6 +228,8 @@ if with_demo.allowed() and have_demo
     is_parallel : false, timeout : 600)
 endif
 
+subdir('service')
+
 if with_demo.allowed()
   test('examples', find_program('examples'), args : meson.project_build_root(), depends : example_programs,
     env : test_env, timeout : 300)

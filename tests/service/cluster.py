@@ -1,0 +1,205 @@
+"""A cluster of service processes: the steps that scenarios are made of, and the checks that end each one."""
+import collections
+import contextlib
+import dataclasses
+import json
+import os
+import pathlib
+import random
+import secrets
+import select
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+
+from network import Network, region_of
+
+# The limit of every wait. It is far above what any step needs, so that a busy machine does not fail the run.
+PATIENCE_SECONDS = 30
+
+
+class Failed(Exception):
+    """The service was not served as the cache promises."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Workload:
+    """What each process does. service.cpp reads the members from SERVICE_* variables."""
+    rows: int
+    reads_per_s: int
+    writes_per_s: int
+    query_ms: int = 5
+    absent_rows: int = 0  # This many of the most popular rows do not exist.
+
+
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    nodes_per_region: int
+    workload: Workload
+    phase_seconds: float
+    regions: int = 3
+    options: dict[str, str] = dataclasses.field(default_factory=dict)  # Members of geolru::Options, as text.
+
+
+class Process:
+    def __init__(self, program: pathlib.Path, number: int, host: str, variables: dict[str, str],
+                 log: pathlib.Path) -> None:
+        self.number = number
+        self.host = host
+        self.region = region_of(host)
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith("GEOLRU_")}
+        with log.open("w") as errors:
+            self.popen = subprocess.Popen([program], env=inherited | variables, bufsize=0,
+                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
+
+    def send(self, command: str, argument: int = 0) -> None:
+        assert self.popen.stdin
+        with contextlib.suppress(BrokenPipeError):  # receive() reports the exit.
+            self.popen.stdin.write(f"{command} {argument}\n".encode())
+
+    def receive(self) -> dict[str, int]:
+        assert self.popen.stdout
+        if not select.select([self.popen.stdout], [], [], PATIENCE_SECONDS)[0]:
+            raise Failed(f"the process at {self.host} hangs")
+        if not (line := self.popen.stdout.readline()):
+            raise Failed(f"the process at {self.host} ended with status {self.popen.wait()}")
+        answer: dict[str, int] = json.loads(line)
+        return answer
+
+    def ask(self, command: str, argument: int = 0) -> dict[str, int]:
+        self.send(command, argument)
+        return self.receive()
+
+    def shut_down(self) -> None:
+        try:
+            self.popen.communicate(timeout=PATIENCE_SECONDS)
+        except subprocess.TimeoutExpired:
+            raise Failed(f"the process at {self.host} does not shut down") from None
+        if self.popen.returncode != 0:
+            raise Failed(f"the process at {self.host} shut down with status {self.popen.returncode}")
+
+    def kill(self) -> None:
+        with self.popen:
+            self.popen.kill()
+
+
+class Cluster:
+    def __init__(self, program: pathlib.Path, folder: pathlib.Path, setup: Setup, seed: int) -> None:
+        self.setup = setup
+        self.random = random.Random(seed)
+        self.processes: list[Process] = []
+        self.phases: dict[str, dict[str, int]] = {}  # The figures of each phase, by its name.
+        self._program = program
+        self._folder = folder
+        self._seed = seed
+        self._started = 0
+        self._network = Network()
+        (folder / "secret").write_text(secrets.token_urlsafe(32) + "\n")
+
+    def close(self) -> None:
+        for process in self.processes:
+            process.kill()
+        self._network.close()
+
+    # -- Steps of scenarios
+
+    def start(self, region: int, host: str | None = None) -> Process:
+        """Starts a process, by default at a new address. Its seeds are the processes that are running."""
+        self._started += 1
+        host = host or f"127.0.{region}.{self._started}"
+        port = self._network.port
+        self._network.add_host(host)
+        options = {"region": f"region-{region}", "name": host, "listen": f"{host}:{port}",
+                   "seeds": ",".join(f"{other.host}:{port}" for other in self.processes),
+                   "secret_file": self._folder / "secret", **self.setup.options}
+        service = {"id": self._started, "seed": self._seed, "host": host,
+                   "database": self._folder / "database", **dataclasses.asdict(self.setup.workload)}
+        variables = {f"{prefix}_{name.upper()}": str(value)
+                     for prefix, values in (("GEOLRU", options), ("SERVICE", service))
+                     for name, value in values.items()}
+        log = self._folder / f"{self._started}-{host}.log"
+        process = Process(self._program, self._started, host, variables, log)
+        self.processes.append(process)
+        wait_for(lambda: process.ask("audit")["members"] >= len(self.processes), f"{host} does not join")
+        return process
+
+    def stop(self, process: Process) -> None:
+        """Shuts a process down in good order."""
+        process.shut_down()
+        self.processes.remove(process)
+
+    def crash(self, process: Process) -> None:
+        """Kills a process. Its last erases may die with it, so a survivor repeats them, as from an outbox."""
+        process.kill()
+        self.processes.remove(process)
+        self.random.choice(self.processes).ask("repeat_erases_of", process.number)
+
+    @contextlib.contextmanager
+    def frozen(self, process: Process) -> Iterator[None]:
+        process.send("freeze")
+        os.waitid(os.P_PID, process.popen.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        yield
+        process.popen.send_signal(signal.SIGCONT)
+        process.receive()
+
+    @contextlib.contextmanager
+    def cut_off(self, region: int) -> Iterator[None]:
+        self._network.cut_off.add(region)
+        yield
+        self._network.cut_off.remove(region)
+
+    def serve(self, phases: float = 1) -> None:
+        """Lets the processes serve requests for a multiple of the setup's phase length."""
+        time.sleep(phases * self.setup.phase_seconds)
+
+    def report(self, phase: str) -> None:
+        """Ends a phase: records the figures since the previous report. No process may be frozen."""
+        self.phases[phase] = self.processes[0].ask("report")
+
+    # -- The beginning and the end of every scenario
+
+    def warm_up(self) -> None:
+        for _ in range(self.setup.nodes_per_region):
+            for region in range(1, self.setup.regions + 1):
+                self.start(region)
+        self.serve()
+        self.report("start")
+
+    def check(self, loads_per_ideal_max: float | None) -> None:
+        """Stops the requests and checks the outcome. The checks compare counts, never speeds."""
+        for process in self.processes:
+            process.send("stop")
+        for process in self.processes:
+            process.receive()
+        total = collections.Counter(self.processes[0].ask("report"))
+        for figures in self.phases.values():
+            total.update(figures)
+        if not total["reads"] or not total["writes"]:
+            raise Failed("the processes made no requests")
+        if total["wrong_reads"]:
+            raise Failed(f"{total['wrong_reads']} reads returned a wrong row, or one that their node erased")
+        if loads_per_ideal_max and total["loads"] > loads_per_ideal_max * total["ideal_loads"]:
+            raise Failed(f"{total['loads']} loads are more than {loads_per_ideal_max} times the ideal of "
+                         f"{total['ideal_loads']}")
+        wait_for(lambda: not any(self._audit("outdated")), "a node keeps rows that were erased")
+        wait_for(lambda: min(self._audit("members")) >= len(self.processes), "the nodes do not reunite")
+        if not all(self._audit("tls_handshakes")):
+            raise Failed("a node has not used TLS")
+        # The control: an audit that finds nothing now has proved nothing above.
+        self.processes[0].ask("commit_without_erase")
+        if not any(self._audit("outdated")):
+            raise Failed("the nodes hold no rows to compare with the database")
+        for process in list(self.processes):
+            self.stop(process)
+
+    def _audit(self, figure: str) -> list[int]:
+        return [process.ask("audit")[figure] for process in self.processes]
+
+
+def wait_for(condition: Callable[[], bool], complaint: str) -> None:
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not condition():
+        if time.monotonic() > deadline:
+            raise Failed(f"{complaint} (waited {PATIENCE_SECONDS} s)")
+        time.sleep(0.1)

@@ -1,0 +1,6 @@
+# The service is linked as users link it: with the library itself.
+service = executable('service', 'routing.cpp', 'service.cpp', dependencies : [geolru_dep, threads_dep, unoptimized],
+  include_directories : root_inc, implicit_include_directories : false)
+
+test('service', find_program('run'), args : [meson.project_build_root(), '--short'], depends : service,
+  env : test_env, is_parallel : false, timeout : 600)
