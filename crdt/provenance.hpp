@@ -26,6 +26,8 @@ enum class Absence : std::uint8_t {
   turned_away,  ///< It found no room beside the entries that are read here.
   doubtful,     ///< It may have been overwritten by a write that is no longer remembered.
   too_large,    ///< The store could never hold it.
+  /// Evicted without having been read here. Only the eviction rules tell it from `evicted`.
+  evicted_unread,
 };
 
 /// A time span in eight bits: exact below 32 ms, then within a sixteenth, up to 508 s, which stands for all longer.

@@ -12,7 +12,7 @@ namespace geolru::gossip {
 class Asker {
  public:
   Asker(Digests& digests, Replica& replica, const Knowledge& knowledge, Links& links, Sender& sender,
-        Outbox& outbox, Timers& timers)
+        Outbox& outbox, Timers& timers, EngineStats& stats)
       : digests_{digests},
         replica_{replica},
         store_{replica.store()},
@@ -20,7 +20,8 @@ class Asker {
         links_{links},
         sender_{sender},
         outbox_{outbox},
-        timers_{timers} {}
+        timers_{timers},
+        stats_{stats} {}
 
   /// Something was learned that may let this node ask.
   void hasten() { is_due_ = true; }
@@ -73,6 +74,7 @@ class Asker {
  private:
   struct Resync {
     Origin peer = Origin::none;
+    std::string peer_name, peer_region;  // For the log, since the link may be gone by the end.
     SteadyMs begun_at{};
     LinkId with{};         // none: the link was lost
     SteadyMs lost_at{};    // when it last lost a link by which something had come
@@ -85,6 +87,7 @@ class Asker {
       Stamps closes, floors;
       Hlc doubt;  // of these floors
       crdt::ScanPoint at;
+      std::uint64_t dropped = 0;  // Number of values dropped so far.
     };
     std::optional<Ending> ending;  // Invariant: Timer::resync is due while there is one.
   };
@@ -100,6 +103,7 @@ class Asker {
   [[nodiscard]] Hlc settled(Now now) const;
   void go_on_with_resync(Now now, Link& link);
   [[nodiscard]] bool awaits_resync_with(const Link& link) const;
+  void log_dropped(Now now, std::uint64_t values);
   void confirm_marked();
   void forget_confirmed();
   void suspend_resync(Now now);
@@ -114,6 +118,7 @@ class Asker {
   Sender& sender_;
   Outbox& outbox_;
   Timers& timers_;
+  EngineStats& stats_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
   SteadyMs much_asked_at_{};           // when a peer was last asked for much

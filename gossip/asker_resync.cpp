@@ -20,6 +20,8 @@ void Asker::begin_resync(Now now, Link& link, Hlc behind) {
     if (!store_.clock().admit(floor, now.wall)) return;  // too far ahead: later
   }
   resync_ = Resync{.peer = link.peer.origin,
+                   .peer_name = link.peer.name,
+                   .peer_region = link.peer.region,
                    .begun_at = now.steady,
                    .with = link.id,
                    .up_to = std::max(behind, settled(now)),
@@ -107,8 +109,12 @@ void Asker::begin_ending(Now now, CatchUp promised, std::uint32_t stream) {
 void Asker::drop_some_unconfirmed(Now now) {
   GEOLRU_CHECK(resync_ && resync_->ending);
   Resync::Ending& ending = *resync_->ending;
-  if (!store_.drop_unconfirmed(ending.doubt, resync_->confirmed, ending.at, limits::slots_per_turn_max))
-    return;
+  const std::uint64_t before = ending.dropped;
+  const bool is_through = store_.drop_unconfirmed(ending.doubt, resync_->confirmed, ending.at,
+                                                  limits::slots_per_turn_max, &ending.dropped);
+  stats_.values_dropped_by_resync += ending.dropped - before;
+  if (!is_through) return;
+  if (ending.dropped != 0) log_dropped(now, ending.dropped);
   Link* link = links_.find(resync_->with);
   const Resync::Ending ended = std::move(ending);
   resynced_at_ = now.steady;
@@ -123,6 +129,13 @@ void Asker::drop_some_unconfirmed(Now now) {
   replica_.close_known(now, ended.closes);
   if (link != nullptr && link->in_stream == ended.stream && link->in == Link::In::asked)
     complete_catch_up(now, *link, link->asked_to_relay);
+}
+
+void Asker::log_dropped(Now now, std::uint64_t values) {
+  outbox_.log(now, Severity::warning, Topic::values_dropped, resync_->peer_name, "dropped ", values,
+              " values in a resync with ", Quoted{resync_->peer_name}, " in ", Quoted{resync_->peer_region},
+              ": that node forgot writes before this node had them, so the values may be stale. Expect more "
+              "misses. If this recurs, check the links of that node or raise its capacity_bytes");
 }
 
 void Asker::abandon_resync() {

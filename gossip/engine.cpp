@@ -28,8 +28,9 @@ Engine::State::State(EngineOptions engine_options, crdt::Store& engine_store, No
       roster{options, store, links, knowledge, membership, dialer, clock_watch, outbox, stats},
       connector{now, store, links, membership, dialer, topology, origin_room, outbox, random},
       digests{replica, knowledge, membership, clock_watch, outbox},
+      backlog{options, now, store, links, knowledge, membership, digests},
       sender{digests, replica, knowledge, clock_watch, links, keeping, outbox, timers, stats},
-      asker{digests, replica, knowledge, links, sender, outbox, timers},
+      asker{digests, replica, knowledge, links, sender, outbox, timers, stats},
       transfers{replica, links, outbox, stats,
                 [this](crdt::KeyHash hash) {
                   rights.end_transfer(hash);
@@ -41,6 +42,8 @@ Engine::State::State(EngineOptions engine_options, crdt::Store& engine_store, No
               stats} {
   replica.close_own(now);
   roster.begin_life(now);
+  backlog.review_acknowledged(now);
+  backlog.review_streamed(now);
   timers.set(Timer::round, now.steady);
   timers.set(Timer::gossip, now.steady + options.gossip_interval);
   log_start(now);
@@ -214,6 +217,7 @@ void Engine::State::wake(Now now) {
   if (is_due(Timer::resync)) asker.drop_some_unconfirmed(now);
   if (is_due(Timer::audits)) auditor.go_on(now);
   sender.pump_all(now);
+  backlog.release_streamed(now);
   if (leaving) finish_leaving(now);
 }
 
@@ -223,6 +227,7 @@ void Engine::State::upkeep(Now now) {
   review_clock(now);
   replica.count_closes(now);
   replica.keep_unclosed(now);
+  backlog.review_acknowledged(now);
   roster.spread_news();
   sender.begin_round(now, false);
   transfers.review(now);

@@ -7,6 +7,7 @@
 
 #include "gossip/asker.hpp"
 #include "gossip/auditor.hpp"
+#include "gossip/backlog.hpp"
 #include "gossip/connector.hpp"
 #include "gossip/engine.hpp"
 #include "gossip/fetcher.hpp"
@@ -114,6 +115,7 @@ struct Engine::State {
   Roster roster;
   Connector connector;
   Digests digests;
+  Backlog backlog;
   Sender sender;
   Asker asker;
   Transfers transfers;

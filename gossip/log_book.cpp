@@ -42,6 +42,7 @@ unsigned times_of(Topic topic) {
     case Topic::own_address:
     case Topic::new_life:
     case Topic::resync:
+    case Topic::values_dropped:
     case Topic::audit:
     case Topic::ingress:
     case Topic::tls_failed:

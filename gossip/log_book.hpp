@@ -53,6 +53,7 @@ enum class Topic : std::uint8_t {
   clocks_apart,
   new_life,
   resync,
+  values_dropped,  // by a resync
   audit,
   ingress,
   tls_failed,  // a peer did not prove itself, or its bytes were changed

@@ -5,6 +5,7 @@ engine_sources = files(
   'asker.cpp',
   'asker_resync.cpp',
   'auditor.cpp',
+  'backlog.cpp',
   'clock_watch.cpp',
   'connector.cpp',
   'dialer.cpp',

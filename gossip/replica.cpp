@@ -70,7 +70,7 @@ bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Re
 
 std::optional<crdt::Outgoing> Replica::show(crdt::KeyHash hash) const {
   if (is_withheld()) return std::nullopt;
-  return store_.peek(hash);
+  return store_.show(hash);
 }
 
 std::optional<crdt::Outgoing> Replica::give(Now now, crdt::KeyHash hash) const {

@@ -12,7 +12,10 @@ void Engine::State::settle(Now now) {
   const bool is_soon = membership.size() > members_short && now.steady == topology_reviewed_at;
   if (!is_soon && std::exchange(topology_due, false) && !leaving) review_topology(now);
   asker.review(now);
-  if (std::exchange(relaying_due, false)) sender.pump_all(now);
+  if (std::exchange(relaying_due, false)) {
+    sender.pump_all(now);
+    backlog.release_streamed(now);
+  }
 }
 
 void Engine::State::review_topology(Now now) {
@@ -42,6 +45,7 @@ void Engine::State::review_topology(Now now) {
     drop_if_unneeded(now, link);
   }
   keeping.review(now);
+  backlog.review_streamed(now);
   topology_due = false;
 }
 

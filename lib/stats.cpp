@@ -54,6 +54,7 @@ void add(Stats& stats, const crdt::StoreStats& store, crdt::WallMs now) {
   stats.bytes = store.bytes;
   stats.capacity_bytes = store.capacity_bytes;
   stats.resident_bytes = store.resident_bytes;
+  stats.reserve_bytes = store.reserve_bytes;
   stats.pinned_bytes = store.pinned_bytes;
   if (store.horizon != crdt::WallMs{}) stats.stub_horizon = std::max(now - store.horizon, crdt::Ms::zero());
 }

@@ -24,6 +24,9 @@ class Lru : public EvictionPolicy {
     const std::size_t among = sampling == Sampling::goes_on ? sample_min : 1;
     return which == MayGo::any ? any_.take(spare, false, among) : unread_.take(spare, true);
   }
+  const Block* peek(MayGo which, const Block* spare) override {
+    return which == MayGo::any ? any_.peek(spare, false) : unread_.peek(spare, true);
+  }
   void forget() override {
     any_.clear();
     unread_.clear();

@@ -27,13 +27,15 @@ class EvictionPolicy {
   [[nodiscard]] static std::unique_ptr<EvictionPolicy> make(Eviction eviction);
   virtual ~EvictionPolicy() = default;
 
-  /// How an entry that comes counts as used, at a tick that is not zero; `before` is how the one was that it overwrites, or
-  /// whether it counts as read.
+  /// How an entry that comes counts as used, at an even tick; `before` is how the one was that it overwrites, or
+  /// whether it counts as read. Reads have odd ticks.
   [[nodiscard]] virtual Use use_of_new(std::uint32_t tick, Use before) const = 0;
   /// The hand meets an entry.
   virtual void meet(const Index::Cell& cell, std::uint32_t tick) = 0;
   /// The victim among the entries met: one that may go, was not used since, and is not `spare`. None: the hand has to go on.
   [[nodiscard]] virtual Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) = 0;
+  /// Returns the entry that `choose` would take from the present sample, or null.
+  [[nodiscard]] virtual const Block* peek(MayGo which, const Block* spare) = 0;
   /// The table has gone, and with it the cells.
   virtual void forget() = 0;
 

@@ -52,6 +52,21 @@ class Pool {
     }
     return {};
   }
+  /// Returns the block of the candidate that `take` would come to first, or null. Drops the candidates before it that no
+  /// longer hold, or they would keep others out.
+  [[nodiscard]] const Block* peek(const Block* spare, bool unread_only) {
+    for (std::size_t i = 0; i < size_;) {
+      const Candidate each = all_[i];
+      if (!each.holds() || (unread_only && each.block->use().read)) {
+        std::shift_left(all_.data() + i, all_.data() + size_--, 1);
+      } else if (each.block == spare) {
+        ++i;
+      } else {
+        return each.block;
+      }
+    }
+    return nullptr;
+  }
   void clear() { size_ = 0; }
 
  private:

@@ -9,10 +9,13 @@ namespace {
 
 class Sieve : public EvictionPolicy {
  public:
-  Use use_of_new(std::uint32_t, Use before) const override { return before; }
+  Use use_of_new(std::uint32_t tick, Use before) const override {
+    return {tick | (before.tick & visited), before.read};
+  }
   void meet(const Index::Cell& cell, std::uint32_t) override {
     const Block* block = cell.block();
     const Use use = block->use();
+    const std::uint32_t unvisited = use.tick & ~visited;
     block->note_use({unvisited, use.read});
     if (use.tick != unvisited && ++spared_ < spared_max) return;
     spared_ = 0;
@@ -20,7 +23,12 @@ class Sieve : public EvictionPolicy {
     if (!use.read) offer(unread_, {cell, block, unvisited});
   }
   Index::Cell choose(MayGo which, const Block* spare, Sampling) override {
-    return which == MayGo::any ? unvisited_.take(spare, false) : unread_.take(spare, true);
+    const Index::Cell first = unvisited_.take(spare, false);
+    // If the first was passed over, it waits for the hand's next round, so that it does not hide the others from `peek`.
+    return which == MayGo::any ? first : unread_.take(spare, true);
+  }
+  const Block* peek(MayGo which, const Block* spare) override {
+    return which == MayGo::any ? unvisited_.peek(spare, false) : unread_.peek(spare, true);
   }
   void forget() override {
     unvisited_.clear();
@@ -28,13 +36,18 @@ class Sieve : public EvictionPolicy {
   }
 
  private:
-  static constexpr std::uint32_t unvisited = 0;
+  /// Reads have odd ticks. The hand clears only this bit, so the tick still tells how long the entry has been idle.
+  static constexpr std::uint32_t visited = 1;
   /// Entries in a row that are spared, at most. Where all were read, one write would otherwise go round the shard.
   static constexpr unsigned spared_max = 1'024;
 
   /// The first that the hand met goes first.
   static void offer(Pool& pool, const Candidate& candidate) {
-    if (!pool.is_full()) pool.insert(pool.size(), candidate);
+    if (pool.is_full()) return;
+    for (std::size_t i = 0; i < pool.size(); ++i) {
+      if (pool[i].block == candidate.block && pool[i].tick == candidate.tick) return;
+    }
+    pool.insert(pool.size(), candidate);
   }
 
   Pool unvisited_;

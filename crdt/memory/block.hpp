@@ -50,7 +50,10 @@ class Block {
   [[nodiscard]] std::uint16_t origin() const { return kept_.origin; }
   [[nodiscard]] std::uint32_t last_event() const { return kept_.last_event; }
   void set_last_event(std::uint32_t event) { kept_.last_event = event; }
-  [[nodiscard]] Provenance provenance() const { return static_cast<Provenance>(kept_.provenance); }
+  [[nodiscard]] Provenance provenance() const { return static_cast<Provenance>(kept_.provenance & 0x7f); }
+  /// Whether a change of this block was queued for links. `set_provenance` resets it.
+  [[nodiscard]] bool was_queued() const { return (kept_.provenance & 0x80) != 0; }
+  void set_queued() { kept_.provenance |= 0x80; }
   [[nodiscard]] CoarseMs arrived_after() const { return CoarseMs::from_code(kept_.arrived_after); }
   void set_provenance(Provenance provenance, CoarseMs after) {
     kept_.provenance = static_cast<std::uint8_t>(provenance) & 0x7f;

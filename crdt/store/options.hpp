@@ -22,6 +22,8 @@ struct StoreOptions {
   std::optional<std::size_t>
       stub_slots;  ///< Stub budget as a number of stubs; unset: an eighth of the bytes.
   Ms stub_age_min = limits::stub_age_min;  ///< Younger stubs stay, though values have to go for them.
+  /// Maximum memory beyond the capacity, for stubs that peers have not acknowledged and values that were not streamed.
+  std::size_t reserve_bytes = 0;
   Eviction eviction = Eviction::lru;
   EpochDomain::FenceAll fence_all = nullptr;  ///< Null: each reader fences itself.
 

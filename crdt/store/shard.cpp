@@ -1,5 +1,5 @@
-// crdt/store/shard.cpp – changes of entries and stubs. Eviction and expiry are in shard_bounds.cpp, walks and drains in
-// shard_walk.cpp.
+// crdt/store/shard.cpp – changes of entries and stubs. Eviction and expiry are in shard_bounds.cpp, the stub budget in
+// shard_forgetting.cpp, walks and drains in shard_walk.cpp.
 #include "crdt/store/shard.hpp"
 
 #include <new>
@@ -9,13 +9,14 @@
 
 namespace geolru::crdt {
 
-Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena)
+Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve)
     : epochs_{readers},
       arena_{arena},
       options_{options},
       policy_{EvictionPolicy::make(options.eviction)},
       ring_{options.ring_events},
-      stubs_{arena} {}
+      stubs_{arena},
+      reserve_{reserve} {}
 
 Shard::~Shard() {
   for (std::size_t group = 0; group < index_.groups(); ++group)
@@ -74,9 +75,9 @@ bool Shard::may_revive(const Known& known, WallMs now) const {
 }
 
 std::uint32_t Shard::count_tick() {
-  const std::uint32_t tick = next_tick(ticks_.load(std::memory_order_relaxed));
-  ticks_.store(next_tick(tick), std::memory_order_relaxed);
-  return tick;
+  const std::uint32_t next = next_tick(ticks_.load(std::memory_order_relaxed));
+  ticks_.store(next, std::memory_order_relaxed);
+  return next - 1;
 }
 
 std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, Streams who) {
@@ -175,6 +176,8 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
                    .provenance = arrival.provenance,
                    .absence = arrival.absence,
                    .arrived_after = CoarseMs{arrival.at - meta.stamp.hlc.ms()}};
+  if (Origins::Row& row = origins_[write.origin]; row.newest.is_zero()) [[unlikely]]
+    row.kept_above = forgettable_up_to(row.origin, Forgets::acknowledged);
   if (!block) {
     put_stub(write, meta.hash, known, arrival.streams);
     return nullptr;
@@ -184,6 +187,8 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   note_came(write, arrival.streams);
   Use before = known.cell ? known.block()->use() : Use{};
   before.read = before.read || (!arrival.is_from_afar && keeps(meta.hash));
+  note_demand(
+      known, before.read || arrival.streams == Streams::writers || arrival.provenance == Provenance::fetched);
   return put_block(write, known, std::move(block), before, arrival.streams);
 }
 
@@ -202,6 +207,7 @@ void Shard::note_came(const Stub& write, Streams who) {
   const StubTable::Spot spot = joins_stubs ? stubs_.prepare(stub) : known.spot;
   // Nothing fails from here on.
   note_came(stub, who);
+  unsent_.discard(stub.place);
   push_event(stub.place, stub.stamp, stub.origin, who);
   if (is_clear) {
     if (clear_) --origins_[clear_->origin].held;
@@ -225,6 +231,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
   put->set_provenance(write.provenance, write.arrived_after);
   put->note_use(policy_->use_of_new(count_tick(), before));
   put->set_last_event(push_event(write.place, write.stamp, write.origin, who));
+  if (who != Streams::nobody) put->set_queued();
   block_bytes_ += put->footprint();
   note_due(put->expires());
   ++origins_[put->origin()].held;
@@ -236,6 +243,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     retire(old);
   } else {
     if (known.stub) erase_stub(known.spot, *known.stub);
+    unsent_.discard(write.place);
     index_.insert(write.place, put);
   }
   return put;
@@ -247,6 +255,7 @@ Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, b
   Stub write = *known.stub;
   if (is_missed) write.provenance = Provenance::fetched;
   write.arrived_after = CoarseMs{arrival.at - write.stamp.ms()};
+  note_demand(known, is_missed);
   // Where keys are shared, a copy of a value that another node keeps counts as read only once it is read again.
   const bool counts_as_read = shares_keys() ? keeps(key.hash) : is_missed;
   return put_block(write, known, std::move(block), {.tick = 0, .read = counts_as_read}, arrival.streams);
@@ -262,6 +271,7 @@ void Shard::note_change(const LookupKey& key, const Known& known, Streams who) {
   if (known.cell) {
     Block* const block = known.block();
     block->set_last_event(push_event(key.place, block->stamp(), block->origin(), who));
+    if (who != Streams::nobody) block->set_queued();
   } else if (known.stub) {
     push_event(key.place, known.stub->stamp, known.stub->origin, who);
   }
@@ -277,9 +287,17 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence) {
   } catch (const std::bad_alloc&) {
     is_kept = false;
   }
+  const bool lacks_room = absence != Absence::never_came && absence != Absence::doubtful;
+  if (is_kept && lacks_room) keep_if_unsent(block, stub.place);
   drop_entry(cell, stub.place);
   if (is_kept) return add_stub(spot, stub);
   forget_at_once(stub);
+}
+
+void Shard::keep_if_unsent(const Block& block, Place place) {
+  if (!block.was_queued() || options_.ring_events == 0) return;
+  const std::uint32_t back = static_cast<std::uint32_t>(ring_.head()) - block.last_event();
+  unsent_.keep(place, ring_.head() - std::min<std::uint64_t>(back, ring_.head()), block);
 }
 
 /// Of what is not held any more.
@@ -315,6 +333,10 @@ void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
   dropped_.push_back({std::move(entries), groups, std::exchange(stubs_, StubTable{arena_})});
   forget_confirmed();
   closed_.reset();
+  acknowledged_.reset();
+  repay_loan();
+  unsent_.clear();
+  tick_history_.clear();
   has_stubs_.store(false, std::memory_order_relaxed);
   threshold_ = dropped_floor_ = risen_ = {};
   counter_max_ = 0;
@@ -348,7 +370,7 @@ std::size_t Shard::free_dropped(std::size_t slots) noexcept {
 }
 
 std::size_t Shard::bytes_in_arena() const {
-  std::size_t bytes = block_bytes_ + stubs_.bytes_in_arena();
+  std::size_t bytes = block_bytes_ + unsent_.block_bytes() + stubs_.bytes_in_arena();
   for (const Dropped& each : dropped_) bytes += each.stubs.bytes_in_arena();
   return bytes;
 }

@@ -12,12 +12,15 @@
 #include "crdt/eviction/hand.hpp"
 #include "crdt/eviction/keepers.hpp"
 #include "crdt/eviction/policy.hpp"
+#include "crdt/eviction/tick_history.hpp"
 #include "crdt/memory/epoch_domain.hpp"
 #include "crdt/mutex.hpp"
 #include "crdt/register.hpp"
 #include "crdt/store/change_ring.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/origins.hpp"
+#include "crdt/store/stub_pressure.hpp"
+#include "crdt/store/unsent_values.hpp"
 #include "crdt/store/walk.hpp"
 #include "crdt/stubs/stub_table.hpp"
 #include "crdt/table/index.hpp"
@@ -37,6 +40,10 @@ struct StubBudget {
   static constexpr std::size_t bytes_at_most = 36;
   /// Bytes that stubs of any age may take for good.
   [[nodiscard]] std::size_t kept() const { return std::min(bytes / bytes_typical, count) * bytes_typical; }
+  /// Bytes by which `stubs` stubs that take `used` bytes exceed the budget.
+  [[nodiscard]] std::size_t excess(std::size_t used, std::size_t stubs) const {
+    return std::max(used - std::min(used, bytes), (stubs - std::min(stubs, count)) * bytes_typical);
+  }
 };
 
 struct ShardOptions {
@@ -65,7 +72,7 @@ struct Known {
 class Shard {
  public:
   /// Retires blocks to `epochs`, and allocates them in `arena`.
-  Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena);
+  Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve);
   ~Shard();
   Shard(const Shard&) = delete;
   Shard& operator=(const Shard&) = delete;
@@ -170,6 +177,8 @@ class Shard {
   }
   /// See the store's.
   void keep_unclosed(std::shared_ptr<const Stamps> closed) { closed_ = std::move(closed); }
+  void keep_unacknowledged(std::shared_ptr<const Stamps> stamps) { acknowledged_ = std::move(stamps); }
+  [[nodiscard]] StubPressure stub_pressure() const;
   [[nodiscard]] bool shares_keys() const { return keepers_ != nullptr; }
   /// Whether the value of a key is kept here for others, too.
   [[nodiscard]] bool keeps(KeyHash hash) const { return keepers_ != nullptr && keepers_->keeps(hash); }
@@ -212,16 +221,17 @@ class Shard {
   /// Drops what is over the budget, in proportion to the stubs that were `added`; more, if young stubs would exceed theirs. The
   /// highest floor that rose since the last call, zero if none did: to be called before the lock is given up.
   Hlc trim_stubs(WallMs now, std::size_t added = 1) {
-    return is_sifted_ && !has_too_many_stubs() && risen_.is_zero() ? Hlc{} : trim_too_many(now, added);
+    const bool is_idle = is_sifted_ && !is_loan_due_ && !has_too_many_stubs() && risen_.is_zero();
+    return is_idle ? Hlc{} : trim_too_many(now, added);
   }
   /// Whether all buckets have lost the stubs that are forgotten.
   [[nodiscard]] bool is_sifted() const { return is_sifted_; }
   /// Bytes in use at `now` beyond those of an empty shard if all values but that of `spare` went, at most: young
   /// stubs stay, the others stay within their budget.
   [[nodiscard]] std::size_t bytes_without_values(const Block* spare, WallMs now) const;
-  /// More than their budget.
+  /// More than their budget and their loan from the reserve.
   [[nodiscard]] bool has_too_many_stubs() const {
-    return stubs_.bytes() > options_.stubs.bytes || stubs() > options_.stubs.count;
+    return options_.stubs.excess(stubs_.bytes(), stubs()) > loan_;
   }
   /// Forgets slots past retention and drops expired or cleared values, looking at about so many entries. True when
   /// it has been all round since the last time it had.
@@ -240,12 +250,14 @@ class Shard {
   bool clear(Version version);
   [[nodiscard]] Version cleared() const { return cleared_; }
 
+  /// Bytes that count against the capacity.
   [[nodiscard]] std::size_t bytes() const {
-    return index_.bytes() + block_bytes_ + stubs_.bytes() + dropped_bytes_;
+    return index_.bytes() + block_bytes_ + stub_bytes_within_capacity() + dropped_bytes_;
   }
+  [[nodiscard]] std::size_t reserve_bytes() const { return loan_ + unsent_.bytes(); }
   [[nodiscard]] std::size_t bytes_in_arena() const;
   [[nodiscard]] std::size_t stubs() const { return stubs_.size(); }
-  /// No stub is older but for unclosed ones; zero: there is none.
+  /// No stub is older but for those that are kept for peers; zero: there is none.
   [[nodiscard]] Hlc oldest_stub() const { return stubs() == 0 ? Hlc{} : std::max(oldest_, threshold_); }
   [[nodiscard]] const Origins& origins() const { return origins_; }
   static constexpr std::size_t write_lines = 3;
@@ -253,6 +265,9 @@ class Shard {
   // -- Streaming -------------------------------------------------------------------------------------
 
   [[nodiscard]] const ChangeRing& ring() const { return ring_; }
+  [[nodiscard]] UnsentValues& unsent() { return unsent_; }
+  /// Returns the value to send for a slot: `block`, or for a stub its unsent value. Null: there is none that may be served.
+  [[nodiscard]] const Block* value_to_send(const Meta& meta, const Block* block, WallMs now) const;
   Drained drain(std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes, WallMs now,
                 std::vector<Outgoing>& out);
 
@@ -298,8 +313,13 @@ class Shard {
     StubTable stubs;
   };
 
+  /// Which stubs may be forgotten; see shard_forgetting.cpp.
+  enum class Forgets : std::uint8_t { acknowledged, closed, any };
+  struct StubSample;
+
+  /// Reads use the odd ticks, and writes the even ones in between.
   [[nodiscard]] static std::uint32_t next_tick(std::uint32_t tick) {
-    return std::max<std::uint32_t>((tick + 1) & EvictionPolicy::tick_mask, 1);
+    return (tick + 2) & EvictionPolicy::tick_mask;
   }
   std::uint32_t count_tick();
   [[nodiscard]] KeyHash hash_of(const Block& block) const {
@@ -317,6 +337,12 @@ class Shard {
   [[nodiscard]] Hlc closed_of(Origin origin) const {
     return closed_ ? find_stamp(*closed_, origin) : Hlc{~std::uint64_t{0}};
   }
+  [[nodiscard]] Hlc forgettable_up_to(Origin origin, Forgets which) const;
+  [[nodiscard]] std::size_t stub_bytes_within_capacity() const {
+    const std::size_t all = stubs_.bytes();
+    return loan_ == 0 ? all : all - std::min(loan_, all - std::min(all, options_.stubs.bytes));
+  }
+  [[nodiscard]] bool do_stubs_press() const { return stubs_.bytes() > options_.stubs.bytes_hard + loan_; }
   void begin_sifting();
   [[nodiscard]] bool is_past_retention(Hlc stamp, WallMs now) const {
     return stamp.ms() + options_.retention <= now;
@@ -335,17 +361,25 @@ class Shard {
   void drop_entry(const Index::Cell& cell, Place place);
   void forget_origins_past(WallMs now);
   void raise_floor(Origins::Row& row, Hlc to);
-  void raise_threshold(Hlc to);
+  void raise_threshold(Hlc to, Forgets which);
   Hlc trim_too_many(WallMs now, std::size_t added);
   void sift_next(WallMs now);
-  bool forget_oldest(Hlc at_most);
+  void review_stubs(WallMs now);
+  bool relieve_stubs(WallMs now);
+  [[nodiscard]] StubSample sample_stubs(Forgets which, Hlc old) const;
+  bool forget_oldest(StubSample& sample, std::size_t share, Forgets which, Hlc at_most);
+  bool borrow(std::size_t bytes);
+  void repay_loan();
   [[nodiscard]] Hlc end_of_stubs(WallMs ms) const;
   template <typename Live>
   std::size_t advance_hand(const Block* spare, WallMs now, Live live);
   void meet(const Index::Cell& cell, std::uint32_t tick);
-  [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Sampling sampling);
-  /// No link has come to its last change: where it is evicted now, others learn of that write by name only.
-  [[nodiscard]] bool is_unsent(const Block& block) const;
+  void note_time(WallMs now);
+  void note_demand(const Known& known, bool is_needed_here);
+  [[nodiscard]] bool has_many_unread() const;
+  [[nodiscard]] bool goes_before(const Block& oldest, const Block* unread, WallMs now) const;
+  [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Sampling sampling, WallMs now);
+  void keep_if_unsent(const Block& block, Place place);
   bool take_dead(const Block* spare, WallMs now);
   std::size_t move(const Index::Cell& cell);
   /// An entry came, or a clear may have ended some.
@@ -380,12 +414,12 @@ class Shard {
   std::unique_ptr<EvictionPolicy> policy_;
   std::shared_ptr<const Keepers> keepers_;
   static constexpr std::uint32_t whole_share = 65'536;
-  std::uint32_t unread_share_ = whole_share;    // of the entries that the hand met lately
+  std::uint32_t unread_share_ = whole_share;  // of the entries that the hand met lately
+  std::uint32_t protection_ = 0;  // Number of arriving values against which idle entries are protected.
   std::atomic<std::size_t> groups_to_move_{0};  // in this round of compaction: the first so many
   std::size_t dropped_bytes_ = 0;               // of `dropped_` but for its blocks
   Origins origins_;
   ChangeRing ring_;
-  std::uint64_t drained_ = 0;          // The link that is furthest has taken the changes before this one.
   std::vector<Confirming> confirmed_;  // By the numbers of cells; empty: no resync is under way.
 
   Hand hand_{index_.groups()};
@@ -393,17 +427,26 @@ class Shard {
 
   // Invariant: a key has an entry, or a stub, or neither.
   StubTable stubs_;
+  std::size_t loan_ = 0;                  // Bytes of the reserve that the stubs may use beyond their budget.
+  bool is_loan_due_ = false;              // The next trim checks whether the loan can be repaid.
   std::uint16_t counter_max_ = 0;         // No stub has a stamp with a higher one.
   Hlc oldest_;                            // No stub is stamped earlier,
   Hlc met_oldest_;                        // nor one that came or was kept since the sifting began.
   std::shared_ptr<const Stamps> closed_;  // null: no stub is kept for being unclosed
-  Hlc threshold_;   // Stubs stamped up to here are forgotten, but for unclosed ones, and the floors say so.
-  Place sifted_{};  // The buckets before this place have lost those up to the threshold,
+  std::shared_ptr<const Stamps> acknowledged_;  // Null: no peer has to acknowledge anything.
+  Hlc threshold_;  // Stubs stamped up to here and up to `kept_above` of their origin are forgotten, and the floors say so.
+  Place sifted_{};             // The buckets before this place have lost those up to the threshold,
   bool is_sifted_ = true;      // or all have.
   Hlc risen_;                  // The highest floor that rose since `trim_stubs` told of it.
   Hlc dropped_floor_;          // of origins whose number was freed early
   std::size_t round_ = 0;      // Groups that the hand has swept of this round.
   std::optional<Stub> clear_;  // the register of the last clear, which is never forgotten before its time
+  std::size_t next_sample_at_ = 0;  // Number of stubs below which another sample is not worth taking.
+  WallMs reviewed_at_{};
+
+  Reserve& reserve_;
+  UnsentValues unsent_{reserve_};
+  TickHistory tick_history_;
 
   std::vector<Dropped> dropped_;
   Version cleared_;  // The latest clear: older versions are dead.

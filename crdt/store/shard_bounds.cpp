@@ -1,7 +1,6 @@
-// crdt/store/shard_bounds.cpp – how a shard keeps its bounds: the hand that goes over its entries, and the threshold below
-// which it forgets stubs.
+// crdt/store/shard_bounds.cpp – how a shard keeps its bounds: the hand that goes over its entries to evict, expire and move
+// them. Stubs are forgotten in shard_forgetting.cpp.
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "crdt/store/shard.hpp"
@@ -24,14 +23,15 @@ constexpr std::size_t groups_for_unread = 64;
 constexpr std::uint32_t probation_parts = 20;
 /// The share follows the last so many entries that the hand met, about.
 constexpr unsigned share_memory_bits = 9;
-/// So few stubs are all looked at whenever there are too many.
-constexpr std::size_t stubs_few = 64;
-/// So large a part of the stubs is forgotten at once: their buckets are then gone through for more than one of each.
-constexpr std::size_t forgotten_share = 8;
+/// An entry that was not used for this long is idle: having been read no longer protects it from new writes.
+constexpr Ms idle_after{1'500};
+/// A write of this node that a neighbour keeps outlasts the entries that have been idle for this many times its age.
+constexpr int fresh_write_weight = 8;
+/// Each miss of an evicted entry that had been read protects idle entries against this many arriving values.
+constexpr std::uint32_t arrivals_per_regret = 64;
+constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
 /// Where there are many stubs, they may outlive their retention by such a part of it. The sweep rests for as long.
 constexpr int overdue_share = 256;
-/// A sifted bucket loses `forgotten_share` of its rows, which is more than so many.
-constexpr std::size_t added_per_bucket_sifted = 4;
 /// Compaction prefetches the group that it comes to in so many steps.
 constexpr std::size_t groups_ahead_of_moves = 12;
 constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
@@ -126,16 +126,47 @@ void Shard::meet(const Index::Cell& cell, std::uint32_t tick) {
   policy_->meet(cell, tick);
 }
 
-Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling) {
-  if (which == MayGo::any && shares_keys() && unread_share_ > whole_share / probation_parts) {
-    if (const Index::Cell cell = policy_->choose(MayGo::unread, spare, sampling);
-        cell && !is_unsent(*cell.block()))
-      return cell;
+/// Local caches need no history, since nothing arrives there.
+void Shard::note_time(WallMs now) {
+  if (options_.ring_events == 0 || !tick_history_.is_due(now)) return;
+  tick_history_.record(count_tick(), now);
+}
+
+/// Called for each value that is stored. If this node needs a value back that it had read and then evicted, its readers are
+/// short of room, and arriving values should not take more of it. The protection wears off with each arrival.
+void Shard::note_demand(const Known& known, bool is_needed_here) {
+  if (!is_needed_here) {
+    protection_ -= protection_ != 0 ? 1 : 0;
+  } else if (known.absence() == Absence::evicted) {
+    protection_ = std::min(protection_ + arrivals_per_regret, protection_max);
   }
-  return policy_->choose(which, spare, sampling);
+}
+
+bool Shard::has_many_unread() const { return unread_share_ > whole_share / probation_parts; }
+
+/// Whether the policy's oldest entry goes instead of its oldest unread one. Null: an arriving value would be turned away.
+bool Shard::goes_before(const Block& oldest, const Block* unread, WallMs now) const {
+  const auto is_idle_for = [&](Ms span) { return tick_history_.is_older(oldest.use().tick, span, now); };
+  if (!is_idle_for(idle_after)) return false;
+  if (unread == nullptr || !shares_keys() || keeps(hash_of(*unread)))
+    return protection_ == 0 || !has_many_unread();
+  // The region has another copy of the unread entry, and may have none of the oldest.
+  return unread->provenance() == Provenance::written &&
+         is_idle_for(std::max(idle_after, fresh_write_weight * (now - unread->stamp().ms())));
+}
+
+Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, WallMs now) {
+  if (which == MayGo::any && !(shares_keys() && has_many_unread()))
+    return policy_->choose(MayGo::any, spare, sampling);
+  const Block* oldest = policy_->peek(MayGo::any, spare);
+  const Block* unread = policy_->peek(MayGo::unread, spare);
+  const bool takes_oldest = (unread == nullptr && which == MayGo::any) ||
+                            (oldest != nullptr && oldest != unread && goes_before(*oldest, unread, now));
+  return policy_->choose(takes_oldest ? MayGo::any : MayGo::unread, spare, sampling);
 }
 
 [[gnu::noinline]] bool Shard::evict(const Block* spare, MayGo which, WallMs now) {
+  note_time(now);
   if (take_dead(spare, now)) return true;
   if (which == MayGo::none) return false;
   const std::size_t round = index_.groups();
@@ -150,8 +181,8 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling) {
       taken += advance_hand(spare, now, [&](const Index::Cell& cell) { meet(cell, tick); });
     if (taken != 0) return true;
     const Sampling sampling = step >= round || left <= round ? Sampling::ended : Sampling::goes_on;
-    if (const Index::Cell cell = choose(which, spare, sampling)) {
-      make_stub(cell, Absence::evicted);
+    if (const Index::Cell cell = choose(which, spare, sampling, now)) {
+      make_stub(cell, cell.block()->use().read ? Absence::evicted : Absence::evicted_unread);
       ++evictions;
       return true;
     }
@@ -160,6 +191,8 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling) {
 }
 
 bool Shard::sweep(WallMs now, std::size_t looks) {
+  note_time(now);
+  review_stubs(now);
   if (free_dropped(looks) != 0) return false;
   shrink_index();
   if (round_ == 0) forget_origins_past(now);
@@ -191,95 +224,6 @@ void Shard::forget_origins_past(WallMs now) {
   }
 }
 
-/// Raises the threshold over the oldest stubs, whose age a sample tells. False: that would forget none.
-bool Shard::forget_oldest(Hlc at_most) {
-  std::array<Hlc, StubTable::sample_max> stamps;
-  std::size_t count = 0;
-  bool are_closed_since = false;
-  const std::size_t sampled = stubs_.sample([&](const Stub& stub) {
-    const bool was_kept = stub.stamp <= threshold_;
-    if (was_kept && stub.stamp > closed_of(origins_[stub.origin].origin)) return;
-    are_closed_since = are_closed_since || was_kept;
-    stamps[count++] = stub.stamp;
-  });
-  if (2 * count <= sampled) {  // Unclosed stubs may take up half of the room.
-    closed_.reset();
-    raise_threshold(threshold_);
-    return true;
-  }
-  Hlc* const last = stamps.data() + std::max<std::size_t>(count / forgotten_share, 1) - 1;
-  std::nth_element(stamps.data(), last, stamps.data() + count);
-  const Hlc to = std::min(end_of_stubs(last->ms()), at_most);
-  if (to <= threshold_ && !are_closed_since) return false;
-  raise_threshold(std::max(to, threshold_));
-  return true;
-}
-
-/// No stub of that millisecond or before is stamped later. No higher than need be: floors lift clocks.
-Hlc Shard::end_of_stubs(WallMs ms) const { return Hlc::at(ms, counter_max_); }
-
-void Shard::raise_floor(Origins::Row& row, Hlc to) {
-  if (to <= row.floor) return;
-  row.floor = to;
-  risen_ = std::max(risen_, to);
-}
-
-/// An origin that died or is cut off has yet to close what it wrote last. Those stubs stay: by a floor above all closes, each
-/// node would lack writes in the eyes of all others and in its own.
-void Shard::raise_threshold(Hlc to) {
-  for (Origins::Row& row : origins_.rows()) {
-    row.kept_above = closed_of(row.origin);
-    const Hlc up_to = std::min(to, row.kept_above);
-    if (row.oldest_stub > up_to) continue;
-    raise_floor(row, std::min(up_to, row.newest_stub));
-    row.oldest_stub = Hlc{up_to.raw + 1};
-  }
-  threshold_ = to;
-  begin_sifting();
-}
-
-void Shard::begin_sifting() {
-  sifted_ = Place{};
-  is_sifted_ = false;
-  met_oldest_ = Hlc{~std::uint64_t{0}};
-}
-
-void Shard::sift_next(WallMs now) {
-  const auto keep = [&](Hlc stamp) {
-    met_oldest_ = std::min(met_oldest_, stamp);
-    return false;
-  };
-  sifted_ = stubs_.sift(
-      sifted_, [&](Hlc stamp) { return stamp <= threshold_ || is_past_retention(stamp, now) || keep(stamp); },
-      [&](const Stub& stub) {
-        const bool is_dropped = is_forgotten(stub);
-        if (!is_dropped && !is_past_retention(stub.stamp, now)) return keep(stub.stamp);
-        if (is_dropped) ++stubs_dropped;
-        --origins_[stub.origin].held;
-        return true;
-      });
-  is_sifted_ = sifted_ == Place{};
-  if (is_sifted_) oldest_ = met_oldest_;
-  has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
-}
-
-[[gnu::noinline]] Hlc Shard::trim_too_many(WallMs now, std::size_t added) {
-  for (std::size_t sifted = 0;;) {
-    const bool is_over = has_too_many_stubs();
-    const bool presses = is_over && stubs_.bytes() > options_.stubs.bytes_hard;
-    if (!is_sifted_) {
-      if (sifted++ * added_per_bucket_sifted >= added && !presses && stubs_.size() > stubs_few) break;
-      sift_next(now);
-      continue;
-    }
-    if (!is_over || stubs_.size() == 0) break;
-    const bool spares_young = !presses && options_.stubs.age_min > Ms{0};
-    const Hlc at_most = spares_young ? end_of_stubs(now - options_.stubs.age_min) : Hlc{~std::uint64_t{0}};
-    if (at_most <= threshold_ || at_most < oldest_ || !forget_oldest(at_most)) break;
-  }
-  return std::exchange(risen_, {});
-}
-
 std::size_t Shard::bytes_without_values(const Block* spare, WallMs now) const {
   const std::size_t live_ones = live() - (spare != nullptr ? 1 : 0);
   std::size_t young = 0;
@@ -290,7 +234,7 @@ std::size_t Shard::bytes_without_values(const Block* spare, WallMs now) const {
     // Any entry may have been written just now.
     young = (stubs_.size() * met / std::max<std::size_t>(sampled, 1) + live_ones) * StubBudget::bytes_at_most;
   }
-  const std::size_t all = stubs_.bytes() + live_ones * StubBudget::bytes_at_most;
+  const std::size_t all = stub_bytes_within_capacity() + live_ones * StubBudget::bytes_at_most;
   const std::size_t stubs =
       std::min(all, std::max(std::min(young, options_.stubs.bytes_hard), options_.stubs.kept()));
   return stubs + index_.bytes() - Index{}.bytes();

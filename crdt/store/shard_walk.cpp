@@ -84,22 +84,16 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
     if (may_have_gone_back(event, origins_, held, known.is_stub())) return Drained::lost;
     if (!is_last_before(known, next, end, [&](const auto& last) { return is_wanted(last.who(), which); }))
       continue;
-    if (bytes == 0) {
-      drained_ = std::max(drained_, next);
-      return Drained::more;
-    }
+    if (bytes == 0) return Drained::more;
     if (!sent.add(event.where())) continue;
-    const bool is_served = known.cell && serves(*known.block(), now);
-    append({held, BlockRef::share(is_served ? known.block() : nullptr)}, bytes, out);
+    append({held, BlockRef::share(value_to_send(held, known.block(), now))}, bytes, out);
   }
-  drained_ = std::max(drained_, end);
   return Drained::done;
 }
 
-bool Shard::is_unsent(const Block& block) const {
-  const std::uint32_t back = static_cast<std::uint32_t>(ring_.head()) - block.last_event();
-  const std::uint64_t last = ring_.head() - std::min<std::uint64_t>(back, ring_.head());
-  return last >= drained_ && !ring_.overran(last) && ring_.at(last).who() != Streams::nobody;
+const Block* Shard::value_to_send(const Meta& meta, const Block* block, WallMs now) const {
+  if (meta.expires() <= now || meta.version() <= cleared_) return nullptr;
+  return block != nullptr || unsent_.empty() ? block : unsent_.find(options_.placement.place_of(meta.hash));
 }
 
 Walk::Visit Shard::begin_visit(const Visited& visited, std::size_t number) const {
@@ -206,7 +200,8 @@ void Shard::emit_walked(const WalkFilter& filter, const Meta& meta, const Block*
                         WalkStep& step) const {
   const bool is_closed = meta.stamp.hlc <= find_stamp(filter.closed, meta.stamp.origin);
   if (is_closed && meta.as_of > filter.resync_up_to) return;
-  const bool is_served = block != nullptr && serves(*block, step.now);
+  block = value_to_send(meta, block, step.now);
+  const bool is_served = block != nullptr;
   const bool is_doubtful = meta.as_of <= step.doubtful;
   Outgoing record{meta, BlockRef::share(is_served && !is_closed && !is_doubtful ? block : nullptr)};
   record.is_held = is_served && is_closed && !is_doubtful;

@@ -70,6 +70,7 @@ Store::Store(const StoreOptions& options, Origin self)
     : options_{options},
       placement_{options.placement_secret},
       arena_{Arena::make(options.capacity_bytes)},
+      reserve_{std::make_unique<Reserve>(options.reserve_bytes)},
       self_{static_cast<std::uint64_t>(self)},
       clock_{options.max_drift},
       epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
@@ -88,7 +89,7 @@ Store::Store(const StoreOptions& options, Origin self)
                            .hash_seed = options.hash_seed,
                            .placement = placement_};
   for (std::size_t i = 0; i < count; ++i) {
-    shards_.push_back(std::make_unique<Shard>(shard, epochs_, *arena_));
+    shards_.push_back(std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_));
     bytes_empty_ += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
   }
   bytes_ = bytes_empty_;

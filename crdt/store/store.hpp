@@ -24,6 +24,8 @@
 #include "crdt/store/load.hpp"
 #include "crdt/store/options.hpp"
 #include "crdt/store/stats.hpp"
+#include "crdt/store/stub_pressure.hpp"
+#include "crdt/store/unsent_values.hpp"
 #include "crdt/store/walk.hpp"
 #include "crdt/store/write.hpp"
 #include "crdt/table/placement.hpp"
@@ -158,6 +160,15 @@ class Store {
   /// closed(o) of every origin. Of stubs for which there is no room those go last that are stamped later. Null: there are no
   /// closes.
   void keep_unclosed(const std::shared_ptr<const Stamps>& closed);
+  /// Sets, for each origin, the stamp up to which all peers have its writes. Later stubs are forgotten last, and may use the
+  /// reserve. Null: there are no peers to wait for.
+  void keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged);
+  [[nodiscard]] StubPressure stub_pressure();
+  /// Sets how far all links have come in each shard. If a value that was written or relayed later is evicted, it stays in the
+  /// reserve until links have sent it. Until the first call, no value does.
+  void keep_unsent(std::span<const Streamed> streamed);
+  /// Whether the reserve holds such values. Takes no lock.
+  [[nodiscard]] bool has_unsent_values() const;
   /// Takes over a peer's floors at the end of a resync.
   void adopt_floors(const Stamps& floors);
   /// Where a shard can tell no more origins apart: drops all that it holds of those that matter least and were silent
@@ -171,9 +182,10 @@ class Store {
     return Confirming{confirming_.fetch_add(1, std::memory_order_relaxed) + 1};
   }
   /// Turns live slots as of `up_to` or before that were not confirmed in any of these parts into stubs, looking at up to
-  /// `slots` slots from `at` on. True when it has been through.
+  /// `slots` slots from `at` on. True when it has been through. Adds the number of values that could still have been
+  /// served to `*dropped`.
   [[nodiscard]] bool drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at,
-                                      std::size_t slots);
+                                      std::size_t slots, std::uint64_t* dropped = nullptr);
   /// Forgets which entries were confirmed, once no resync is under way.
   void end_confirming();
 
@@ -223,6 +235,8 @@ class Store {
   [[nodiscard]] BlockRef get_unused(std::string_view key, WallMs wall);
   /// The register held for a key's hash, served or not.
   [[nodiscard]] std::optional<Outgoing> peek(KeyHash hash);
+  /// The same for a peer: a stub comes with its value if that is still in the reserve.
+  [[nodiscard]] std::optional<Outgoing> show(KeyHash hash);
   /// The same if it can be served, for a peer that reads it: it counts as used here.
   [[nodiscard]] std::optional<Outgoing> give(KeyHash hash, WallMs wall);
   /// Which write of `key` won here, how it came, and why it is served or not. Does not touch the LRU order.
@@ -296,6 +310,7 @@ class Store {
   StoreOptions options_;
   Placement placement_;
   const Arena::Owned arena_;  // First: blocks of the other members lie in it.
+  const std::unique_ptr<Reserve> reserve_;
   std::vector<std::unique_ptr<Shard>> shards_;
   std::atomic<std::uint64_t> self_;  // as an Origin; written with every shard's lock held in turn
   HybridClock clock_;

@@ -79,6 +79,7 @@ Explanation Store::explain(std::string_view key, WallMs wall) {
             .provenance = Provenance::loaded};
   if (!known) return {};
   Explanation explanation{.absence = known.absence(), .meta = locked.meta()};
+  if (explanation.absence == Absence::evicted_unread) explanation.absence = Absence::evicted;
   explanation.provenance = known.cell ? known.block()->provenance() : known.stub->provenance;
   explanation.arrived_after =
       known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();
@@ -102,6 +103,7 @@ StoreStats Store::stats() {
   sum.capacity_bytes = options_.capacity_bytes;
   sum.too_large = too_large_.load(std::memory_order_relaxed);
   sum.bytes = bytes_.load(std::memory_order_relaxed);
+  sum.reserve_bytes = reserve_->taken();
   std::size_t in_arena = 0;
   sum.pinned_bytes = arena_->pinned_bytes();
   sum.hits = epochs_.hits();
@@ -121,7 +123,7 @@ StoreStats Store::stats() {
     if (const Hlc stamp = shard->oldest_stub(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
   }
   // The arena does not count blocks that lie on the heap.
-  sum.resident_bytes = sum.bytes + std::max(arena_->held_bytes(), in_arena) - in_arena;
+  sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena;
   if (oldest != WallMs::max()) sum.horizon = oldest;
   return sum;
 }
@@ -130,12 +132,15 @@ std::string_view Store::check() {
   std::vector<std::unique_lock<AdaptiveMutex>> locks;
   std::size_t bytes = bytes_empty_ - shards_.size() * Index{}.bytes();
   std::size_t live = 0;
+  std::size_t reserved = 0;
   for (const auto& shard : shards_) {
     locks.emplace_back(shard->mutex);
     if (const std::string_view wrong = shard->check(); !wrong.empty()) return wrong;
     bytes += shard->bytes();
     live += shard->live();
+    reserved += shard->reserve_bytes();
   }
+  if (reserved != reserve_->taken() || reserved > options_.reserve_bytes) return "the reserve";
   if (!arena_->is_consistent()) return "the arena";
   return bytes == bytes_ && live == live_ ? "" : "the totals of all shards";
 }

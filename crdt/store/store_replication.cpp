@@ -118,6 +118,28 @@ void Store::keep_unclosed(const std::shared_ptr<const Stamps>& closed) {
   each_shard([&](Shard& shard) { shard.keep_unclosed(closed); });
 }
 
+void Store::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged) {
+  each_shard([&](Shard& shard) { shard.keep_unacknowledged(acknowledged); });
+}
+
+StubPressure Store::stub_pressure() {
+  StubPressure most;
+  each_shard([&](const Shard& shard) {
+    const StubPressure own = shard.stub_pressure();
+    most = {std::max(most.level, own.level), std::max(most.horizon, own.horizon)};
+  });
+  return most;
+}
+
+void Store::keep_unsent(std::span<const Streamed> streamed) {
+  each_shard([next = streamed.begin()](Shard& shard) mutable { shard.unsent().set_streamed(*next++); });
+}
+
+bool Store::has_unsent_values() const {
+  return reserve_->taken() != 0 &&
+         std::ranges::any_of(shards_, [](const auto& shard) { return !shard->unsent().empty(); });
+}
+
 std::optional<Version> Store::wanted(KeyHash key_hash, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(key_hash)};
@@ -302,7 +324,8 @@ void Store::end_confirming() {
   each_shard([](Shard& shard) { shard.forget_confirmed(); });
 }
 
-bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at, std::size_t slots) {
+bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at, std::size_t slots,
+                             std::uint64_t* dropped) {
   const auto contains = [&](Confirming part) {
     const auto after = std::ranges::upper_bound(confirmed, part, {}, &ConfirmingRanges::value_type::first);
     return after != confirmed.begin() && part <= std::prev(after)->second;
@@ -310,8 +333,11 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
   return scan_some(at, slots, [&](Shard& shard, const std::vector<Shard::Slot>& some) {
     shard.prepare_confirming();  // also where nothing came: it keeps the index from shrinking
     for (const Shard::Slot& slot : some) {
-      if (slot.cell && slot.meta.as_of <= up_to && !contains(shard.confirmed(slot.cell)))
-        shard.make_stub(slot.cell, Absence::doubtful);
+      if (slot.meta.as_of > up_to) continue;
+      shard.unsent().discard(slot.place);
+      if (!slot.cell || contains(shard.confirmed(slot.cell))) continue;
+      if (dropped != nullptr && shard.serves(*slot.cell.block(), clock_.last().ms())) ++*dropped;
+      shard.make_stub(slot.cell, Absence::doubtful);
     }
     // As many as there may be new ones.
     note_floor(shard.trim_stubs(clock_.last().ms(), limits::slots_per_hold_max));
@@ -388,10 +414,19 @@ std::optional<Outgoing> Store::peek(KeyHash key_hash) {
   return Outgoing{locked.meta(), BlockRef::share(locked.known.block())};
 }
 
+std::optional<Outgoing> Store::show(KeyHash key_hash) {
+  const LockedKey locked{*this, lookup_key(key_hash)};
+  if (!locked.known) return std::nullopt;
+  const Block* block = locked.known.block();
+  if (block == nullptr) block = locked.shard.unsent().find(locked.key.place);
+  return Outgoing{locked.meta(), BlockRef::share(block)};
+}
+
 std::optional<Outgoing> Store::give(KeyHash key_hash, WallMs wall) {
   const LockedKey locked{*this, lookup_key(key_hash)};
-  const Block* block = locked.known.block();
-  if (block == nullptr || !locked.shard.serves(*block, clock_.now(wall))) return std::nullopt;
+  if (!locked.known) return std::nullopt;
+  const Block* block = locked.shard.value_to_send(locked.meta(), locked.known.block(), clock_.now(wall));
+  if (block == nullptr) return std::nullopt;
   locked.shard.note_given(*block, key_hash);
   return Outgoing{locked.meta(), BlockRef::share(block)};
 }

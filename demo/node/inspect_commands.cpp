@@ -119,6 +119,7 @@ Json stats(Node& node, const Arguments&) {
            {"bytes", s.bytes},
            {"capacity_bytes", s.capacity_bytes},
            {"resident_bytes", s.resident_bytes},
+           {"reserve_bytes", s.reserve_bytes},
            {"pinned_bytes", s.pinned_bytes},
            {"stub_horizon_ms", s.stub_horizon.count()},
            {"members", s.members},

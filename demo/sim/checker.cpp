@@ -15,6 +15,8 @@ namespace limits = crdt::limits;
 constexpr std::size_t overfill_most = 1'024;
 /// A shard that has more stubs than it may forgets the oldest of so many.
 constexpr std::size_t stubs_sifted_share = 8;
+/// What a stub beyond `StoreOptions::stub_slots` is charged to the reserve.
+constexpr std::size_t reserve_bytes_per_stub = 24;
 /// Records up to their target, and one value that is not in pieces; with as much again for what is said of them.
 constexpr std::size_t frame_most =
     limits::records_frame_bytes_target * 2 + limits::whole_value_bytes_max + limits::key_bytes_max;
@@ -319,11 +321,16 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
   if (options.capacity_entries != 0 && stats.live > options.capacity_entries) {
     fail("Bounded: too many entries", node, std::to_string(stats.live));
   }
+  if (stats.reserve_bytes > options.reserve_bytes) {
+    fail("Bounded: the reserve exceeds its limit", node,
+         std::to_string(stats.reserve_bytes) + " of " + std::to_string(options.reserve_bytes));
+  }
   const bool old_stubs_go = options.stub_age_min == Ms{0};
   // A shard forgets a part of its stubs at once. It takes these out of a few buckets with each call that makes new ones,
   // which are at most as many before it is through.
-  const std::size_t sifted = options.stub_slots.value_or(0) / stubs_sifted_share;
-  if (options.stub_slots && old_stubs_go && stats.stubs > *options.stub_slots + sifted + shards) {
+  const std::size_t stubs_max = options.stub_slots.value_or(0) + stats.reserve_bytes / reserve_bytes_per_stub;
+  if (options.stub_slots && old_stubs_go &&
+      stats.stubs > stubs_max + stubs_max / stubs_sifted_share + shards) {
     fail("Bounded: too many stubs", node, std::to_string(stats.stubs));
   }
   if (old_stubs_go && stats.bytes > options.capacity_bytes) {

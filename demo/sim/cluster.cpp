@@ -36,6 +36,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.store.capacity_bytes = is_small ? Faults::small_capacity_bytes : f.capacity_bytes;
   spec.store.shards = f.shards;
   spec.store.stub_age_min = f.stub_age_min;
+  spec.store.reserve_bytes = f.reserve_bytes;
   spec.store.max_ttl = f.max_ttl;
   spec.store.max_drift = f.max_drift;
   return spec;

@@ -157,6 +157,8 @@ Faults Faults::swarm(std::uint64_t seed) {
       std::ranges::all_of(f.capacities, [&](const Capacity& c) { return c.stubs >= stubs; });
   f.clocks_apart = f.nodes == 2 ? has_stubs : f.nodes == 3;
   f.copies = r.pick({0u, 1u, 1u, 2u});
+  // Most reserves are too small for a long cut, so that stubs are still forgotten and nodes have to resync.
+  f.reserve_bytes = r.pick({0u, 0u, 200u, 2'000u, 100'000u, 64u << 20});
   return f;
 }
 
@@ -224,6 +226,7 @@ constexpr std::array all_knobs{
     knob<&Faults::copies>("copies"),
     knob<&Faults::skewed_keys>("skewed_keys"),
     knob<&Faults::shards>("shards", 1),
+    knob<&Faults::reserve_bytes>("reserve_bytes"),
     knob<&Faults::slots_lost>("slots_lost"),
     knob<&Faults::records_lost>("records_lost"),
 };
@@ -283,6 +286,7 @@ std::string Faults::describe() const {
   };
   add("fetches", fetches);
   add("copies", copies);
+  add("reserve bytes", static_cast<std::int64_t>(reserve_bytes));
   add("loads", loads);
   add("races", races);
   add("clears", clears);

@@ -29,6 +29,7 @@ struct Faults {
   std::size_t capacity_bytes = std::size_t{1} << 20;
   unsigned shards = 1;
   Ms stub_age_min{0};
+  std::size_t reserve_bytes = 0;  ///< Of each node, beyond its capacity.
   Ms max_ttl{60'000};
   Ms max_drift{500};
   Ms gossip_interval{1'000};

@@ -125,6 +125,7 @@ class Run {
     spec.seeds = {"all:7400"};
     spec.store.capacity_bytes = plan_.capacity_bytes[i % plan_.capacity_bytes.size()];
     spec.store.capacity_entries = plan_.capacity_entries[i % plan_.capacity_entries.size()];
+    spec.store.reserve_bytes = crdt::limits::reserve_bytes_max;
     spec.store.max_ttl = plan_.max_ttl;
     world_.add(std::move(spec));
   }

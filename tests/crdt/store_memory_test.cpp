@@ -127,7 +127,8 @@ TEST_CASE("clear: a look-up that began before a life from nothing does not serve
 TEST_CASE("memory: a sweep frees a cleared entry that an eviction had spared", "[store][memory]") {
   const Arena::Owned arena{Arena::make(0)};
   EpochDomain readers{{.of_kind = {[](Retired& block, void*) noexcept { Block::of(block).release(); }}}};
-  Shard shard{{.retention = ttl}, readers, *arena};
+  Reserve reserve{0};
+  Shard shard{{.retention = ttl}, readers, *arena, reserve};
   const Write write = put_of("k", "v", hlc(0), self);
   const LookupKey key{write.meta.hash, Placement{0}.place_of(write.meta.hash), "k"};
   const Block* const spared = shard.put(write.meta, key, {}, BlockRef{Block::make("k", "v")}, {});

@@ -210,16 +210,16 @@ TEST_CASE("stubs: an eighth goes at a time, also in a burst after a quiet day", 
   CHECK(store.check() == "");
 }
 
-TEST_CASE("floors: what is kept for being unclosed takes half of the room at most", "[stubs]") {
+TEST_CASE("floors: without a reserve, unclosed stubs go only when they fill the room", "[stubs]") {
   StoreOptions options = forgetful();
   options.stub_slots = 10;
   Store store{options, self};
   store.keep_unclosed(std::make_shared<Stamps>(Stamps{{self, hlc(1'000)}}));
-  const int unclosed = GENERATE(5, 6);
+  const int unclosed = GENERATE(8, 10);
   for (int i = 0; i < unclosed; ++i)
     deliver(store, erase_of("east " + std::to_string(i), hlc(1), east), at(1));
   for (int i = 0; i < 20; ++i) store.erase(std::to_string(i), at(10 + i));
-  CHECK(find_stamp(store.floors(), east) == (unclosed > 5 ? hlc(1) : Hlc{}));
+  CHECK(find_stamp(store.floors(), east) == (unclosed > 8 ? hlc(1) : Hlc{}));
 }
 
 TEST_CASE("stubs: those that were closed since go before those that are still unclosed", "[stubs]") {

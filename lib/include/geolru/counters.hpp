@@ -92,6 +92,8 @@ struct ReplicationCounters {
   std::uint64_t clock_outlier_times = 0;  ///< Times this node's clock was found wrong.
   /// Times the node's wall time followed a step of the system's clock of more than half of `Options::max_drift`.
   std::uint64_t clock_steps_followed = 0;
+  /// Values that this node dropped because a peer had forgotten writes that may have replaced them. The log names the peer.
+  std::uint64_t values_dropped_by_resync = 0;
 };
 
 /// Counters of TLS, of nodes with `Options::secrets` or `Options::tls`.
@@ -176,6 +178,7 @@ inline constexpr CounterName counter_names[] = {
     {"audit_orphans", &Counters::audit_orphans},
     {"clock_outlier_times", &Counters::clock_outlier_times},
     {"clock_steps_followed", &Counters::clock_steps_followed},
+    {"values_dropped_by_resync", &Counters::values_dropped_by_resync},
     {"tls_handshakes", &Counters::tls_handshakes},
     {"tls_wrong_secret", &Counters::tls_wrong_secret},
     {"tls_wrong_certificate", &Counters::tls_wrong_certificate},

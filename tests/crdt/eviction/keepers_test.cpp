@@ -137,22 +137,6 @@ TEST_CASE_METHOD(Sharing, "keepers: what others keep and nobody read here goes f
   REQUIRE(store.ttl(others.front(), at(1)));
 }
 
-TEST_CASE_METHOD(Sharing, "keepers: what was written here goes first only once a link has taken it",
-                 "[store]") {
-  const auto mine = some(10, true), others = some(9, false), more = some(3, true);
-  for (const auto& name : mine) arrives(name);
-  for (const auto& name : others) store.set(name, "w", Ms{60'000}, at(1));
-  REQUIRE(held(others) == 9);
-  RingCursor cursor{.next = {1}, .end = {store.head(0)}};
-  std::size_t bytes = 1 << 20;
-  std::vector<Outgoing> taken;
-  REQUIRE(store.drain(0, cursor, Changes::own, bytes, taken) == Drained::done);
-  REQUIRE(taken.size() == 9);
-  for (const auto& name : more) arrives(name);
-  REQUIRE(held(others) == 6);
-  REQUIRE(held(more) == 3);
-}
-
 TEST_CASE_METHOD(Sharing, "keepers: a value that is given to a neighbour counts as used", "[store]") {
   const auto mine = some(10, true), more = some(9, true);
   for (const auto& name : mine) arrives(name);

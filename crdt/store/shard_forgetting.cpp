@@ -1,0 +1,209 @@
+// crdt/store/shard_forgetting.cpp – which stubs a shard forgets when it has too many.
+//
+// A peer that lacks a forgotten write has to drop every older value that this node cannot confirm. So the shard tries these
+// steps in order, and forgets the oldest stubs first within each:
+//
+//   1. Forget stubs that all peers have acknowledged. That harms nobody.
+//   2. Borrow room from the store's reserve, and forget nothing.
+//   3. Forget stubs that are closed here. The peers that lack them have to resync.
+//   4. Forget any stubs, if more than half are not closed. If their origin is dead, all nodes have to resync.
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "crdt/store/shard.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// So few stubs are all looked at whenever there are too many.
+constexpr std::size_t stubs_few = 64;
+/// So large a part of the stubs is forgotten at once: their buckets are then gone through for more than one of each.
+constexpr std::size_t forgotten_share = 8;
+/// A sifted bucket loses `forgotten_share` of its rows, which is more than so many.
+constexpr std::size_t added_per_bucket_sifted = 4;
+/// A loan covers this fraction more than is needed, so that the stubs are not sampled again for each new one.
+constexpr std::size_t loan_ahead_share = 16;
+/// After a sample that changed nothing, the next is taken when the stubs have grown by this fraction.
+constexpr std::size_t growth_between_samples_share = 64;
+
+constexpr Hlc any_stamp{~std::uint64_t{0}};
+
+}  // namespace
+
+/// The stamps of the stubs in a uniform sample that one step may forget.
+struct Shard::StubSample {
+  std::array<Hlc, StubTable::sample_max> stamps;
+  std::size_t count = 0;       // Of `stamps`.
+  std::size_t sampled = 0;     // All stubs of the sample.
+  std::size_t old_others = 0;  // Stubs that the step may not forget, although they are old enough.
+};
+
+Hlc Shard::forgettable_up_to(Origin origin, Forgets which) const {
+  if (which == Forgets::any) return any_stamp;
+  if (!acknowledged_) return closed_of(origin);
+  const Hlc acknowledged = find_stamp(*acknowledged_, origin);
+  return which == Forgets::closed ? std::max(acknowledged, closed_of(origin)) : acknowledged;
+}
+
+Shard::StubSample Shard::sample_stubs(Forgets which, Hlc old) const {
+  StubSample sample;
+  std::optional<std::uint16_t> origin;
+  Hlc up_to;
+  sample.sampled = stubs_.sample([&](const Stub& stub) {
+    if (std::exchange(origin, stub.origin) != stub.origin)
+      up_to = forgettable_up_to(origins_[stub.origin].origin, which);
+    if (stub.stamp <= up_to) {
+      sample.stamps[sample.count++] = stub.stamp;
+    } else if (stub.stamp <= old) {
+      ++sample.old_others;
+    }
+  });
+  return sample;
+}
+
+/// Forgets the oldest `share` stubs of a sample and all that are as old, but none stamped after `at_most`. Returns false if
+/// that would forget nothing.
+bool Shard::forget_oldest(StubSample& sample, std::size_t share, Forgets which, Hlc at_most) {
+  if (sample.count == 0) return false;
+  Hlc* const first = sample.stamps.data();
+  Hlc* const last = first + std::clamp<std::size_t>(share, 1, sample.count) - 1;
+  std::nth_element(first, last, first + sample.count);
+  const Hlc to = std::min(end_of_stubs(last->ms()), at_most);
+  if (*std::min_element(first, last + 1) > to) return false;
+  raise_threshold(to, which);
+  return true;
+}
+
+/// No stub of that millisecond or before is stamped later. No higher than need be: floors lift clocks.
+Hlc Shard::end_of_stubs(WallMs ms) const { return Hlc::at(ms, counter_max_); }
+
+void Shard::raise_floor(Origins::Row& row, Hlc to) {
+  if (to <= row.floor) return;
+  row.floor = to;
+  risen_ = std::max(risen_, to);
+}
+
+void Shard::raise_threshold(Hlc to, Forgets which) {
+  threshold_ = std::max(threshold_, to);
+  for (Origins::Row& row : origins_.rows()) {
+    row.kept_above = std::max(forgettable_up_to(row.origin, Forgets::acknowledged),
+                              std::min(forgettable_up_to(row.origin, which), to));
+    const Hlc up_to = std::min(threshold_, row.kept_above);
+    if (row.oldest_stub > up_to) continue;
+    raise_floor(row, std::min(up_to, row.newest_stub));
+    row.oldest_stub = Hlc{up_to.raw + 1};
+  }
+  begin_sifting();
+}
+
+void Shard::begin_sifting() {
+  sifted_ = Place{};
+  is_sifted_ = false;
+  met_oldest_ = Hlc{~std::uint64_t{0}};
+}
+
+void Shard::sift_next(WallMs now) {
+  const auto keep = [&](Hlc stamp) {
+    met_oldest_ = std::min(met_oldest_, stamp);
+    return false;
+  };
+  sifted_ = stubs_.sift(
+      sifted_, [&](Hlc stamp) { return stamp <= threshold_ || is_past_retention(stamp, now) || keep(stamp); },
+      [&](const Stub& stub) {
+        const bool is_dropped = is_forgotten(stub);
+        if (!is_dropped && !is_past_retention(stub.stamp, now)) return keep(stub.stamp);
+        if (is_dropped) ++stubs_dropped;
+        --origins_[stub.origin].held;
+        return true;
+      });
+  is_sifted_ = sifted_ == Place{};
+  if (is_sifted_) oldest_ = met_oldest_;
+  repay_loan();
+  has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
+}
+
+/// Returns false if the reserve is full. Unsent values give way to the loan.
+bool Shard::borrow(std::size_t bytes) {
+  bytes += std::max((loan_ + bytes) / loan_ahead_share, StubBudget::bytes_typical);
+  unsent_.make_room(bytes);
+  if (!reserve_.take(bytes, Reserve::For::stubs)) return false;
+  loan_ += bytes;
+  return true;
+}
+
+/// Gives back the part of the loan that the stubs no longer fill, so this never moves bytes into the capacity.
+void Shard::repay_loan() {
+  if (loan_ == 0) return;
+  const std::size_t excess = options_.stubs.excess(stubs_.bytes(), stubs_.size());
+  const std::size_t kept = std::min(loan_, excess + excess / loan_ahead_share);
+  reserve_.give_back(loan_ - kept);
+  loan_ = kept;
+}
+
+/// Takes one of the steps at the top of this file. Returns false if the stubs can stay as they are.
+bool Shard::relieve_stubs(WallMs now) {
+  const StubBudget& budget = options_.stubs;
+  const bool presses = do_stubs_press();
+  const Hlc old = presses || budget.age_min == Ms{0} ? any_stamp : end_of_stubs(now - budget.age_min);
+  if (loan_ == 0 && old < oldest_) return false;
+  StubSample sample = sample_stubs(Forgets::acknowledged, old);
+  if (sample.sampled == 0) return false;
+
+  // A pass over all buckets is only worth its cost if it frees a good share. A loan is repaid at once, and also by young stubs.
+  const std::size_t to_repay = loan_ != 0 ? budget.excess(stubs_.bytes(), stubs()) : 0;
+  const std::size_t share =
+      std::max(sample.count / forgotten_share, sample.sampled * to_repay / stubs_.bytes());
+  if (sample.count * forgotten_share >= sample.sampled &&
+      forget_oldest(sample, share, Forgets::acknowledged, loan_ != 0 ? any_stamp : old))
+    return true;
+
+  // Young stubs stay within the capacity until they press. Old ones must not displace values.
+  const std::size_t waiting = old == any_stamp ? sample.sampled : sample.old_others;
+  const std::size_t needed =
+      presses ? stubs_.bytes() - budget.bytes_hard
+              : budget.excess(stubs_.bytes() * waiting / sample.sampled, stubs() * waiting / sample.sampled);
+  if (needed <= loan_) return false;
+  if (borrow(needed - loan_)) return true;
+
+  sample = sample_stubs(Forgets::closed, old);
+  const Forgets which = 2 * sample.count > sample.sampled ? Forgets::closed : Forgets::any;
+  if (which == Forgets::any) sample = sample_stubs(which, old);
+  return forget_oldest(sample, sample.count / forgotten_share, which, old);
+}
+
+[[gnu::noinline]] Hlc Shard::trim_too_many(WallMs now, std::size_t added) {
+  for (std::size_t sifted = 0;;) {
+    const bool presses = do_stubs_press();
+    if (!is_sifted_) {
+      if (sifted++ * added_per_bucket_sifted >= added && !presses && stubs_.size() > stubs_few) break;
+      sift_next(now);
+      continue;
+    }
+    const bool may_repay = std::exchange(is_loan_due_, false);
+    if (may_repay) repay_loan();
+    if (!has_too_many_stubs() && !(may_repay && loan_ != 0)) break;
+    if (!presses && !may_repay && stubs() < next_sample_at_) break;
+    next_sample_at_ = 0;
+    if (relieve_stubs(now)) continue;
+    next_sample_at_ = stubs() + stubs() / growth_between_samples_share;
+    break;
+  }
+  return std::exchange(risen_, {});
+}
+
+/// Time and acknowledgements may have freed stubs without any write, so the next `trim_stubs` looks at them again.
+void Shard::review_stubs(WallMs now) {
+  if (std::exchange(reviewed_at_, now) == now) return;  // One sweep comes to a shard many times.
+  next_sample_at_ = 0;
+  is_loan_due_ = loan_ != 0;
+}
+
+StubPressure Shard::stub_pressure() const {
+  using Level = StubPressure::Level;
+  const bool is_over = options_.stubs.excess(stubs_.bytes(), stubs()) != 0;
+  const bool is_near = options_.stubs.excess(2 * stubs_.bytes(), 2 * stubs() + 1) != 0;
+  return {.level = is_over ? Level::waiting : is_near ? Level::high : Level::low, .horizon = oldest_stub()};
+}
+
+}  // namespace geolru::crdt

@@ -1,0 +1,61 @@
+// crdt/store/unsent_values.cpp – see unsent_values.hpp.
+#include "crdt/store/unsent_values.hpp"
+
+#include <new>
+
+namespace geolru::crdt {
+
+[[gnu::noinline]] void UnsentValues::add(Place place, std::uint64_t event, const Block& block) noexcept {
+  const std::size_t bytes = block.footprint() + overhead_bytes;
+  if (bytes > reserve_.limit_for(Reserve::For::values)) return;
+  make_room(bytes);
+  if (!reserve_.take(bytes, Reserve::For::values)) return;
+  try {
+    Values added;  // Allocates the node before anything is changed.
+    added.emplace(event, Value{place, BlockRef::share(&block)});
+    Values::iterator& indexed = by_place_[place];
+    indexed = values_.insert(values_.end(), added.extract(added.begin()));
+  } catch (const std::bad_alloc&) {
+    return reserve_.give_back(bytes);
+  }
+  block_bytes_ += block.footprint();
+  is_empty_.store(false, std::memory_order_relaxed);
+}
+
+const Block* UnsentValues::find(Place place) const {
+  const auto found = by_place_.find(place);
+  return found == by_place_.end() ? nullptr : found->second->second.block.get();
+}
+
+[[gnu::noinline]] void UnsentValues::erase(Place place) noexcept {
+  if (const auto found = by_place_.find(place); found != by_place_.end()) erase(found->second);
+}
+
+UnsentValues::Values::iterator UnsentValues::erase(Values::iterator value) noexcept {
+  const std::size_t footprint = value->second.block->footprint();
+  block_bytes_ -= footprint;
+  reserve_.give_back(footprint + overhead_bytes);
+  by_place_.erase(value->second.place);
+  if (by_place_.empty()) {
+    decltype(by_place_){}.swap(by_place_);  // Frees the buckets.
+    is_empty_.store(true, std::memory_order_relaxed);
+  }
+  return values_.erase(value);
+}
+
+void UnsentValues::set_streamed(Streamed streamed) noexcept {
+  streamed_ = streamed;
+  for (auto value = values_.begin(); value != values_.end() && value->first < streamed.next;)
+    value = streamed.covers(value->first, *value->second.block) ? erase(value) : std::next(value);
+}
+
+void UnsentValues::make_room(std::size_t bytes) noexcept {
+  while (!values_.empty() && reserve_.taken() + bytes > reserve_.limit_for(Reserve::For::values))
+    erase(values_.begin());
+}
+
+void UnsentValues::clear() noexcept {
+  while (!values_.empty()) erase(values_.begin());
+}
+
+}  // namespace geolru::crdt

@@ -1,0 +1,80 @@
+// crdt/store/unsent_values.hpp – values that a shard evicted before every link had streamed them. Serialised by the shard's
+// lock.
+// Their keys are stubs like any other, so readers miss them and they do not count against the capacity. A link that comes
+// to such a stub sends the value from here.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <unordered_map>
+
+#include "crdt/store/outgoing.hpp"
+#include "crdt/store/reserve.hpp"
+#include "crdt/table/placement.hpp"
+
+namespace geolru::crdt {
+
+/// How far all links have come in the change ring of one shard. Each field is the first event that some link still needs.
+struct Streamed {
+  static constexpr std::uint64_t everything = ~std::uint64_t{0};
+
+  std::uint64_t next = everything;
+  std::uint64_t next_large = everything;  ///< For large values, which peers pull after they got the event.
+
+  [[nodiscard]] bool covers(std::uint64_t event, const Block& block) const {
+    return event < (is_large(block) ? next_large : next);
+  }
+};
+
+class UnsentValues {
+ public:
+  explicit UnsentValues(Reserve& reserve) : reserve_{reserve} {}
+
+  /// Keeps the value of an entry that is being evicted, unless `event`, its last change, was streamed. If the reserve is
+  /// full, the oldest values of this shard are dropped for it. Without memory it keeps nothing.
+  void keep(Place place, std::uint64_t event, const Block& block) noexcept {
+    if (!streamed_.covers(event, block)) add(place, event, block);
+  }
+  /// Returns the value that is kept for a key, or null.
+  [[nodiscard]] const Block* find(Place place) const;
+  /// Must be called whenever the slot of a key changes, and when its value can no longer be trusted.
+  void discard(Place place) noexcept {
+    if (!values_.empty()) erase(place);
+  }
+
+  /// Releases the values that no link needs any more.
+  void set_streamed(Streamed streamed) noexcept;
+  /// Drops the oldest values until `bytes` more fit into the share of the reserve that values may use, or none is left.
+  void make_room(std::size_t bytes) noexcept;
+  void clear() noexcept;
+
+  /// Bytes of the reserve that these values take, bookkeeping included.
+  [[nodiscard]] std::size_t bytes() const { return block_bytes_ + values_.size() * overhead_bytes; }
+  [[nodiscard]] std::size_t block_bytes() const { return block_bytes_; }
+  /// May be called without the lock.
+  [[nodiscard]] bool empty() const { return is_empty_.load(std::memory_order_relaxed); }
+
+ private:
+  /// One node in each of the two maps, and a bucket.
+  static constexpr std::size_t overhead_bytes = 112;
+
+  struct Value {
+    Place place;
+    BlockRef block;
+  };
+  using Values = std::multimap<std::uint64_t, Value>;
+
+  void add(Place place, std::uint64_t event, const Block& block) noexcept;
+  void erase(Place place) noexcept;
+  Values::iterator erase(Values::iterator value) noexcept;
+
+  Reserve& reserve_;
+  Streamed streamed_;
+  Values values_;                                         // By event, so the oldest comes first.
+  std::unordered_map<Place, Values::iterator> by_place_;  // Invariant: the same values. Never iterated.
+  std::size_t block_bytes_ = 0;
+  std::atomic<bool> is_empty_{true};
+};
+
+}  // namespace geolru::crdt

@@ -1,0 +1,151 @@
+// A node keeps the writes that other nodes do not have yet, so that it cannot empty them.
+#include "tests/catch.hpp"
+#include "tests/gossip/helpers.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+using Node = Wires::Node;
+
+/// A node with room for 50 stubs.
+Setup small(const std::string& region, std::size_t reserve = std::size_t{1} << 20) {
+  Setup setup = in_region(region);
+  setup.store.stub_slots = 50;
+  setup.store.stub_age_min = 0ms;
+  setup.store.reserve_bytes = reserve;
+  return setup;
+}
+
+struct Cluster {
+  Wires wires;
+  int erased = 0;
+
+  /// Runs the engines, and sweeps the stores as their owners do.
+  void run(Ms span) {
+    for (Ms done{}; done < span; done += 500ms) {
+      wires.run(500ms);
+      for (const auto& node : wires.nodes()) node->store->sweep(10'000, wires.wall(*node));
+    }
+  }
+  /// All in one turn of the loop, as a thread does that is faster than the network.
+  void at_once(Node& node, int count, const std::function<void(int)>& write) {
+    for (int i = 0; i < count; ++i) write(i);
+    wires.act(node, [](Engine& engine, Now now) { engine.wake(now); });
+  }
+  void erase_many(Node& node) {
+    at_once(node, 3'000,
+            [&](int) { node.store->erase("gone" + std::to_string(erased++), wires.wall(node)); });
+  }
+  /// Writes 100 values, more than a small node can confirm in a resync.
+  void write_values(Node& node) {
+    for (int i = 0; i < 100; ++i) wires.set(node, "value" + std::to_string(i), "v");
+    run(1s);
+  }
+  static std::size_t reserve_of(const Node& node) { return node.store->stats().reserve_bytes; }
+  static std::size_t values_of(const Node& node) { return node.store->stats().live; }
+};
+
+TEST_CASE_METHOD(Cluster, "backlog: a bulk erase does not empty others, whichever node is small",
+                 "[backlog]") {
+  const std::string role = GENERATE("writer", "relay", "bystander");
+  CAPTURE(role);
+  Setup of_small = small("a");
+  of_small.store.capacity_entries = 10;
+  Node& tiny = wires.add(of_small);
+  // A neighbour that cannot be dialled is never an ingress, so the small node relays to it.
+  Node& near = wires.add(joining({&tiny}, in_region("a")), Wires::Listens::no);
+  Node& far = wires.add(joining({&tiny}, in_region("b")));
+  Node& third = wires.add(joining({&tiny}, in_region("c")));
+  run(5s);
+  write_values(far);
+  if (role == "bystander") wires.stall(far, third);
+  erase_many(role == "writer" ? tiny : far);
+  run(2s);
+  if (role == "bystander") wires.stall(far, third, false);
+  run(15s);
+  for (const Node* node : {&near, &far, &third}) {
+    CHECK(values_of(*node) == 100);
+    CHECK(node->store->stats().stubs == 3'000);
+  }
+  CHECK(tiny.stats().resyncs == 0);
+  CHECK(tiny.store->stats().stubs <= 50);
+  CHECK(reserve_of(tiny) == 0);
+}
+
+TEST_CASE_METHOD(Cluster, "backlog: a node that returns from a cut empties others only without a reserve",
+                 "[backlog]") {
+  const bool has_reserve = GENERATE(true, false);
+  const std::string region = GENERATE("a", "b");
+  CAPTURE(has_reserve, region);
+  Node& healthy = wires.add(in_region("a"));
+  Node& away = wires.add(joining({&healthy}, has_reserve ? small(region) : small(region, 0)));
+  run(3s);
+  wires.cut(healthy, away);
+  run(15s);
+  write_values(healthy);
+  erase_many(away);
+  run(6min);  // Longer than a membership row lasts.
+  CHECK((reserve_of(away) != 0) == has_reserve);
+  wires.heal();
+  run(90s);
+  REQUIRE(streams(healthy, away));
+  CHECK(values_of(healthy) == (has_reserve ? 100 : 0));
+  CHECK(healthy.stats().values_dropped_by_resync == (has_reserve ? 0 : 100));
+  const bool has_warned = std::ranges::any_of(healthy.logs, [](const Log& log) {
+    return log.severity == Severity::warning &&
+           log.text.starts_with("dropped 100 values in a resync with \"n2\"");
+  });
+  CHECK(has_warned == !has_reserve);
+  CHECK(reserve_of(away) == 0);
+}
+
+TEST_CASE_METHOD(Cluster, "backlog: erases made before the first link do not empty others", "[backlog]") {
+  Node& healthy = wires.add();
+  write_values(healthy);
+  erase_many(wires.add(joining({&healthy}, small("default"))));
+  run(10s);
+  CHECK(values_of(healthy) == 100);
+  CHECK(healthy.store->stats().stubs == 3'000);
+}
+
+TEST_CASE_METHOD(Cluster, "backlog: a member that is gone does not tie up the reserve", "[backlog]") {
+  Node& tiny = wires.add(small("a"));
+  Node& other = wires.add(joining({&tiny}, in_region("a")));
+  const bool leaves = GENERATE(true, false);
+  Node& gone = wires.add(joining({&tiny}, in_region(leaves ? GENERATE("a", "b") : "a")));
+  run(5s);
+  if (leaves) {
+    wires.act(gone, [](Engine& engine, Now now) { engine.leave(now); });
+    run(1s);
+  }
+  wires.cut(gone, tiny);
+  wires.cut(gone, other);
+  erase_many(tiny);
+  run(20s);
+  CHECK((reserve_of(tiny) == 0) == leaves);
+  if (!leaves) run(5min);
+  CHECK(reserve_of(tiny) == 0);
+}
+
+TEST_CASE_METHOD(Cluster, "backlog: a burst larger than its node reaches a neighbour with room",
+                 "[backlog]") {
+  // The first burst fits the change ring, the second overruns it, and the values of the third travel in pieces.
+  const auto [count, bytes] = GENERATE(table<int, std::size_t>({{500, 10}, {3'000, 10}, {12, 300'000}}));
+  CAPTURE(count, bytes);
+  Setup of_writer;
+  of_writer.store.capacity_entries = 2;
+  of_writer.store.reserve_bytes = std::size_t{8} << 20;
+  Node& writer = wires.add(of_writer);
+  Node& large = wires.add(joining({&writer}, roomy()));
+  run(3s);
+  const std::string value(bytes, 'v');
+  at_once(writer, count,
+          [&](int i) { writer.store->set(std::to_string(i), value, hour, wires.wall(writer)); });
+  run(3s);
+  CHECK(std::cmp_equal(values_of(large), count));
+  CHECK(values_of(writer) == 2);
+  CHECK(reserve_of(writer) == 0);
+}
+
+}  // namespace
+}  // namespace geolru::gossip
