@@ -144,7 +144,7 @@ void Shard::note_demand(const Known& known, bool is_needed_here) {
 
 bool Shard::has_many_unread() const { return unread_share_ > whole_share / probation_parts; }
 
-/// Whether the policy's oldest entry goes instead of its oldest unread one. Null: an arriving value would be turned away.
+/// Whether the policy's oldest entry goes before an unread one. Null stands for a value that is arriving.
 bool Shard::goes_before(const Block& oldest, const Block* unread, WallMs now) const {
   const auto is_idle_for = [&](Ms span) { return tick_history_.is_older(oldest.use().tick, span, now); };
   if (!is_idle_for(idle_after)) return false;
@@ -155,14 +155,22 @@ bool Shard::goes_before(const Block& oldest, const Block* unread, WallMs now) co
          is_idle_for(std::max(idle_after, fresh_write_weight * (now - unread->stamp().ms())));
 }
 
+/// Arriving values take the room of unread entries, and so does everything where keys are shared and many are unread. But
+/// an idle entry may go in place of an unread one.
 Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, WallMs now) {
   if (which == MayGo::any && !(shares_keys() && has_many_unread()))
     return policy_->choose(MayGo::any, spare, sampling);
-  const Block* oldest = policy_->peek(MayGo::any, spare);
-  const Block* unread = policy_->peek(MayGo::unread, spare);
-  const bool takes_oldest = (unread == nullptr && which == MayGo::any) ||
-                            (oldest != nullptr && oldest != unread && goes_before(*oldest, unread, now));
-  return policy_->choose(takes_oldest ? MayGo::any : MayGo::unread, spare, sampling);
+  for (;;) {
+    const Block* oldest = policy_->peek(MayGo::any, spare);
+    const Block* unread = policy_->peek(MayGo::unread, spare);
+    const bool is_spared = oldest != nullptr && oldest != unread && goes_before(*oldest, unread, now);
+    if (unread == nullptr && (is_spared || which == MayGo::any)) break;
+    if (!is_spared) return policy_->choose(MayGo::unread, spare, sampling);
+    if (!shares_keys() || unread->provenance() != Provenance::written) break;
+    // A fresh write of this node must not shelter the younger copies behind it.
+    static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
+  }
+  return policy_->choose(MayGo::any, spare, sampling);
 }
 
 [[gnu::noinline]] bool Shard::evict(const Block* spare, MayGo which, WallMs now) {

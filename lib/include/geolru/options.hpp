@@ -57,6 +57,7 @@ struct Options {
   /// Bound of the bytes of all keys, values and bookkeeping; up to an eighth remembers versions of keys without a value.
   /// Throws if an empty cache with one small entry needs more, and says how much: some hundred bytes. Replaced and evicted
   /// values that a reader may still see come on top: up to 144 KiB for each thread that writes.
+  /// In a cluster, so do up to 64 MiB for writes that other nodes do not have yet: see `Stats::reserve_bytes`.
   std::size_t capacity_bytes = std::size_t{64} << 20;
 
   /// Bound of the number of entries; 0: bounded by bytes alone. Eviction makes room for a few entries at once, so a full
