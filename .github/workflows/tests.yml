@@ -20,7 +20,7 @@ jobs:
         steps:
           - conventions lint clang-tidy site
           - gcc models swarm
-          - page compat install bench
+          - page compat install
           - asan
           - tsan
     runs-on: ubuntu-latest
@@ -46,7 +46,7 @@ jobs:
           - swarm-long
           - fuzz
           - mutants
-          - bench-full
+          - bench bench-full
     runs-on: ubuntu-latest
     container: debian:bookworm
     timeout-minutes: 360
