@@ -126,9 +126,8 @@ inline constexpr std::size_t accepted_unspoken_per_host_max = 32;
 /// Connections that are dialled at the same time; and those to members of whom nothing is heard.
 inline constexpr std::size_t dials_max = 512;
 inline constexpr std::size_t dials_doubtful_max = 32;
-/// Addresses that are still dialled though their members were forgotten; and regions of which the same is remembered.
+/// Addresses that are still dialled though their members were forgotten.
 inline constexpr std::size_t lost_addresses_max = 64;
-inline constexpr std::size_t lost_regions_max = 64;
 /// Names of members that are looked up at the same time.
 inline constexpr std::size_t lookups_max = 16;
 inline constexpr std::size_t addresses_per_seed_max = 64;

@@ -176,7 +176,7 @@ class Siege {
   }
 
   Message message() {
-    switch (input_.next() % 13) {
+    switch (input_.next() % 15) {
       case 0:
         return Digest{.closed = stamps(),
                       .floors = stamps(),
@@ -188,8 +188,12 @@ class Siege {
                       .begins = number() & 3,
                       .asks = number() & 3};
       case 1:
-        return Records{
-            .stream = number() & 3, .resync = input_.flag(), .late = input_.flag(), .records = records()};
+        return Records{.stream = number() & 3,
+                       .resync = input_.flag(),
+                       .late = input_.flag(),
+                       .early = input_.flag(),
+                       .wants_receipt = input_.flag(),
+                       .records = records()};
       case 2:
         return Close{.stream = number() & 3,
                      .complete = input_.flag(),
@@ -220,6 +224,10 @@ class Siege {
         return versions();
       case 11:
         return claim();
+      case 13:
+        return Receipt{.bytes = number()};
+      case 14:
+        return WatermarkRequest{.write = {hlc(), origin()}};
       default:
         return Goodbye{.reason = std::string(input_.next(), '\x1b'), .leaving = input_.flag()};
     }

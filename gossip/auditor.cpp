@@ -79,6 +79,13 @@ std::optional<crdt::AuditRange> Auditor::settled_with(Now now, const Link& link)
   return range;
 }
 
+/// During a catch-up, the writes that are still to come would look like orphans. An audit would fetch them a second time,
+/// without pacing.
+bool Auditor::is_catching_up() const {
+  return std::ranges::any_of(links_.established(),
+                             [](const auto& entry) { return entry.second->is_catching_up(); });
+}
+
 /// Whether this node holds all that a peer compares: it has closed it, and forgotten none.
 bool Auditor::may_compare(Now now, const crdt::AuditRange& range) {
   if (store_.clock().now(now.wall) - store_.options().retention() >= range.above.ms()) return false;
@@ -205,6 +212,7 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
   if (replica_.is_withheld() || !outbox_.has_room(link, Say::data)) return;
   if (versions.answer && std::exchange(link.versions_due, false))
     begin_list(now, link, versions.range, versions.parts, false);
+  if (is_catching_up()) return;
   Fetch fetch{.whole = true};
   std::uint64_t orphans = 0;
   for (const crdt::Incoming& record : versions.records) {

@@ -64,6 +64,7 @@ class Auditor {
 
   [[nodiscard]] std::optional<crdt::AuditRange> settled_with(Now now, const Link& link);
   [[nodiscard]] bool may_compare(Now now, const crdt::AuditRange& range);
+  [[nodiscard]] bool is_catching_up() const;
   void audit(Now now);
   void audit_again(Now now);
   void begin(Now now, Scan scan);

@@ -39,7 +39,11 @@ Engine::State::State(EngineOptions engine_options, crdt::Store& engine_store, No
       rights{options, replica, links, keeping, transfers, sender, outbox, timers, stats},
       fetcher{options.fetch_timeout, replica, links, keeping, rights, transfers, outbox, timers, stats},
       auditor{now,  options.gossip_interval, random, replica, knowledge, links, transfers, outbox, timers,
-              stats} {
+              stats},
+      watermark_requests{store, knowledge, links, sender, outbox},
+      departure{options, store, links, membership, origin_room, dialer, outbox, timers, stats},
+      freshness{options, store, links, knowledge, membership},
+      health{now, options, links, clock_watch, freshness} {
   replica.close_own(now);
   roster.begin_life(now);
   backlog.review_acknowledged(now);
@@ -56,9 +60,10 @@ void Engine::resolved(Now now, const std::string& name, const std::vector<Addres
     state_->outbox.log(now, is_seed ? Severity::warning : Severity::info, Topic::name_unresolved, name,
                        is_seed ? Words{"seed "} : Words{"member's address "}, name,
                        " does not resolve, will retry: ", problem);
+    if (is_seed) state_->health.on_seed_failed(Words{"seed ", name, " does not resolve: ", problem});
   }
   state_->dialer.resolved(now.steady, name, addresses);
-  state_->connector.dial(now);
+  if (!state_->departure.is_closing()) state_->connector.dial(now);
 }
 
 void Engine::connected(Now now, LinkId link) {
@@ -79,9 +84,9 @@ void Engine::sends_by(LinkId link, std::string congestion) {
 LinkId Engine::accepted(Now now, const Address& remote) {
   State& s = *state_;
   const LinkId id = s.links.next_id();
-  if (!s.leaving) s.make_room_for(now, remote);
-  if (s.links.size() >= limits::links_max || s.leaving) {
-    if (!s.leaving) {
+  if (!s.departure.is_closing()) s.make_room_for(now, remote);
+  if (s.links.size() >= limits::links_max || s.departure.is_closing()) {
+    if (!s.departure.is_closing()) {
       s.outbox.log(now, Severity::warning, Topic::turned_away, std::string_view{},
                    "turn away a connection from ", remote, ": there are ", s.links.size(), " connections");
     }
@@ -151,7 +156,7 @@ void Engine::clock_stepped(Now now, const ClockStep& step) {
   ++s.stats.clock_steps_followed;
   s.check_own_clock(now);
   // Registers of the membership end by the clock.
-  s.roster.write_self(now, s.leaving);
+  s.roster.write_self(now, s.departure.has_begun());
 }
 
 std::uint64_t Engine::changes_found() const { return state_->sender.changes_found(); }
@@ -165,7 +170,8 @@ SteadyMs Engine::deadline() const {
   const State& s = *state_;
   // Without links there is nothing to close.
   const SteadyMs next = s.links.empty() ? s.timers.next_but(Timer::round) : s.timers.next();
-  return std::min({next, s.outbox.log_due(), s.leaving ? SteadyMs::max() : s.dialer.deadline()});
+  return std::min(
+      {next, s.outbox.log_due(), s.departure.is_closing() ? SteadyMs::max() : s.dialer.deadline()});
 }
 
 void Engine::expedite(Now now) {
@@ -181,9 +187,11 @@ void Engine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult
   state_->rights.end_claim(now, hash, id, result);
 }
 
-void Engine::leave(Now now) { state_->leave(now); }
+void Engine::request_watermark(const Stamp& write) { state_->watermark_requests.request(write); }
 
-bool Engine::gone() const { return state_->leaving && state_->links.empty(); }
+void Engine::leave(Now now, Ms timeout) { state_->leave(now, timeout); }
+
+bool Engine::gone() const { return state_->departure.is_closing() && state_->links.empty(); }
 
 void Engine::cut(Now now, std::set<std::string> regions) {
   state_->topology.cut(std::move(regions));
@@ -207,7 +215,12 @@ void Engine::State::wake(Now now) {
     timers.stop(Timer::pump);
     sender.hasten();
   }
-  if (!leaving) connector.dial(now);
+  if (!departure.is_closing()) connector.dial(now);
+  if (is_due(Timer::hedge)) {
+    timers.stop(Timer::hedge);
+    topology_due = true;
+    settle(now);
+  }
   if (is_due(Timer::round)) upkeep(now);
   if (is_due(Timer::gossip)) gossip(now);
   if (is_due(Timer::fetches)) fetcher.review(now);
@@ -218,7 +231,7 @@ void Engine::State::wake(Now now) {
   if (is_due(Timer::audits)) auditor.go_on(now);
   sender.pump_all(now);
   backlog.release_streamed(now);
-  if (leaving) finish_leaving(now);
+  if (departure.has_begun()) finish_leaving(now);
 }
 
 void Engine::State::upkeep(Now now) {
@@ -230,8 +243,11 @@ void Engine::State::upkeep(Now now) {
   backlog.review_acknowledged(now);
   roster.spread_news();
   sender.begin_round(now, false);
+  send_due_receipts();
   transfers.review(now);
   topology.rank(now);
+  if (const SteadyMs overdue = topology.next_overdue(now); overdue < now.steady + timing::round_interval)
+    timers.set(Timer::hedge, overdue);
   topology_due = true;
   asker.hasten();
   settle(now);
@@ -312,10 +328,10 @@ void Engine::State::gossip(Now now) {
   replica.close_own(now);
   knowledge.forget_before(horizon);
   for (const auto& [origin, member] : membership.all()) knowledge.note_member(origin);
-  roster.forget_members(now);
+  freshness.on_members_lost(now, roster.forget_members(now));
   connector.forget_addresses(now);
   replica.review_floors();
-  if (!leaving) roster.review_self(now);
+  if (!departure.has_begun()) roster.review_self(now);
 
   std::vector<bool> used(links.origins().end());
   std::vector<LinkId> near;
@@ -379,7 +395,9 @@ void Engine::State::forget_link(Now now, LinkId id, bool refused) {
   asker.forget(now, *link);
   dialer.ended(now.steady, id, refused);
   topology.failed(link->is_established() ? link->peer.origin : link->expected, now.steady);
+  departure.on_link_closed(*link);
   links.erase(id);
+  health.on_streams_changed(now);
   topology_due = true;
 }
 
@@ -394,6 +412,7 @@ void Engine::State::begin_life(Now now, const std::string& why, Keep keep) {
   for (const Link* link : links.each()) hang_up(now, link->id, "it begins a new life");
   sender.start_over();
   asker.start_over();
+  departure.on_new_origin();
   Origin fresh = Origin::none;
   while (fresh == Origin::none) fresh = Origin{random.next()};
   if (keep == Keep::everything) {
@@ -412,9 +431,9 @@ void Engine::State::begin_life(Now now, const std::string& why, Keep keep) {
   roster.begin_life(now);
 }
 
-void Engine::State::leave(Now now) {
-  if (leaving) return;
-  leaving = true;
+void Engine::State::leave(Now now, Ms timeout) {
+  if (departure.has_begun()) return;
+  departure.begin(now, timeout * 9 / 10);  // The rest is for the goodbyes.
   auditor.stop();
   rights.stop_claiming();
   sender.leave();
@@ -424,13 +443,12 @@ void Engine::State::leave(Now now) {
 }
 
 void Engine::State::finish_leaving(Now now) {
+  departure.review(now);
+  if (!departure.is_closing()) return;
   for (Link* each : links.each()) {
     Link& link = *each;
-    // A link so young that its peer has yet to ask is given the time to.
-    const bool is_awaited = link.role != Role::none && link.out_stream == 0 &&
-                            now.steady - link.opened_at < timing::first_ask_wait;
     const bool streaming = link.out == Link::Out::walking || link.round_due || link.closing || link.pending ||
-                           is_awaited || now.steady < link.gives_pieces_until;
+                           now.steady < link.gives_pieces_until;
     if (link.is_established() && streaming) continue;
     if (link.is_established()) outbox.send(link, Goodbye{.reason = "it leaves", .leaving = true});
     close_link(now, link.id, false);

@@ -21,6 +21,7 @@
 #include "gossip/wall_time.hpp"
 #include "gossip/wire/codec.hpp"
 #include "lib/include/geolru/counters.hpp"
+#include "lib/include/geolru/health.hpp"
 
 namespace geolru::gossip {
 
@@ -97,10 +98,16 @@ struct MemberView {
   Liveness liveness = Liveness::alive;  ///< By what came of it: never by hearsay alone.
   WallMs since{};                       ///< When its life began, by its own clock.
   Ms round_trip{};                      ///< 0 while unknown.
-  Ms lag{};                             ///< Now minus its closed stamp here.
+  std::optional<Ms> lag;                ///< Age of its watermark here; nullopt: there is none.
   Ms clock_offset{};                    ///< How far its wall time is ahead of this node's; 0 while unknown.
   std::size_t held_back = 0;            ///< Records for it that wait, since its clock is too far behind.
   std::string congestion;               ///< By which algorithm the system sends to it; empty: unknown.
+};
+
+/// How far this node is behind another region. See geolru::Staleness.
+struct RegionStaleness {
+  Ms age{};
+  Ms age_of_all{};
 };
 
 /// Counters only ever rise.
@@ -174,8 +181,11 @@ class Engine {
   /// Ends the lease of a claim and passes `result` to the claims that wait for it, or withdraws an unanswered claim. A loaded
   /// value must have been offered to the store before. Does nothing for any other claim.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
-  /// Leaves the cluster: streams what is left, says goodbye. `gone()` once every link has taken it all.
-  void leave(Now now);
+  /// Asks for a watermark that covers `write`, ahead of the next round: somebody waits for has_applied().
+  void request_watermark(const Stamp& write);
+  /// Leaves the cluster: delivers this node's last writes, dialling if necessary, and says goodbye. The driver stops
+  /// once gone() is true, or after `timeout`.
+  void leave(Now now, Ms timeout = Ms{1'000});
   [[nodiscard]] bool gone() const;
   /// Acts as if these regions were unreachable: for demos and tests. Empty: heals.
   void cut(Now now, std::set<std::string> regions);
@@ -183,8 +193,11 @@ class Engine {
   // -- Questions -------------------------------------------------------------------------------------
 
   [[nodiscard]] std::vector<MemberView> members(Now now) const;
-  /// Per other region: now minus the lowest closed stamp among its origins that are not unreachable.
-  [[nodiscard]] std::map<std::string, Ms> staleness(Now now) const;
+  [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
+  [[nodiscard]] Health health(Now now) const;
+  [[nodiscard]] bool is_ready(Now now) const;
+  /// Returns true if this node has applied `write` and all earlier writes of its origin.
+  [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   /// The nodes that have acknowledged a write and all that its origin wrote before: other regions with at least one of
   /// them, and other members of this region.
   struct Acknowledged {

@@ -9,11 +9,14 @@
 #include "gossip/auditor.hpp"
 #include "gossip/backlog.hpp"
 #include "gossip/connector.hpp"
+#include "gossip/departure.hpp"
 #include "gossip/engine.hpp"
 #include "gossip/fetcher.hpp"
+#include "gossip/health.hpp"
 #include "gossip/refusals.hpp"
 #include "gossip/roster.hpp"
 #include "gossip/timing.hpp"
+#include "gossip/watermark_requests.hpp"
 
 namespace geolru::gossip {
 
@@ -39,7 +42,7 @@ struct Engine::State {
   void review_clock(Now now);
   void fall_silent(Now now);
   void end_silence(Now now);
-  void leave(Now now);
+  void leave(Now now, Ms timeout);
   void finish_leaving(Now now);
 
   // -- window.cpp ------------------------------------------------------------------------------------
@@ -65,7 +68,6 @@ struct Engine::State {
   // -- roles.cpp -------------------------------------------------------------------------------------
   void settle(Now now);
   void review_topology(Now now);
-  [[nodiscard]] static bool is_caught_up_by(const Link& link);
   void drop_if_unneeded(Now now, Link& link);
   void take_role(Now now, Link& link, Role role);
 
@@ -82,13 +84,13 @@ struct Engine::State {
   void take_round_trip(Now now, Link& link, const Close& close, std::uint64_t elapsed);
   void answer_close(Now now, Link& link);
   void refuse(Now now, Link& link, std::uint32_t stream, const Stamp& stamp);
-  void refuse_record(Now now, Link& link, std::uint32_t stream, const crdt::Meta& meta);
+  void refuse_record(Now now, Link& link, const ReceivedRecords& received, const crdt::Meta& meta);
+  void send_receipt(Link& link);
+  void send_due_receipts();
   void send_refused(Link& link, const Refused& refused);
   [[nodiscard]] static bool skips(const Link& link, std::uint32_t stream);
 
   // -- views.cpp -------------------------------------------------------------------------------------
-  [[nodiscard]] std::optional<Ms> lag_of(Now now, Origin origin) const;
-  [[nodiscard]] Ms quiet_for(Now now, Origin origin) const;
   [[nodiscard]] MemberView view_of(Now now, const Member& member) const;
 
   EngineOptions options;
@@ -122,8 +124,11 @@ struct Engine::State {
   Rights rights;
   Fetcher fetcher;
   Auditor auditor;
+  WatermarkRequests watermark_requests;
+  Departure departure;
+  Freshness freshness;
+  HealthMonitor health;
 
-  bool leaving = false;
   bool ever_linked = false;
   bool topology_due = false;  // Links or members have changed.
   SteadyMs topology_reviewed_at{};

@@ -84,13 +84,19 @@ void Engine::State::on_hello(Now now, Link& link, const Hello& hello) {
   links.establish(link);
   roster.note_answer(now, link);
   connector.note_answer(now, link);
-  sender.recall_tails(link);
   if (settle_duplicate(now, link)) on_established(now, link);
 }
 
 void Engine::State::refuse_handshake(Now now, Link& link, const Words& reason) {
   ++stats.refused_handshakes;
-  outbox.log(now, Severity::warning, Topic::node_refused, link, "refuse ", name_of(link), ": ", reason);
+  const bool is_of_horizon = reason.text().starts_with("max_");
+  const Words line{
+      "refuse ", name_of(link), ": ", reason,
+      is_of_horizon ? Words{". All nodes need the same value. If a deploy changes it, call clear() after the "
+                            "last old node has stopped: old and new nodes miss each other's invalidations"}
+                    : Words{}};
+  outbox.log(now, Severity::warning, Topic::node_refused, link, line);
+  health.on_refusal(now, line);
   // The other side is to see by itself what differs, and so to tell its own value as the one that is there.
   if (!link.dialled) greet(now, link);
   outbox.send(link, Goodbye{.reason = reason.text()});
@@ -130,7 +136,10 @@ void Engine::State::on_established(Now now, Link& link) {
     outbox.send(link, Members{.members = {*own}, .are_news = true});
   learn_greeted(now, link);
   link.needed_at = now.steady;
+  // The first writes of a new node must go to an ingress, or the peer would not pass them on.
+  if (topology.rank_small_cluster()) topology.choose(now);
   link.role = topology.role_of(link);
+  sender.on_established(now, link);
   digests.send(now, link, Ask::nothing);
   topology_due = true;
 }
@@ -156,10 +165,12 @@ void Engine::State::on_goodbye(Now now, Link& link, const Goodbye& goodbye) {
   if (link.is_established()) {
     outbox.log(now, Severity::info, Topic::peer_hung_up, link, name_of(link),
                " hangs up: ", Quoted{goodbye.reason});
+    if (goodbye.leaving) watermark_requests.on_peer_leaving(now, link);
   } else {
     ++stats.refused_handshakes;
-    outbox.log(now, Severity::warning, Topic::refused_by, link, name_of(link),
-               " refuses this node: ", Quoted{goodbye.reason});
+    const Words line{name_of(link), " refuses this node: ", Quoted{goodbye.reason}};
+    outbox.log(now, Severity::warning, Topic::refused_by, link, line);
+    health.on_refusal(now, line);
   }
   close_link(now, link.id, !link.is_established());
 }

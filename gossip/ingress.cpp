@@ -17,8 +17,8 @@ std::uint64_t weight(Origin self, Origin member) {
 
 }  // namespace
 
-void Ingresses::rank(const Membership& membership, Origin self, const std::string& direct) {
-  if (membership.hash() == ranked_hash_) return;
+bool Ingresses::rank(const Membership& membership, Origin self, const std::string& direct) {
+  if (membership.hash() == ranked_hash_) return false;
   ranked_hash_ = membership.hash();
   std::map<Address, const Member*> newest;  // of several lives at one address only the last may be there
   for (const auto& [origin, member] : membership.all()) {
@@ -39,6 +39,7 @@ void Ingresses::rank(const Membership& membership, Origin self, const std::strin
     std::ranges::sort(weighed, std::greater{});
     std::ranges::transform(weighed, ranked.begin(), [](const auto& entry) { return entry.second; });
   }
+  return true;
 }
 
 void Ingresses::failed(Origin member, SteadyMs now) {

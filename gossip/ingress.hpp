@@ -25,8 +25,8 @@ enum class Standing : std::uint8_t {
 
 class Ingresses {
  public:
-  /// Ranks anew if the membership has changed. The members of region `direct` are each streamed to.
-  void rank(const Membership& membership, Origin self, const std::string& direct);
+  /// Ranks anew if the membership has changed, and returns true then. The members of region `direct` are each streamed to.
+  bool rank(const Membership& membership, Origin self, const std::string& direct);
 
   /// A connection with a member of another region failed or was lost: others are tried first for a while.
   void failed(Origin member, SteadyMs now);

@@ -11,6 +11,7 @@
 #include "gossip/held_back.hpp"
 #include "gossip/knowledge.hpp"
 #include "gossip/origins.hpp"
+#include "gossip/receipts.hpp"
 #include "gossip/skew.hpp"
 #include "gossip/transfer.hpp"
 
@@ -18,7 +19,8 @@ namespace geolru::gossip {
 
 /// Messages that a peer is owed as soon as there is room for them: each once, and as things are then.
 struct Owed {
-  bool close = false;                                                   // how far it is acknowledged
+  bool close = false;  // how far it is acknowledged
+  bool receipt = false;
   bool members = false;                                                 // all of them
   bool stopped = false, asked = false, report = false, digest = false;  // digests, by what they ask
   std::optional<Refused> refused;
@@ -31,7 +33,7 @@ struct Owed {
   std::optional<Walk> walk;  // It asked to be caught up.
 
   [[nodiscard]] bool any() const {
-    return close || members || stopped || asked || report || digest || refused || walk ||
+    return close || receipt || members || stopped || asked || report || digest || refused || walk ||
            !ended_loads.empty();
   }
 };
@@ -80,6 +82,10 @@ struct Link {
   }
   /// Such a neighbour is not sent its own writes again, as others are.
   [[nodiscard]] bool relays_neighbour() const { return is_near && relays(); }
+
+  /// Returns true while the peer sends this node a catch-up.
+  [[nodiscard]] bool is_catching_up() const { return promised && promised->stream == begun_stream; }
+  [[nodiscard]] bool speaks_receipts() const { return peer.version >= protocol_version_of_receipts; }
 
   // Each group is used by the files that it names. Unless it says more, a field is valid once the link is established.
 
@@ -153,6 +159,16 @@ struct Link {
     HeldBack::Turn turn = 0;  // It waits for the records added before.
   };
   std::optional<Pending> pending;
+
+  // Live changes that overtake a catch-up: sender_early.cpp.
+  SteadyMs live_at{};           // When the stream was last live, or not wanted.
+  bool sends_early = false;     // `cursor` is drained although the stream is not live.
+  bool yields_to_walk = false;  // Early changes took the last free space, so the catch-up gets the next.
+
+  // Receipts.
+  CatchUpWindow catch_up_window;
+  ReceiptWatch receipt_watch;
+  bool receipt_due = false;  // Records arrived since the last receipt was sent.
 
   // The catch-up that this node gives: sender_walks.cpp. Those of `walk` are valid while `out` is walking.
   std::uint32_t asks_heard = 0;  // to catch the peer up

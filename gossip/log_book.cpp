@@ -45,6 +45,7 @@ unsigned times_of(Topic topic) {
     case Topic::values_dropped:
     case Topic::audit:
     case Topic::ingress:
+    case Topic::unsent:
     case Topic::tls_failed:
     case Topic::tls_files:
     case Topic::insecure:

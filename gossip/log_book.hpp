@@ -56,6 +56,7 @@ enum class Topic : std::uint8_t {
   values_dropped,  // by a resync
   audit,
   ingress,
+  unsent,      // writes, at close
   tls_failed,  // a peer did not prove itself, or its bytes were changed
   tls_files,
   insecure,

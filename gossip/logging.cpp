@@ -38,11 +38,12 @@ void Engine::State::log_step(Now now, const ClockStep& step) {
 
 void Engine::State::log_no_connection(Now now, const Link& link, const std::string& reason) {
   const std::string seed = dialer.seed_of(link.id);
-  if (leaving || seed.empty()) {
+  if (departure.is_closing() || seed.empty()) {
     outbox.log(now, Severity::debug, Topic::dial_failed, link, "no connection with ", name_of(link), ": ",
                reason);
     return;
   }
+  health.on_seed_failed(Words{"seed ", seed, " cannot be reached: ", reason});
   outbox.log(now, Severity::warning, Topic::seed_unreachable, seed + '\0' + link.remote, "seed ", seed,
              seed == link.remote ? Words{} : Words{" (", link.remote, ")"},
              " cannot be reached, will retry: ", reason);

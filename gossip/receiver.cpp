@@ -40,6 +40,10 @@ struct Engine::State::Dispatch {
   void operator()(const ReceivedRecords& records) const { s.on_records(now, link, records); }
   void operator()(const Close& close) const { s.on_close(now, link, close); }
   void operator()(const Refused& refused) const { s.sender.on_refused(now, link, refused); }
+  void operator()(const Receipt& receipt) const { s.sender.on_receipt(now, link, receipt); }
+  void operator()(const WatermarkRequest& request) const {
+    s.watermark_requests.on_request(now, link, request);
+  }
   void operator()(const Fetch& fetch) const { s.fetcher.on_fetch(now, link, fetch); }
   void operator()(const ReceivedFetched& fetched) const {
     if (fetched.whole) return s.auditor.mend(now, link, fetched.records);
@@ -143,17 +147,38 @@ void Engine::State::send_refused(Link& link, const Refused& refused) {
   link.owed.refused = refused;  // a stream that was refused before has ended
 }
 
-void Engine::State::refuse_record(Now now, Link& link, std::uint32_t stream, const crdt::Meta& meta) {
+void Engine::State::refuse_record(Now now, Link& link, const ReceivedRecords& received,
+                                  const crdt::Meta& meta) {
   refusals.note({.hash = meta.hash, .version = meta.version(), .from = link.peer.name});
   store.void_loads(meta);
-  refuse(now, link, stream, meta.stamp);
+  // Early changes belong to no stream. The stream brings them again, and is refused then.
+  if (!received.early) refuse(now, link, link.in_stream, meta.stamp);
+}
+
+void Engine::State::send_receipt(Link& link) {
+  link.receipt_due = false;
+  if (outbox.has_room(link, Say::control)) return outbox.send(link, Receipt{link.bytes_in});
+  link.owed.receipt = true;
+}
+
+/// Tells each peer that may use this node as its ingress that its records, or a part of a frame, were read.
+void Engine::State::send_due_receipts() {
+  for (const auto& [origin, link] : links.established()) {
+    const bool may_relay = link->speaks_receipts() && (!link->is_near || link->peer.address.empty());
+    if (may_relay && (link->receipt_due || link->heard_at > link->framed_at)) send_receipt(*link);
+  }
 }
 
 void Engine::State::on_records(Now now, Link& link, const ReceivedRecords& received) {
   const std::uint32_t stream = received.stream != 0 ? received.stream : link.begun_stream;
-  if (skips(link, stream)) return;
-  link.in_stream = stream;
-  link.asked_at = now.steady;
+  link.receipt_due = true;
+  if (received.wants_receipt) send_receipt(link);
+  if (!received.early) {
+    if (skips(link, stream)) return;
+    link.in_stream = stream;
+    link.asked_at = now.steady;
+  }
+  const bool is_live = received.early || link.in == Link::In::live;
   crdt::ApplyRules rules = replica.rules_for(link, received.late);
   if (received.resync && asker.resyncs_with(link)) rules.confirms = asker.confirming();
   const crdt::Provenance in_bulk = received.resync ? crdt::Provenance::resynced : crdt::Provenance::caught_up;
@@ -170,16 +195,16 @@ void Engine::State::on_records(Now now, Link& link, const ReceivedRecords& recei
     if (record.has_value || record.large_bytes != 0) ++stats.values_in;
     const Stamp& stamp = record.meta.stamp;
     const bool is_its_own = stamp.origin == link.peer.origin;
-    const crdt::Provenance came = link.in != Link::In::live ? in_bulk
-                                  : is_its_own              ? crdt::Provenance::streamed
-                                                            : crdt::Provenance::relayed;
+    const crdt::Provenance came = !is_live     ? in_bulk
+                                  : is_its_own ? crdt::Provenance::streamed
+                                               : crdt::Provenance::relayed;
     const auto admitted = store.clock().admit(stamp.hlc, now.wall);
     if (!admitted) {
-      refuse_record(now, link, stream, record.meta);
+      refuse_record(now, link, received, record.meta);
       return;
     }
     rules.provenance = came;
-    rules.is_from_afar = link.in == Link::In::live && !(is_its_own && link.is_near);
+    rules.is_from_afar = is_live && !(is_its_own && link.is_near);
     const crdt::Applied applied = replica.take(now, link, record, *admitted, rules, received.late);
     if (record.large_bytes != 0) transfers.await_value(now, link, record, {.is_relayed = rules.relay});
     const bool is_news = applied == crdt::Applied::stored || applied == crdt::Applied::stubbed;
@@ -203,11 +228,11 @@ void Engine::State::on_records(Now now, Link& link, const ReceivedRecords& recei
       case crdt::Applied::outdated:
         break;  // not left by the loop above
       case crdt::Applied::refused:
-        refuse_record(now, link, stream, record.meta);
+        refuse_record(now, link, received, record.meta);
         return;
     }
   }
-  asker.note_mark(link, received);
+  if (!received.early) asker.note_mark(link, received);
 }
 
 void Engine::State::take_closes(Now now, Link& link, const Close& close) {

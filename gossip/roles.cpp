@@ -10,12 +10,17 @@ void Engine::State::settle(Now now) {
   // A large cluster is reviewed once a millisecond at most, as thousands of dials may fail at once. The next round looks
   // again.
   const bool is_soon = membership.size() > members_short && now.steady == topology_reviewed_at;
-  if (!is_soon && std::exchange(topology_due, false) && !leaving) review_topology(now);
-  asker.review(now);
+  // A node that leaves has no time to wait for the next round before it picks its ingresses.
+  if (departure.has_begun()) topology_due = topology.rank_small_cluster() || topology_due;
+  if (!is_soon && std::exchange(topology_due, false) && !departure.is_closing()) review_topology(now);
+  if (!departure.has_begun()) asker.review(now);
+  if (asker.ever_caught_up()) health.on_caught_up();
   if (std::exchange(relaying_due, false)) {
     sender.pump_all(now);
     backlog.release_streamed(now);
   }
+  watermark_requests.answer_due(now);
+  if (departure.has_begun()) finish_leaving(now);
 }
 
 void Engine::State::review_topology(Now now) {
@@ -49,14 +54,9 @@ void Engine::State::review_topology(Now now) {
   topology_due = false;
 }
 
-/// A catch-up is under way: its end, or that of its stream, is yet to come.
-bool Engine::State::is_caught_up_by(const Link& link) {
-  return link.promised && link.promised->stream == link.begun_stream;
-}
-
 void Engine::State::drop_if_unneeded(Now now, Link& link) {
   const bool is_needed = link.role != Role::none || link.peer_role != Role::none ||
-                         link.out != Link::Out::idle || link.offered_at || is_caught_up_by(link) ||
+                         link.out != Link::Out::idle || link.offered_at || link.is_catching_up() ||
                          link.gives || now.steady < link.gives_pieces_until || asker.resyncs_with(link) ||
                          link.peer_silent || clock_watch.is_wrong();
   if (is_needed) link.needed_at = now.steady;
@@ -70,6 +70,7 @@ void Engine::State::drop_if_unneeded(Now now, Link& link) {
 void Engine::State::take_role(Now now, Link& link, Role role) {
   const Role before = std::exchange(link.peer_role, role);
   if (before == role) return;
+  health.on_streams_changed(now);
   if (asker.resyncs_with(link)) return;
   if (role == Role::none) {
     link.in = Link::In::unasked;

@@ -70,23 +70,16 @@ bool Roster::is_taken_here(Now now, const Member& member) {
   return true;
 }
 
-void Roster::forget_members(Now now) {
-  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
-  for (const Member& gone : membership_.expire(store_.clock().now(now.wall))) {
+std::vector<Member> Roster::forget_members(Now now) {
+  std::vector<Member> lost;
+  for (Member& gone : membership_.expire(store_.clock().now(now.wall))) {
     if (gone.origin == store_.self()) next_self_ = now.steady;
     if (gone.left || gone.origin == store_.self()) continue;
     dialer_.note_lost(now.steady, gone.address);
-    const Hlc closed = knowledge_.closed(gone.origin);
-    if (gone.region == options_.region || closed.is_zero()) continue;
-    Hlc& last = lost_regions_[gone.region];
-    last = std::max(last, closed);
-  }
-  std::erase_if(lost_regions_, [&](const auto& region) { return region.second.ms() < horizon; });
-  while (lost_regions_.size() > limits::lost_regions_max) {
-    lost_regions_.erase(
-        std::ranges::min_element(lost_regions_, {}, &std::map<std::string, Hlc>::value_type::second));
+    lost.push_back(std::move(gone));
   }
   bound_members(now);
+  return lost;
 }
 
 void Roster::bound_members(Now now) {

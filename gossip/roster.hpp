@@ -55,10 +55,8 @@ class Roster {
   void send_members(Now now, Link& link);
   /// Tells the neighbours of members of whom another region told.
   void spread_news();
-  /// Drops members of which nothing was heard until their registers ended.
-  void forget_members(Now now);
-  /// Regions all of whose members were forgotten, and how far the last had closed.
-  [[nodiscard]] const std::map<std::string, Hlc>& lost_regions() const { return lost_regions_; }
+  /// Drops the members whose registers have expired. Returns those that had not left.
+  [[nodiscard]] std::vector<Member> forget_members(Now now);
 
  private:
   [[nodiscard]] bool is_taken_here(Now now, const Member& member);
@@ -85,7 +83,6 @@ class Roster {
   unsigned reclaims_ = 0;      // since the register was rewritten in its time
   std::set<Origin> news_;      // members that changed since the last round
   SteadyMs next_long_list_{};  // when a large cluster's members may be told once more
-  std::map<std::string, Hlc> lost_regions_;
 };
 
 }  // namespace geolru::gossip

@@ -68,6 +68,12 @@ void Sender::on_refused(Now now, Link& link, const Refused& refused) {
   link.resume_at = now.steady + timing::refusal_wait * (1 << doublings);
 }
 
+void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
+  link.receipt_watch.on_receipt(receipt.bytes);
+  link.catch_up_window.on_receipt(now.steady, receipt.bytes);
+  if (link.out == Link::Out::walking) pump(now, link);
+}
+
 void Sender::forget(Now now, Link& link) {
   abandon_walk(link);
   keep_tails(now, link);
@@ -76,6 +82,7 @@ void Sender::forget(Now now, Link& link) {
 void Sender::pump(Now now, Link& link) {
   if (!link.is_established()) return;
   if (!link.held.empty() || link.pending) release_held(now, link);
+  if (link.sends_early) pump_early(now, link);
   if (link.out == Link::Out::walking) pump_walk(now, link);
   if (link.out == Link::Out::live) pump_live(now, link);
 }
@@ -154,20 +161,30 @@ void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& reco
   // A mark says that all was sent up to there; and it says so once.
   if (!link.held.empty() || batch.mark == link.walk_mark) batch.mark.clear();
   if (!batch.mark.empty()) link.walk_mark = batch.mark;
-  const std::uint64_t values = values_in(records);
-  if (has_large(records)) link.gives_pieces_until = now.steady + timing::piece_ask_wait;
-  stats_.records_out += records.size();
-  stats_.values_out += values;
   if (link.out == Link::Out::walking && link.walk_by_anti_entropy)
-    stats_.values_out_by_anti_entropy += values;
+    stats_.values_out_by_anti_entropy += values_in(records);
   Message message{Records{.stream = link.out_stream,
                           .resync = batch.resync,
                           .late = batch.late,
+                          .wants_receipt = batch.is_paced,
                           .records = std::move(records),
                           .mark = std::move(batch.mark)}};
-  outbox_.send(link, message);
+  const Frame frame = outbox_.encode_once(message);
   records = std::move(std::get<Records>(message).records);
+  if (batch.is_paced)
+    link.catch_up_window.on_sent(now.steady, link.bytes_out, link.bytes_out + frame->size());
+  send_frame(now, link, frame, records);
   records.clear();
+}
+
+/// Sends the encoded form of `records`.
+void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records) {
+  stats_.records_out += records.size();
+  stats_.values_out += values_in(records);
+  if (has_large(records)) link.gives_pieces_until = now.steady + timing::piece_ask_wait;
+  outbox_.send(link, frame);
+  if (link.role == Role::ingress && link.speaks_receipts())
+    link.receipt_watch.on_records_sent(now.steady, link.bytes_out);
 }
 
 bool Sender::begin_pass(Link& link) {
@@ -262,10 +279,7 @@ void Sender::send_step(Now now, Link& link, Step& step) {
     if (!own.empty()) return send_records(now, link, own, {});
   }
   std::vector<crdt::Outgoing>& records = is_whole ? step.records : step.for_full;
-  stats_.records_out += records.size();
-  stats_.values_out += values_in(records);
-  if (has_large(records)) link.gives_pieces_until = now.steady + timing::piece_ask_wait;
-  outbox_.send(link, frame_of(is_whole ? step.frame : step.frame_for_full, records));
+  send_frame(now, link, frame_of(is_whole ? step.frame : step.frame_for_full, records), records);
 }
 
 void Sender::pump_live(Now now, Link& link) {

@@ -39,6 +39,10 @@ class Sender {
   void hasten() { pump_due_ = true; }
   /// Changes that the last pump_all() found.
   [[nodiscard]] std::uint64_t changes_found() const { return changes_found_; }
+  /// Called when the handshake is complete and the link's role is set.
+  void on_established(Now now, Link& link);
+  /// Called when the peer reports how much it has read.
+  void on_receipt(Now now, Link& link, const Receipt& receipt);
   /// The peer is to ask anew.
   void stop_stream(Now now, Link& link);
   void send_stopped(Now now, Link& link);
@@ -61,12 +65,16 @@ class Sender {
   void consider_offer(Now now, Link& link);
   /// The peer has taken all of the last offer.
   void note_offered(Now now, Link& link);
-  void recall_tails(Link& link);
 
   // -- Closes ----------------------------------------------------------------------------------------
 
   /// Closes up to now, on all links. `answer`: peers are to acknowledge at once.
   void begin_round(Now now, bool answer);
+  /// Makes the next round send this link a watermark, even if nothing has changed.
+  static void request_watermark(Link& link) {
+    link.closed_at = SteadyMs{};
+    link.closed_changes = 0;
+  }
   /// Every round closes, as this node leaves.
   void leave() { is_leaving_ = true; }
   void send_close(Now now, Link& link, Close close);
@@ -80,6 +88,7 @@ class Sender {
   struct Batch {
     bool resync = false;
     bool late = false;
+    bool is_paced = false;  // Counts against the link's CatchUpWindow.
     Mark mark;
   };
   struct Round {
@@ -104,9 +113,14 @@ class Sender {
   void send_step(Now now, Link& link, Step& step);
   [[nodiscard]] const Frame& frame_of(Frame& frame, std::vector<crdt::Outgoing>& records);
   void send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Batch batch);
+  void send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records);
   [[nodiscard]] std::optional<Hlc> admitted_by(Now now, const Link& link) const;
   void hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records);
   void release_held(Now now, Link& link);
+
+  void skip_changes(Link& link) const;
+  void review_early(Now now, Link& link);
+  void pump_early(Now now, Link& link);
 
   void abandon_walk(Link& link);
   void pump_walk(Now now, Link& link);
@@ -114,6 +128,7 @@ class Sender {
   void note_tails(Now now, Link& link);
   void leave_out_tails(const Link& link, Stamps& held_there);
   void keep_tails(Now now, Link& link);
+  void recall_tails(Link& link);
   static void note_offer(Now now, Link& link);
   void leave_out_offered(const Link& link, Stamps& held_there);
   [[nodiscard]] Taken& taken_by(Now now, Origin peer);

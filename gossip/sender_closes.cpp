@@ -18,12 +18,13 @@ void Sender::begin_round(Now now, bool answer) {
   replica_.close_own_at(now, round_.at);
   crdt::raise_stamp(round_.closes, store_.self(), round_.at);
   for (Link& link : links_) {
+    review_early(now, link);
     if (link.out != Link::Out::live || link.pending) acknowledge(now, link);
     if (link.out != Link::Out::live) continue;
     const bool has_news = round_.changes != link.closed_changes;
     const Ms idle_max = link.is_near ? timing::near_close_idle : timing::remote_close_idle;
     const bool is_time = now.steady - link.closed_at >= idle_max;
-    link.answer_due = link.answer_due || answer;
+    link.answer_due = link.answer_due || answer || is_leaving_;
     if (answer || has_news || is_time || is_leaving_) {
       link.round_due = pump_due_ = true;
       link.closed_changes = round_.changes;

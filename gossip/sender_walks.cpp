@@ -74,17 +74,20 @@ void Sender::pump_walk(Now now, Link& link) {
   // All walks share the slots of one turn, and the oldest link comes first. If all went on evenly, each could last longer
   // than the change rings.
   while (!done && walk_looks_ < limits::slots_per_turn_max && outbox_.has_room(link, Say::data) &&
-         link.held.has_room()) {
+         link.held.has_room() && link.catch_up_window.is_open()) {
     // A stub dropped before its origin closed over it: this node may lack older writes of that origin, and the
     // peer is going to count them as closed with the floor. A value that they may have overwritten proves nothing.
     const Hlc doubtful = resyncing ? replica_.behind(replica_.floors()) : Hlc{};
-    done = store_.walk(link.walk, limits::records_frame_bytes_target, now.wall, records, doubtful);
+    const std::size_t bytes =
+        link.speaks_receipts() ? link.catch_up_window.frame_bytes() : limits::records_frame_bytes_target;
+    done = store_.walk(link.walk, bytes, now.wall, records, doubtful);
     walk_looks_ += link.walk.looks;
     if (records.empty()) continue;
     // The end follows the last records at once: a mark would spare one message where the link is lost between the two.
-    send_records(
-        now, link, records,
-        {.resync = resyncing, .mark = done ? Mark{} : make_mark(store_.self(), store_.visited(link.walk))});
+    send_records(now, link, records,
+                 {.resync = resyncing,
+                  .is_paced = !done && link.speaks_receipts(),
+                  .mark = done ? Mark{} : make_mark(store_.self(), store_.visited(link.walk))});
   }
   if (done) return finish_walk(now, link);
   // There may be millions of slots, and none that the peer lacks.
@@ -94,6 +97,7 @@ void Sender::pump_walk(Now now, Link& link) {
 void Sender::finish_walk(Now now, Link& link) {
   const Stamps missed = store_.end_walk(std::move(link.walk), link.cursor);
   link.out = link.role == Role::none ? Link::Out::idle : Link::Out::live;
+  link.sends_early = false;
   const bool resyncing = !link.walk_resync_up_to.is_zero();
   // A stub dropped before the walk came to it: the peer must not be told that it holds what it stood for, unless it
   // drops in turn what that may have overwritten.
@@ -108,7 +112,7 @@ void Sender::finish_walk(Now now, Link& link) {
   }
   link.walk_closes = Stamps{};  // its memory, too
   Close end{.complete = true, .resync = resyncing, .floors = missed};
-  end.answer = link.walk_by_anti_entropy;
+  end.answer = link.walk_by_anti_entropy || is_leaving_;
   close_in_turn(now, link, std::move(end));
 }
 

@@ -9,11 +9,13 @@
 namespace geolru::gossip {
 
 enum class Timer : std::uint8_t {
-  round,   ///< Closes and time-outs.
-  gossip,  ///< Anti-entropy.
-  pump,    ///< A record that is held back becomes admissible at a peer, or a walk goes on.
-  resync,  ///< The end of a resync has more to drop.
-  audits,  ///< An audit has more to look at.
+  round,      ///< Closes and time-outs.
+  gossip,     ///< Anti-entropy.
+  pump,       ///< A record that is held back becomes admissible at a peer, or a walk goes on.
+  resync,     ///< The end of a resync has more to drop.
+  audits,     ///< An audit has more to look at.
+  hedge,      ///< The receipt of an ingress becomes overdue.
+  departure,  ///< A node that leaves gives up delivering its last writes.
   fetches,
   claims,
   rights,

@@ -23,6 +23,8 @@ inline constexpr Ms round_trip_max{60'000};    // longer ones count as this
 inline constexpr Ms suspect_after{3'000};
 inline constexpr Ms unreachable_after{10'000};
 inline constexpr Ms acknowledged_within{3'000};
+/// Wait for the receipt of an ingress, on top of the round trip: one round, and a margin for scheduling.
+inline constexpr Ms receipt_wait = round_interval + Ms{100};
 inline constexpr Ms closes_told{1'000};   // between two tellings of closes to the store
 inline constexpr Ms rows_linger{10'000};  // rows outlive the writes they are about, whatever the clocks
 
@@ -31,7 +33,6 @@ inline constexpr Ms behind_before_resync{5'000};
 inline constexpr Ms catch_up_stall{1'000};  // without a record: then the next peer is asked, too
 inline constexpr Ms lag_worth_offering{3'000};
 inline constexpr Ms report_wait{1'000};
-inline constexpr Ms first_ask_wait{500};
 inline constexpr Ms stopped_wait{200};  // before a peer is asked again whose catch-up ended as it began
 inline constexpr Ms stops_apart{50};    // the same wait follows a stream that stops so soon after the last
 inline constexpr Ms refusal_wait{100};  // before a refused stream is offered again; each time twice as long

@@ -22,7 +22,22 @@ void Topology::rank(Now now) {
   const bool stands_still = std::exchange(members_hash_, membership_.hash()) == membership_.hash();
   if (!stands_still && membership_.size() > members_short && now.steady < next_ranking_) return;
   next_ranking_ = now.steady + timing::ranking_wait;
-  ingresses_.rank(membership_, store_.self(), is_dialable() ? options_.region : std::string{});
+  rank_members();
+}
+
+bool Topology::rank_small_cluster() { return membership_.size() <= members_short && rank_members(); }
+
+bool Topology::rank_members() {
+  return ingresses_.rank(membership_, store_.self(), is_dialable() ? options_.region : std::string{});
+}
+
+SteadyMs Topology::next_overdue(Now now) const {
+  SteadyMs next = SteadyMs::max();
+  for (const auto& [origin, link] : links_.established()) {
+    const SteadyMs overdue = link->receipt_watch.overdue_at(link->heard_at, link->round_trip);
+    if (overdue > now.steady) next = std::min(next, overdue);
+  }
+  return next;
 }
 
 void Topology::choose(Now now) {
@@ -46,6 +61,7 @@ Standing Topology::standing(Now now, Origin member) const {
     return is_gone ? Standing::gone : Standing::absent;
   }
   if (link->peer_silent) return Standing::gone;
+  if (now.steady >= link->receipt_watch.overdue_at(link->heard_at, link->round_trip)) return Standing::linked;
   // A long catch-up acknowledges nothing for a while, but is taken.
   const bool is_walking =
       link->out == Link::Out::walking && now.steady - link->taken_at < timing::acknowledged_within;

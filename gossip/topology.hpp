@@ -22,6 +22,10 @@ class Topology {
   /// Ranks the members that can be dialled. While many come in, as at the start of a large cluster, whom each node chooses
   /// among them changes with every list, and links would be made for nothing: then it waits.
   void rank(Now now);
+  /// Ranks the members at once if the cluster is small. Returns true if the ranking may have changed.
+  bool rank_small_cluster();
+  /// Returns the next time at which an ingress counts as stuck unless it is heard from.
+  [[nodiscard]] SteadyMs next_overdue(Now now) const;
   /// Chooses ingresses by how they stand now.
   void choose(Now now);
   /// A connection with this member failed or was lost.
@@ -38,6 +42,7 @@ class Topology {
   [[nodiscard]] bool is_cut(const std::string& region) const { return cut_regions_.contains(region); }
 
  private:
+  bool rank_members();
   [[nodiscard]] bool is_dialable() const { return !options_.advertise.empty(); }
 
   const EngineOptions& options_;

@@ -14,28 +14,13 @@ Liveness liveness(bool left, Ms silent) {
 
 }  // namespace
 
-/// Now minus its closed stamp here; nothing for one that was never heard of.
-std::optional<Ms> Engine::State::lag_of(Now now, Origin origin) const {
-  const Hlc closed = knowledge.closed(origin);
-  if (closed.is_zero()) return std::nullopt;
-  return std::max(store.clock().now(now.wall) - closed.ms(), Ms{0});
-}
-
-/// How long nothing came of it: neither bytes on a link nor, by others, news of its writes.
-Ms Engine::State::quiet_for(Now now, Origin origin) const {
-  if (origin == self()) return Ms{0};
-  const Ms unheard = knowledge.silent_for(origin, now.steady);
-  const Link* link = links.with(origin);
-  return link == nullptr ? unheard : std::min(unheard, now.steady - link->heard_at);
-}
-
 MemberView Engine::State::view_of(Now now, const Member& member) const {
   const Origin origin = member.origin;
   MemberView view{.origin = origin, .name = member.name, .region = member.region, .address = member.address};
   view.self = origin == self();
-  view.liveness = liveness(member.left, quiet_for(now, origin));
+  view.liveness = liveness(member.left, freshness.quiet_for(now, origin));
   view.since = member.began;
-  if (!view.self) view.lag = lag_of(now, origin).value_or(Ms{0});
+  view.lag = view.self ? Ms{0} : freshness.lag_of(now, origin);
   if (const Link* link = links.with(origin)) {
     view.linked = true;
     view.round_trip = link->round_trip;
@@ -72,28 +57,19 @@ std::vector<MemberView> Engine::members(Now now) const {
   return views;
 }
 
-std::map<std::string, Ms> Engine::staleness(Now now) const {
-  struct Region {
-    std::optional<Ms> worst_alive;
-    std::optional<Ms> best;
-  };
-  std::map<std::string, Region> regions;
+std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
+  return state_->freshness.staleness(now);
+}
+
+Health Engine::health(Now now) const { return state_->health.report(now); }
+
+bool Engine::is_ready(Now now) const { return state_->health.is_ready(now); }
+
+bool Engine::has_applied(Now now, const Stamp& write) const {
   const State& s = *state_;
-  for (const auto& [origin, member] : s.membership.all()) {
-    if (member.region == s.options.region || member.left) continue;
-    const std::optional<Ms> lag = s.lag_of(now, origin);
-    if (!lag) continue;
-    Region& region = regions[member.region];
-    region.best = std::min(region.best.value_or(Ms::max()), *lag);
-    if (liveness(false, s.knowledge.silent_for(origin, now.steady)) == Liveness::unreachable) continue;
-    region.worst_alive = std::max(region.worst_alive.value_or(Ms{0}), *lag);
-  }
-  std::map<std::string, Ms> staleness;
-  for (const auto& [name, closed] : s.roster.lost_regions())
-    staleness[name] = std::max(s.store.clock().now(now.wall) - closed.ms(), Ms{0});
-  for (const auto& [name, region] : regions)
-    staleness[name] = region.worst_alive ? *region.worst_alive : *region.best;
-  return staleness;
+  // Watermarks are dropped once all that they cover has expired.
+  const bool has_expired = write.hlc.ms() + s.store.options().retention() < s.store.clock().now(now.wall);
+  return has_expired || write.origin == s.self() || write.hlc <= s.knowledge.closed(write.origin);
 }
 
 Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {

@@ -38,6 +38,7 @@ void Engine::State::pay_owed(Now now, Link& link) {
   if (owed.asked) asker.ask_again(now, link);
   if (owed.report) digests.send_note(link, Ask::report);
   if (owed.digest) digests.send(now, link, Ask::nothing);
+  if (owed.receipt) send_receipt(link);
   if (owed.close) answer_close(now, link);
   for (const crdt::KeyHash hash : owed.ended_loads) rights.tell_owed_end(now, hash, link);
   if (owed.members) roster.send_members(now, link);

@@ -105,17 +105,6 @@ WriteToken Cache::clear() {
   return impl().wrote(written);
 }
 
-bool Cache::wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout) {
-  Impl& cache = impl();
-  if ((wanted.regions == 0 && wanted.neighbours == 0) || token == WriteToken{}) return true;
-  if (!cache.replicated) return false;
-  return cache.wait({.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}}, wanted, timeout);
-}
-
-bool Cache::wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout) {
-  return wait(token, WaitFor{.regions = regions}, timeout);
-}
-
 // -- Inspector ---------------------------------------------------------------------------------------
 
 crdt::Store& Inspector::store(Cache& cache) { return cache.impl_->store; }

@@ -1,4 +1,4 @@
-// lib/cache_impl.cpp – see cache_impl.hpp: construction, waiting and closing.
+// lib/cache_impl.cpp – see cache_impl.hpp: construction and closing.
 #include "lib/cache_impl.hpp"
 
 #include <algorithm>
@@ -9,8 +9,6 @@
 namespace geolru {
 namespace {
 
-/// How often a waiting caller asks the peers again, should a message have been lost with its link.
-constexpr std::chrono::milliseconds expedite_interval{100};
 constexpr crdt::Ms flush_for{1'000};
 
 /// Without a loop, writers sweep expired entries: each `writes_per_sweep` writes some slots.
@@ -50,49 +48,6 @@ crdt::Ms Cache::Impl::checked_ttl(crdt::Ms ttl) const {
 void Cache::Impl::keep_up() {
   if (writes_after_close.fetch_add(1, std::memory_order_relaxed) % writes_per_sweep == 0)
     store.sweep(slots_per_sweep, clock.now());
-}
-
-// -- Waiting and closing -----------------------------------------------------------------------------
-
-void Cache::Impl::note_progress() {
-  {
-    const crdt::Lock lock{progress_mutex};
-    ++progress;
-  }
-  progressed.notify_all();
-}
-
-bool Cache::Impl::acknowledged(const crdt::Stamp& stamp, const WaitFor& wanted) {
-  bool enough = false;
-  loop.ask([&](gossip::Engine& engine, gossip::Now) {
-    const auto [regions, neighbours] = engine.acknowledged(stamp);
-    enough = regions >= wanted.regions && neighbours >= wanted.neighbours;
-  });
-  return enough;
-}
-
-bool Cache::Impl::wait(const crdt::Stamp& stamp, const WaitFor& wanted, crdt::Ms timeout) {
-  using Steady = std::chrono::steady_clock;
-  const Steady::time_point deadline = Steady::now() + std::clamp(timeout, crdt::Ms::zero(), wait_max);
-  Steady::time_point next_expedite = Steady::now();
-  while (!closed.load(std::memory_order_acquire)) {
-    std::uint64_t seen = 0;
-    {
-      const crdt::Lock lock{progress_mutex};
-      seen = progress;
-    }
-    const Steady::time_point now = Steady::now();
-    if (acknowledged(stamp, wanted)) return true;
-    if (now >= deadline) return false;
-    if (now >= next_expedite) {
-      loop.expedite();
-      next_expedite = now + expedite_interval;
-    }
-    crdt::WaitableLock lock{progress_mutex};
-    lock.wait_until(progressed, std::min(deadline, next_expedite),
-                    [&]() REQUIRES(progress_mutex) { return progress != seen; });
-  }
-  return false;
 }
 
 void Cache::Impl::close() {

@@ -101,8 +101,10 @@ struct Cache::Impl {
     return token;
   }
 
-  [[nodiscard]] bool wait(const crdt::Stamp& stamp, const WaitFor& wanted, crdt::Ms timeout);
-  [[nodiscard]] bool acknowledged(const crdt::Stamp& stamp, const WaitFor& wanted);
+  /// Waits until `holds` returns true. Calls `hurry` at once and then at intervals, since a message may be lost with its
+  /// link. Returns false after `timeout`, or when the cache is closed.
+  [[nodiscard]] bool wait_for_engine(const std::function<bool(gossip::Engine&, gossip::Now)>& holds,
+                                     const std::function<void()>& hurry, crdt::Ms timeout);
   void note_progress();
   void close();
 

@@ -14,6 +14,7 @@ lib_sources = files(
   'setup.cpp',
   'stats.cpp',
   'value.cpp',
+  'waiting.cpp',
   'why.cpp',
   'write_throttle.cpp',
   'write_token.cpp',

@@ -38,13 +38,14 @@ Member to_member(gossip::MemberView&& view) {
           .suspect = view.liveness == gossip::Liveness::suspect,
           .linked = view.linked,
           .round_trip = view.round_trip,
-          .lag = view.lag,
+          .lag = view.lag.value_or(crdt::Ms{0}),
           .congestion = std::move(view.congestion),
           .clock_offset = view.clock_offset,
           .held_back = view.held_back,
           .origin = to_hexadecimal(view.origin),
           .since = std::chrono::system_clock::time_point{view.since.time_since_epoch()},
-          .state = to_state(view.liveness)};
+          .state = to_state(view.liveness),
+          .lag_known = view.lag.has_value()};
 }
 
 void add(Stats& stats, const crdt::StoreStats& store, crdt::WallMs now) {
@@ -68,19 +69,20 @@ std::string to_hexadecimal(crdt::Origin origin) {
 }
 
 std::vector<Staleness> Cache::staleness() const {
-  std::map<std::string, crdt::Ms> ages;
+  std::map<std::string, gossip::RegionStaleness> ages;
   if (!impl().closed.load(std::memory_order_acquire)) {
     impl().loop.ask([&](gossip::Engine& engine, gossip::Now now) { ages = engine.staleness(now); });
   }
   std::vector<Staleness> regions;
   regions.reserve(ages.size());
-  for (auto& [region, age] : ages) regions.push_back({.region = region, .age = age});
+  for (auto& [region, behind] : ages)
+    regions.push_back({.region = region, .age = behind.age, .age_of_all = behind.age_of_all});
   return regions;
 }
 
 std::vector<Member> Cache::members() const {
   if (impl().closed.load(std::memory_order_acquire)) {
-    return {{.name = impl().name, .region = impl().region, .self = true}};
+    return {{.name = impl().name, .region = impl().region, .self = true, .lag_known = true}};
   }
   std::vector<gossip::MemberView> views;
   impl().loop.ask([&](gossip::Engine& engine, gossip::Now now) { views = engine.members(now); });
@@ -88,6 +90,23 @@ std::vector<Member> Cache::members() const {
   members.reserve(views.size());
   for (gossip::MemberView& view : views) members.push_back(to_member(std::move(view)));
   return members;
+}
+
+Health Cache::health() const {
+  Health health{.ready = true, .caught_up = true};
+  if (!impl().replicated || impl().closed.load(std::memory_order_acquire)) return health;
+  impl().loop.ask([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
+  // The engine sees a failed TLS handshake only as a connection that has ended.
+  const TlsCounters tls = impl().loop.tls_stats();
+  const auto isolated = std::ranges::find(health.problems, "seed_unreachable", &Problem::code);
+  if (isolated != health.problems.end() &&
+      tls.tls_wrong_secret + tls.tls_wrong_certificate + tls.tls_refused_by_peers != 0) {
+    health.problems.insert(
+        isolated, {.code = "refused",
+                   .text = "TLS handshakes have been refused; check that all nodes have the same cluster "
+                           "name, and the same secret or certificates of one CA"});
+  }
+  return health;
 }
 
 Stats Cache::stats() const {

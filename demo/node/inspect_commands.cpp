@@ -64,6 +64,7 @@ Json members(Node& node, const Arguments&) {
                     {"round_trip_ms", member.round_trip.count()},
                     {"congestion", member.congestion},
                     {"lag_ms", member.lag.count()},
+                    {"lag_known", member.lag_known},
                     {"clock_offset_ms", member.clock_offset.count()},
                     {"held_back", member.held_back},
                     {"origin", member.origin},
@@ -74,9 +75,20 @@ Json members(Node& node, const Arguments&) {
 }
 
 Json staleness(Node& node, const Arguments&) {
-  Json regions = Json::object();
-  for (const Staleness& region : node.cache.staleness()) regions[region.region] = region.age.count();
-  return {{"staleness_ms", regions}};
+  Json ages = Json::object(), ages_of_all = Json::object();
+  for (const Staleness& region : node.cache.staleness()) {
+    ages[region.region] = region.age.count();
+    ages_of_all[region.region] = region.age_of_all.count();
+  }
+  return {{"staleness_ms", ages}, {"staleness_of_all_ms", ages_of_all}};
+}
+
+Json health(Node& node, const Arguments&) {
+  const Health state = node.cache.health();
+  Json problems = Json::array();
+  for (const Problem& problem : state.problems)
+    problems.push_back({{"code", problem.code}, {"text", problem.text}});
+  return {{"ready", state.ready}, {"caught_up", state.caught_up}, {"problems", problems}};
 }
 
 const char* to_text(Why::Came came) {
@@ -260,6 +272,7 @@ Json memory(Node&, const Arguments&) {
 constexpr std::array inspect_table{
     Command{"members", "members", 0, 0, members},
     Command{"staleness", "staleness", 0, 0, staleness},
+    Command{"health", "health: whether the node is ready and caught up, and its problems", 0, 0, health},
     Command{"stats", "stats", 0, 0, stats},
     Command{"why", "why KEY: which write won here and how it came, or why there is nothing", 1, 1, why},
     Command{"view",

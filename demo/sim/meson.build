@@ -13,6 +13,7 @@ sim_sources = files(
   'decompress.cpp',
   'faults.cpp',
   'history.cpp',
+  'late_joiner.cpp',
   'load_checker.cpp',
   'meter.cpp',
   'mute_checker.cpp',

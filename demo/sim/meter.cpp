@@ -65,9 +65,9 @@ void Meter::sample() {
     RegionReport& region = by_region_[world_.region(node)];
     for (const auto& [other, behind] : world_.engine(node).staleness(world_.now_at(node))) {
       Us& worst = bad_ ? region.staleness_faults : region.staleness_healthy;
-      worst = std::max(worst, Us{behind});
+      worst = std::max(worst, Us{behind.age});
       region.staleness_by_second.resize(static_cast<std::size_t>(world_.now() / 1s) + 1);
-      region.staleness_by_second.back() = std::max(region.staleness_by_second.back(), Us{behind});
+      region.staleness_by_second.back() = std::max(region.staleness_by_second.back(), Us{behind.age});
     }
     store_bytes_max_ = std::max(store_bytes_max_, world_.store(node).stats().bytes);
   }

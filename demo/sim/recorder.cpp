@@ -90,10 +90,11 @@ Ms Recorder::staleness(NodeId node) const {
   Ms worst{0};
   if (!world_->up(node)) return worst;
   const gossip::Now now = world_->now_at(node);
-  for (const auto& [region, behind] : world_->engine(node).staleness(now)) worst = std::max(worst, behind);
+  for (const auto& [region, behind] : world_->engine(node).staleness(now))
+    worst = std::max(worst, behind.age);
   if (world_->regions().size() > 1) return worst;
   for (const gossip::MemberView& member : world_->engine(node).members(now)) {
-    if (member.liveness != gossip::Liveness::unreachable) worst = std::max(worst, member.lag);
+    if (member.liveness != gossip::Liveness::unreachable) worst = std::max(worst, member.lag.value_or(Ms{0}));
   }
   return worst;
 }

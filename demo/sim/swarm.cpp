@@ -14,6 +14,7 @@
 
 #include "crdt/units.hpp"
 #include "demo/sim/cluster.hpp"
+#include "demo/sim/late_joiner.hpp"
 
 namespace geolru::sim {
 
@@ -247,11 +248,13 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     cluster.resyncs_beside_erasures();
     cluster.writes_with_clocks_apart();
     cluster.loads_between_clocks();
+    if (faults.seed % 8 == 7 && faults.nodes > 1)
+      outcome.transcript = check_late_joiner(faults, options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
-  outcome.transcript = cluster.transcript_hash();
+  outcome.transcript ^= cluster.transcript_hash();
   outcome.tally = tally_of(cluster);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;

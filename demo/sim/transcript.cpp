@@ -153,6 +153,7 @@ std::string Transcript::describe(const gossip::Close& c) const {
 
 std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedRecords>(&received)) {
+    if (m->early) return "early changes:" + describe(m->records);
     return "records, stream " + std::to_string(m->stream) + (m->resync ? ", resync:" : ":") +
            describe(m->records);
   }
@@ -188,6 +189,10 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::Hello>(&received)) return "hello from " + origin(m->origin);
   if (const auto* m = std::get_if<gossip::Goodbye>(&received)) return "goodbye: " + m->reason;
   if (const auto* m = std::get_if<gossip::Refused>(&received)) return "refused " + short_stamp(m->stamp.hlc);
+  if (const auto* m = std::get_if<gossip::Receipt>(&received))
+    return "receipt for " + std::to_string(m->bytes) + " bytes";
+  if (const auto* m = std::get_if<gossip::WatermarkRequest>(&received))
+    return "asks for a watermark of " + origin(m->write.origin) + " at " + short_stamp(m->write.hlc);
   if (const auto* m = std::get_if<gossip::Members>(&received)) {
     std::string text = "members";
     for (const auto& member : m->members)

@@ -109,7 +109,7 @@ void Driver::leave(Ms flush_for) {
     const auto now = clocks();
     leave_by_ = now.steady + flush_for;
     try {
-      engine_->leave(now);
+      engine_->leave(now, flush_for);
     } catch (const std::bad_alloc&) {  // Peers see a crash.
       leave_by_ = now.steady;
       failed_ = true;

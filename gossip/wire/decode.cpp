@@ -303,6 +303,8 @@ ReceivedRecords decode_one(schema::Records::Reader from, const DecodeRules& rule
   ReceivedRecords to{.stream = from.getStream(),
                      .resync = from.getResync(),
                      .late = from.getLate(),
+                     .early = from.getEarly(),
+                     .wants_receipt = from.getWantsReceipt(),
                      .records = Incomings(stamps.size())};
   read_origins(from, to.records);
   read_times(from, stamps, rules, to.records);
@@ -454,6 +456,12 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return decode_one(reading.look(root.getAudit()), reading);
     case schema::Message::VERSIONS:
       return decode_one(reading.look(root.getVersions()), reading);
+    case schema::Message::RECEIPT:
+      return Receipt{reading.look(root.getReceipt()).getBytes()};
+    case schema::Message::WATERMARK_REQUEST: {
+      const auto write = reading.look(root.getWatermarkRequest());
+      return WatermarkRequest{{Hlc{write.getHlc()}, origin(write.getOrigin())}};
+    }
     case schema::Message::PIECE_ASK:
       return decode_one(reading.look(root.getPieceAsk()));
     case schema::Message::PIECE:

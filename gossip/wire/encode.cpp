@@ -270,6 +270,19 @@ Frame encode_one(const Refused& refused) {
   });
 }
 
+Frame encode_one(const Receipt& receipt) {
+  return build_packed(capnp::sizeInWords<schema::Receipt>(),
+                      [&](schema::Message::Builder root) { root.initReceipt().setBytes(receipt.bytes); });
+}
+
+Frame encode_one(const WatermarkRequest& request) {
+  return build_packed(capnp::sizeInWords<schema::OriginStamp>(), [&](schema::Message::Builder root) {
+    auto to = root.initWatermarkRequest();
+    to.setOrigin(to_wire(request.write.origin));
+    to.setHlc(request.write.hlc.raw);
+  });
+}
+
 Frame encode_one(const Records& records) {
   const RecordSizes sizes{records.records};
   return build(sizes.message_words() + words(records.mark.size()), [&](schema::Message::Builder root) {
@@ -277,6 +290,8 @@ Frame encode_one(const Records& records) {
     to.setStream(records.stream);
     to.setResync(records.resync);
     to.setLate(records.late);
+    to.setEarly(records.early);
+    to.setWantsReceipt(records.wants_receipt);
     if (!records.mark.empty()) to.setMark(data(records.mark));
     fill(records.records, sizes, to);
   });

@@ -25,6 +25,8 @@ struct Message {
     pieceAsk @11 :PieceAsk;
     piece @12 :Piece;
     claim @13 :Claim;
+    receipt @14 :Receipt;                    # Since protocol 6.
+    watermarkRequest @15 :OriginStamp;       # Since protocol 6: send a watermark that covers this write.
   }
 }
 
@@ -166,6 +168,12 @@ struct Records {
   late @15 :Bool;
   # They were held back until the receiver's clock would admit them. Meanwhile the sender may have told of later writes
   # that it knows: for these records that does not count.
+
+  early @16 :Bool;
+  # Since protocol 6. Live changes that overtake a catch-up. They belong to no stream, so no watermark depends on them.
+
+  wantsReceipt @17 :Bool;
+  # Since protocol 6. The receiver answers with a Receipt at once, which paces the catch-up.
 }
 
 struct Close {
@@ -188,6 +196,10 @@ struct Refused {
   stream @0 :UInt32;
   stamp @1 :OriginStamp;
   waitMs @2 :UInt32;    # From when this is sent, until the stamp is admissible at the sender.
+}
+
+struct Receipt {
+  bytes @0 :UInt64;     # Total size of the frames that the sender has read on this link, headers included.
 }
 
 struct Fetch {

@@ -33,6 +33,8 @@ inline constexpr std::uint32_t protocol_version_lowest = 4;
 inline constexpr std::uint32_t protocol_version_of_keepers = 5;
 /// The first version whose claims carry tickets and the results of loads.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
+/// First version with early changes, receipts and watermark requests.
+inline constexpr std::uint32_t protocol_version_of_receipts = 6;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of both sides. What must be equal in a cluster, and who is speaking.
@@ -127,7 +129,9 @@ struct Records {
   /// many links.
   std::uint32_t stream = 0;
   bool resync = false;
-  bool late = false;  ///< They were held back: the sender has told since that it knows of later writes.
+  bool late = false;   ///< They were held back: the sender has told since that it knows of later writes.
+  bool early = false;  ///< Live changes that overtake a catch-up. They belong to no stream.
+  bool wants_receipt = false;  ///< The receiver answers with a Receipt at once.
   std::vector<crdt::Outgoing> records;
   Mark mark;  ///< How far the walk has got with these and all before them; empty: no further than it had.
 };
@@ -137,6 +141,8 @@ struct ReceivedRecords {
   std::uint32_t stream = 0;
   bool resync = false;
   bool late = false;
+  bool early = false;
+  bool wants_receipt = false;
   std::vector<crdt::Incoming> records;
   Mark mark;
 };
@@ -162,6 +168,16 @@ struct Refused {
   std::uint32_t stream = 0;
   Stamp stamp;
   std::uint32_t wait_ms = 0;  ///< From when this is sent, until the stamp is admissible here.
+};
+
+/// Tells how much the sender has read on this link. Receipts pace a catch-up, and show that an ingress is alive.
+struct Receipt {
+  std::uint64_t bytes = 0;  ///< Total size of the frames read, headers included.
+};
+
+/// Asks for a watermark that covers `write`, without waiting for the next round. An ingress forwards it to the writer.
+struct WatermarkRequest {
+  Stamp write;
 };
 
 /// A version of a key that the sender knows of and holds no value of; the zero one where it knows of none.
@@ -326,9 +342,9 @@ struct ReceivedClaim {
 };
 
 using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Close, Refused, Fetch, Fetched, Audit,
-                             Versions, PieceAsk, Piece, Claim>;
+                             Versions, PieceAsk, Piece, Claim, Receipt, WatermarkRequest>;
 using Received =
     std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Close, Refused, Fetch, ReceivedFetched,
-                 Audit, ReceivedVersions, PieceAsk, ReceivedPiece, ReceivedClaim>;
+                 Audit, ReceivedVersions, PieceAsk, ReceivedPiece, ReceivedClaim, Receipt, WatermarkRequest>;
 
 }  // namespace geolru::gossip

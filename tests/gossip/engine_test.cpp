@@ -78,12 +78,12 @@ TEST_CASE("liveness: a silent origin is suspect, then unreachable; a link that s
   CHECK(seen() == Liveness::suspect);
   CHECK(wires.run_until([&] { return seen() == Liveness::unreachable; }, 8s));
   CHECK(wires.run_until([&] { return a.logged("silent for too long"); }, 2s));
-  CHECK(a.engine->staleness(wires.now(a)).at("far") > 9s);
+  CHECK(a.engine->staleness(wires.now(a)).at("far").age > 9s);
   wires.stall(a, b, false);
   wires.stall(b, a, false);
   wires.run(5s);
   CHECK(seen() == Liveness::alive);
-  CHECK(a.engine->staleness(wires.now(a)).at("far") < 1'500ms);
+  CHECK(a.engine->staleness(wires.now(a)).at("far").age < 1'500ms);
 }
 
 TEST_CASE("liveness: bytes of a frame that takes long show that a peer is alive, and silence that it is not",
@@ -224,9 +224,10 @@ TEST_CASE("leave: nobody is let in or dialled any more, and no timer spins", "[l
     engine.wake(now);
     engine.leave(now);
   });
+  wires.run(1s);  // Until then it tries to deliver its writes.
   CHECK(wires.stranger(b).hung_up);
   b.dialled.clear();
-  wires.run(9s);  // throws where a deadline stays in the past
+  wires.run(8s);  // throws where a deadline stays in the past
   CHECK(b.dialled.empty());
   CHECK_FALSE(b.engine->gone());
 }
@@ -252,7 +253,8 @@ TEST_CASE("cut: a region is neither dialled nor let in until healed", "[engine]"
   CHECK(std::ranges::count(late.dialled, a.address()) >= 1);
   CHECK_FALSE(link_between(a, late));
   wires.act(a, [](Engine& engine, Now now) { engine.cut(now, {}); });
-  CHECK(wires.run_until([&] { return streams_to(a, us); }, 10s));
+  CHECK(wires.run_until([&] { return streams_to(a, us) || streams_to(a, late); }, 10s));
+  wires.run(10ms);
   CHECK(wires.get(us, "k") == "v");
 }
 

@@ -27,7 +27,7 @@ TEST_CASE_METHOD(Dialogue, "danger: a catch-up of a peer behind the floors is ne
   node.store->adopt_floors({{third, now(-1s)}});
   say(Digest{.ask = Ask::catch_up, .mark = resumes ? make_mark(node.origin(), {.heads = {0}}) : Mark{}});
   REQUIRE(node.stats().catch_ups_resumed == (resumes ? 1 : 0));
-  CHECK(told<ReceivedRecords>().empty());
+  CHECK(std::ranges::all_of(told<ReceivedRecords>(), &ReceivedRecords::early));
   CHECK(std::ranges::none_of(told<Close>(), &Close::complete));
   CHECK(takes_ask(peer, Ask::stopped));
 }

@@ -256,12 +256,12 @@ TEST_CASE("membership: who died is forgotten within minutes, and its address and
   CHECK(view_of(wires, a, b.origin())->liveness == Liveness::unreachable);
   wires.run(400s);
   CHECK_FALSE(view_of(wires, a, b.origin()));
-  CHECK(a.engine->staleness(wires.now(a)).at("us") > 400s);
+  CHECK(a.engine->staleness(wires.now(a)).at("us").age > 400s);
   // b knows a as its seed; a knows b by what it remembers.
   wires.balancers[a.address()] = {&b};
   wires.heal();
   CHECK(wires.run_until([&] { return streams(a, b); }, 70s));
-  CHECK(a.engine->staleness(wires.now(a)).at("us") < 2s);
+  CHECK(a.engine->staleness(wires.now(a)).at("us").age < 2s);
 }
 
 TEST_CASE("membership: who is known by hearsay only is not alive", "[membership]") {

@@ -30,7 +30,7 @@ struct Left {
 
   Wires::Stranger& peer(Origin origin, Ms ahead = Ms{0}) {
     auto& peer = wires.stranger(node);
-    Hello hello = hello_of(wires, node, origin);
+    Hello hello = unpaced_hello_of(wires, node, origin);
     hello.wall += ahead;
     wires.say(peer, hello);
     return peer;

@@ -249,7 +249,7 @@ TEST_CASE("catch-up: its last records tell no mark, since its end is behind them
   auto& a = wires.add(sharded());
   wires.set(a, "k", "v");
   auto& stranger = wires.stranger(a);
-  wires.say(stranger, hello_of(wires, a));
+  wires.say(stranger, unpaced_hello_of(wires, a));
   const auto marks_after = [&](Digest ask) {
     stranger.heard.clear();
     wires.say(stranger, ask);
@@ -474,10 +474,11 @@ TEST_CASE("catch-up: one that goes on leaves out what the peer has closed meanwh
   Dialogue t{sharded()};
   const auto closed = t.wires.set(t.node, key_in(t.node, 30), "v");
   t.wires.set(t.node, key_in(t.node, 31), "v");
+  const auto early = t.node.stats().records_out;
   t.say(Digest{.closed = {{closed.origin, closed.hlc}},
                .ask = Ask::catch_up,
                .role = Role::member,
                .mark = mark_of(closed.origin, 2)});
   CHECK(t.node.stats().catch_ups_resumed == 1);
-  CHECK(t.node.stats().records_out == 1);
+  CHECK(t.node.stats().records_out - early == 1);
 }

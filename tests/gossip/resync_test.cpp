@@ -387,6 +387,7 @@ TEST_CASE("resync: while it goes on, what others send is doubted by the floors t
   wires.stall(a, b);
   wires.heal();
   cut_off(d);
+  wires.cut(a, c);  // Otherwise c may resync first, and drop the old value itself.
   REQUIRE(wires.run_until([&] { return link_between(b, c) && link_between(b, c)->live_in; }, 15s));
   wires.run(1s);
   CHECK(wires.get(b, "k") == "-");

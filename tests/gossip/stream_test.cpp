@@ -194,7 +194,7 @@ TEST_CASE("stream: acknowledgements come with the peer's closes, and at once whe
   auto& a = wires.add(in_region("eu"));
   auto& b = wires.add(joining({&a}, in_region("us")));
   auto& near = wires.add(joining({&a, &b}, in_region("eu")));
-  settle(wires, a, b);
+  settle_to(wires, a, b);
   settle(wires, a, near);
   const auto unhurried = wires.set(a, "k", "v");
   CHECK(a.engine->acknowledged(unhurried).regions == 0);
@@ -245,7 +245,7 @@ TEST_CASE("stream: nothing but closes, digests and audits moves when all agree",
   auto& b = wires.add(joining({&a}, in_region("us")));
   auto& c = wires.add(joining({&a, &b}, in_region("eu")));
   for (int i = 0; i < 100; ++i) wires.set(i % 2 == 0 ? a : b, "k" + std::to_string(i), "v");
-  settle(wires, a, b);
+  settle_to(wires, a, b);
   settle(wires, b, c);
   wires.run(5s);
   wires.arrivals.clear();

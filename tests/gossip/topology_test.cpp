@@ -237,7 +237,7 @@ TEST_CASE("relay: nodes that only dial hear each other in one hop, and each writ
     CHECK(closed_at(*node, hidden[0]->origin()) >= written.hlc);
     for (const MemberView& member : node->engine->members(wires.now(*node))) {
       CHECK(member.liveness == Liveness::alive);
-      CHECK(member.lag < 1'500ms);
+      CHECK(member.lag.value() < 1'500ms);
     }
   }
 }

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include <geolru/export.hpp>
+#include <geolru/health.hpp>
 #include <geolru/options.hpp>
 #include <geolru/stats.hpp>
 #include <geolru/value.hpp>
@@ -215,7 +216,20 @@ class GEOLRU_API Cache {
   /// The same for `regions` other regions.
   bool wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout);
 
+  /// Waits until this node has applied the write, wherever it was made, and all earlier writes of the same cache. Later
+  /// reads here return nothing older. In health that takes one round trip to the writer at most. Returns false after
+  /// `timeout` (zero or less: checks once), and at once where the write cannot arrive: in a local cache, and after `close`.
+  bool wait_applied(WriteToken token, std::chrono::milliseconds timeout);
+
   // -- The cluster -------------------------------------------------------------------------------------
+
+  /// Whether this node should get traffic, and the problems that need an operator. After `close` it is ready, like a local
+  /// cache.
+  [[nodiscard]] Health health() const;
+
+  /// Waits until `Health::ready`, so that the first reads do not load what the cluster already holds. Returns false after
+  /// `timeout` (zero or less: checks once).
+  bool wait_ready(std::chrono::milliseconds timeout);
 
   /// For each other region, ordered by name, how far behind it this node may be. An unreachable region stays listed, and
   /// its age grows, until all its members have left or all its writes have expired. A region is listed once this node has
@@ -232,8 +246,10 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
-  /// Leaves the cluster: sends pending writes, for at most a second, and ends the background work. The cache then goes on
-  /// as a local one with all its entries. Calls of `wait` that are under way return false. Waits up to another second until
+  /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most a second,
+  /// and connects to the cluster for that if necessary. Writes that no other node acknowledges in that time are logged, and
+  /// counted in `Stats::writes_unsent_at_close`. The cache then goes on as a local one with all its entries. Calls of `wait`
+  /// and `wait_applied` that are under way return false. Waits up to another second until
   /// `Options::log` has received the pending lines, unless it is called from there, and drops the rest. Idempotent.
   /// Never throws: without memory for its goodbye, the node leaves as if it had crashed.
   void close();

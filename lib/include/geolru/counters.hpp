@@ -94,6 +94,8 @@ struct ReplicationCounters {
   std::uint64_t clock_steps_followed = 0;
   /// Values that this node dropped because a peer had forgotten writes that may have replaced them. The log names the peer.
   std::uint64_t values_dropped_by_resync = 0;
+  /// Keys whose last write on this node, or loaded value, no other node had acknowledged when `close` gave up.
+  std::uint64_t writes_unsent_at_close = 0;
 };
 
 /// Counters of TLS, of nodes with `Options::secrets` or `Options::tls`.
@@ -179,6 +181,7 @@ inline constexpr CounterName counter_names[] = {
     {"clock_outlier_times", &Counters::clock_outlier_times},
     {"clock_steps_followed", &Counters::clock_steps_followed},
     {"values_dropped_by_resync", &Counters::values_dropped_by_resync},
+    {"writes_unsent_at_close", &Counters::writes_unsent_at_close},
     {"tls_handshakes", &Counters::tls_handshakes},
     {"tls_wrong_secret", &Counters::tls_wrong_secret},
     {"tls_wrong_certificate", &Counters::tls_wrong_certificate},

@@ -27,7 +27,7 @@ struct Member {
   bool suspect = false;                    ///< `state` is suspect.
   bool linked = false;                     ///< There is a connection to it.
   std::chrono::milliseconds round_trip{};  ///< Of a message and its answer; 0 while unknown.
-  /// Replication lag: every write that it made longer ago is known here. 0 for this node, and while unknown.
+  /// Replication lag: every write that it made longer ago is known here. 0 for this node, and unless `lag_known`.
   std::chrono::milliseconds lag{};
   /// TCP congestion control of the connection, as "bbr" or "cubic": BBR if the round trip is 5 ms or more and the system
   /// allows it (docs/links.md), else the system's default. Empty: there is no connection.
@@ -39,12 +39,20 @@ struct Member {
   std::string origin = {};    ///< Id of its current life: 16 hexadecimal digits, as in logs.
   std::chrono::system_clock::time_point since{};  ///< When this life began, by the clock of that node.
   MemberState state = MemberState::alive;
+  bool lag_known =
+      false;  ///< `lag` is a measurement. False until this node has caught up with the member once.
 };
 
 /// How far behind another region this node may be.
 struct Staleness {
   std::string region = {};
-  std::chrono::milliseconds age{};  ///< Everything written there longer ago than this is known here.
+  /// Every write older than this is known here, if its writer was heard of within the last 10 s. A member that is cut off
+  /// or has crashed stops counting then. If that holds for the whole region, this is the age of its latest news.
+  std::chrono::milliseconds age{};
+  /// Like `age`, but it also covers members that are unreachable, so every write of the region that is older is known
+  /// here. A member stops counting when it leaves, when a newer process holds its address, or after `max_ttl`. So after a
+  /// crash this keeps growing, unless the member's address is used again.
+  std::chrono::milliseconds age_of_all{};
 };
 
 /// The counters of a cache, and gauges: how things are now.

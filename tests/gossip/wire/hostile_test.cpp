@@ -219,8 +219,8 @@ TEST_CASE("hostile: what is no message of one segment is rejected", "[wire]") {
 TEST_CASE("hostile: a message of a kind yet unknown is skipped, as it may be a newer node's", "[wire]") {
   Words words = words_of(Claim{});
   REQUIRE((words[2] & 0xffff) == 13);  // the union's discriminant, behind segment table and root pointer
-  words[2] += 1;
-  CHECK(std::get<Skipped>(decoded(words)).kind == 14);
+  words[2] += 100;
+  CHECK(std::get<Skipped>(decoded(words)).kind == 113);
   words[2] |= 0xffff;
   CHECK(std::get<Skipped>(decoded(words)).kind == 0xffff);
 }

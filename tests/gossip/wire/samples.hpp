@@ -173,6 +173,10 @@ inline std::vector<Message> all() {
             .held_ms = 13},
       Close{.resync = true},
       Refused{.stream = 5, .stamp = {hlc(77), origin(6)}, .wait_ms = 88},
+      Records{.early = true, .records = plain_records(2).records},
+      Records{.stream = 2, .wants_receipt = true, .records = plain_records(1).records},
+      Receipt{.bytes = 123'456'789'012},
+      WatermarkRequest{.write = {hlc(78), origin(6)}},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -224,6 +228,8 @@ inline Message resend(const Received& received) {
           return Records{.stream = message.stream,
                          .resync = message.resync,
                          .late = message.late,
+                         .early = message.early,
+                         .wants_receipt = message.wants_receipt,
                          .records = resend(message.records),
                          .mark = message.mark};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedFetched>) {
@@ -304,7 +310,7 @@ class Text {
     }
   }
   void add(const Records& m) {
-    line("records", m.stream, m.resync, m.late);
+    line("records", m.stream, m.resync, m.late, m.early, m.wants_receipt);
     add(m.mark);
     add(m.records);
   }
@@ -376,6 +382,8 @@ class Text {
     add(m.range, m.parts);
     add(m.records);
   }
+  void add(const Receipt& m) { line("receipt", m.bytes); }
+  void add(const WatermarkRequest& m) { line("watermarkRequest", m.write.hlc.raw, n(m.write.origin)); }
   void add(const Refused& m) { line("refused", m.stream, m.stamp.hlc.raw, n(m.stamp.origin), m.wait_ms); }
 
   std::ostringstream out_;

@@ -1,0 +1,32 @@
+// geolru/health.hpp – the result of Cache::health: whether a node should get traffic, and what needs attention. Values.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace geolru {
+
+/// A condition that an operator should look at. The cache keeps serving meanwhile.
+struct Problem {
+  /// A stable word for alerts. Later versions may add more.
+  ///   - `seed_unreachable`: the node has no link, and a seed does not resolve or answer.
+  ///   - `refused`: a handshake failed for another cluster name, version, `max_ttl`, `max_drift`, secret or certificate.
+  ///   - `clock`: this node's clock, or that of a linked node, is wrong.
+  ///   - `region_behind`: the writes of another region have been missing for 10 s or more.
+  ///   - `member_unreachable`: a member of any region has been silent for 10 s, and is not known to have ended.
+  ///   - `catching_up`: the node is linked, and still lacks writes that its peers have.
+  std::string code = {};
+  std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
+};
+
+struct Health {
+  /// Suits a readiness probe. A local cache and a node without seeds are ready at once. Other nodes become ready after a
+  /// catch-up, or after `Options::connect_timeout` without a link. A node stays ready, also when it is cut off.
+  bool ready = false;
+  /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A node that is
+  /// cut off reaches nobody, so it is caught up; `problems` tells of the cut.
+  bool caught_up = false;
+  std::vector<Problem> problems = {};  ///< Empty in health.
+};
+
+}  // namespace geolru

@@ -1,0 +1,143 @@
+// tests/gossip/health_test.cpp – a node tells truly whether it is ready, how stale it is, and what is wrong.
+#include "tests/catch.hpp"
+#include "tests/gossip/regions.hpp"
+
+using namespace geolru::gossip;
+
+namespace {
+
+using Codes = std::vector<std::string>;
+
+geolru::Health health_of(const Wires& wires, const Wires::Node& node) {
+  return node.engine->health(wires.now(node));
+}
+
+Codes codes_of(const Wires& wires, const Wires::Node& node) {
+  Codes codes;
+  for (const geolru::Problem& problem : health_of(wires, node).problems) codes.push_back(problem.code);
+  return codes;
+}
+
+RegionStaleness staleness_of_us(TwoRegions& cluster) {
+  return cluster.eu[0]->engine->staleness(cluster.wires.now(*cluster.eu[0])).at("us");
+}
+
+}  // namespace
+
+TEST_CASE("health: a node is ready when its catch-up ends, and stays so when it is cut off", "[health]") {
+  Wires wires;
+  auto& seed = wires.add(roomy());
+  CHECK(health_of(wires, seed).ready);
+  fill(wires, seed);
+  auto& node = wires.add(joining({&seed}, roomy()));
+  REQUIRE(wires.run_until([&] { return node.stats().values_in > 0; }));
+  wires.stall(seed, node);
+  wires.run(8s);  // This is longer than connect_timeout, but the node has a link.
+  CHECK_FALSE(health_of(wires, node).ready);
+  CHECK(codes_of(wires, node) == Codes{"catching_up"});
+  wires.stall(seed, node, false);
+  wires.run(2s);
+  CHECK(health_of(wires, node).ready);
+  CHECK(health_of(wires, node).caught_up);
+  CHECK(codes_of(wires, node).empty());
+  wires.cut(seed, node);
+  wires.run(15s);
+  CHECK(health_of(wires, node).ready);
+  CHECK(codes_of(wires, node) == Codes{"seed_unreachable", "member_unreachable"});
+  CHECK(codes_of(wires, seed) == Codes{"member_unreachable"});
+  wires.heal();
+  wires.run(10s);
+  CHECK(codes_of(wires, node).empty());
+}
+
+TEST_CASE("health: without a link a node is ready after connect_timeout", "[health]") {
+  Wires wires;
+  auto& node = wires.add({.engine = {.seeds = {"10.9.9.9:7400"}}});
+  wires.run(4'900ms);
+  CHECK_FALSE(health_of(wires, node).ready);
+  CHECK_FALSE(health_of(wires, node).caught_up);
+  CHECK(codes_of(wires, node) == Codes{"seed_unreachable"});
+  wires.run(100ms);
+  CHECK(health_of(wires, node).ready);
+  auto& peer = wires.stranger(node);
+  wires.say(peer, hello_of(wires, node));
+  wires.say(peer, Digest{.role = Role::member});
+  CHECK(health_of(wires, node).ready);
+  CHECK_FALSE(health_of(wires, node).caught_up);
+}
+
+TEST_CASE("health: a refusal for another max_ttl is a problem on both sides, and advises clear()",
+          "[health]") {
+  Wires wires;
+  auto& old_node = wires.add();
+  Setup setup = joining({&old_node});
+  setup.store.max_ttl = 2 * hour;
+  auto& new_node = wires.add(setup);
+  wires.run(1s);
+  for (const auto* node : {&old_node, &new_node}) {
+    REQUIRE(codes_of(wires, *node) == Codes{"refused"});
+    CHECK_THAT(health_of(wires, *node).problems[0].text, Catch::Matchers::ContainsSubstring("call clear()"));
+    CHECK(node->logged("call clear()"));
+  }
+}
+
+TEST_CASE("health: a wrong clock and a region that is cut off are problems", "[health]") {
+  TwoRegions cluster{2};
+  Wires& wires = cluster.wires;
+  for (const auto& node : wires.nodes()) CHECK(codes_of(wires, *node).empty());
+  SECTION("clock") {
+    for (auto* node : {cluster.eu[0], cluster.us[0], cluster.us[1]}) node->wall_offset = 2s;
+    wires.run(3s);
+    CHECK(std::ranges::count(codes_of(wires, *cluster.eu[1]), "clock") == 1);
+  }
+  SECTION("cut") {
+    for (auto* node : cluster.us) cluster.isolate(*node);
+    wires.run(12s);
+    CHECK(codes_of(wires, *cluster.eu[0]) == Codes{"region_behind", "member_unreachable"});
+  }
+}
+
+TEST_CASE("staleness: age_of_all covers a member that is cut off, also after it is forgotten", "[health]") {
+  TwoRegions cluster{2};
+  CHECK(staleness_of_us(cluster).age_of_all < 2s);
+  cluster.isolate(*cluster.us[1]);
+  cluster.wires.run(40s);
+  CHECK(staleness_of_us(cluster).age < 2s);
+  CHECK(staleness_of_us(cluster).age_of_all >= 40s);
+  cluster.wires.run(400s);
+  CHECK(staleness_of_us(cluster).age < 2s);
+  CHECK(staleness_of_us(cluster).age_of_all >= 440s);
+  cluster.wires.heal();
+  cluster.wires.run(70s);
+  CHECK(staleness_of_us(cluster).age_of_all < 2s);
+}
+
+TEST_CASE("staleness: a member stops counting as soon as a newer process holds its address", "[health]") {
+  TwoRegions cluster{2};
+  Wires& wires = cluster.wires;
+  auto& crashed = *cluster.us[1];
+  const std::string host = std::exchange(crashed.host, "10.8.8.8");
+  cluster.isolate(crashed);
+  wires.run(Ms{GENERATE(3'000, 400'000)});
+  Setup setup = joining({cluster.eu[0]}, in_region("us"));
+  setup.engine.advertise = host + ":7400";
+  auto& successor = wires.add(setup);
+  successor.host = host;
+  wires.cut(crashed, successor);
+  wires.run(2s);
+  CHECK(staleness_of_us(cluster).age < 2s);
+  CHECK(staleness_of_us(cluster).age_of_all < 2s);
+}
+
+TEST_CASE("members: the lag of a member is unknown until its first watermark", "[health]") {
+  Wires wires;
+  auto& node = wires.add();
+  auto& peer = wires.stranger(node);
+  Hello hello = hello_of(wires, node);
+  hello.member_stamp = Hlc::at(wires.wall(node));
+  hello.lifetime = 60s;
+  wires.say(peer, hello);
+  const auto members = node.engine->members(wires.now(node));
+  REQUIRE(members.size() == 2);
+  for (const MemberView& member : members) CHECK(member.lag.has_value() == member.self);
+}
