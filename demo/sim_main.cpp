@@ -80,6 +80,7 @@ struct Arguments {
   std::vector<std::string> cuts, crashes, restarts, pauses;
   std::int64_t load_ms = 0;
   unsigned jobs = std::max(1u, std::thread::hardware_concurrency());
+  bool prints_hashes = false;
   bool json = false;
   bool shrink = false;
 };
@@ -251,6 +252,8 @@ int run_seeds(const Arguments& arguments) {
   Tally sum;
   run_swarm(first, last, arguments.jobs, {}, [&, total = all](const Outcome& outcome) {
     ++done;
+    if (arguments.prints_hashes)
+      std::cout << "seed " << outcome.seed << " transcript hash " << outcome.transcript << '\n';
     if (!outcome.ok) {
       ++failed;
       print_problem(outcome);
@@ -411,6 +414,8 @@ int run(int argc, char** argv) {
       ->transform(a_count())
       ->check(CLI::Range(1, 256))
       ->capture_default_str();
+  swarm->add_flag("--hashes", arguments.prints_hashes,
+                  "Print each seed's transcript hash: a refactoring changes none");
   CLI11_PARSE(app, argc, argv);
 
   if (list) {

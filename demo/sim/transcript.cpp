@@ -24,6 +24,40 @@ void Transcript::mix(std::uint64_t word) {
   hash_ = splitmix(state) + hash_ * 0x100000001b3;
 }
 
+std::uint64_t Transcript::hash() const {
+  const auto hash_of = [](const auto& counters) {
+    static_assert(std::has_unique_object_representations_v<std::decay_t<decltype(counters)>>);
+    return crdt::hash_content({reinterpret_cast<const char*>(&counters), sizeof counters});
+  };
+  return hash_ ^ hash_of(world_.total_stats()) ^ hash_of(world_.total_store_stats());
+}
+
+void Transcript::decided(NodeId node, const gossip::Output& output) {
+  const auto mix_all = [this](auto... numbers) { (mix(static_cast<std::uint64_t>(numbers)), ...); };
+  mix_all(world_.now().count(), node, output.index());
+  if (const auto* resolve = std::get_if<gossip::Resolve>(&output)) {
+    mix_text(resolve->name);
+  } else if (const auto* dial = std::get_if<gossip::Dial>(&output)) {
+    mix_all(dial->link);
+    mix_text(dial->address);
+  } else if (const auto* send = std::get_if<gossip::Send>(&output)) {
+    std::uint64_t header = 0;  // the length and the checksum
+    std::memcpy(&header, send->frame->data(), sizeof header);
+    mix_all(send->link, header);
+  } else if (const auto* hangup = std::get_if<gossip::Hangup>(&output)) {
+    mix_all(hangup->link);
+  } else if (const auto* log = std::get_if<gossip::Log>(&output)) {
+    mix_all(log->severity);
+    mix_text(log->text);
+  } else if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
+    mix_all(ended->hash, ended->found);
+  } else {
+    const auto& claimed = std::get<gossip::Claimed>(output);
+    mix_all(claimed.hash, claimed.answer, claimed.id, claimed.was_fetched);
+    if (claimed.value) mix_text(claimed.value->value());
+  }
+}
+
 std::ostream& Transcript::line() {
   char time[32];
   std::snprintf(time, sizeof time, "%10.6f ", static_cast<double>(world_.now().count()) / 1e6);
@@ -101,7 +135,6 @@ void Transcript::started(NodeId node) {
 
 void Transcript::said(NodeId node, gossip::Severity severity, const std::string& text) {
   static constexpr const char* names[] = {"debug", "info", "warning", "error"};
-  mix(text.size());
   if (out_)
     line() << world_.name(node) << ": [" << names[static_cast<std::size_t>(severity)] << "] " << text << "\n";
 }

@@ -22,15 +22,18 @@ class Transcript final : public Watcher {
   void claims(NodeId node, KeyHash hash, gossip::ClaimId id) override;
   void claimed(NodeId node, const gossip::Claimed& claimed) override;
   void ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id, const gossip::LoadResult& result) override;
+  void decided(NodeId node, const gossip::Output& output) override;
   void crashing(NodeId node) override;
   void started(NodeId node) override;
   void said(NodeId node, gossip::Severity severity, const std::string& text) override;
   void happened(const std::string& what) override;
 
-  [[nodiscard]] std::uint64_t hash() const { return hash_; }
+  /// Returns a hash of all writes, reads, deliveries and outputs so far, and of the counters of all engines and stores.
+  [[nodiscard]] std::uint64_t hash() const;
 
  private:
   void mix(std::uint64_t word);
+  void mix_text(std::string_view text) { mix(crdt::hash_content(text)); }
   std::ostream& line();
   [[nodiscard]] std::string key(KeyHash hash) const;
   [[nodiscard]] std::string origin(Origin origin) const;

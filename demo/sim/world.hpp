@@ -79,6 +79,8 @@ class Watcher {
   virtual void read(NodeId, const std::string& /*key*/, const std::optional<std::string>& /*value*/) {}
   /// Whether the value that was asked of others is in the node's store. May come before World::fetch() returns.
   virtual void fetch_ended(NodeId, KeyHash, bool /*found*/) {}
+  /// Called for every output of an engine, before it is carried out.
+  virtual void decided(NodeId, const gossip::Output&) {}
   virtual void sending(NodeId /*from*/, NodeId /*to*/, const Frame&) {}
   /// Whether it wants to know of every message what it says; else only of those that carry registers.
   [[nodiscard]] virtual bool reads_all() const { return false; }

@@ -86,6 +86,7 @@ void World::drain(NodeId id) {
 }
 
 void World::carry_out(NodeId id, gossip::Output& output) {
+  for (Watcher* w : watchers_) w->decided(id, output);
   if (const auto* message = std::get_if<gossip::Send>(&output)) return send(id, *message);
   if (const auto* wish = std::get_if<gossip::Dial>(&output))
     return network_.dial(id, wish->link, wish->address);
