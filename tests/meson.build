@@ -3,7 +3,7 @@ sanitized = get_option('b_sanitize') != 'none'
 # ThreadSanitizer has nothing to find where there is one thread.
 for_threads = get_option('b_sanitize') == 'thread'
 test_args = sanitized ? ['~[slow]~[.]'] : []
-test_env = environment({'TSAN_OPTIONS' : 'suppressions=' + meson.current_source_dir() / 'tsan.supp',
+test_env = environment({'TSAN_OPTIONS' : 'suppressions=' + meson.current_source_dir() / 'support/tsan.supp',
   'UBSAN_OPTIONS' : 'print_stacktrace=1:halt_on_error=1'})
 
 if not zstd_dep.found()
@@ -18,7 +18,7 @@ else
   if not catch.found()
     subdir_done()
   endif
-  catch_main = static_library('catch_main', 'catch_main.cpp', dependencies : [catch, unoptimized])
+  catch_main = static_library('catch_main', 'support/catch_main.cpp', dependencies : [catch, unoptimized])
   catch_dep = declare_dependency(link_whole : catch_main, dependencies : catch)
 endif
 
@@ -76,7 +76,7 @@ crdt_tests = files(
   'crdt/stubs/stub_table_test.cpp',
   'crdt/table/index_test.cpp',
   'crdt/trace_test.cpp',
-  'failing_allocations.cpp',
+  'support/failing_allocations.cpp',
 )
 
 crdt_threads_tests = files(
@@ -167,7 +167,7 @@ lib_tests = files(
 )
 
 lib_bad_alloc_tests = files(
-  'failing_allocations.cpp',
+  'support/failing_allocations.cpp',
   'lib/bad_alloc_test.cpp',
 )
 
@@ -179,7 +179,7 @@ sim_tests = files(
   'demo/scenario_test.cpp',
   'demo/swarm_test.cpp',
   'demo/trace_test.cpp',
-  'scenario_runner.cpp',
+  'support/scenario_runner.cpp',
 )
 
 # Name, sources, what is tested, whether it may share the machine with another test, and whether it has threads.

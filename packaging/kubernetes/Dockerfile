@@ -3,7 +3,7 @@
 FROM debian:12 AS build
 COPY . /source
 WORKDIR /source
-RUN tests/deps && \
+RUN tools/deps && \
     meson setup /build --buildtype=release -Ddemo=enabled -Ddefault_library=static && \
     ninja -C /build demo/examples/web_service
 

@@ -1,7 +1,7 @@
 #include "crdt/store/audit.hpp"
 
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::crdt;
 

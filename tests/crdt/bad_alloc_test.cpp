@@ -2,9 +2,9 @@
 #include <tuple>
 
 #include "crdt/store/store_read.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
-#include "tests/failing_allocations.hpp"
+#include "tests/support/catch.hpp"
+#include "tests/support/failing_allocations.hpp"
 
 namespace geolru::crdt {
 namespace {

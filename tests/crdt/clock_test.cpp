@@ -4,9 +4,9 @@
 #include <thread>
 #include <vector>
 
-#include "tests/catch.hpp"
 #include "tests/crdt/race.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

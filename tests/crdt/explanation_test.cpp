@@ -1,7 +1,7 @@
 #include "crdt/store/explanation.hpp"
 
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

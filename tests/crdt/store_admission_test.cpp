@@ -1,5 +1,5 @@
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -1,8 +1,8 @@
 #include <algorithm>
 #include <list>
 
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

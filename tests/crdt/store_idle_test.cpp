@@ -1,6 +1,6 @@
 // Entries that were read once and have been idle since make way for new writes.
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "crdt/limits.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -11,8 +11,8 @@
 #include "crdt/store/shard.hpp"
 #include "crdt/store/store_read.hpp"
 #include "tests/bench/local/memory.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

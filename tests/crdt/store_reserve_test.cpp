@@ -1,6 +1,6 @@
 // The reserve: stubs that peers have not acknowledged, and values that links have not sent.
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -2,8 +2,8 @@
 // clears, mass expiry and resyncs. The stores of the simulator and of the fuzzers are too small for these.
 #include <unordered_map>
 
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

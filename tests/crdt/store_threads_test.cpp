@@ -3,9 +3,9 @@
 #include <future>
 #include <thread>
 
-#include "tests/catch.hpp"
 #include "tests/crdt/race.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

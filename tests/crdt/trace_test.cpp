@@ -6,8 +6,8 @@
 #include <iterator>
 #include <sstream>
 
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -7,7 +7,7 @@
 #include <fstream>
 
 #include "demo/sim/plan.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::sim;
 

@@ -5,7 +5,7 @@
 
 #include "demo/sim/cluster.hpp"
 #include "gossip/wire/codec.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::sim;
 

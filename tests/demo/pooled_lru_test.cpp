@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "demo/sim/random.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::sim;
 using geolru::crdt::KeyHash;

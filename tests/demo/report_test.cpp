@@ -3,7 +3,7 @@
 
 #include "demo/report/print.hpp"
 #include "demo/sim/plan.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::sim;
 

@@ -1,6 +1,6 @@
 // Whole regions that miss a few keys, with loaders that find nothing, throw or are overtaken. The RightChecker judges them.
 #include "demo/sim/cluster.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::sim;
 

@@ -1,5 +1,5 @@
 // Every file of tests/scenarios, played: a command that goes another way shows up as a difference.
-#include "tests/scenario_runner.hpp"
+#include "tests/support/scenario_runner.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -9,7 +9,7 @@
 #include <iterator>
 #include <vector>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace fs = std::filesystem;
 using namespace geolru::tests;

@@ -9,7 +9,7 @@
 #include "demo/sim/decompress.hpp"
 #include "demo/sim/faults.hpp"
 #include "demo/sim/plan.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::sim;
 using namespace std::string_literals;

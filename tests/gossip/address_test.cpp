@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using geolru::gossip::HostPort;
 using geolru::gossip::parse_host_port;

@@ -1,6 +1,6 @@
 // A node keeps the writes that other nodes do not have yet, so that it cannot empty them.
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::gossip {
 namespace {

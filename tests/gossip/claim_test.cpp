@@ -1,5 +1,5 @@
-#include "tests/catch.hpp"
 #include "tests/gossip/sharing.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace crdt = geolru::crdt;

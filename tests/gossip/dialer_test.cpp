@@ -3,7 +3,7 @@
 #include <set>
 
 #include "crdt/limits.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,8 +1,8 @@
 // One side has forgotten writes that the other may lack. Sender and receiver each guard against that, so with two real
 // nodes one would hide a fault of the other.
 #include "gossip/mark.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/dialogue.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,7 +1,7 @@
 #include <cstring>
 
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,6 +1,6 @@
 // tests/gossip/health_test.cpp – a node tells truly whether it is ready, how stale it is, and what is wrong.
-#include "tests/catch.hpp"
 #include "tests/gossip/regions.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

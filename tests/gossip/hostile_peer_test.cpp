@@ -1,6 +1,6 @@
 // tests/gossip/hostile_peer_test.cpp – a peer that has proven itself, and lies.
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace crdt = geolru::crdt;

@@ -3,7 +3,7 @@
 #include <map>
 #include <set>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,8 +1,8 @@
 // tests/gossip/invalidation_test.cpp – a write takes effect in bounded time: at a node that catches up, behind a frozen
 // ingress, and when its writer exits at once.
 #include "gossip/receipts.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/regions.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

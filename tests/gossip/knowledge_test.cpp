@@ -1,7 +1,7 @@
 #include "gossip/knowledge.hpp"
 
 #include "gossip/random.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,6 +1,6 @@
 // States in which nodes would exchange messages for ever without progress, or wait for what never comes.
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,8 +1,8 @@
 #include "gossip/membership.hpp"
 
 #include "crdt/limits.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

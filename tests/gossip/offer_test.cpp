@@ -1,5 +1,5 @@
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,8 +1,8 @@
 // Peers that name any number of origins cost rows of nobody, and no member is locked out.
 #include "crdt/limits.hpp"
 #include "gossip/knowledge.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/dialogue.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;

@@ -4,7 +4,7 @@
 
 #include "crdt/limits.hpp"
 #include "gossip/random.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,6 +1,6 @@
 // A node checks its own clock, with peers and without.
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,6 +1,6 @@
 // Which host a node advertises when it is configured with a port only: behind balancers, and behind NAT.
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,6 +1,6 @@
 #include "gossip/random.hpp"
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using geolru::gossip::Random;
 

@@ -1,5 +1,5 @@
-#include "tests/catch.hpp"
 #include "tests/gossip/dialogue.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,6 +1,6 @@
 #include "gossip/mark.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/dialogue.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;

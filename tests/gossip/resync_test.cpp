@@ -1,6 +1,6 @@
 #include "gossip/mark.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

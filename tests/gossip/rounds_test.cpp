@@ -1,6 +1,6 @@
 // How the owner of a key serves the nodes that wait for loads which store nothing.
-#include "tests/catch.hpp"
 #include "tests/gossip/sharing.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace crdt = geolru::crdt;

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "gossip/transport/loop.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::gossip::transport_test {
 

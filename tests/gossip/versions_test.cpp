@@ -1,8 +1,8 @@
 // Nodes of every protocol version that is spoken are met as they were recorded.
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
 #include "tests/gossip/wire/recorded.hpp"
 #include "tests/gossip/wire/samples.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

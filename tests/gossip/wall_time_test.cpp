@@ -1,6 +1,6 @@
 #include "gossip/wall_time.hpp"
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 using namespace std::chrono_literals;

@@ -1,6 +1,6 @@
 // Bytes that links hold and the network has not taken, and how often a message is encoded.
-#include "tests/catch.hpp"
 #include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "gossip/replica.hpp"
-#include "tests/catch.hpp"
-#include "tests/failing_allocations.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
+#include "tests/support/failing_allocations.hpp"
 
 namespace geolru::test {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "crdt/limits.hpp"
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace geolru::test;

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace geolru::test;

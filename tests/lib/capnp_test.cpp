@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using capnp::schema::Node;

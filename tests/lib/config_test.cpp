@@ -10,8 +10,8 @@
 #include "crdt/units.hpp"
 #include "lib/option_table.hpp"
 #include "lib/setup.hpp"
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace std::chrono_literals;

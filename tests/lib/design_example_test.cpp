@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace {
 

@@ -1,8 +1,8 @@
 // tests/lib/health_test.cpp – readiness, reading one's own write elsewhere, and the last writes of a cache that closes.
 #include <geolru/cache.hpp>
 
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace geolru::test;

@@ -13,8 +13,8 @@
 
 #include "crdt/limits.hpp"
 #include "lib/cache_impl.hpp"
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace geolru::test;

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "lib/setup.hpp"
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace std::chrono_literals;

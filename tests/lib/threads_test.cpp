@@ -10,8 +10,8 @@
 #include <thread>
 #include <vector>
 
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace geolru::test;

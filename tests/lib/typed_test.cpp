@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 

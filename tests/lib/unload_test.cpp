@@ -9,8 +9,8 @@
 #include <thread>
 #include <vector>
 
-#include "tests/catch.hpp"
 #include "tests/lib/plugin.hpp"
+#include "tests/support/catch.hpp"
 
 namespace {
 

@@ -8,7 +8,7 @@
 #include <geolru/cache.hpp>
 
 #include "lib/inspect.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru {
 namespace {

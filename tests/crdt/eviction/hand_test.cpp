@@ -3,7 +3,7 @@
 #include <set>
 #include <vector>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 using geolru::crdt::Hand;
 

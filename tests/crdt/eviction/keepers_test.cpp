@@ -5,8 +5,8 @@
 #include <map>
 
 #include "crdt/store/store.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "crdt/memory/block.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "crdt/limits.hpp"
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

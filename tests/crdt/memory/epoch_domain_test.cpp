@@ -6,8 +6,8 @@
 #include <optional>
 #include <thread>
 
-#include "tests/catch.hpp"
 #include "tests/crdt/memory/retirees.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

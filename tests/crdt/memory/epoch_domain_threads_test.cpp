@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "crdt/memory/epoch_domain.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/memory/retirees.hpp"
+#include "tests/support/catch.hpp"
 
 // ThreadSanitizer has operators of its own, of which none can be replaced alone.
 #if defined(__SANITIZE_THREAD__)

@@ -7,8 +7,8 @@
 #include <optional>
 
 #include "crdt/memory/epoch_domain.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/memory/retirees.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

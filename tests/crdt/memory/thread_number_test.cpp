@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "crdt/memory/number_pool.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/memory/retirees.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

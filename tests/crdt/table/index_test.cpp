@@ -4,8 +4,8 @@
 #include <string>
 
 #include "crdt/register.hpp"
-#include "tests/catch.hpp"
 #include "tests/crdt/support.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -1,8 +1,8 @@
 // tests/gossip/wire/codec_test.cpp – what is encoded decodes to the same, in few bytes, and always did.
 #include <random>
 
-#include "tests/catch.hpp"
 #include "tests/gossip/wire/samples.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;

@@ -5,8 +5,8 @@
 #include <span>
 
 #include "gossip/wire/frame.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/wire/samples.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;

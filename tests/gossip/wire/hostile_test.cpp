@@ -3,8 +3,8 @@
 #include <functional>
 #include <random>
 
-#include "tests/catch.hpp"
 #include "tests/gossip/wire/samples.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;

@@ -4,9 +4,9 @@
 #include <string>
 
 #include "gossip/wire/frame.hpp"
-#include "tests/catch.hpp"
 #include "tests/gossip/wire/recorded.hpp"
 #include "tests/gossip/wire/samples.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 

@@ -1,4 +1,4 @@
-// tests/failing_allocations.hpp – steers `operator new`, `mmap` and `mprotect` of a test program that has
+// tests/support/failing_allocations.hpp – steers `operator new`, `mmap` and `mprotect` of a test program that has
 // failing_allocations.cpp. Thread-safe.
 #pragma once
 

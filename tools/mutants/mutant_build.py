@@ -1,4 +1,4 @@
-"""Builds programs for tests/mutants, with some files changed. Meson supplies the sources and flags.
+"""Builds programs for tools/mutants/run, with some files changed. Meson supplies the sources and flags.
 
 Changed files lie in a folder that comes first on the include path, so there is nothing to restore. An object is named
 by a hash of its flags and of every file of ours that it includes, so nothing is compiled twice.
@@ -17,7 +17,7 @@ import shutil
 import subprocess
 import threading
 
-TOP = pathlib.Path(__file__).resolve().parent.parent
+TOP = pathlib.Path(__file__).resolve().parents[2]
 WORK = TOP / "build-mutants"
 SOURCE = WORK / "src"
 BUILD = SOURCE / "build"
@@ -25,7 +25,7 @@ OBJECTS = WORK / "objects"
 CHANGED = WORK / "changed"
 
 # The tests spend their time in these sources. All others, and all that see a change, are compiled at -O0.
-OPTIMIZED = ("crdt/", "gossip/", "demo/sim/", "tests/catch_main.cpp")
+OPTIMIZED = ("crdt/", "gossip/", "demo/sim/", "tests/support/catch_main.cpp")
 
 # The header that is precompiled for the sources of a target.
 PRECOMPILED = {
@@ -36,11 +36,11 @@ PRECOMPILED = {
     "libsim.a": "demo/sim/world.hpp",
     "geolru-node": "demo/node/node.hpp",
     "test_crdt": "tests/crdt/support.hpp",
-    "test_crdt_threads": "tests/catch.hpp",
+    "test_crdt_threads": "tests/support/catch.hpp",
     "test_gossip": "tests/gossip/helpers.hpp",
-    "test_lib": "tests/catch.hpp",
+    "test_lib": "tests/support/catch.hpp",
     "test_transport": "tests/gossip/transport_nodes.hpp",
-    "test_wire": "tests/catch.hpp",
+    "test_wire": "tests/support/catch.hpp",
 }
 
 
@@ -162,7 +162,7 @@ class Tree:
         with self.precompiling:
             if not output.is_file():
                 wrapper = output.with_suffix(".hpp")
-                wrapper.write_text('#include "tests/catch.hpp"\n' * header.startswith("tests/") + f'#include "{header}"\n')
+                wrapper.write_text('#include "tests/support/catch.hpp"\n' * header.startswith("tests/") + f'#include "{header}"\n')
                 self.compile(wrapper, [*flags, "-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"], output)
         return output
 

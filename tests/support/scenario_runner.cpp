@@ -1,5 +1,5 @@
-// tests/scenario_runner.cpp – see scenario_runner.hpp.
-#include "tests/scenario_runner.hpp"
+// tests/support/scenario_runner.cpp – see scenario_runner.hpp.
+#include "tests/support/scenario_runner.hpp"
 
 #include <functional>
 #include <map>

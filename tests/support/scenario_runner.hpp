@@ -1,4 +1,4 @@
-// tests/scenario_runner.hpp – plays golden conversations: commands above a line of dashes, below it exactly what
+// tests/support/scenario_runner.hpp – plays golden conversations: commands above a line of dashes, below it exactly what
 // they print. Serialised. The commands are listed in tests/scenarios/README.md.
 #pragma once
 

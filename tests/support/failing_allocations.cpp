@@ -1,5 +1,5 @@
-// tests/failing_allocations.cpp – see failing_allocations.hpp. Each form is replaced, as sanitizers bring each of their own.
-#include "tests/failing_allocations.hpp"
+// tests/support/failing_allocations.cpp – see failing_allocations.hpp. Each form is replaced, as sanitizers bring each of their own.
+#include "tests/support/failing_allocations.hpp"
 
 #include <malloc.h>
 #include <sys/mman.h>

@@ -1,4 +1,4 @@
-"""Finds the test or seed that catches a mutant of tests/mutants.
+"""Finds the test or seed that catches a mutant of tools/mutants/run.
 
 A failure counts only if the control passes the same test. The control is the unchanged text, built as the mutant is.
 A hang counts only if it uses up CPU time, which a busy machine does not cause.

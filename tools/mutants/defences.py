@@ -1,4 +1,4 @@
-"""The defences of SECURITY.md's table, for tests/mutants to take out: what is attacked then, the changes (a file, what
+"""The defences of SECURITY.md's table, for tools/mutants/run to take out: what is attacked then, the changes (a file, what
 stands there, what stands there instead), and the tests that each have to fail: a suite, and how the name of a case begins.
 """
 
