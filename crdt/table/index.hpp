@@ -16,6 +16,7 @@
 
 #include "crdt/memory/block.hpp"
 #include "crdt/prefetch.hpp"
+#include "crdt/table/link.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {
@@ -23,7 +24,6 @@ namespace geolru::crdt {
 class Index {
  private:
   static constexpr unsigned group_cells = 7;
-  static constexpr std::uint64_t address_mask = (std::uint64_t{1} << 48) - 1;
   struct alignas(64) Group {
     std::atomic<std::uint64_t> tags{
         0};  // A byte for each cell, from the low end; zero: it is free. Above: who passed by.
@@ -170,9 +170,10 @@ class Index {
         const std::uint64_t link = group.links[at].load(std::memory_order_relaxed);
         if (link == 0) continue;
         const std::uint64_t tag = group.tags.load(std::memory_order_relaxed) >> 8 * at & 0xff;
-        const std::uint64_t first = (link & ~address_mask) | (tag & 0x7f) << tag_shift;
+        const std::uint64_t first = BlockLink::place_bits(link) | (tag & 0x7f) << tag_shift;
         std::size_t to = home(Place{first}, count);
-        if (to != home(Place{first | ((std::uint64_t{1} << tag_shift) - 1)}, count))
+        if (!BlockLink::has_place_bits(link) ||
+            to != home(Place{first | ((std::uint64_t{1} << tag_shift) - 1)}, count))
           to = home(place_of(*group.block(at)), count);
         moved(cells_of(i) + at, number_in(*next_, put(*next_, to, tag, link)));
       }
@@ -321,12 +322,10 @@ class Index {
   }
   static std::uint64_t address_of(const void* any) { return reinterpret_cast<std::uintptr_t>(any); }
   static Block* block_at(std::uint64_t link) {
-    return reinterpret_cast<Block*>(link & address_mask);  // NOLINT(performance-no-int-to-ptr)
+    return reinterpret_cast<Block*>(BlockLink::address(link));  // NOLINT(performance-no-int-to-ptr)
   }
   /// Spares the look at a block that belongs to another group. A probe of a full, old table meets many of those.
-  static bool may_be_at(std::uint64_t link, Place place) {
-    return link != 0 && ((link ^ static_cast<std::uint64_t>(place)) & ~address_mask) == 0;
-  }
+  static bool may_be_at(std::uint64_t link, Place place) { return BlockLink::may_be_at(link, place); }
   /// Each group is a word of tags, and a word for each cell.
   static std::size_t number_in(const Table& t, Cell cell) {
     const std::size_t word = (address_of(cell.link_) - address_of(t.groups)) / sizeof(std::uint64_t);
@@ -335,7 +334,7 @@ class Index {
   static Cell put(Table& table, std::size_t home, std::uint64_t tag, std::uint64_t link);
   static void erase_from(Table& t, const Cell& cell, Place place);
   static std::uint64_t link_to(const Block* block, Place place) {
-    return (static_cast<std::uint64_t>(place) & ~address_mask) | address_of(block);
+    return BlockLink::to(address_of(block), place);
   }
   template <typename Matches>
   static Cell find_in(Table& t, Place place, Matches matches) {
