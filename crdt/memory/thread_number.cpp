@@ -37,7 +37,7 @@ unsigned to_number(void* value) { return static_cast<unsigned>(reinterpret_cast<
 
 }  // namespace
 
-[[gnu::tls_model("initial-exec")]] constinit thread_local unsigned ThreadNumber::own_ = ThreadNumber::none;
+constinit thread_local unsigned ThreadNumber::own_ = ThreadNumber::none;
 
 unsigned ThreadNumber::take() noexcept {
   const std::int64_t key = thread_key.key.load(std::memory_order_acquire);

@@ -44,8 +44,9 @@ class ThreadNumber {
   friend struct ThreadKey;
   [[nodiscard]] static unsigned take() noexcept;
 
-  // Every look-up asks for it: found without a call also in a library that is loaded late.
-  [[gnu::tls_model("initial-exec")]] static constinit thread_local unsigned own_;
+  // The faster initial-exec model is not an option. It would force all thread-local data of a plugin that links this
+  // library into the few bytes of static TLS that dlopen has to spare.
+  static constinit thread_local unsigned own_;
 };
 
 }  // namespace geolru::crdt

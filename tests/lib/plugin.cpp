@@ -12,7 +12,10 @@ using namespace geolru::test;
 
 namespace {
 
+thread_local volatile char own_data[plugin_thread_local_bytes];
+
 bool use(Cache& cache, const std::string& prefix) {
+  own_data[prefix.size()] = 1;
   for (int i = 0; i < 200; ++i) cache.set(prefix + std::to_string(i), std::string(100, 'v'));
   for (int i = 0; i < 200; ++i) {
     if (!cache.get(prefix + std::to_string(i))) return false;

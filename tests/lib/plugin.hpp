@@ -3,6 +3,9 @@
 
 namespace geolru::test {
 
+/// Thread-local data of the plugin itself: more than the static TLS that dlopen has to spare.
+inline constexpr unsigned plugin_thread_local_bytes = 16 * 1024;
+
 /// Uses two caches, linked over the loopback, from the calling thread and from two others. True if all went well.
 using UseCaches = bool (*)();
 /// The same on the calling thread alone, with a local cache.

@@ -120,7 +120,7 @@ TEST_CASE("unloading: a process loads the library late, uses it and unloads it, 
     {
       const Plugin plugin;
       CHECK(is_loaded());
-      CHECK(thread_local_bytes() < 128);
+      CHECK(thread_local_bytes() < geolru::test::plugin_thread_local_bytes + 128);
       CHECK(plugin.find<geolru::test::UseCaches>("use_caches")());
     }
     CHECK_FALSE(is_loaded());
