@@ -3,6 +3,7 @@ nodes. The page is the one that geolru-node serves by itself. Here this process 
 import collections
 import http.server
 import json
+import re
 import secrets
 import threading
 import time
@@ -12,6 +13,7 @@ import processes
 from story import NODES_PER_REGION, REGIONS
 
 FACTOR = 10  # times as fast as the trace was recorded
+BODY_BYTES_MAX = 1 << 16
 
 
 class Cluster:
@@ -90,7 +92,9 @@ class Cluster:
 
 class Handler(http.server.BaseHTTPRequestHandler):
     """Answers browsers of this machine. `cluster` and `page` are set by serve()."""
-    protocol_version = "HTTP/1.1"
+    # One request for each connection. Otherwise the unread rest of a body would be parsed as a request, whose headers a
+    # foreign page can choose.
+    protocol_version = "HTTP/1.0"
 
     def refusal(self):
         """A foreign page must not reach this one: neither by a name that it has lead here, nor by a form."""
@@ -115,9 +119,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.reply(404, {"error": "there is nothing here"})
 
     def do_POST(self):
-        body = self.rfile.read(min(int(self.headers.get("Content-Length") or 0), 1 << 16))
+        length = self.headers.get("Content-Length", "").strip()
+        fits = re.fullmatch("[0-9]{1,9}", length) and int(length) <= BODY_BYTES_MAX
+        body = self.rfile.read(int(length)) if fits else b""
         if problem := self.refusal():
             self.reply(403, {"error": problem})
+        elif not fits:
+            self.reply(400, {"error": f"a request needs a Content-Length of at most {BODY_BYTES_MAX} bytes"})
         else:
             self.answer(lambda: self.cluster.do(**json.loads(body)))
 

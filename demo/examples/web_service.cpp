@@ -17,6 +17,7 @@
 #include <stdexcept>
 
 #include <geolru/cache.hpp>
+#include <geolru/config.hpp>
 
 using namespace std::chrono_literals;
 constexpr auto stale_max = 1min;
@@ -56,7 +57,8 @@ class Service {
   Service(Database& database, std::uint16_t port, geolru::Options options)
       : cache{std::move(options)}, database_{database} {
     constexpr unsigned threads = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION;
-    http_.reset(MHD_start_daemon(threads, port, nullptr, nullptr, handle, this, MHD_OPTION_END));
+    for (const unsigned flags : {threads | MHD_USE_DUAL_STACK, threads})  // The host may lack IPv6.
+      if (!http_) http_.reset(MHD_start_daemon(flags, port, nullptr, nullptr, handle, this, MHD_OPTION_END));
     if (!http_) throw std::runtime_error{"cannot listen at port " + std::to_string(port)};
   }
 
@@ -102,8 +104,7 @@ class Service {
 
 /// Asks a service of this machine. Returns the status and the text, such as "200 Ada".
 std::string ask(const Service& service, const std::string& request) {
-  const sockaddr_in to{
-      .sin_family = AF_INET, .sin_port = htons(service.port()), .sin_addr = {}, .sin_zero = {}};
+  const sockaddr_in to{AF_INET, htons(service.port()), {}, {}};
   const int link = socket(AF_INET, SOCK_STREAM, 0);
   if (connect(link, reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0)
     throw std::runtime_error{"no service"};
@@ -121,17 +122,16 @@ void show(std::string_view claim, bool holds) {
 }
 
 int main(int argc, char** argv) {
-  if (argc >= 5) {  // PORT DATABASE REGION SEED..., and GEOLRU_SECRET in the environment
+  if (argc >= 5) {  // PORT DATABASE REGION SEED..., and GEOLRU_SECRET or other options in the environment
     sigset_t end;
     sigemptyset(&end);
     sigaddset(&end, SIGTERM);
     pthread_sigmask(SIG_BLOCK, &end, nullptr);  // for all threads to come
-    const char* secret = std::getenv("GEOLRU_SECRET");
-    geolru::Options options{.region = argv[3], .listen = ":7400", .seeds = {argv + 4, argv + argc}};
-    if (secret) options.secrets = {secret};  // without one the cache says what to do
+    const geolru::Options given{.region = argv[3], .listen = ":7400", .seeds = {argv + 4, argv + argc}};
     Database database{argv[2]};
-    const Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options};
-    return sigwaitinfo(&end, nullptr) != SIGTERM;
+    const Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options_from_env(given)};
+    int received = 0;
+    return sigwait(&end, &received);  // Unlike sigwaitinfo, it goes on waiting after SIGSTOP and SIGCONT.
   }
   Database database{":memory:"};  // both regions use it, as they would one server
   database.run("INSERT INTO users VALUES ('/users/1', 'Ada'), ('/users/2', 'Grace')");

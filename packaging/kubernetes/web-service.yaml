@@ -5,7 +5,11 @@
 #   kubectl apply -f packaging/kubernetes/web-service.yaml
 #
 # For another region: another name than eu-west, the same secret, and one more seed, an address in this region that its
-# pods can reach. Pods of both regions have to reach each other at port 7400.
+# pods can reach. That seed may be a load balancer, but pods of both regions have to reach each other at port 7400.
+#
+# In a StatefulSet with `serviceName: web-service-cache`, a pod's address changes when it restarts, and its DNS name does
+# not. Advertise that name, "$(POD_NAME).web-service-cache.NAMESPACE.svc.cluster.local:7400" with POD_NAME from
+# `metadata.name`, and set GEOLRU_NAME to POD_NAME. A restarted pod then replaces its predecessor at once.
 apiVersion: v1
 kind: Service
 metadata:
@@ -82,6 +86,15 @@ spec:
                 secretKeyRef:
                   name: web-service
                   key: secret
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            # The address that other pods dial. With IPv6, write "[$(POD_IP)]:7400".
+            - name: GEOLRU_ADVERTISE
+              value: "$(POD_IP):7400"
+            - name: GEOLRU_CAPACITY_BYTES
+              value: 128MiB
           ports:
             - name: http
               containerPort: 8080
@@ -100,9 +113,11 @@ spec:
           resources:
             requests:
               cpu: 100m
-              memory: 128Mi
+              memory: 384Mi
             limits:
-              memory: 128Mi  # 1.15 times the cache's 64 MiB, and the rest of the program
+              # 154 MiB for a cache of 128 MiB that several threads write to, up to 64 MiB of unsent bytes and 64 MiB
+              # of unacknowledged writes while peers are slow, and 100 MiB for the rest of the program.
+              memory: 384Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
