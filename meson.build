@@ -63,7 +63,7 @@ endif
 root_inc = include_directories('.')
 
 threads_dep = dependency('threads')
-xxhash_dep = dependency('libxxhash')
+xxhash_dep = dependency('libxxhash', version : '>= 0.8')
 uv_dep = dependency('libuv')
 openssl_dep = dependency('openssl', version : '>= 3.0')
 capnp_dep = dependency('capnp')

@@ -48,6 +48,7 @@ geolru_lib = library('geolru',
   version : meson.project_version(), soversion : abi, install : true)
 
 install_subdir('include/geolru', install_dir : get_option('includedir'))
+install_data('tsan.supp', install_dir : get_option('datadir') / 'geolru', install_tag : 'devel')
 
 geolru_dep = declare_dependency(link_with : geolru_lib, include_directories : lib_inc)
 meson.override_dependency('geolru', geolru_dep)
