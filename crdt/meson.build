@@ -4,6 +4,7 @@ crdt_sources = files(
   'eviction/lru.cpp',
   'eviction/policy.cpp',
   'eviction/sieve.cpp',
+  'memory/address_limit.cpp',
   'memory/address_range.cpp',
   'memory/arena.cpp',
   'memory/arena_compaction.cpp',

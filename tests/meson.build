@@ -75,6 +75,7 @@ crdt_tests = files(
   'crdt/store_walk_test.cpp',
   'crdt/stubs/stub_table_test.cpp',
   'crdt/table/index_test.cpp',
+  'crdt/table/link_test.cpp',
   'crdt/trace_test.cpp',
   'support/failing_allocations.cpp',
 )
@@ -146,6 +147,7 @@ transport_tests = files(
 )
 
 lib_tests = files(
+  'lib/address_space_test.cpp',
   'lib/cache_test.cpp',
   'lib/callback_test.cpp',
   'lib/capnp_test.cpp',

@@ -4,8 +4,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <bit>
 #include <cstdint>
 #include <new>
+
+#include "crdt/memory/address_limit.hpp"
 
 namespace geolru::crdt {
 
@@ -19,15 +22,57 @@ std::byte* reserve(std::size_t bytes) {
   const std::size_t before = (bytes - reinterpret_cast<std::uintptr_t>(first) % bytes) % bytes;
   if (before != 0) munmap(first, before);
   if (before != bytes) munmap(first + before + bytes, bytes - before);
-  return first + before;
+  if (mprotect(first + before, AddressRange::system_page(), PROT_READ | PROT_WRITE) == 0)
+    return first + before;
+  munmap(first + before, bytes);
+  throw std::bad_alloc{};
+}
+
+enum class Mapped : std::uint8_t { yes, address_taken, no_memory };
+
+/// Unlike MAP_FIXED, a hint never replaces another mapping.
+Mapped map_at(void* wanted, std::size_t bytes) noexcept {
+  void* const memory = mmap(wanted, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) return Mapped::no_memory;
+  if (memory == wanted) return Mapped::yes;
+  munmap(memory, bytes);
+  return Mapped::address_taken;
+}
+
+/// Finds a place for a sparse range and maps its first page, which marks the place as taken. Returns null if there is none.
+///
+/// The addresses below those that the kernel hands out are divided into 64 zones, and ranges of 2^n bytes lie in zone n.
+/// Sparse ranges therefore never overlap, also if the process holds several copies of this library.
+std::byte* claim_sparse(unsigned log2) {
+  constexpr std::uintptr_t zones = 64;
+  constexpr std::uintptr_t places_max = 16'384;
+  const std::size_t page = AddressRange::system_page();
+  void* const probe = map_pages(page, Pages::on_demand);
+  if (probe == nullptr) throw_out_of_memory();
+  const std::uintptr_t zone_bytes = std::bit_floor(reinterpret_cast<std::uintptr_t>(probe)) / zones;
+  unmap_pages(probe, page);
+  for (std::uintptr_t place = 0; place < zone_bytes >> log2 && place < places_max; ++place) {
+    // NOLINTNEXTLINE(performance-no-int-to-ptr)
+    auto* const begin = reinterpret_cast<std::byte*>(log2 * zone_bytes + (place << log2));
+    const Mapped mapped = map_at(begin, page);
+    if (mapped == Mapped::no_memory) throw_out_of_memory();
+    if (mapped == Mapped::yes) return begin;
+  }
+  return nullptr;
+}
+
+std::byte* place_range(unsigned log2, bool is_sparse) {
+  if (log2 == 0) return nullptr;
+  return is_sparse ? claim_sparse(log2) : reserve(std::size_t{1} << log2);
 }
 
 }  // namespace
 
-AddressRange::AddressRange(unsigned log2) : log2_{log2}, begin_{log2 != 0 ? reserve(size()) : nullptr} {}
+AddressRange::AddressRange(unsigned log2)
+    : log2_{log2}, is_sparse_{is_address_space_limited()}, begin_{place_range(log2, is_sparse_)} {}
 
 AddressRange::~AddressRange() {
-  if (begin_ != nullptr) munmap(begin_, size());
+  if (begin_ != nullptr) munmap(begin_, is_sparse_ ? system_page() : size());
 }
 
 std::byte* AddressRange::begin_of(const void* address, unsigned log2) {
@@ -35,10 +80,16 @@ std::byte* AddressRange::begin_of(const void* address, unsigned log2) {
   return static_cast<std::byte*>(const_cast<void*>(address)) - beyond;
 }
 
-bool AddressRange::open(void* first, std::size_t bytes, bool in_huge_pages) noexcept {
-  if (mprotect(first, bytes, PROT_READ | PROT_WRITE) != 0) return false;
+bool AddressRange::open(void* first, std::size_t bytes, bool in_huge_pages) const noexcept {
+  const bool is_open =
+      is_sparse_ ? map_at(first, bytes) == Mapped::yes : mprotect(first, bytes, PROT_READ | PROT_WRITE) == 0;
+  if (!is_open) return false;
   madvise(first, bytes, in_huge_pages ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
   return true;
+}
+
+void AddressRange::close(void* first, std::size_t bytes) const noexcept {
+  is_sparse_ ? unmap_pages(first, bytes) : give_back(first, bytes);
 }
 
 void AddressRange::give_back(void* first, std::size_t bytes) noexcept {

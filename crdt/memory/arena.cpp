@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "crdt/check.hpp"
+#include "crdt/memory/address_limit.hpp"
 #include "crdt/memory/poison.hpp"
 #include "crdt/memory/thread_number.hpp"
 #include "crdt/prefetch.hpp"
@@ -39,6 +40,11 @@ unsigned area_log2_for(std::size_t capacity) {
 
 }  // namespace
 
+Arena* Arena::make(std::size_t capacity_bytes) {
+  if (capacity_bytes >= capacity_in_range_min) require_address_space(capacity_bytes);
+  return new Arena{capacity_bytes};
+}
+
 Arena::Arena(std::size_t capacity_bytes)
     : capacity_{capacity_bytes},
       range_{range_log2_for(capacity_bytes)},
@@ -49,7 +55,6 @@ Arena::Arena(std::size_t capacity_bytes)
       paged_{make_slabs(range_.size() / 2 >> paged_log2)},
       areas_(range_.size() / 2 >> area_log2_) {
   if (range_.size() == 0) return;
-  if (!AddressRange::open(range_.begin(), page_bytes, false)) throw std::bad_alloc{};
   new (range_.begin()) Owner{this};
 }
 
@@ -57,6 +62,9 @@ Arena::~Arena() {
   if (range_.size() == 0) return;
   unpoison(range_.begin(), areas_end_ * area_bytes());
   unpoison(first_paged(), paged_end_ << paged_log2);
+  for (std::size_t number = 1; range_.is_sparse() && number < areas_end_; ++number) {
+    if (areas_[number].is_held) range_.close(range_.begin() + number * area_bytes(), area_bytes());
+  }
 }
 
 void Arena::drop_holder() noexcept {
@@ -72,7 +80,9 @@ void* Arena::allocate(std::size_t bytes, Home& home) {
   if (memory != nullptr) return memory;
   // There are no addresses, or all are in use, for blocks that others still refer to perhaps.
   home = Home::heap;
-  return ::operator new(std::max(bytes, SizeClass::bytes_min));
+  void* const on_heap = ::operator new(std::max(bytes, SizeClass::bytes_min), std::nothrow);
+  if (on_heap == nullptr) throw_out_of_memory();
+  return on_heap;
 }
 
 void* Arena::allocate(std::size_t bytes, Home& home, Mode mode) noexcept {
@@ -228,7 +238,7 @@ bool Arena::hold_area(std::size_t held_max) noexcept {
   }
   if (number == areas_.size() || !add_held(area_bytes(), held_max)) return false;
   std::byte* const first = range_.begin() + number * area_bytes();
-  if (!AddressRange::open(first, area_bytes(), area_bytes() == huge_page_bytes)) {
+  if (!range_.open(first, area_bytes(), area_bytes() == huge_page_bytes)) {
     held_.fetch_sub(area_bytes(), std::memory_order_relaxed);
     return false;
   }
@@ -255,7 +265,7 @@ bool Arena::hold_area(std::size_t held_max) noexcept {
 
 /// Back to the system.
 void Arena::give_area(Area& area, std::size_t number) noexcept {
-  AddressRange::give_back(range_.begin() + number * area_bytes(), area_bytes());
+  range_.close(range_.begin() + number * area_bytes(), area_bytes());
   if (std::exchange(area.is_pinned, false)) pinned_.fetch_sub(area_bytes(), std::memory_order_relaxed);
   area.is_leaving.store(false, std::memory_order_relaxed);
   area.is_held = false;
@@ -324,8 +334,8 @@ void Arena::free_slot(void* memory, std::size_t bytes) noexcept {
     is_empty = slab.free_slots == all_slots(slab.size_class);
     if (is_empty) {
       // Where pages are larger than `page_bytes`, two slots may share one, which neither gave back.
-      if (AddressRange::system_page() > page_bytes)
-        AddressRange::give_back(memory_of_paged(slab), paged_slab_bytes);
+      if (range_.is_sparse() || AddressRange::system_page() > page_bytes)
+        range_.close(memory_of_paged(slab), paged_slab_bytes);
       roomy_paged_[slab.size_class].remove(slab);
       free_paged_.push(slab);
     }
@@ -337,10 +347,11 @@ void Arena::free_slot(void* memory, std::size_t bytes) noexcept {
 void Arena::add_paged(unsigned paged_class) noexcept {
   Slab* slab = free_paged_.front();
   if (slab != nullptr) {
+    if (range_.is_sparse() && !range_.open(memory_of_paged(*slab), paged_slab_bytes, false)) return;
     free_paged_.remove(*slab);
   } else {
     if (paged_end_ * paged_slab_bytes == range_.size() / 2) return;
-    if (!AddressRange::open(memory_of_paged(paged_[paged_end_]), paged_slab_bytes, false)) return;
+    if (!range_.open(memory_of_paged(paged_[paged_end_]), paged_slab_bytes, false)) return;
     slab = &paged_[paged_end_++];
     poison(memory_of_paged(*slab), paged_slab_bytes);
   }

@@ -29,7 +29,7 @@ enum class Home : std::uint8_t { heap = 0, mapped = 1 };
 class Arena {
  public:
   /// Its owner calls `abandon` in the end. Throws std::bad_alloc.
-  [[nodiscard]] static Arena* make(std::size_t capacity_bytes) { return new Arena{capacity_bytes}; }
+  [[nodiscard]] static Arena* make(std::size_t capacity_bytes);
   /// The owner is done with the arena, which deletes itself once its last block is freed.
   void abandon() noexcept { drop_holder(); }
 

@@ -62,7 +62,7 @@ std::size_t Arena::excess_max() const {
 }
 
 bool Arena::should_compact(std::size_t held_beside) {
-  if (capacity_ < capacity_compacted_min || is_compacting()) return false;
+  if (capacity_ < capacity_compacted_min || range_.size() == 0 || is_compacting()) return false;
   if (held_bytes() + held_beside <= capacity_ || excess_bytes() <= excess_max()) return false;
   if (excess_bytes() > excess_urgent_.load(std::memory_order_relaxed)) return true;
   const unsigned left = reviews_to_skip_.load(std::memory_order_relaxed);

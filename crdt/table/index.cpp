@@ -1,9 +1,8 @@
 // crdt/table/index.cpp – see index.hpp.
 #include "crdt/table/index.hpp"
 
-#include <new>
-
 #include "crdt/check.hpp"
+#include "crdt/memory/address_limit.hpp"
 #include "crdt/memory/address_range.hpp"
 
 namespace geolru::crdt {
@@ -13,7 +12,7 @@ Index::Group* Index::Table::make_groups(std::size_t count) {
   if (bytes < mapped_bytes_min) return new Group[count];
   // New pages are zero, as empty groups are. Those of a large table come with the steps that fill it.
   void* const memory = map_pages(bytes, count <= 2 * groups_per_step ? Pages::at_once : Pages::on_demand);
-  if (memory == nullptr) throw std::bad_alloc{};
+  if (memory == nullptr) throw_out_of_memory();
   return static_cast<Group*>(memory);
 }
 

@@ -58,6 +58,8 @@ struct Options {
   /// Throws if an empty cache with one small entry needs more, and says how much: some hundred bytes. Replaced and evicted
   /// values that a reader may still see come on top: up to 144 KiB for each thread that writes.
   /// In a cluster, so do up to 64 MiB for writes that other nodes do not have yet: see `Stats::reserve_bytes`.
+  /// Free memory between entries comes on top too: see `Stats::resident_bytes`. Under `ulimit -v`, allow twice the capacity
+  /// plus 256 MiB. If that limit is too low, the constructor or a write throws a std::bad_alloc whose message says so.
   std::size_t capacity_bytes = std::size_t{64} << 20;
 
   /// Bound of the number of entries; 0: bounded by bytes alone. Eviction makes room for a few entries at once, so a full
@@ -92,7 +94,8 @@ struct Options {
 
   /// Address that other nodes dial: "host:port", or ":port" at the host from which they see this node. A host name is
   /// resolved for each dial. Needs `listen`. Empty: the address of `listen` if that names a host, else its port at the host
-  /// that others see.
+  /// that others see. A peer's view is ignored if the link passes through a load balancer; the host is then that of the
+  /// local socket. Set it if the only node behind a balancer has no neighbours, because that looks the same as NAT.
   std::string advertise = {};
 
   /// Nodes to join through, "host:port". One that answers is enough. A name may have many addresses, and is resolved again
