@@ -212,7 +212,7 @@ TEST_CASE("transport: a node that is told to leave while its loop ends a turn sa
   leaves = true;
   a.set("k", "v");  // That it comes is progress, of which it is told at the end of the turn.
   loop.join();
-  driver.join_log();
+  driver.log().join();
   CHECK(are_linked);
   CHECK(eventually([&] { return a.links() == 0; }));
   CHECK(eventually([&] { return a.lines.with("hangs up: \"it leaves\"") == 1; }));
