@@ -12,8 +12,8 @@
 
 #include <geolru/cache.hpp>
 
-#include "tests/catch.hpp"
 #include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
 
 using namespace geolru;
 using namespace geolru::test;

@@ -1,6 +1,6 @@
 #include "crdt/table/link.hpp"
 
-#include "tests/catch.hpp"
+#include "tests/support/catch.hpp"
 
 namespace geolru::crdt {
 
