@@ -54,6 +54,9 @@ class Service {
  public:
   Service() {
     if (load_.rows > database_.rows.size()) throw std::invalid_argument{"SERVICE_ROWS is too large"};
+    // A readiness probe keeps requests away from a starting process in the same way.
+    if (!cache_.wait_ready(std::chrono::seconds{30}))
+      throw std::runtime_error{"the cache does not get ready"};
     constexpr unsigned readers = 8;
     for (unsigned i = 0; i < readers; ++i)
       start_client(static_cast<double>(load_.reads_per_s) / readers, &Service::read_any);
