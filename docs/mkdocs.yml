@@ -26,32 +26,21 @@ nav:
   - Overview: index.md
   - Use it:
       - Getting started: getting-started.md
-      - Watching: watching.md
       - Guide: guide.md
-      - Examples: examples.md
       - Invalidation: invalidation.md
-      - FAQ: faq.md
-      - Comparison: comparison.md
+      - Configuration: configuration.md
+      - Guarantees: guarantees.md
   - Run it:
       - Deployment: deployment.md
       - Operations: operations.md
       - Security: security.md
-      - Threats: threats.md
-      - Sizing: sizing.md
-      - Links over a long way: links.md
-      - Upgrades: upgrades.md
+      - Threat model: threats.md
+  - Evaluate it:
       - Benchmarks: benchmarks.md
-  - Know it:
-      - Design: design.md
-      - Protocol: protocol.md
-      - Catching up: catch_up.md
-      - Clocks: clocks.md
-      - Members: members.md
-      - One region, one cache: keeping.md
-      - Store: store.md
-      - Threading: threading.md
-      - Glossary: glossary.md
+      - Comparison: comparison.md
   - Change it:
+      - Architecture: architecture.md
+      - Protocol: protocol.md
       - Contributing: contributing.md
-      - Changelog: changelog.md
+  - Changelog: changelog.md
   - API reference: api/index.html

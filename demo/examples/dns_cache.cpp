@@ -5,7 +5,7 @@
 // `set` the answer with its own time instead would be wrong: a `set` that comes after `flush` wins over it, and brings
 // back what was looked up before. A load does not.
 //
-// Ends are times of day, so an answer may live longer by what the clocks of two nodes differ (docs/clocks.md). A region
+// Ends are times of day, so an answer may live longer by what the clocks of two nodes differ (docs/guarantees.md). A region
 // that is cut off goes on resolving, and does not hear of a flush: there the old answer lives until its end.
 #include <chrono>
 #include <functional>

@@ -58,7 +58,8 @@ def subject_faults(checks):
     """Takes one name out of each page that has to name things, and a page out of the table of contents."""
     pages = {page.path: page for page in checks.pages_of(checks.TOP)}
     for path, name in (("docs/operations.md", "audit_repairs"), ("docs/operations.md", "turned_away"),
-                       ("docs/deployment.md", "advertise"), ("docs/threading.md", "lib/waits.hpp")):
+                       ("docs/configuration.md", "advertise"), ("docs/contributing.md", "lib/waits.hpp"),
+                       ("docs/operations.md", "region_behind")):
         key = pathlib.Path(path)
         planted = dict(pages)
         planted[key] = Page(path, "\n".join(pages[key].lines).replace(name, "nothing"))
@@ -83,5 +84,5 @@ def run(checks):
         if not is_found:
             wrong += 1
             print(f"{name}: not found")
-    print(f"{len(PAGES) + 4} plants, {wrong} wrong")
+    print(f"{len(PAGES) + 5} plants, {wrong} wrong")
     return wrong > 0

@@ -55,9 +55,15 @@ def wanted(top):
         for name in enumerators_of(why, enum):
             yield "docs/operations.md", name, f"Why::{enum.split()[0]}::{name}"
     for field in fields_of(options, "Options"):
-        yield "docs/deployment.md", field, f"Options::{field}"
+        yield "docs/configuration.md", field, f"Options::{field}"
+        if field not in ("loader", "log", "tls"):
+            yield "docs/configuration.md", f"GEOLRU_{field.upper()}", f"the variable of Options::{field}"
+    for field in fields_of(options, "TlsFiles"):
+        yield "docs/configuration.md", f"GEOLRU_TLS_{field.upper()}", f"the variable of TlsFiles::{field}"
+    for code in re.findall(r"///   - `(\w+)`:", (include / "health.hpp").read_text("utf-8")):
+        yield "docs/operations.md", code, f"the problem {code}"
     for file in guarded_files(top):
-        yield "docs/threading.md", file, f"the lock in {file}"
+        yield "docs/contributing.md", file, f"the lock in {file}"
 
 
 def cases(top, pages):

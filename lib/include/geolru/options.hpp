@@ -110,7 +110,7 @@ struct Options {
   std::chrono::milliseconds gossip_interval{1'000};
 
   /// How far clocks may differ: writes stamped further ahead are refused until their time comes, and a node that is off
-  /// by more than half of it from the median of three or more sends nothing (docs/clocks.md). Positive, at most a minute.
+  /// by more than half of it from the median of three or more sends nothing (docs/guarantees.md). Positive, at most a minute.
   /// The same in the whole cluster: others are refused.
   std::chrono::milliseconds max_drift{500};
 

@@ -11,9 +11,9 @@ namespace geolru {
 
 /// Liveness of a member, as this node sees it.
 enum class MemberState {
-  alive,        ///< Bytes came from it within the last 3 s.
-  suspect,      ///< The last bytes came 3 to 10 s ago.
-  unreachable,  ///< The last bytes came longer ago, or none ever did. Forgotten within some minutes.
+  alive,        ///< It was heard of within the last 3 s, over a link or through relayed heartbeats.
+  suspect,      ///< It was last heard of 3 to 10 s ago.
+  unreachable,  ///< It was last heard of longer ago, or never. Forgotten within some minutes.
   left,         ///< It has left the cluster. Forgotten within some minutes.
 };
 
@@ -30,7 +30,7 @@ struct Member {
   /// Replication lag: every write that it made longer ago is known here. 0 for this node, and unless `lag_known`.
   std::chrono::milliseconds lag{};
   /// TCP congestion control of the connection, as "bbr" or "cubic": BBR if the round trip is 5 ms or more and the system
-  /// allows it (docs/links.md), else the system's default. Empty: there is no connection.
+  /// allows it (docs/deployment.md), else the system's default. Empty: there is no connection.
   std::string congestion = {};
   /// How far its wall time is ahead of this node's; negative: behind; 0 while unknown. Beyond `Options::max_drift` other
   /// nodes accept the writes of the node that is ahead only later.
