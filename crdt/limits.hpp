@@ -50,7 +50,7 @@ inline constexpr std::size_t records_per_frame_max = 4096;
 inline constexpr std::size_t records_frame_bytes_target = 64 * 1024;
 inline constexpr std::size_t digest_rows_max = 65'536;
 /// A mark names a life and a place in each shard.
-inline constexpr std::size_t mark_bytes_max = (1 + shards_max) * sizeof(std::uint64_t);
+inline constexpr std::size_t resume_token_bytes_max = (1 + shards_max) * sizeof(std::uint64_t);
 inline constexpr std::size_t members_max = 4096;
 inline constexpr std::size_t name_bytes_max = 255;
 inline constexpr std::size_t address_bytes_max = 300;
@@ -64,9 +64,9 @@ inline constexpr std::size_t allowed_names_max = 256;
 // Large values.
 /// A larger value travels apart from its register, in pieces, so that other keys go in between.
 inline constexpr std::size_t whole_value_bytes_max = 256 * 1024;
-inline constexpr std::size_t piece_bytes_max = 64 * 1024;
+inline constexpr std::size_t chunk_bytes_max = 64 * 1024;
 /// Pieces that a node asks one peer for before it has had the first of them.
-inline constexpr std::size_t pieces_asked_max = 16;
+inline constexpr std::size_t chunks_requested_max = 16;
 /// Values of which a node keeps pieces at the same time, if they take no more than such a part of its capacity; one
 /// alone may be larger. Others wait for their turn.
 inline constexpr std::size_t transfers_max = 16;
@@ -118,14 +118,14 @@ inline constexpr std::size_t link_control_bytes = 16 * 1024;
 /// Members in one message; more go in several.
 inline constexpr std::size_t members_per_frame = 512;
 /// Messages of one pumping that are kept for links which are where others were.
-inline constexpr std::size_t shared_steps_max = 64;
+inline constexpr std::size_t shared_batches_max = 64;
 inline constexpr std::size_t links_max = 2048;
 /// Connections that were accepted and have yet to greet; and so many of one host.
 inline constexpr std::size_t accepted_unspoken_max = 256;
 inline constexpr std::size_t accepted_unspoken_per_host_max = 32;
 /// Connections that are dialled at the same time; and those to members of whom nothing is heard.
 inline constexpr std::size_t dials_max = 512;
-inline constexpr std::size_t dials_doubtful_max = 32;
+inline constexpr std::size_t dials_presumed_dead_max = 32;
 /// Addresses that are still dialled though their members were forgotten.
 inline constexpr std::size_t lost_addresses_max = 64;
 /// Names of members that are looked up at the same time.
@@ -139,9 +139,9 @@ static_assert(name_bytes_max * 3 + address_bytes_max < hello_frame_bytes_max);
 static_assert(digest_rows_max * 16 <= link_window_bytes, "rows of an origin and a stamp");
 static_assert(members_per_frame * (3 * name_bytes_max + address_bytes_max) <= link_window_bytes);
 static_assert(records_frame_bytes_target + whole_value_bytes_max + key_bytes_max <= link_window_bytes);
-static_assert(pieces_asked_max * piece_bytes_max <= link_window_bytes);
+static_assert(chunks_requested_max * chunk_bytes_max <= link_window_bytes);
 static_assert(accepted_unspoken_per_host_max < accepted_unspoken_max && accepted_unspoken_max < links_max);
-static_assert(dials_doubtful_max < dials_max && dials_max + accepted_unspoken_max < links_max / 2);
+static_assert(dials_presumed_dead_max < dials_max && dials_max + accepted_unspoken_max < links_max / 2);
 static_assert(origins_dropped_at_once + members_max + links_max < origins_per_shard_max);
 static_assert(origins_dropped_at_once + members_max + links_max < digest_rows_max);
 static_assert(fetches_max <= records_per_frame_max, "all of them fit one message");

@@ -1,6 +1,6 @@
 crdt_sources = files(
   'clock.cpp',
-  'eviction/keepers.cpp',
+  'eviction/owners.cpp',
   'eviction/lru.cpp',
   'eviction/policy.cpp',
   'eviction/sieve.cpp',
@@ -16,7 +16,7 @@ crdt_sources = files(
   'store/shard.cpp',
   'store/shard_bounds.cpp',
   'store/shard_forgetting.cpp',
-  'store/shard_walk.cpp',
+  'store/shard_scan.cpp',
   'store/store.cpp',
   'store/store_inspect.cpp',
   'store/store_load.cpp',

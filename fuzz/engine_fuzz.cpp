@@ -109,8 +109,8 @@ class World {
   void set() {
     Wires::Node& at = node();
     const std::string name = key();
-    const Ms life = ttl();
-    const auto stamp = wires_.set(at, name, std::string(1 + input_.next(), 'v'), life);
+    const Ms incarnation = ttl();
+    const auto stamp = wires_.set(at, name, std::string(1 + input_.next(), 'v'), incarnation);
     note(at.store->hash(name), {stamp.hlc, stamp.origin});
   }
   void erase() {
@@ -134,9 +134,9 @@ class World {
     loads_.erase(loads_.begin());
     Wires::Node& at = *wires_.nodes()[ended.node];
     const Hlc as_of = ended.load.as_of();
-    const Ms life = ttl();
+    const Ms incarnation = ttl();
     const auto written =
-        at.store->finish_load(std::move(ended.load), ended.key, "loaded", life, wires_.wall(at));
+        at.store->finish_load(std::move(ended.load), ended.key, "loaded", incarnation, wires_.wall(at));
     if (!written) return;
     note(at.store->hash(ended.key), {as_of, written->stamp.origin});
     wires_.act(at, [](Engine& engine, Now now) { engine.wake(now); });

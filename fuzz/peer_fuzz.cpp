@@ -178,15 +178,15 @@ class Siege {
   Message message() {
     switch (input_.next() % 15) {
       case 0:
-        return Digest{.closed = stamps(),
-                      .floors = stamps(),
-                      .ask = static_cast<Ask>(input_.next() % 6),
+        return Digest{.watermarks = stamps(),
+                      .gc_horizons = stamps(),
+                      .request = static_cast<Request>(input_.next() % 6),
                       .resync_up_to = hlc(),
                       .members_hash = number(),
                       .role = static_cast<Role>(input_.next() % 3),
-                      .silent = input_.flag(),
+                      .quarantined = input_.flag(),
                       .begins = number() & 3,
-                      .asks = number() & 3};
+                      .requests = number() & 3};
       case 1:
         return Records{.stream = number() & 3,
                        .resync = input_.flag(),
@@ -195,17 +195,17 @@ class Siege {
                        .wants_receipt = input_.flag(),
                        .records = records()};
       case 2:
-        return Close{.stream = number() & 3,
-                     .complete = input_.flag(),
-                     .resync = input_.flag(),
-                     .closes = stamps(),
-                     .floors = stamps(),
-                     .acknowledged = stamps(),
-                     .answer = input_.flag(),
-                     .wall = wires_.wall(victim_) + Ms{number() & 0xffff},
-                     .ping = number(),
-                     .pong = number(),
-                     .held_ms = number()};
+        return Heartbeat{.stream = number() & 3,
+                         .complete = input_.flag(),
+                         .resync = input_.flag(),
+                         .watermarks = stamps(),
+                         .gc_horizons = stamps(),
+                         .acknowledged = stamps(),
+                         .answer = input_.flag(),
+                         .wall = wires_.wall(victim_) + Ms{number() & 0xffff},
+                         .ping = number(),
+                         .pong = number(),
+                         .held_ms = number()};
       case 3:
         return Members{.members = members(), .are_news = input_.flag()};
       case 4:
@@ -215,9 +215,9 @@ class Siege {
       case 6:
         return Fetched{.missing = {KeyHash{input_.next()}}, .records = records()};
       case 7:
-        return PieceAsk{.wanted = wanted(), .offset = number(), .begins = input_.flag()};
+        return ChunkRequest{.wanted = wanted(), .offset = number(), .begins = input_.flag()};
       case 8:
-        return Piece{.wanted = wanted(), .offset = number()};
+        return Chunk{.wanted = wanted(), .offset = number()};
       case 9:
         return audit();
       case 10:
@@ -244,7 +244,7 @@ class Siege {
     }
     CHECK(unsent <= limits::links_unsent_bytes_max);
     CHECK(victim_.engine->members(wires_.now(victim_)).size() <= limits::members_max * 17 / 16);
-    CHECK(victim_.engine->closed().size() <= limits::digest_rows_max);
+    CHECK(victim_.engine->watermarks().size() <= limits::digest_rows_max);
   }
 
   void check_service() {

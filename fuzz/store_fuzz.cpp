@@ -99,7 +99,8 @@ class Pair {
                  bytes[2] % 5 == 0}};
     if (!in.meta.deleted) in = {in.meta, true, key, value};
     ApplyRules rules{.relay = bytes[2] % 2 == 0};
-    for (const auto& [of, floor] : store_.floors()) rules.danger = std::max(rules.danger, floor);
+    for (const auto& [of, gc_horizon] : store_.gc_horizons())
+      rules.unsafe_up_to = std::max(rules.unsafe_up_to, gc_horizon);
     const auto admitted = store_.clock().admit(stamp, wall_);
     CHECK(admitted);
     const Applied applied = store_.apply(in, *admitted, rules, wall_);

@@ -12,129 +12,133 @@ Liveness liveness(bool left, Ms silent) {
   return silent >= timing::suspect_after ? Liveness::suspect : Liveness::alive;
 }
 
-}  // namespace
-
-MemberView Engine::State::view_of(Now now, const Member& member) const {
+MemberView view_of(Now now, const Context& s, const Freshness& freshness, const Sender& sender,
+                   const Member& member) {
   const Origin origin = member.origin;
   MemberView view{.origin = origin, .name = member.name, .region = member.region, .address = member.address};
-  view.self = origin == self();
+  view.self = origin == s.store.self();
   view.liveness = liveness(member.left, freshness.quiet_for(now, origin));
   view.since = member.began;
   view.lag = view.self ? Ms{0} : freshness.lag_of(now, origin);
-  if (const Link* link = links.with(origin)) {
+  if (const Link* link = s.links.with(origin)) {
     view.linked = true;
-    view.round_trip = link->round_trip;
-    view.congestion = link->congestion;
-    view.held_back = link->held.size();
-    if (const auto offset = link->clock.offset(now.steady, now.wall)) view.clock_offset = offset->middle();
+    view.round_trip = link->clock.round_trip();
+    view.congestion = link->session.congestion();
+    view.held_back = sender.held_back(*link).size();
+    if (const auto offset = link->clock.peer().offset(now.steady, now.wall))
+      view.clock_offset = offset->middle();
   }
   return view;
 }
 
+}  // namespace
+
 std::vector<MemberView> Engine::members(Now now) const {
   const State& s = *state_;
   std::vector<MemberView> views;
-  for (const auto& [origin, member] : s.membership.all()) views.push_back(s.view_of(now, member));
+  const auto add = [&](const Member& member) {
+    views.push_back(view_of(now, s, s.cluster.freshness, s.replication.sender, member));
+  };
+  for (const auto& [origin, member] : s.cluster.membership.all()) add(member);
   // Where clocks are far apart a register may end here before it is rewritten there.
-  if (s.membership.find(s.self()) == nullptr) {
-    views.push_back(s.view_of(now, {.origin = s.self(),
-                                    .began = s.roster.began(),
-                                    .region = s.options.region,
-                                    .name = s.options.name,
-                                    .address = s.roster.own_address()}));
+  if (s.cluster.membership.find(s.store.self()) == nullptr) {
+    add({.origin = s.store.self(),
+         .began = s.cluster.roster.began(),
+         .region = s.options.region,
+         .name = s.options.name,
+         .address = s.cluster.roster.own_address()});
   }
   for (const auto& [origin, link] : s.links.established()) {
-    const Hello& peer = link->peer;
+    const Hello& peer = link->peer();
     if (s.links.with(origin) != link || peer.member_stamp.is_zero()) continue;
-    if (s.membership.find(origin) != nullptr) continue;
+    if (s.cluster.membership.find(origin) != nullptr) continue;
     const auto has_place = [&](const auto& entry) {  // a later life of it
       return entry.second.name == peer.name && entry.second.region == peer.region;
     };
-    if (std::ranges::any_of(s.membership.all(), has_place)) continue;
-    views.push_back(
-        s.view_of(now, {.origin = origin, .began = peer.began, .region = peer.region, .name = peer.name}));
+    if (std::ranges::any_of(s.cluster.membership.all(), has_place)) continue;
+    add({.origin = origin, .began = peer.began, .region = peer.region, .name = peer.name});
   }
   return views;
 }
 
 std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
-  return state_->freshness.staleness(now);
+  return state_->cluster.freshness.staleness(now);
 }
 
-Health Engine::health(Now now) const { return state_->health.report(now); }
+Health Engine::health(Now now) const { return state_->sessions.health().report(now); }
 
-bool Engine::is_ready(Now now) const { return state_->health.is_ready(now); }
+bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready(now); }
 
 bool Engine::has_applied(Now now, const Stamp& write) const {
   const State& s = *state_;
   // Watermarks are dropped once all that they cover has expired.
   const bool has_expired = write.hlc.ms() + s.store.options().retention() < s.store.clock().now(now.wall);
-  return has_expired || write.origin == s.self() || write.hlc <= s.knowledge.closed(write.origin);
+  return has_expired || write.origin == s.store.self() || write.hlc <= s.cluster.watermarks.of(write.origin);
 }
 
 Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {
   std::set<std::string> regions;
   std::set<Origin> neighbours;  // For a moment, two links may lead to one member.
   for (const Link& link : state_->links) {
-    if (!link.is_established() || link.peer_closed.find(written.origin) < written.hlc) continue;
-    if (link.peer.region != state_->options.region) {
-      regions.insert(link.peer.region);
-    } else if (link.peer.origin != state_->self()) {
-      neighbours.insert(link.peer.origin);
+    if (!link.is_established() || link.progress.watermarks().find(written.origin) < written.hlc) continue;
+    if (link.peer().region != state_->options.region) {
+      regions.insert(link.peer().region);
+    } else if (link.peer().origin != state_->store.self()) {
+      neighbours.insert(link.peer().origin);
     }
   }
   return {.regions = regions.size(), .neighbours = neighbours.size()};
 }
 
-std::uint64_t Engine::acknowledgements() const { return state_->closes_in; }
+std::uint64_t Engine::acknowledgements() const { return state_->replication.receiver.heartbeats(); }
 
-std::vector<Origin> Engine::keepers() const {
+std::vector<Origin> Engine::owners() const {
   std::vector<Origin> origins;
-  const crdt::Keepers* keepers = state_->keeping.keepers();
-  if (keepers == nullptr) return origins;
-  for (const crdt::Keepers::Member& member : keepers->members()) origins.push_back(member.origin);
+  const crdt::Owners* owners = state_->cluster.ownership.owners();
+  if (owners == nullptr) return origins;
+  for (const crdt::Owners::Member& member : owners->members()) origins.push_back(member.origin);
   return origins;
 }
 
-const Stamps& Engine::closed() const { return state_->knowledge.closed(); }
+const Stamps& Engine::watermarks() const { return state_->cluster.watermarks.all(); }
 
-std::uint64_t Engine::closed_revision() const { return state_->knowledge.revision(); }
+std::uint64_t Engine::watermarks_revision() const { return state_->cluster.watermarks.revision(); }
 
-Stamps Engine::closed_since(std::uint64_t revision) const {
+Stamps Engine::watermarks_since(std::uint64_t revision) const {
   Stamps risen;
-  state_->knowledge.for_each_since(revision,
-                                   [&](Origin origin, Hlc closed) { risen.emplace_back(origin, closed); });
+  state_->cluster.watermarks.for_each_since(
+      revision, [&](Origin origin, Hlc closed) { risen.emplace_back(origin, closed); });
   return risen;
 }
 
 const EngineStats& Engine::stats() const { return state_->stats; }
 
-Ms Engine::clock_offset() const { return state_->clock_watch.peers().middle(); }
+Ms Engine::clock_offset() const { return state_->cluster.clock_watch.peers().middle(); }
 
-PeerMedian Engine::peers_clock(Now now) const { return state_->clock_watch.peers(now); }
+PeerMedian Engine::peers_clock(Now now) const { return state_->cluster.clock_watch.peers(now); }
 
-std::size_t Engine::clocks_apart() const { return state_->clock_watch.clocks_apart(); }
+std::size_t Engine::clocks_apart() const { return state_->cluster.clock_watch.clocks_apart(); }
 
-bool Engine::clock_is_wrong() const { return state_->clock_watch.is_wrong(); }
+bool Engine::clock_is_wrong() const { return state_->cluster.clock_watch.is_wrong(); }
 
 std::vector<Engine::LinkView> Engine::links() const {
   std::vector<LinkView> views;
   for (const Link& link : state_->links) {
     views.push_back({.id = link.id,
-                     .peer = link.peer.name,
-                     .region = link.peer.region,
-                     .origin = link.peer.origin,
-                     .bytes_in = link.bytes_in,
-                     .bytes_out = link.bytes_out,
-                     .unsent = link.unsent,
-                     .live_in = link.in == Link::In::live,
-                     .live_out = link.out == Link::Out::live});
+                     .peer = link.peer().name,
+                     .region = link.peer().region,
+                     .origin = link.peer().origin,
+                     .bytes_in = link.activity.bytes_in(),
+                     .bytes_out = link.activity.bytes_out(),
+                     .unsent = link.window.unsent(),
+                     .live_in = link.streams.in() == Link::In::live,
+                     .live_out = link.streams.out() == Link::Out::live});
   }
   return views;
 }
 
-std::optional<Engine::Refusal> Engine::refusal(crdt::KeyHash hash) const {
-  return state_->refusals.find(hash);
+std::optional<Refusal> Engine::refusal(crdt::KeyHash hash) const {
+  return state_->replication.receiver.refusals().find(hash);
 }
 
 std::string_view Engine::check() const {
@@ -145,13 +149,15 @@ std::string_view Engine::check() const {
     return problem.empty();
   };
   for (const Link& link : s.links) {
-    if (!holds(link.held.check())) return wrong;
+    if (!holds(s.replication.sender.held_back(link).check())) return wrong;
   }
-  const bool holds_all = holds(s.links.check()) && holds(s.links.origins().check()) &&
-                         holds(s.outbox.check(s.links)) && holds(s.knowledge.check()) &&
-                         holds(s.membership.check()) && holds(s.dialer.check()) && holds(s.replica.check()) &&
-                         holds(s.asker.check()) && holds(s.transfers.check()) && holds(s.rights.check()) &&
-                         holds(s.fetcher.check()) && holds(s.auditor.check()) && holds(s.store.check());
+  const bool holds_all =
+      holds(s.links.check()) && holds(s.links.origins().check()) && holds(s.outbox.check(s.links)) &&
+      holds(s.cluster.watermarks.check()) && holds(s.cluster.membership.check()) &&
+      holds(s.cluster.dialer.check()) && holds(s.replication.replica.check()) &&
+      holds(s.replication.catch_up_client.check()) && holds(s.replication.transfers.check()) &&
+      holds(s.leases.check()) && holds(s.fetcher.check()) && holds(s.replication.auditor.check()) &&
+      holds(s.store.check());
   return holds_all ? std::string_view{} : wrong;
 }
 

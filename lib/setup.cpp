@@ -20,7 +20,7 @@
 #include "crdt/limits.hpp"
 #include "crdt/mix.hpp"
 #include "crdt/text.hpp"
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 #include "lib/option_table.hpp"
 
 namespace geolru {

@@ -17,8 +17,8 @@ class Lru : public EvictionPolicy {
       use.tick = (now - age_max) & tick_mask;
       block->note_use(use);
     }
-    offer(any_, {cell, block, use.tick}, now);
-    if (!use.read) offer(unread_, {cell, block, use.tick}, now);
+    push(any_, {cell, block, use.tick}, now);
+    if (!use.read) push(unread_, {cell, block, use.tick}, now);
   }
   Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) override {
     const std::size_t among = sampling == Sampling::goes_on ? sample_min : 1;
@@ -48,7 +48,7 @@ class Lru : public EvictionPolicy {
   }
 
   /// The oldest stay, in the order of their ages.
-  static void offer(Pool& pool, const Candidate& candidate, std::uint32_t now) {
+  static void push(Pool& pool, const Candidate& candidate, std::uint32_t now) {
     const auto age = [&](const Candidate& each) { return age_of(each.tick, now); };
     std::size_t at = pool.size();
     if (pool.is_full() && age(candidate) <= age(pool[at - 1])) return;

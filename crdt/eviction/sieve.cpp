@@ -19,8 +19,8 @@ class Sieve : public EvictionPolicy {
     block->note_use({unvisited, use.read});
     if (use.tick != unvisited && ++spared_ < spared_max) return;
     spared_ = 0;
-    offer(unvisited_, {cell, block, unvisited});
-    if (!use.read) offer(unread_, {cell, block, unvisited});
+    push(unvisited_, {cell, block, unvisited});
+    if (!use.read) push(unread_, {cell, block, unvisited});
   }
   Index::Cell choose(MayGo which, const Block* spare, Sampling) override {
     const Index::Cell first = unvisited_.take(spare, false);
@@ -42,7 +42,7 @@ class Sieve : public EvictionPolicy {
   static constexpr unsigned spared_max = 1'024;
 
   /// The first that the hand met goes first.
-  static void offer(Pool& pool, const Candidate& candidate) {
+  static void push(Pool& pool, const Candidate& candidate) {
     if (pool.is_full()) return;
     for (std::size_t i = 0; i < pool.size(); ++i) {
       if (pool[i].block == candidate.block && pool[i].tick == candidate.tick) return;

@@ -27,7 +27,7 @@ class Load {
     std::uint64_t ticket = 0;  ///< Identifies the load in its shard; 0 if the shard had too many loads.
     Hlc as_of;
     WallMs ends_by{};  ///< The latest expiry of the loaded entry.
-    Origin life = Origin::none;
+    Origin incarnation = Origin::none;
     std::uint32_t resync_steps = 0;  ///< The store's count when the load began.
   };
 

@@ -22,7 +22,7 @@ class Origins {
     Hlc newest;                          ///< No write of it that came is stamped later.
     Hlc newest_stub;                     ///< Nor any of its stubs,
     Hlc oldest_stub{~std::uint64_t{0}};  ///< of which none is stamped earlier than this.
-    Hlc floor;                           ///< The highest stamp whose stub was dropped for lack of memory.
+    Hlc gc_horizon;                      ///< The highest stamp whose stub was dropped for lack of memory.
     Hlc overrun;                         ///< Nor any change that has left the ring.
     Hlc kept_above{~std::uint64_t{0}};   ///< Stubs that are stamped later are kept, whatever the threshold.
     std::uint32_t held = 0;              ///< Entries and stubs.

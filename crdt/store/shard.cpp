@@ -302,7 +302,7 @@ void Shard::keep_if_unsent(const Block& block, Place place) {
 
 /// Of what is not held any more.
 void Shard::forget_at_once(const Stub& stub) {
-  raise_floor(origins_[stub.origin], stub.stamp);
+  raise_gc_horizon(origins_[stub.origin], stub.stamp);
   ++stubs_dropped;
 }
 
@@ -338,7 +338,7 @@ void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
   unsent_.clear();
   tick_history_.clear();
   has_stubs_.store(false, std::memory_order_relaxed);
-  threshold_ = dropped_floor_ = risen_ = {};
+  threshold_ = dropped_gc_horizon_ = risen_ = {};
   counter_max_ = 0;
   is_sifted_ = true;
   clear_.reset();

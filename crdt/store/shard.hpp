@@ -10,21 +10,21 @@
 #include <vector>
 
 #include "crdt/eviction/hand.hpp"
-#include "crdt/eviction/keepers.hpp"
+#include "crdt/eviction/owners.hpp"
 #include "crdt/eviction/policy.hpp"
 #include "crdt/eviction/tick_history.hpp"
 #include "crdt/memory/epoch_domain.hpp"
 #include "crdt/mutex.hpp"
 #include "crdt/register.hpp"
+#include "crdt/retention_priority.hpp"
 #include "crdt/store/change_ring.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/origins.hpp"
+#include "crdt/store/scan.hpp"
 #include "crdt/store/stub_pressure.hpp"
 #include "crdt/store/unsent_values.hpp"
-#include "crdt/store/walk.hpp"
 #include "crdt/stubs/stub_table.hpp"
 #include "crdt/table/index.hpp"
-#include "crdt/worth.hpp"
 
 namespace geolru::crdt {
 
@@ -136,7 +136,7 @@ class Shard {
   }
   [[nodiscard]] bool is_full_of_origins() const { return origins_.is_full(); }
   /// Drops all that is held of so many of the origins that matter least. The highest stamp among it; zero: nothing was.
-  Hlc drop_origins(std::size_t count, const WorthOf& worth_of);
+  Hlc drop_origins(std::size_t count, const PriorityOf& priority_of);
 
   struct Arrival {
     Provenance provenance = Provenance::written;
@@ -171,20 +171,20 @@ class Shard {
   // -- Bounds ----------------------------------------------------------------------------------------
 
   /// Null: no other node of the region shares the keys.
-  void set_keepers(std::shared_ptr<const Keepers> keepers) {
-    if (keepers_ == nullptr) unread_share_ = whole_share;  // until the hand has met some
-    keepers_ = std::move(keepers);
+  void set_owners(std::shared_ptr<const Owners> owners) {
+    if (owners_ == nullptr) unread_share_ = whole_share;  // until the hand has met some
+    owners_ = std::move(owners);
   }
   /// See the store's.
-  void keep_unclosed(std::shared_ptr<const Stamps> closed) { closed_ = std::move(closed); }
+  void keep_uncovered(std::shared_ptr<const Stamps> closed) { closed_ = std::move(closed); }
   void keep_unacknowledged(std::shared_ptr<const Stamps> stamps) { acknowledged_ = std::move(stamps); }
   [[nodiscard]] StubPressure stub_pressure() const;
-  [[nodiscard]] bool shares_keys() const { return keepers_ != nullptr; }
+  [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
   /// Whether the value of a key is kept here for others, too.
-  [[nodiscard]] bool keeps(KeyHash hash) const { return keepers_ != nullptr && keepers_->keeps(hash); }
+  [[nodiscard]] bool keeps(KeyHash hash) const { return owners_ != nullptr && owners_->keeps(hash); }
   /// Entries that may be evicted for an arriving value. Where keys are shared, a value that another node keeps evicts none.
   [[nodiscard]] MayGo may_go_for(KeyHash arriving) const {
-    return keepers_ == nullptr ? MayGo::unread : keepers_->keeps(arriving) ? MayGo::any : MayGo::none;
+    return owners_ == nullptr ? MayGo::unread : owners_->keeps(arriving) ? MayGo::any : MayGo::none;
   }
   /// A neighbour is given the value that this node keeps for it: it counts as used.
   void note_given(const Block& block, KeyHash hash) {
@@ -279,10 +279,10 @@ class Shard {
   };
   /// Puts the slots from a place on into `slots`: the entries of about `count` cells, and stubs of one bucket. Returns the
   /// place to go on from; Place{}: that was all.
-  Place scan(Place from, std::size_t count, std::vector<Slot>& slots) const;
+  Place list_slots(Place from, std::size_t count, std::vector<Slot>& slots) const;
 
   /// One call of `Store::walk`.
-  struct WalkStep {
+  struct ScanStep {
     WallMs now;
     Hlc doubtful;       ///< Values as of this or before are left out.
     std::size_t bytes;  ///< Room that is left in `out`.
@@ -291,18 +291,18 @@ class Shard {
     std::size_t looks = 0;      ///< How many were looked at, roughly, since the lock was taken.
   };
   /// Goes on where another walk, which had `visited` so much, left the shard of this number.
-  [[nodiscard]] Walk::Visit begin_visit(const Visited& visited, std::size_t number) const;
+  [[nodiscard]] Scan::Visit begin_visit(const Visited& visited, std::size_t number) const;
   /// True when this shard has been walked through.
-  bool walk(Walk& walk, Walk::Visit& visit, WalkStep& step);
+  bool scan(Scan& scan, Scan::Visit& visit, ScanStep& step);
   /// Adds the floors that rose since the walk began to those that it missed.
-  void end_visit(Walk& walk, Walk::Visit& visit) const;
+  void end_visit(Scan& scan, Scan::Visit& visit) const;
 
   // -- Inspection ------------------------------------------------------------------------------------
 
   /// Checks every invariant. Names the first that does not hold; empty: all do.
   [[nodiscard]] std::string_view check() const;
 
-  std::uint64_t evictions = 0, expirations = 0, stubs_dropped = 0, turned_away = 0, walked = 0;
+  std::uint64_t evictions = 0, expirations = 0, stubs_dropped = 0, turned_away = 0, scanned = 0;
   std::atomic<std::uint64_t> misses{0};
 
  private:
@@ -334,7 +334,7 @@ class Shard {
   [[nodiscard]] bool is_forgotten(const Stub& stub) const {
     return stub.stamp <= threshold_ && stub.stamp <= origins_[stub.origin].kept_above;
   }
-  [[nodiscard]] Hlc closed_of(Origin origin) const {
+  [[nodiscard]] Hlc watermark_of(Origin origin) const {
     return closed_ ? find_stamp(*closed_, origin) : Hlc{~std::uint64_t{0}};
   }
   [[nodiscard]] Hlc forgettable_up_to(Origin origin, Forgets which) const;
@@ -360,7 +360,7 @@ class Shard {
   void retire(Block* block);
   void drop_entry(const Index::Cell& cell, Place place);
   void forget_origins_past(WallMs now);
-  void raise_floor(Origins::Row& row, Hlc to);
+  void raise_gc_horizon(Origins::Row& row, Hlc to);
   void raise_threshold(Hlc to, Forgets which);
   Hlc trim_too_many(WallMs now, std::size_t added);
   void sift_next(WallMs now);
@@ -388,10 +388,10 @@ class Shard {
     met_due_ = std::min(met_due_, expires);
   }
 
-  [[nodiscard]] bool can_answer_from_ring(const WalkFilter& filter) const;
-  bool walk_changes(const WalkFilter& filter, Walk::Visit& visit, WalkStep& step) const;
-  bool walk_slots(const WalkFilter& filter, Walk::Visit& visit, WalkStep& step) const;
-  void emit_walked(const WalkFilter& filter, const Meta& meta, const Block* block, WalkStep& step) const;
+  [[nodiscard]] bool can_answer_from_ring(const ScanFilter& filter) const;
+  bool scan_changes(const ScanFilter& filter, Scan::Visit& visit, ScanStep& step) const;
+  bool scan_slots(const ScanFilter& filter, Scan::Visit& visit, ScanStep& step) const;
+  void emit_scanned(const ScanFilter& filter, const Meta& meta, const Block* block, ScanStep& step) const;
   template <typename Filter>
   [[nodiscard]] bool is_last_before(const Known& known, std::uint64_t event, std::uint64_t end,
                                     Filter streams) const;
@@ -412,7 +412,7 @@ class Shard {
   WallMs met_due_ =
       WallMs::max();  // nor one that came or that the hand has met since it was at the first group.
   std::unique_ptr<EvictionPolicy> policy_;
-  std::shared_ptr<const Keepers> keepers_;
+  std::shared_ptr<const Owners> owners_;
   static constexpr std::uint32_t whole_share = 65'536;
   std::uint32_t unread_share_ = whole_share;  // of the entries that the hand met lately
   std::uint32_t protection_ = 0;  // Number of arriving values against which idle entries are protected.
@@ -438,7 +438,7 @@ class Shard {
   Place sifted_{};             // The buckets before this place have lost those up to the threshold,
   bool is_sifted_ = true;      // or all have.
   Hlc risen_;                  // The highest floor that rose since `trim_stubs` told of it.
-  Hlc dropped_floor_;          // of origins whose number was freed early
+  Hlc dropped_gc_horizon_;     // of origins whose number was freed early
   std::size_t round_ = 0;      // Groups that the hand has swept of this round.
   std::optional<Stub> clear_;  // the register of the last clear, which is never forgotten before its time
   std::size_t next_sample_at_ = 0;  // Number of stubs below which another sample is not worth taking.

@@ -227,7 +227,7 @@ void Shard::forget_origins_past(WallMs now) {
     const auto number = static_cast<std::uint16_t>(i);
     const Origins::Row& row = origins_[number];
     if (row.origin != Origin::none && row.held == 0 && is_past_retention(row.newest, now) &&
-        is_past_retention(row.floor, now))
+        is_past_retention(row.gc_horizon, now))
       origins_.retire(number);
   }
 }
@@ -248,19 +248,19 @@ std::size_t Shard::bytes_without_values(const Block* spare, WallMs now) const {
   return stubs + index_.bytes() - Index{}.bytes();
 }
 
-Hlc Shard::drop_origins(std::size_t count, const WorthOf& worth_of) {
+Hlc Shard::drop_origins(std::size_t count, const PriorityOf& priority_of) {
   std::vector<Droppable<std::uint16_t>> rows;
   for (std::size_t i = 0; i < origins_.rows().size(); ++i) {
     const auto number = static_cast<std::uint16_t>(i);
     if (origins_[number].origin == Origin::none || (clear_ && clear_->origin == number)) continue;
-    rows.push_back({worth_of(origins_[number].origin), origins_[number].newest, number});
+    rows.push_back({priority_of(origins_[number].origin), origins_[number].newest, number});
   }
   std::vector<bool> goes(origins_.rows().size());
   Hlc highest;
   const std::vector<std::uint16_t> least = least_of(std::move(rows), count);
   for (const std::uint16_t number : least) {
     goes[number] = true;
-    highest = std::max({highest, origins_[number].floor, origins_[number].newest});
+    highest = std::max({highest, origins_[number].gc_horizon, origins_[number].newest});
   }
   std::vector<Stub> stubs;
   stubs_.visit({}, [&](const Stub& stub) {
@@ -274,7 +274,7 @@ Hlc Shard::drop_origins(std::size_t count, const WorthOf& worth_of) {
   }
   for (const Stub& stub : stubs) erase_stub(stubs_.locate(stub.place), stub);
   for (const std::uint16_t number : least) origins_.drop(number);
-  dropped_floor_ = std::max(dropped_floor_, highest);
+  dropped_gc_horizon_ = std::max(dropped_gc_horizon_, highest);
   return highest;
 }
 

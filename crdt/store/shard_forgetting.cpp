@@ -41,9 +41,9 @@ struct Shard::StubSample {
 
 Hlc Shard::forgettable_up_to(Origin origin, Forgets which) const {
   if (which == Forgets::any) return any_stamp;
-  if (!acknowledged_) return closed_of(origin);
+  if (!acknowledged_) return watermark_of(origin);
   const Hlc acknowledged = find_stamp(*acknowledged_, origin);
-  return which == Forgets::closed ? std::max(acknowledged, closed_of(origin)) : acknowledged;
+  return which == Forgets::closed ? std::max(acknowledged, watermark_of(origin)) : acknowledged;
 }
 
 Shard::StubSample Shard::sample_stubs(Forgets which, Hlc old) const {
@@ -78,9 +78,9 @@ bool Shard::forget_oldest(StubSample& sample, std::size_t share, Forgets which, 
 /// No stub of that millisecond or before is stamped later. No higher than need be: floors lift clocks.
 Hlc Shard::end_of_stubs(WallMs ms) const { return Hlc::at(ms, counter_max_); }
 
-void Shard::raise_floor(Origins::Row& row, Hlc to) {
-  if (to <= row.floor) return;
-  row.floor = to;
+void Shard::raise_gc_horizon(Origins::Row& row, Hlc to) {
+  if (to <= row.gc_horizon) return;
+  row.gc_horizon = to;
   risen_ = std::max(risen_, to);
 }
 
@@ -91,7 +91,7 @@ void Shard::raise_threshold(Hlc to, Forgets which) {
                               std::min(forgettable_up_to(row.origin, which), to));
     const Hlc up_to = std::min(threshold_, row.kept_above);
     if (row.oldest_stub > up_to) continue;
-    raise_floor(row, std::min(up_to, row.newest_stub));
+    raise_gc_horizon(row, std::min(up_to, row.newest_stub));
     row.oldest_stub = Hlc{up_to.raw + 1};
   }
   begin_sifting();
@@ -126,7 +126,7 @@ void Shard::sift_next(WallMs now) {
 /// Returns false if the reserve is full. Unsent values give way to the loan.
 bool Shard::borrow(std::size_t bytes) {
   bytes += std::max((loan_ + bytes) / loan_ahead_share, StubBudget::bytes_typical);
-  unsent_.make_room(bytes);
+  unsent_.evict_to_fit(bytes);
   if (!reserve_.take(bytes, Reserve::For::stubs)) return false;
   loan_ += bytes;
   return true;

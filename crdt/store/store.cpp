@@ -194,7 +194,7 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
     written.wake = note_change(index);
     debt = settle(shard, put, MayGo::any);
   }
-  if (owes(debt)) make_room(index, put, debt);
+  if (owes(debt)) evict_to_fit(index, put, debt);
   return written;
 }
 
@@ -213,13 +213,13 @@ bool Store::note_change(std::size_t shard) {
   return dirty_.fetch_or(bit, std::memory_order_acq_rel) == 0;
 }
 
-void Store::note_floor(Hlc floor) {
-  if (floor.is_zero()) return;
-  std::uint64_t highest = floor_max_.load(std::memory_order_relaxed);
-  while (highest < floor.raw &&
-         !floor_max_.compare_exchange_weak(highest, floor.raw, std::memory_order_acq_rel)) {
+void Store::note_gc_horizon(Hlc gc_horizon) {
+  if (gc_horizon.is_zero()) return;
+  std::uint64_t highest = gc_horizon_max_.load(std::memory_order_relaxed);
+  while (highest < gc_horizon.raw &&
+         !gc_horizon_max_.compare_exchange_weak(highest, gc_horizon.raw, std::memory_order_acq_rel)) {
   }
-  floors_revision_.fetch_add(1, std::memory_order_acq_rel);
+  gc_horizons_revision_.fetch_add(1, std::memory_order_acq_rel);
 }
 
 void Store::sweep(std::size_t slots, WallMs wall) {
@@ -239,7 +239,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
       const std::size_t looks =
           std::max(step, shard->is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
       const bool is_swept = shard->sweep(now, looks);
-      note_floor(shard->trim_stubs(now, step));
+      note_gc_horizon(shard->trim_stubs(now, step));
       done = is_swept && shard->is_sifted() ? done + 1 : 0;
       debt = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
@@ -247,7 +247,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
       if (shard->is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
     // The stubs of what expired may take more room than that did.
-    if (over_capacity()) make_room(sweep_shard_, nullptr, debt);
+    if (over_capacity()) evict_to_fit(sweep_shard_, nullptr, debt);
     slots -= std::min(slots, step);
     sweep_shard_ = (sweep_shard_ + 1) % shards_.size();
   }

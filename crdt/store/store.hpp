@@ -14,22 +14,22 @@
 #include <vector>
 
 #include "crdt/clock.hpp"
-#include "crdt/eviction/keepers.hpp"
+#include "crdt/eviction/owners.hpp"
 #include "crdt/limits.hpp"
 #include "crdt/memory/epoch_domain.hpp"
 #include "crdt/mutex.hpp"
 #include "crdt/register.hpp"
+#include "crdt/retention_priority.hpp"
 #include "crdt/store/audit.hpp"
 #include "crdt/store/explanation.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/options.hpp"
+#include "crdt/store/scan.hpp"
 #include "crdt/store/stats.hpp"
 #include "crdt/store/stub_pressure.hpp"
 #include "crdt/store/unsent_values.hpp"
-#include "crdt/store/walk.hpp"
 #include "crdt/store/write.hpp"
 #include "crdt/table/placement.hpp"
-#include "crdt/worth.hpp"
 
 namespace geolru::crdt {
 
@@ -111,7 +111,7 @@ class Store {
   Applied apply(const Incoming& incoming, AdmittedHlc admitted, const ApplyRules& rules, WallMs wall);
 
   /// Which members of the region share its keys from now on; null: none but this node, which keeps every key.
-  void share_keys(const std::shared_ptr<const Keepers>& keepers);
+  void share_keys(const std::shared_ptr<const Owners>& owners);
   [[nodiscard]] bool shares_keys() const { return shares_keys_.load(std::memory_order_relaxed); }
 
   /// The version of a stub that might yet be served if it had its value, or of any where nothing is known of the key and
@@ -128,15 +128,15 @@ class Store {
 
   /// Starts a walk over the whole store, shard by shard, in the order of places. It goes on from where another has
   /// `visited` it, and leaves what changed there since to the rings.
-  [[nodiscard]] Walk begin_walk(WalkFilter filter, const Visited& visited = {});
+  [[nodiscard]] Scan begin_scan(ScanFilter filter, const Visited& visited = {});
   /// How far a walk has got with what it has appended.
-  [[nodiscard]] Visited visited(const Walk& walk) const;
+  [[nodiscard]] Visited visited(const Scan& scan) const;
   /// Appends the next slots, until about `bytes` are gathered. Values as of `doubtful` or before are left out.
   /// True when the walk is complete.
-  bool walk(Walk& walk, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc doubtful = {});
+  bool scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc doubtful = {});
   /// Ends a walk, complete or not. Sets `cursor` to the changes since each shard's visit. Returns the
   /// floors that rose over slots which the walk should have visited and had not.
-  Stamps end_walk(Walk walk, RingCursor& cursor);
+  Stamps end_scan(Scan scan, RingCursor& cursor);
 
   /// The newest change of every shard, each read under its lock: every write stamped before the call is
   /// at or below it.
@@ -152,14 +152,14 @@ class Store {
   [[nodiscard]] std::uint64_t take_dirty() { return dirty_.exchange(0, std::memory_order_acq_rel); }
 
   /// floor(o) of every origin whose stubs were dropped here, or that was taken over from a peer.
-  [[nodiscard]] Stamps floors();
+  [[nodiscard]] Stamps gc_horizons();
   /// Rises whenever a floor does; equal values mean equal floors.
-  [[nodiscard]] std::uint64_t floors_revision() const {
-    return floors_revision_.load(std::memory_order_acquire);
+  [[nodiscard]] std::uint64_t gc_horizons_revision() const {
+    return gc_horizons_revision_.load(std::memory_order_acquire);
   }
   /// closed(o) of every origin. Of stubs for which there is no room those go last that are stamped later. Null: there are no
   /// closes.
-  void keep_unclosed(const std::shared_ptr<const Stamps>& closed);
+  void keep_uncovered(const std::shared_ptr<const Stamps>& closed);
   /// Sets, for each origin, the stamp up to which all peers have its writes. Later stubs are forgotten last, and may use the
   /// reserve. Null: there are no peers to wait for.
   void keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged);
@@ -170,12 +170,12 @@ class Store {
   /// Whether the reserve holds such values. Takes no lock.
   [[nodiscard]] bool has_unsent_values() const;
   /// Takes over a peer's floors at the end of a resync.
-  void adopt_floors(const Stamps& floors);
+  void adopt_gc_horizons(const Stamps& gc_horizons);
   /// Where a shard can tell no more origins apart: drops all that it holds of those that matter least and were silent
   /// longest, which leaves a floor of Origin::others. False if nothing could be dropped.
-  bool make_room_for_origins(const WorthOf& worth_of);
+  bool evict_origins(const PriorityOf& priority_of);
   /// While a resync is pending, loads as of this or before are not stored either. Zero: none.
-  void set_pending_floor(Hlc pending);
+  void set_pending_gc_horizon(Hlc pending);
 
   /// A part of a resync that nothing was confirmed in yet.
   [[nodiscard]] Confirming begin_confirming() {
@@ -190,7 +190,7 @@ class Store {
   void end_confirming();
 
   /// Gives this node a new life: later writes carry `self`.
-  void begin_life(Origin self);
+  void new_incarnation(Origin self);
   /// The same with nothing kept, and the hybrid clock set to `wall`: like a new process. No walk is under way.
   /// Writes made at the same time may be forgotten, too. Looks at `slots_per_turn_max` slots at most: memory of the others
   /// is freed by `sweep`, and by writes that need room. One thread at a time. Throws std::bad_alloc, changing nothing.
@@ -215,15 +215,15 @@ class Store {
   [[nodiscard]] std::vector<Origin> origins_held();
   /// Whether anything of an origin's may be held that is stamped above `above`, and so much as tells one such tail from
   /// another. Cheap.
-  [[nodiscard]] Tail tail(Origin origin, Hlc above);
+  [[nodiscard]] OrphanSummary orphan_summary(Origin origin, Hlc above);
   /// No write of that origin that ever came is stamped later, whether it is still held or not.
   [[nodiscard]] Hlc newest(Origin origin);
   /// Over the slots of origins in `up_to` stamped above `above` (by origin) and at most `up_to`.
   [[nodiscard]] Fingerprint fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key);
   /// Adds what is held in the next `slots` slots or so. True: that was all. A slot that changes meanwhile may be missed or met
   /// twice.
-  [[nodiscard]] bool go_on(AuditSums& sums, std::size_t slots);
-  [[nodiscard]] bool go_on(AuditList& list, std::size_t slots);
+  [[nodiscard]] bool resume(AuditSums& sums, std::size_t slots);
+  [[nodiscard]] bool resume(AuditList& list, std::size_t slots);
   /// Checks every invariant of the store, under the locks of all shards. Names the first that does not hold; empty: all do.
   /// No other thread may make or release a block meanwhile.
   [[nodiscard]] std::string_view check();
@@ -290,7 +290,7 @@ class Store {
   }
   [[nodiscard]] bool owes(const Debt& debt) const;
   [[nodiscard]] Debt settle(Hold& shard, const Block* written, MayGo which);
-  void make_room(std::size_t preferred, const Block* written, Debt debt);
+  void evict_to_fit(std::size_t preferred, const Block* written, Debt debt);
   void admit(std::size_t shard, const LookupKey& key, const Block* arrived, const Meta& meta, MayGo which,
              Debt debt);
   bool evict_but(std::size_t preferred, const Block* spare, MayGo which, Debt& debt);
@@ -298,7 +298,7 @@ class Store {
   [[nodiscard]] bool may_be_overwritten(Hlc load) const;
   [[nodiscard]] Load begin_load(const LockedKey& locked, WallMs wall);
   void give_up(const Load& load);
-  void note_floor(Hlc floor);
+  void note_gc_horizon(Hlc gc_horizon);
   bool note_change(std::size_t shard);
   void spread_clear(Version version);
   template <typename Visit>
@@ -328,10 +328,10 @@ class Store {
   std::atomic<std::size_t> shards_moving_{0};
   alignas(64) std::atomic<std::uint64_t> dirty_{0};
   std::atomic<std::uint64_t> too_large_{0};
-  alignas(64) std::atomic<std::uint64_t> floor_max_{0};
-  std::atomic<std::uint64_t> pending_floor_{0};
+  alignas(64) std::atomic<std::uint64_t> gc_horizon_max_{0};
+  std::atomic<std::uint64_t> pending_gc_horizon_{0};
   std::atomic<std::uint32_t> resync_steps_{0};  // Counts the changes of `pending_floor_`.
-  std::atomic<std::uint64_t> floors_revision_{0};
+  std::atomic<std::uint64_t> gc_horizons_revision_{0};
   std::atomic<std::uint32_t> confirming_{0};
 
   std::mutex compaction_mutex_;  // held to begin and to end a round
@@ -340,7 +340,7 @@ class Store {
   Mutex clear_mutex_;  // taken before all others
 
   Mutex upkeep_mutex_;
-  Stamps adopted_floors_ GUARDED_BY(upkeep_mutex_);
+  Stamps adopted_gc_horizons_ GUARDED_BY(upkeep_mutex_);
   std::size_t sweep_shard_ GUARDED_BY(upkeep_mutex_) = 0;
 
   Mutex oversize_mutex_;  // taken with a shard's lock held, and none within it

@@ -99,7 +99,7 @@ bool Store::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
     if (slots == 0) return false;
     const std::size_t step = std::min(slots, limits::slots_per_hold_max);
     const Hold shard{*this, at.shard};
-    const Place next = shard->scan(at.from, step, some);
+    const Place next = shard->list_slots(at.from, step, some);
     slots -= std::min(slots, std::max(step, some.size()));
     visit(*shard, some);
     at.from = next;  // only now: after an exception the next call meets these slots again

@@ -19,7 +19,7 @@ void Fingerprint::add(const Meta& meta, std::uint64_t key) {
   ++slots;
 }
 
-bool Store::go_on(AuditSums& sums, std::size_t slots) {
+bool Store::resume(AuditSums& sums, std::size_t slots) {
   return scan_some(sums.at, slots, [&](const Shard&, const std::vector<Shard::Slot>& some) {
     for (const Shard::Slot& slot : some) {
       if (!sums.range.holds(slot.meta)) continue;
@@ -28,7 +28,7 @@ bool Store::go_on(AuditSums& sums, std::size_t slots) {
   });
 }
 
-bool Store::go_on(AuditList& list, std::size_t slots) {
+bool Store::resume(AuditList& list, std::size_t slots) {
   return scan_some(list.at, slots, [&](const Shard&, const std::vector<Shard::Slot>& some) {
     for (const Shard::Slot& slot : some) {
       if (!list.range.holds(slot.meta) || list.records.size() == list.most) continue;
@@ -59,7 +59,7 @@ void Store::for_each(const std::function<void(const Outgoing&)>& visit) {
     std::vector<Shard::Slot> some;
     Place from{};
     do {
-      from = shard.scan(from, limits::slots_per_hold_max, some);
+      from = shard.list_slots(from, limits::slots_per_hold_max, some);
       for (const Shard::Slot& slot : some)
         visit({slot.meta, BlockRef::share(slot.cell ? slot.cell.block() : nullptr)});
     } while (from != Place{});
@@ -119,7 +119,7 @@ StoreStats Store::stats() {
     sum.expirations += shard->expirations;
     sum.stubs_dropped += shard->stubs_dropped;
     sum.turned_away += shard->turned_away;
-    sum.shards_walked += shard->walked;
+    sum.shards_walked += shard->scanned;
     if (const Hlc stamp = shard->oldest_stub(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
   }
   // The arena does not count blocks that lie on the heap.

@@ -57,8 +57,9 @@ std::variant<BlockRef, Load> Store::find_or_begin_load(std::string_view key,
 
 Load Store::begin_load(const LockedKey& locked, WallMs wall) {
   const Version held = locked.known ? locked.meta().version() : Version{};
-  Load::Begun begun{
-      .hash = locked.key.hash, .life = self(), .resync_steps = resync_steps_.load(std::memory_order_acquire)};
+  Load::Begun begun{.hash = locked.key.hash,
+                    .incarnation = self(),
+                    .resync_steps = resync_steps_.load(std::memory_order_acquire)};
   if (options_.replicated) {
     const Hlc overwritten = std::max(held.as_of, locked.shard.cleared().as_of);
     // Other nodes stamp their writes from now on at this time or later.
@@ -78,7 +79,7 @@ Load Store::begin_load(const LockedKey& locked, WallMs wall) {
 }
 
 bool Store::is_current(const Load::Begun& load) {
-  if (load.life != self()) return false;
+  if (load.incarnation != self()) return false;
   // A resync stands for writes that a peer has forgotten, and one of them may be of this key.
   if (load.resync_steps != resync_steps_.load(std::memory_order_acquire) && may_be_overwritten(load.as_of))
     return false;
@@ -87,8 +88,8 @@ bool Store::is_current(const Load::Begun& load) {
   return shard.loads.contains(load.hash, load.ticket);
 }
 
-void Store::set_pending_floor(Hlc pending) {
-  if (pending_floor_.exchange(pending.raw, std::memory_order_acq_rel) != pending.raw)
+void Store::set_pending_gc_horizon(Hlc pending) {
+  if (pending_gc_horizon_.exchange(pending.raw, std::memory_order_acq_rel) != pending.raw)
     resync_steps_.fetch_add(1, std::memory_order_release);
 }
 
@@ -104,8 +105,8 @@ void Store::void_loads(const Meta& came) {
 bool Store::may_be_overwritten(Hlc load) const {
   if (!options_.replicated) return false;
   // In this order: the end of a resync raises the one before it takes the other back.
-  const std::uint64_t pending = pending_floor_.load(std::memory_order_acquire);
-  return load.raw <= std::max(pending, floor_max_.load(std::memory_order_acquire));
+  const std::uint64_t pending = pending_gc_horizon_.load(std::memory_order_acquire);
+  return load.raw <= std::max(pending, gc_horizon_max_.load(std::memory_order_acquire));
 }
 
 /// Not as a register: that would delete the value at nodes with more room.
@@ -128,9 +129,11 @@ std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::s
   const Load::Begun& begun = load.begun_;
   auto [wanted, block] = draft(key, value, true);
   if (!block) {
-    const Ms life = std::min(clock_.now(wall) + ttl - begun.as_of.ms(), limits::ttl_max);
-    note_oversize_load(
-        {wanted.hash, {begun.as_of, begun.life}, begun.as_of, static_cast<std::uint32_t>(life.count())});
+    const Ms incarnation = std::min(clock_.now(wall) + ttl - begun.as_of.ms(), limits::ttl_max);
+    note_oversize_load({wanted.hash,
+                        {begun.as_of, begun.incarnation},
+                        begun.as_of,
+                        static_cast<std::uint32_t>(incarnation.count())});
     return std::nullopt;
   }
   const std::size_t index = shard_of(wanted.place);
@@ -141,9 +144,9 @@ std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::s
     Hold shard{*this, index};
     load.store_ = nullptr;
     if (!shard->loads.leave(wanted.hash, begun.ticket)) return std::nullopt;
-    if (begun.life != self()) return std::nullopt;
+    if (begun.incarnation != self()) return std::nullopt;
     if (may_be_overwritten(begun.as_of)) return std::nullopt;
-    written.stamp = {clock_.tick(wall), begun.life};
+    written.stamp = {clock_.tick(wall), begun.incarnation};
     const WallMs now = written.stamp.hlc.ms();
     written.expires = std::min(now + ttl, begun.ends_by);
     if (written.expires <= now) return std::nullopt;
@@ -156,7 +159,7 @@ std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::s
     written.wake = note_change(index);
     debt = settle(shard, put, MayGo::any);
   }
-  if (owes(debt)) make_room(index, put, debt);
+  if (owes(debt)) evict_to_fit(index, put, debt);
   return written;
 }
 

@@ -26,29 +26,30 @@ std::size_t bytes_of(const Incoming& in) {
 }
 
 /// Every write from before then has expired everywhere.
-void drop_floors_up_to(Stamps& floors, WallMs forgotten) {
-  std::erase_if(floors, [&](const auto& floor) { return floor.second.ms() <= forgotten; });
+void drop_gc_horizons_up_to(Stamps& gc_horizons, WallMs forgotten) {
+  std::erase_if(gc_horizons, [&](const auto& gc_horizon) { return gc_horizon.second.ms() <= forgotten; });
 }
 
 /// No more than fit a digest: of too many the lowest go into the row of Origin::others.
-void fold_floors(Stamps& floors) {
-  if (floors.size() < limits::digest_rows_max) return;
+void fold_gc_horizons(Stamps& gc_horizons) {
+  if (gc_horizons.size() < limits::digest_rows_max) return;
   std::vector<Hlc> heights;
-  heights.reserve(floors.size());
-  for (const auto& [origin, floor] : floors) heights.push_back(floor);
+  heights.reserve(gc_horizons.size());
+  for (const auto& [origin, gc_horizon] : gc_horizons) heights.push_back(gc_horizon);
   const auto last = heights.begin() + static_cast<std::ptrdiff_t>(limits::origins_dropped_at_once);
   std::ranges::nth_element(heights, last);
   const Hlc up_to = *last;
-  std::erase_if(floors,
-                [&](const auto& floor) { return floor.second <= up_to && floor.first != Origin::others; });
-  raise_stamp(floors, Origin::others, up_to);
+  std::erase_if(gc_horizons, [&](const auto& gc_horizon) {
+    return gc_horizon.second <= up_to && gc_horizon.first != Origin::others;
+  });
+  raise_stamp(gc_horizons, Origin::others, up_to);
 }
 
 }  // namespace
 
 /// Asked under the lock of the shard: a stub of the very key, dropped just now, has raised a floor.
 bool Store::is_outdated(const ApplyRules& rules) const {
-  return rules.floors_revision && *rules.floors_revision != floors_revision();
+  return rules.gc_horizons_revision && *rules.gc_horizons_revision != gc_horizons_revision();
 }
 
 [[gnu::flatten]] Applied Store::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules,
@@ -66,7 +67,7 @@ bool Store::is_outdated(const ApplyRules& rules) const {
   if (in.has_value || in.large_bytes != 0) no_room = why_no_room(key, bytes_of(in));
   // Copied before the lock; seldom for nothing.
   BlockRef block;
-  if (in.has_value && !no_room && meta.expires() > now && meta.as_of > rules.danger)
+  if (in.has_value && !no_room && meta.expires() > now && meta.as_of > rules.unsafe_up_to)
     block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc)};
   Applied applied = Applied::unchanged;
   const Block* put = nullptr;
@@ -83,7 +84,7 @@ bool Store::is_outdated(const ApplyRules& rules) const {
     if (wins) {
       if (!shard->has_room_for(meta.stamp.origin)) return Applied::refused;
       if (meta.version() <= shard->cleared()) block = {};
-      const bool is_doubtful = meta.as_of <= rules.danger;
+      const bool is_doubtful = meta.as_of <= rules.unsafe_up_to;
       put = shard->put(meta, key, known, std::move(block),
                        {.provenance = rules.provenance,
                         .at = wall,
@@ -114,8 +115,8 @@ bool Store::is_outdated(const ApplyRules& rules) const {
   return applied;
 }
 
-void Store::keep_unclosed(const std::shared_ptr<const Stamps>& closed) {
-  each_shard([&](Shard& shard) { shard.keep_unclosed(closed); });
+void Store::keep_uncovered(const std::shared_ptr<const Stamps>& closed) {
+  each_shard([&](Shard& shard) { shard.keep_uncovered(closed); });
 }
 
 void Store::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged) {
@@ -158,9 +159,9 @@ bool Store::may_be_wanted(KeyHash key_hash, WallMs wall) {
   return (!known && shard.shares_keys()) || shard.may_revive(known, clock_.now(wall));
 }
 
-void Store::share_keys(const std::shared_ptr<const Keepers>& keepers) {
-  shares_keys_.store(keepers != nullptr, std::memory_order_relaxed);
-  each_shard([&](Shard& shard) { shard.set_keepers(keepers); });
+void Store::share_keys(const std::shared_ptr<const Owners>& owners) {
+  shares_keys_.store(owners != nullptr, std::memory_order_relaxed);
+  each_shard([&](Shard& shard) { shard.set_owners(owners); });
 }
 
 bool Store::awaits(KeyHash key_hash, Version version, WallMs wall) {
@@ -189,7 +190,7 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
     const Known known = shard->find(key);
     if (!shard->may_revive(known, now)) return Applied::unchanged;
     meta = shard->meta_of(key, known);
-    if (meta.version() != in.meta.version() || meta.as_of <= rules.danger) return Applied::unchanged;
+    if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_up_to) return Applied::unchanged;
     if (no_room == Absence::turned_away) return Applied::unchanged;
     if (no_room) {
       shard->note_absence(known, *no_room);
@@ -207,19 +208,19 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
   return no_room ? Applied::unchanged : Applied::stored;
 }
 
-Walk Store::begin_walk(WalkFilter filter, const Visited& visited) {
-  Walk walk{.filter = std::move(filter)};
+Scan Store::begin_scan(ScanFilter filter, const Visited& visited) {
+  Scan scan{.filter = std::move(filter)};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const std::lock_guard lock{shards_[i]->mutex};
-    walk.visits.push_back(shards_[i]->begin_visit(visited, i));
+    scan.visits.push_back(shards_[i]->begin_visit(visited, i));
   }
-  return walk;
+  return scan;
 }
 
-Visited Store::visited(const Walk& walk) const {
-  using Phase = Walk::Visit::Phase;
+Visited Store::visited(const Scan& scan) const {
+  using Phase = Scan::Visit::Phase;
   Visited visited;
-  for (const Walk::Visit& visit : walk.visits) {
+  for (const Scan::Visit& visit : scan.visits) {
     if (visit.phase == Phase::waiting) break;
     visited.heads.push_back(visit.phase == Phase::changes ? visit.event : visit.ring_head);
     if (visit.phase == Phase::done) continue;
@@ -230,29 +231,29 @@ Visited Store::visited(const Walk& walk) const {
   return visited;
 }
 
-bool Store::walk(Walk& walk, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc doubtful) {
-  walk.looks = 0;
-  Shard::WalkStep step{.now = clock_.now(wall), .doubtful = doubtful, .bytes = bytes, .out = out};
+bool Store::scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc doubtful) {
+  scan.looks = 0;
+  Shard::ScanStep step{.now = clock_.now(wall), .doubtful = doubtful, .bytes = bytes, .out = out};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     for (bool done = false; !done;) {
-      if (step.bytes == 0 || walk.looks >= limits::slots_per_turn_max) return false;
+      if (step.bytes == 0 || scan.looks >= limits::slots_per_turn_max) return false;
       const std::lock_guard lock{shards_[i]->mutex};
-      done = shards_[i]->walk(walk, walk.visits[i], step);
+      done = shards_[i]->scan(scan, scan.visits[i], step);
     }
   }
   return true;
 }
 
-Stamps Store::end_walk(Walk walk, RingCursor& cursor) {
+Stamps Store::end_scan(Scan scan, RingCursor& cursor) {
   cursor.next.clear();
   for (std::size_t i = 0; i < shards_.size(); ++i) {
-    Walk::Visit& visit = walk.visits[i];
+    Scan::Visit& visit = scan.visits[i];
     const std::lock_guard lock{shards_[i]->mutex};
-    if (visit.phase != Walk::Visit::Phase::done) shards_[i]->end_visit(walk, visit);
+    if (visit.phase != Scan::Visit::Phase::done) shards_[i]->end_visit(scan, visit);
     cursor.next.push_back(visit.ring_head);
   }
   cursor.end = cursor.next;
-  return std::move(walk.missed);
+  return std::move(scan.missed);
 }
 
 void Store::mark_changes(std::vector<std::uint64_t>& heads) {
@@ -273,49 +274,49 @@ Drained Store::drain(std::size_t shard, RingCursor& cursor, Changes which, std::
   return shards_[shard]->drain(cursor.next[shard], cursor.end[shard], which, bytes, clock_.last().ms(), out);
 }
 
-Stamps Store::floors() {
-  Stamps floors;
+Stamps Store::gc_horizons() {
+  Stamps gc_horizons;
   {
     const Lock upkeep{upkeep_mutex_};
-    floors = adopted_floors_;
+    gc_horizons = adopted_gc_horizons_;
   }
   each_shard([&](const Shard& shard) {
     for (const Origins::Row& row : shard.origins().rows()) {
-      if (!row.floor.is_zero()) raise_stamp(floors, row.origin, row.floor);
+      if (!row.gc_horizon.is_zero()) raise_stamp(gc_horizons, row.origin, row.gc_horizon);
     }
   });
-  drop_floors_up_to(floors, clock_.last().ms() - options_.retention());
-  fold_floors(floors);
-  return floors;
+  drop_gc_horizons_up_to(gc_horizons, clock_.last().ms() - options_.retention());
+  fold_gc_horizons(gc_horizons);
+  return gc_horizons;
 }
 
-void Store::adopt_floors(const Stamps& floors) {
+void Store::adopt_gc_horizons(const Stamps& gc_horizons) {
   Hlc highest;
   {
     const Lock upkeep{upkeep_mutex_};
-    Stamps all = adopted_floors_;  // A failed allocation leaves no floor that was not noted.
-    drop_floors_up_to(all, clock_.last().ms() - options_.retention());
-    for (const auto& [origin, floor] : floors) {
-      raise_stamp(all, origin, floor);
-      highest = std::max(highest, floor);
+    Stamps all = adopted_gc_horizons_;  // A failed allocation leaves no floor that was not noted.
+    drop_gc_horizons_up_to(all, clock_.last().ms() - options_.retention());
+    for (const auto& [origin, gc_horizon] : gc_horizons) {
+      raise_stamp(all, origin, gc_horizon);
+      highest = std::max(highest, gc_horizon);
     }
-    fold_floors(all);
-    adopted_floors_ = std::move(all);
+    fold_gc_horizons(all);
+    adopted_gc_horizons_ = std::move(all);
   }
-  note_floor(highest);
+  note_gc_horizon(highest);
 }
 
-bool Store::make_room_for_origins(const WorthOf& worth_of) {
+bool Store::evict_origins(const PriorityOf& priority_of) {
   bool has_dropped = false;
   const Lock upkeep{upkeep_mutex_};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
     if (!shard->is_full_of_origins()) continue;
-    adopted_floors_.reserve(adopted_floors_.size() + 1);  // so that no floor is lost
-    const Hlc highest = shard->drop_origins(limits::origins_dropped_at_once, worth_of);
+    adopted_gc_horizons_.reserve(adopted_gc_horizons_.size() + 1);  // so that no floor is lost
+    const Hlc highest = shard->drop_origins(limits::origins_dropped_at_once, priority_of);
     has_dropped = has_dropped || !shard->is_full_of_origins();
-    if (!highest.is_zero()) raise_stamp(adopted_floors_, Origin::others, highest);
-    note_floor(highest);
+    if (!highest.is_zero()) raise_stamp(adopted_gc_horizons_, Origin::others, highest);
+    note_gc_horizon(highest);
   }
   return has_dropped;
 }
@@ -340,11 +341,11 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
       shard.make_stub(slot.cell, Absence::doubtful);
     }
     // As many as there may be new ones.
-    note_floor(shard.trim_stubs(clock_.last().ms(), limits::slots_per_hold_max));
+    note_gc_horizon(shard.trim_stubs(clock_.last().ms(), limits::slots_per_hold_max));
   });
 }
 
-void Store::begin_life(Origin self) {
+void Store::new_incarnation(Origin self) {
   // In every shard's lock once, so that no write of the old life is under way when this returns.
   self_.store(static_cast<std::uint64_t>(self), std::memory_order_release);
   each_shard([](const Shard&) {});
@@ -356,7 +357,7 @@ void Store::begin_from_nothing(Origin self, WallMs wall) {
   each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
   // Nothing fails from here on.
   clock_.restart(wall);
-  begin_life(self);  // and after it no write of the old clock is under way
+  new_incarnation(self);  // and after it no write of the old clock is under way
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
     shard->forget_everything(std::move(prepared[i]));
@@ -364,15 +365,15 @@ void Store::begin_from_nothing(Origin self, WallMs wall) {
   }
   {
     const Lock upkeep{upkeep_mutex_};
-    adopted_floors_.clear();
+    adopted_gc_horizons_.clear();
   }
   {
     const Lock lock{oversize_mutex_};
     oversize_loads_ = {};
   }
-  pending_floor_.store(0, std::memory_order_release);
-  floor_max_.store(0, std::memory_order_release);
-  floors_revision_.fetch_add(1, std::memory_order_acq_rel);
+  pending_gc_horizon_.store(0, std::memory_order_release);
+  gc_horizon_max_.store(0, std::memory_order_release);
+  gc_horizons_revision_.fetch_add(1, std::memory_order_acq_rel);
 }
 
 std::vector<Origin> Store::origins_held() {
@@ -387,8 +388,8 @@ std::vector<Origin> Store::origins_held() {
   return held;
 }
 
-Tail Store::tail(Origin origin, Hlc above) {
-  Tail tail;
+OrphanSummary Store::orphan_summary(Origin origin, Hlc above) {
+  OrphanSummary tail;
   each_shard([&](const Shard& shard) {
     const auto number = shard.origins().find(origin);
     if (!number) return;
@@ -396,7 +397,7 @@ Tail Store::tail(Origin origin, Hlc above) {
     tail.puts += row.puts;  // of every shard: a sum that could fall as `above` rises might hide a put
     if (row.held != 0 && row.newest > above) tail.newest = std::max(tail.newest, row.newest);
   });
-  return tail.empty() ? Tail{} : tail;
+  return tail.empty() ? OrphanSummary{} : tail;
 }
 
 Hlc Store::newest(Origin origin) {

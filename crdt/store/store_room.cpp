@@ -48,7 +48,7 @@ std::optional<Absence> Store::why_no_room(const LookupKey& key, std::size_t byte
 /// After a write, in its hold: keeps the shard within its bounds, and evicts from it if there is too much of all. What is left
 /// to free once no shard is held.
 Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
-  note_floor(shard->trim_stubs(clock_.last().ms()));
+  note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
   Debt debt = shard.publish();
   debt.reviews_memory = written != nullptr && shard->is_review_due(written->footprint(), review_bytes_);
   if (over_capacity()) [[unlikely]]
@@ -56,12 +56,12 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
   return debt;
 }
 
-[[gnu::noinline]] void Store::make_room(std::size_t preferred, const Block* written, Debt debt) {
+[[gnu::noinline]] void Store::evict_to_fit(std::size_t preferred, const Block* written, Debt debt) {
   if (evict_but(preferred, written, MayGo::any, debt)) return;
   // The entry just written goes last: only when nothing else is left to go, stubs over their budget included.
   for (std::size_t i = 0; i < shards_.size() && over_capacity(); ++i) {
     const Hold shard{*this, i};
-    note_floor(shard->trim_stubs(clock_.last().ms(), shard->stubs() + 1));
+    note_gc_horizon(shard->trim_stubs(clock_.last().ms(), shard->stubs() + 1));
   }
   evict_but(preferred, nullptr, MayGo::any, debt);
 }
@@ -71,7 +71,7 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
 void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived, const Meta& meta,
                   MayGo which, Debt debt) {
   if (!owes(debt)) return;
-  if (which == MayGo::any) return make_room(index, arrived, debt);
+  if (which == MayGo::any) return evict_to_fit(index, arrived, debt);
   if (evict_but(index, arrived, which, debt)) return;
   {
     const Hold shard{*this, index};
@@ -79,10 +79,10 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
     if (known.cell && shard->meta_of(key, known).stamp == meta.stamp && !known.block()->use().read) {
       shard->make_stub(known.cell, Absence::turned_away);
       ++shard->turned_away;
-      note_floor(shard->trim_stubs(clock_.last().ms()));
+      note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
     }
   }
-  make_room(index, nullptr, debt);
+  evict_to_fit(index, nullptr, debt);
 }
 
 /// False if nothing is left that may go.
@@ -127,7 +127,7 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
     ++evicted;
   }
   if (evicted != 0) {
-    note_floor(shard->trim_stubs(now, evicted));
+    note_gc_horizon(shard->trim_stubs(now, evicted));
     if (shard->is_sparse()) shard->shrink_index();
   } else if (shard->live() >= enough) {
     ++debt.searches_in_vain;
@@ -145,7 +145,7 @@ void Store::help_moving(std::size_t bytes) {
     if (!shard->is_moving()) continue;
     idle = 0;
     shard->move_leaving(left);
-    note_floor(shard->trim_stubs(clock_.last().ms()));
+    note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
     if (!shard->is_moving()) shards_moving_.fetch_sub(1, std::memory_order_release);
   }
 }

@@ -8,7 +8,7 @@ namespace geolru::crdt {
 [[gnu::noinline]] void UnsentValues::add(Place place, std::uint64_t event, const Block& block) noexcept {
   const std::size_t bytes = block.footprint() + overhead_bytes;
   if (bytes > reserve_.limit_for(Reserve::For::values)) return;
-  make_room(bytes);
+  evict_to_fit(bytes);
   if (!reserve_.take(bytes, Reserve::For::values)) return;
   try {
     Values added;  // Allocates the node before anything is changed.
@@ -49,7 +49,7 @@ void UnsentValues::set_streamed(Streamed streamed) noexcept {
     value = streamed.covers(value->first, *value->second.block) ? erase(value) : std::next(value);
 }
 
-void UnsentValues::make_room(std::size_t bytes) noexcept {
+void UnsentValues::evict_to_fit(std::size_t bytes) noexcept {
   while (!values_.empty() && reserve_.taken() + bytes > reserve_.limit_for(Reserve::For::values))
     erase(values_.begin());
 }

@@ -46,7 +46,7 @@ class UnsentValues {
   /// Releases the values that no link needs any more.
   void set_streamed(Streamed streamed) noexcept;
   /// Drops the oldest values until `bytes` more fit into the share of the reserve that values may use, or none is left.
-  void make_room(std::size_t bytes) noexcept;
+  void evict_to_fit(std::size_t bytes) noexcept;
   void clear() noexcept;
 
   /// Bytes of the reserve that these values take, bookkeeping included.

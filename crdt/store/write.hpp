@@ -34,9 +34,9 @@ enum class Applied {
 
 /// How an incoming register is to be taken.
 struct ApplyRules {
-  Hlc danger;  ///< A value as of this or before is stored as a stub (receiver rule).
-  std::optional<std::uint64_t> floors_revision;  ///< Of the floors that `danger` was worked out from.
-  bool relay = false;                            ///< Queue its key onward, even if nothing changed.
+  Hlc unsafe_up_to;  ///< A value as of this or before is stored as a stub (receiver rule).
+  std::optional<std::uint64_t> gc_horizons_revision;  ///< Of the floors that `danger` was worked out from.
+  bool relay = false;                                 ///< Queue its key onward, even if nothing changed.
   Confirming confirms{};  ///< An equal live version here counts as confirmed in that part. 0: of none.
   Provenance provenance = Provenance::streamed;  ///< For `explain`.
   bool is_from_afar = false;                     ///< Another region's write, which this node did not ask for.

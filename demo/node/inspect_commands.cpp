@@ -189,7 +189,7 @@ Json closed(Node& node, const Arguments&) {
     std::map<crdt::Origin, const gossip::MemberView*> known;
     const auto views = engine.members(now);
     for (const gossip::MemberView& view : views) known.emplace(view.origin, &view);
-    for (const auto& [origin, hlc] : engine.closed()) {
+    for (const auto& [origin, hlc] : engine.watermarks()) {
       const auto member = known.find(origin);
       rows.push_back({{"origin", hex(origin)},
                       {"name", member == known.end() ? "" : member->second->name},
@@ -204,7 +204,7 @@ Json closed(Node& node, const Arguments&) {
 /// Over everything of the origins that are known here, up to whatever they wrote.
 Json fingerprint(Node& node, const Arguments&) {
   crdt::Stamps everything;
-  loop_of(node).ask([&](Engine& engine, Now) { everything = engine.closed(); });
+  loop_of(node).ask([&](Engine& engine, Now) { everything = engine.watermarks(); });
   crdt::Store& store = Inspector::store(node.cache);
   crdt::raise_stamp(everything, store.self(), crdt::Hlc{1});
   for (auto& [origin, hlc] : everything) hlc = crdt::Hlc{~std::uint64_t{0}};

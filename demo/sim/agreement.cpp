@@ -57,8 +57,8 @@ bool Checker::is_to_refuse(NodeId node, const Write& write) const {
   // Behind floors that lie as far ahead it resyncs with nobody.
   for (NodeId other = 0; other < world_.size(); ++other) {
     if (!world_.up(other)) continue;
-    for (const auto& [origin, floor] : world_.store(other).floors()) {
-      if (floor.ms() > admits) return true;
+    for (const auto& [origin, gc_horizon] : world_.store(other).gc_horizons()) {
+      if (gc_horizon.ms() > admits) return true;
     }
   }
   return false;
@@ -72,7 +72,7 @@ Checker::Tellers Checker::tellers() const {
       tellers.are_all = false;
     } else {
       tellers.nodes.push_back(node);
-      tellers.floors.push_back(world_.store(node).floors());
+      tellers.gc_horizons.push_back(world_.store(node).gc_horizons());
     }
   }
   return tellers;
@@ -91,8 +91,8 @@ const Write* Checker::newest_told(const Tellers& tellers, KeyId key) const {
   const Version own = newest_held(history_.hash(key)), cleared = newest_held(crdt::clear_hash);
   return history_.newest(key, [&](const Write& write) {
     return write.version() <= (write.is_clear() ? cleared : own) ||
-           std::ranges::any_of(tellers.floors, [&](const crdt::Stamps& floors) {
-             return crdt::find_stamp(floors, write.stamp.origin) >= write.stamp.hlc;
+           std::ranges::any_of(tellers.gc_horizons, [&](const crdt::Stamps& gc_horizons) {
+             return crdt::find_stamp(gc_horizons, write.stamp.origin) >= write.stamp.hlc;
            });
   });
 }
@@ -111,7 +111,7 @@ std::optional<std::string> Checker::unheard(NodeId node, KeyId key, const Write*
   const auto& options = store.options();
   const WallMs kept_until = newest->stamp.hlc.ms() + options.retention();
   if (kept_until <= store.clock().now(world_.wall(node))) return std::nullopt;
-  if (crdt::find_stamp(store.floors(), newest->stamp.origin) >= newest->stamp.hlc) return std::nullopt;
+  if (crdt::find_stamp(store.gc_horizons(), newest->stamp.origin) >= newest->stamp.hlc) return std::nullopt;
   // An outlier may have overwritten it by what it tells nobody, and have forgotten that since.
   const Write* known = history_.newest(
       key, [&](const Write& write) { return write.version() <= newest->version() || knows(node, write); });
@@ -132,14 +132,14 @@ std::optional<std::string> Checker::logs_differ(NodeId a, NodeId b) {
                       world_.store(a).options().max_drift + Ms{1'000});
   bool complete = true;
   for (NodeId n : {a, b}) {
-    for (const auto& [origin, floor] : world_.store(n).floors()) {
-      above = std::max(above, floor);
+    for (const auto& [origin, gc_horizon] : world_.store(n).gc_horizons()) {
+      above = std::max(above, gc_horizon);
       complete = false;
     }
   }
   crdt::Stamps up_to, from;
-  const crdt::Stamps& closed_b = world_.engine(b).closed();
-  for (const auto& [origin, closed] : world_.engine(a).closed()) {
+  const crdt::Stamps& closed_b = world_.engine(b).watermarks();
+  for (const auto& [origin, closed] : world_.engine(a).watermarks()) {
     const Hlc both = std::min(closed, crdt::find_stamp(closed_b, origin));
     if (both < history_.last_of(origin)) continue;  // it died before it closed
     crdt::raise_stamp(up_to, origin, both);

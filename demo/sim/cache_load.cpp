@@ -82,12 +82,12 @@ void CacheLoad::get_or_load(NodeId node, const std::string& key, Ms ttl, std::si
   flight->second.bytes = bytes;
   flight->second.began = world_.now();
   const auto then = [this, node, hash = flight->first.second, id = flight->second.id](
-                        const gossip::Claimed& claimed) { go_on(node, hash, id, claimed); };
+                        const gossip::Claimed& claimed) { resume(node, hash, id, claimed); };
   if (!world_.claim(node, key, then) && !world_.fetch(node, key)) begin_load(flight);
 }
 
 /// Continues with the answer to a claim, as the library does.
-void CacheLoad::go_on(NodeId node, KeyHash hash, std::uint64_t id, const gossip::Claimed& claimed) {
+void CacheLoad::resume(NodeId node, KeyHash hash, std::uint64_t id, const gossip::Claimed& claimed) {
   const auto flight = find(node, hash, id);
   if (flight == flights_.end()) return;
   using Answer = gossip::Claimed::Answer;
@@ -110,8 +110,8 @@ void CacheLoad::delivering(NodeId to, NodeId from, const gossip::Received* recei
     for (const auto& record : fetched->records) note_sender(to, from, record);
   } else if (const auto* streamed = std::get_if<gossip::ReceivedRecords>(received)) {
     for (const auto& record : streamed->records) note_sender(to, from, record);
-  } else if (const auto* piece = std::get_if<gossip::ReceivedPiece>(received)) {
-    note_sender(to, from, piece->wanted.hash);
+  } else if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(received)) {
+    note_sender(to, from, chunk->wanted.hash);
   }
 }
 

@@ -73,7 +73,7 @@ class CacheLoad final : public Watcher {
   void get_or_load(NodeId node, const std::string& key, Ms ttl, std::size_t bytes);
   void note_sender(NodeId to, NodeId from, const crdt::Incoming& record);
   void note_sender(NodeId to, NodeId from, KeyHash hash);
-  void go_on(NodeId node, KeyHash hash, std::uint64_t flight, const gossip::Claimed& claimed);
+  void resume(NodeId node, KeyHash hash, std::uint64_t flight, const gossip::Claimed& claimed);
   void note_found(NodeId node, const Flight& flight);
   void look_again(NodeId node, KeyHash hash, std::uint64_t flight);
   /// False: there is no value here.

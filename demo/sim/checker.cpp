@@ -87,8 +87,8 @@ void Checker::wrote(NodeId node, const Write& write) {
 
 void Checker::delivering(NodeId to, NodeId, const gossip::Received* received, const Frame&) {
   if (!received) return;
-  if (const auto* piece = std::get_if<gossip::ReceivedPiece>(received))
-    views_[to].touched.push_back(piece->wanted.hash);
+  if (const auto* chunk = std::get_if<gossip::ReceivedChunk>(received))
+    views_[to].touched.push_back(chunk->wanted.hash);
   const std::vector<crdt::Incoming>* arrived = nullptr;
   if (const auto* records = std::get_if<gossip::ReceivedRecords>(received)) arrived = &records->records;
   if (const auto* fetched = std::get_if<gossip::ReceivedFetched>(received)) arrived = &fetched->records;
@@ -241,21 +241,21 @@ void Checker::check_audits(NodeId node, const NodeView& view) const {
 
 void Checker::check_closed(NodeId node, NodeView& view) {
   const gossip::Engine& engine = world_.engine(node);
-  const std::uint64_t revision = engine.closed_revision();
+  const std::uint64_t revision = engine.watermarks_revision();
   if (revision == view.revision) return;
   // A node that has begun anew counts from the beginning.
   if (revision < view.revision) {
-    view.closed = {};
+    view.watermarks = {};
     view.revision = 0;
   }
-  for (const auto& [origin, up_to] : engine.closed_since(view.revision)) {
-    const Hlc after = crdt::find_stamp(view.closed, origin);
+  for (const auto& [origin, up_to] : engine.watermarks_since(view.revision)) {
+    const Hlc after = crdt::find_stamp(view.watermarks, origin);
     if (up_to <= after) continue;
     history_.between(origin, after, up_to, [&](KeyId key) {
       const KeyHash hash = history_.hash(key);
       view.touched.push_back(hash);
     });
-    crdt::raise_stamp(view.closed, origin, up_to);
+    crdt::raise_stamp(view.watermarks, origin, up_to);
   }
   view.revision = revision;
   bool cleared = false;
@@ -307,7 +307,7 @@ void Checker::check_served(NodeId node, const NodeView& view, const crdt::Outgoi
     fail("Bounded: served beyond its expiry", node, "key " + history_.name(key));
   const Write* newest = history_.newest(key);
   if (!newest || newest->version() <= held.meta.version()) return;
-  const Hlc closed = crdt::find_stamp(view.closed, newest->stamp.origin);
+  const Hlc closed = crdt::find_stamp(view.watermarks, newest->stamp.origin);
   if (newest->stamp.hlc > closed) return;
   fail("No stale read below closed", node,
        "key " + history_.name(key) + " " + describe(node, key) + "; newest is " + text(*newest) +
@@ -389,7 +389,7 @@ bool Checker::knows(NodeId node, const Write& write) const {
   auto& store = world_.store(node);
   const auto held = store.peek(write.hash);
   if (held && held->meta.version() >= write.version()) return true;
-  return crdt::find_stamp(store.floors(), write.stamp.origin) >= write.stamp.hlc;
+  return crdt::find_stamp(store.gc_horizons(), write.stamp.origin) >= write.stamp.hlc;
 }
 
 bool Checker::is_known(const Write& write, std::optional<NodeId> without) const {

@@ -72,7 +72,7 @@ class Checker final : public Watcher {
   struct NodeView {
     std::uint64_t revision = 0;                         // of `closed`, as the engine counts
     std::unordered_map<std::uint64_t, Version> newest;  // by key hash, ever held; never iterated
-    crdt::Stamps closed;
+    crdt::Stamps watermarks;
     std::vector<KeyHash> touched;
     Hlc clock;
     Us clock_moved_at{0};
@@ -116,8 +116,8 @@ class Checker final : public Watcher {
   /// one may be the last who knows.
   struct Tellers {
     std::vector<NodeId> nodes;
-    std::vector<crdt::Stamps> floors;  // of each
-    bool are_all = true;               // There is no outlier.
+    std::vector<crdt::Stamps> gc_horizons;  // of each
+    bool are_all = true;                    // There is no outlier.
   };
   [[nodiscard]] Tellers tellers() const;
   [[nodiscard]] const Write* newest_told(const Tellers& tellers, KeyId key) const;

@@ -72,7 +72,7 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   mutes_ = std::make_unique<MuteChecker>(*world_, *checker_);
   walls_ = std::make_unique<WallChecker>(*world_, *checker_, is_wide(faults));
   outliers_ = std::make_unique<OutlierChecker>(*world_, *checker_);
-  rights_ = std::make_unique<RightChecker>(*world_, *checker_, is_prompt(faults));
+  leases_ = std::make_unique<RightChecker>(*world_, *checker_, is_prompt(faults));
   transcript_ = std::make_unique<Transcript>(*world_, out);
   nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
   users_ = std::make_unique<MixedLoad>(*world_, faults, seeds.next());
@@ -129,7 +129,8 @@ Hlc Cluster::latest_floor() {
   Hlc latest;
   for (NodeId node = 0; node < world_->size(); ++node) {
     if (!world_->up(node)) continue;
-    for (const auto& [origin, floor] : world_->store(node).floors()) latest = std::max(latest, floor);
+    for (const auto& [origin, gc_horizon] : world_->store(node).gc_horizons())
+      latest = std::max(latest, gc_horizon);
   }
   return latest;
 }
@@ -137,7 +138,7 @@ Hlc Cluster::latest_floor() {
 /// Slots that audits look at, and will for as long as that, and that somebody else holds as well. A node that is outvoted
 /// neither audits nor is audited.
 std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
-  const Hlc floor = latest_floor();
+  const Hlc gc_horizon = latest_floor();
   const WallMs until = world_->true_wall() + std::chrono::ceil<Ms>(time);
   std::vector<Loss> losses;
   const auto audits = [&](NodeId node) {
@@ -146,9 +147,9 @@ std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
   for (NodeId node = 0; node < world_->size(); ++node) {
     if (!audits(node)) continue;
     world_->store(node).for_each([&](const crdt::Outgoing& slot) {
-      const bool is_closed =
-          slot.meta.stamp.hlc <= crdt::find_stamp(world_->engine(node).closed(), slot.meta.stamp.origin);
-      if (is_closed && slot.meta.as_of > floor && slot.meta.as_of.ms() + faults_.max_ttl > until)
+      const bool is_covered =
+          slot.meta.stamp.hlc <= crdt::find_stamp(world_->engine(node).watermarks(), slot.meta.stamp.origin);
+      if (is_covered && slot.meta.as_of > gc_horizon && slot.meta.as_of.ms() + faults_.max_ttl > until)
         losses.push_back({node, slot});
     });
   }
@@ -345,7 +346,7 @@ void Cluster::await_up_to_date() {
 
 bool Cluster::is_up_to_date(NodeId node) const {
   const WallMs due = world_->wall(1 - node) - std::chrono::ceil<Ms>(apart_due());
-  return crdt::find_stamp(world_->engine(node).closed(), world_->store(1 - node).self()).ms() >= due;
+  return crdt::find_stamp(world_->engine(node).watermarks(), world_->store(1 - node).self()).ms() >= due;
 }
 
 /// How long a link takes at most for what it holds, and for a large value of each key, of which pieces are yet to be asked
@@ -363,7 +364,7 @@ Us Cluster::drained_within() const {
 void Cluster::check_closed_in_time(NodeId from, const Stamp& stamp) {
   const NodeId to = 1 - from;
   if (world_->store(from).self() != stamp.origin) return;
-  const Hlc closed = crdt::find_stamp(world_->engine(to).closed(), stamp.origin);
+  const Hlc closed = crdt::find_stamp(world_->engine(to).watermarks(), stamp.origin);
   if (closed < stamp.hlc)
     checker_->fail("Late", to, "a write is not closed over in time, by a clock that is behind the writer's");
 }

@@ -90,7 +90,7 @@ class Cluster {
   std::unique_ptr<MuteChecker> mutes_;
   std::unique_ptr<WallChecker> walls_;
   std::unique_ptr<OutlierChecker> outliers_;
-  std::unique_ptr<RightChecker> rights_;
+  std::unique_ptr<RightChecker> leases_;
   std::unique_ptr<Transcript> transcript_;
   std::unique_ptr<Nemesis> nemesis_;
   std::unique_ptr<MixedLoad> users_;

@@ -26,7 +26,7 @@ bool says_silent(const Frame& last) {
   const auto decoded = gossip::decode(std::span{*last}.subspan(crdt::limits::frame_header_bytes), {});
   const auto* received = std::get_if<gossip::Received>(&decoded);
   const auto* goodbye = received ? std::get_if<gossip::Goodbye>(received) : nullptr;
-  return goodbye && goodbye->reason == gossip::Goodbye::silent;
+  return goodbye && goodbye->reason == gossip::Goodbye::timed_out;
 }
 
 }  // namespace
@@ -64,7 +64,7 @@ Us Network::delay(NodeId from, NodeId to) {
 void Network::dial(NodeId from, LinkId link, const Address& to) {
   const auto id = static_cast<ConnectionId>(connections_.size());
   auto connection = std::make_unique<Connection>();
-  connection->ends[0] = {from, hosts_.life(from).value(), link, true};
+  connection->ends[0] = {from, hosts_.incarnation(from).value(), link, true};
   connections_.push_back(std::move(connection));
   end_of(from, link) = {id, 0, true};
   knock(id, to, 0);
@@ -81,7 +81,7 @@ void Network::knock(ConnectionId id, Address to, unsigned attempt) {
     events_.after(pause, [this, id, to = std::move(to), attempt] { knock(id, to, attempt + 1); });
     return;
   }
-  if (!target || !hosts_.life(*target)) {
+  if (!target || !hosts_.incarnation(*target)) {
     const Us back = target ? delay(from, *target) * 2 : Us{1'000};
     events_.after(back, [this, id] { fail(id, "connection refused"); });
     return;
@@ -92,13 +92,13 @@ void Network::knock(ConnectionId id, Address to, unsigned attempt) {
 void Network::welcome(ConnectionId id, NodeId at) {
   Connection* connection = connections_[id].get();
   if (!connection || !alive(connection->ends[0])) return;
-  if (!hosts_.life(at)) return fail(id, "connection refused");
+  if (!hosts_.incarnation(at)) return fail(id, "connection refused");
   if (hosts_.ready_at(at) > events_.now()) {
     events_.at(hosts_.ready_at(at), [this, id, at] { welcome(id, at); });
     return;
   }
   const LinkId link = hosts_.accept(at, connection->ends[0].node);
-  connection->ends[1] = {at, hosts_.life(at).value(), link, true};
+  connection->ends[1] = {at, hosts_.incarnation(at).value(), link, true};
   end_of(at, link) = {id, 1, true};
   // The accepting side's words must not overtake the news that the connection stands.
   const Us stands = events_.now() + delay(at, connection->ends[0].node);
@@ -127,7 +127,7 @@ void Network::send(NodeId from, LinkId link, const Frame& frame) {
   pump(id, side);
 }
 
-void Network::hang_up(NodeId from, LinkId link) {
+void Network::disconnect(NodeId from, LinkId link) {
   const auto [id, side, is_open] = end_of(from, link);
   if (!is_open) return;
   const Pipe& inbound = connections_[id]->pipes[1 - side];
@@ -143,7 +143,7 @@ void Network::hang_up(NodeId from, LinkId link) {
 
 void Network::pump(ConnectionId id, unsigned side) {
   Connection& connection = *connections_[id];
-  if (connection.ends[1].life == 0 && !connection.ends[1].open) return;  // not yet accepted
+  if (connection.ends[1].incarnation == 0 && !connection.ends[1].open) return;  // not yet accepted
   Pipe& pipe = connection.pipes[side];
   const NodeId from = connection.ends[side].node;
   const NodeId to = connection.ends[1 - side].node;
@@ -236,7 +236,8 @@ void Network::arrive(ConnectionId id, unsigned side) {
   const NodeId from = connection->ends[side].node;
   const End& reader = connection->ends[1 - side];
   if (is_cut(from, reader.node)) return;  // heal() goes on
-  const Us ready = hosts_.life(reader.node) == reader.life ? hosts_.ready_at(reader.node) : events_.now();
+  const Us ready =
+      hosts_.incarnation(reader.node) == reader.incarnation ? hosts_.ready_at(reader.node) : events_.now();
   if (ready > events_.now()) return schedule_arrival(id, side, ready);
 
   const Item item = std::move(pipe.items.front());
@@ -262,8 +263,8 @@ void Network::deliver(ConnectionId id, unsigned side, const Item& item) {
   if (!alive(reader)) {
     // A new process where the reader was answers with a reset; a machine that is gone says nothing; an end
     // that hung up has sent its end of stream, which must not be overtaken.
-    const auto life = hosts_.life(reader.node);
-    if (item.frame && life && life != reader.life)
+    const auto incarnation = hosts_.incarnation(reader.node);
+    if (item.frame && incarnation && incarnation != reader.incarnation)
       tell_gone(id, side, events_.now() + delay(reader.node, from), "connection reset");
     return;
   }

@@ -28,7 +28,7 @@ class Hosts {
  public:
   virtual ~Hosts() = default;
   /// Counts the restarts of a node; a connection belongs to one. Nothing while it is down.
-  [[nodiscard]] virtual std::optional<std::uint32_t> life(NodeId node) const = 0;
+  [[nodiscard]] virtual std::optional<std::uint32_t> incarnation(NodeId node) const = 0;
   /// When a node is next able to take anything: now, or the end of a pause.
   [[nodiscard]] virtual Us ready_at(NodeId node) const = 0;
   /// The node that an address leads to this time: a balancer's leads to others, too.
@@ -60,7 +60,7 @@ class Network {
   // -- What engines ask for --------------------------------------------------------------------------
   void dial(NodeId from, LinkId link, const Address& to);
   void send(NodeId from, LinkId link, const Frame& frame);
-  void hang_up(NodeId from, LinkId link);
+  void disconnect(NodeId from, LinkId link);
 
   // -- What happens to them --------------------------------------------------------------------------
   /// Nothing passes from `from` to `to` any more.
@@ -101,7 +101,7 @@ class Network {
   using ConnectionId = std::uint32_t;
   struct End {
     NodeId node = 0;
-    std::uint32_t life = 0;
+    std::uint32_t incarnation = 0;
     LinkId link{};
     bool open = false;
   };
@@ -129,7 +129,9 @@ class Network {
   };
 
   [[nodiscard]] Us delay(NodeId from, NodeId to);
-  [[nodiscard]] bool alive(const End& end) const { return end.open && hosts_.life(end.node) == end.life; }
+  [[nodiscard]] bool alive(const End& end) const {
+    return end.open && hosts_.incarnation(end.node) == end.incarnation;
+  }
   void knock(ConnectionId id, Address to, unsigned attempt);
   void welcome(ConnectionId id, NodeId at);
   void fail(ConnectionId id, const std::string& reason);

@@ -25,8 +25,8 @@ struct LatestOf {
       return {};
     }
   }
-  Hlc operator()(const gossip::Close& close) const { return crdt::find_stamp(close.closes, origin); }
-  Hlc operator()(const gossip::Digest& digest) const { return crdt::find_stamp(digest.closed, origin); }
+  Hlc operator()(const gossip::Heartbeat& close) const { return crdt::find_stamp(close.watermarks, origin); }
+  Hlc operator()(const gossip::Digest& digest) const { return crdt::find_stamp(digest.watermarks, origin); }
   Hlc operator()(const gossip::Members& members) const {
     Hlc latest;
     for (const gossip::Member& member : members.members) {

@@ -19,7 +19,7 @@ void PooledLru::write(crdt::KeyHash key, Us now, Us ttl) {
   if (capacity_ == 0) return;
   const auto number = static_cast<std::uint64_t>(key);
   if (const auto held = entries_by_key_.find(number); held != entries_by_key_.end()) drop(held->second);
-  if (by_use_.size() == capacity_) make_room(now);
+  if (by_use_.size() == capacity_) evict_to_fit(now);
   by_use_.push_front({.key = key, .expires = now + ttl});
   entries_by_key_[number] = by_use_.begin();
   expirations_.insert({now + ttl, number});
@@ -38,7 +38,7 @@ void PooledLru::drop(Iterator entry) {
 }
 
 /// Of a full cache: drops an expired entry, or else the one used longest ago.
-void PooledLru::make_room(Us now) {
+void PooledLru::evict_to_fit(Us now) {
   const auto& [expires, number] = *expirations_.begin();
   drop(expires <= now ? entries_by_key_.at(number) : std::prev(by_use_.end()));
 }

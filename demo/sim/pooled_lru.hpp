@@ -38,7 +38,7 @@ class PooledLru {
   using Iterator = std::list<Entry>::iterator;
 
   void drop(Iterator entry);
-  void make_room(Us now);
+  void evict_to_fit(Us now);
 
   std::size_t capacity_;
   std::list<Entry> by_use_;                                     // the one used last in front

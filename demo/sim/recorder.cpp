@@ -140,7 +140,7 @@ void Recorder::compare(std::vector<Place>& places) const {
       known[i] += std::ranges::all_of(members_[i], [&](NodeId node) {
         if (!newest || !world_->up(node) || (held[node] && held[node]->version() >= newest->version()))
           return true;
-        return crdt::find_stamp(world_->engine(node).closed(), newest->stamp.origin) >= newest->stamp.hlc;
+        return crdt::find_stamp(world_->engine(node).watermarks(), newest->stamp.origin) >= newest->stamp.hlc;
       });
     }
   }

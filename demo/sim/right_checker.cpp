@@ -105,7 +105,7 @@ std::optional<std::size_t> RightChecker::membership(std::size_t region) {
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (world_.region(node) != region || !world_.up(node)) continue;
     if (world_.paused(node) || world_.leaving(node)) return std::nullopt;
-    auto members = world_.engine(node).keepers();
+    auto members = world_.engine(node).owners();
     if (members.empty() || (all && members != *all)) return std::nullopt;
     all = std::move(members);
     const gossip::EngineStats& stats = world_.engine(node).stats();

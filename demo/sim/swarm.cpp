@@ -54,7 +54,7 @@ Tally tally_of(Cluster& cluster) {
               {"rights to load given", e.rights_given},
               {"waits for another's load", e.rights_waited},
               {"rights and waits that timed out", e.rights_timed_out},
-              {"pieces of large values", e.pieces_in},
+              {"pieces of large values", e.chunks_in},
               {"large values that came", e.large_values_in},
               {"lives begun", e.lives},
               {"audits", e.audits},

@@ -44,7 +44,7 @@ void Transcript::decided(NodeId node, const gossip::Output& output) {
     std::uint64_t header = 0;  // the length and the checksum
     std::memcpy(&header, send->frame->data(), sizeof header);
     mix_all(send->link, header);
-  } else if (const auto* hangup = std::get_if<gossip::Hangup>(&output)) {
+  } else if (const auto* hangup = std::get_if<gossip::Disconnect>(&output)) {
     mix_all(hangup->link);
   } else if (const auto* log = std::get_if<gossip::Log>(&output)) {
     mix_all(log->severity);
@@ -160,26 +160,26 @@ std::string Transcript::describe(const std::vector<crdt::Incoming>& records) con
 std::string Transcript::describe(const gossip::Digest& d) const {
   static constexpr const char* asks[] = {"nothing",          "offer",   "catch up", "resync",
                                          "nothing, stopped", "a report"};
-  std::string text = std::string{"digest, asks "} + asks[static_cast<std::size_t>(d.ask)];
+  std::string text = std::string{"digest, asks "} + asks[static_cast<std::size_t>(d.request)];
   if (!d.resync_up_to.is_zero()) text += " up to " + short_stamp(d.resync_up_to);
-  if (d.silent) text += ", silent";
+  if (d.quarantined) text += ", silent";
   if (d.role == gossip::Role::none) text += ", streams nothing";
   if (d.role == gossip::Role::ingress) text += ", wants it passed on";
-  if (!d.mark.empty()) text += " from a mark on";
+  if (!d.resume_token.empty()) text += " from a mark on";
   if (d.begins != 0)
-    text += ", begins stream " + std::to_string(d.begins) + (d.goes_on ? " where one was" : "");
+    text += ", begins stream " + std::to_string(d.begins) + (d.resumes ? " where one was" : "");
   if (!d.known.empty()) text += ", of " + std::to_string(d.known.size()) + " origins known";
-  for (const auto& [o, hlc] : d.closed) text += ", " + origin(o) + ' ' + short_stamp(hlc);
-  for (const auto& [o, hlc] : d.floors) text += ", floor " + origin(o) + ' ' + short_stamp(hlc);
+  for (const auto& [o, hlc] : d.watermarks) text += ", " + origin(o) + ' ' + short_stamp(hlc);
+  for (const auto& [o, hlc] : d.gc_horizons) text += ", floor " + origin(o) + ' ' + short_stamp(hlc);
   return text;
 }
 
-std::string Transcript::describe(const gossip::Close& c) const {
+std::string Transcript::describe(const gossip::Heartbeat& c) const {
   std::string text = "close, stream " + std::to_string(c.stream);
   if (c.complete) text += ", complete";
   if (c.resync) text += ", resync";
-  for (const auto& [o, hlc] : c.closes) text += ", " + origin(o) + ' ' + short_stamp(hlc);
-  for (const auto& [o, hlc] : c.floors) text += ", floor " + origin(o) + ' ' + short_stamp(hlc);
+  for (const auto& [o, hlc] : c.watermarks) text += ", " + origin(o) + ' ' + short_stamp(hlc);
+  for (const auto& [o, hlc] : c.gc_horizons) text += ", floor " + origin(o) + ' ' + short_stamp(hlc);
   for (const auto& [o, hlc] : c.acknowledged) text += ", acks " + origin(o) + ' ' + short_stamp(hlc);
   return text;
 }
@@ -205,9 +205,9 @@ std::string Transcript::describe(const gossip::Received& received) const {
     return kinds[static_cast<std::size_t>(m->kind)] + key(m->hash) + (m->records.empty() ? "" : ":") +
            describe(m->records);
   }
-  if (const auto* m = std::get_if<gossip::PieceAsk>(&received))
+  if (const auto* m = std::get_if<gossip::ChunkRequest>(&received))
     return "asks for " + key(m->wanted.hash) + " from " + std::to_string(m->offset) + " on";
-  if (const auto* m = std::get_if<gossip::ReceivedPiece>(&received)) {
+  if (const auto* m = std::get_if<gossip::ReceivedChunk>(&received)) {
     return "piece of " + key(m->wanted.hash) + ", " + std::to_string(m->bytes.size()) + " bytes from " +
            std::to_string(m->offset) + " on";
   }
@@ -218,7 +218,7 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedVersions>(&received))
     return "versions:" + describe(m->records);
   if (const auto* m = std::get_if<gossip::Digest>(&received)) return describe(*m);
-  if (const auto* m = std::get_if<gossip::Close>(&received)) return describe(*m);
+  if (const auto* m = std::get_if<gossip::Heartbeat>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::Hello>(&received)) return "hello from " + origin(m->origin);
   if (const auto* m = std::get_if<gossip::Goodbye>(&received)) return "goodbye: " + m->reason;
   if (const auto* m = std::get_if<gossip::Refused>(&received)) return "refused " + short_stamp(m->stamp.hlc);

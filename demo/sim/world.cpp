@@ -103,14 +103,15 @@ void World::start(NodeId id) {
   options.gossip_interval = options_.gossip_interval;
   options.copies = options_.copies;
   options.seed = random_.next();
-  ++node.life;
+  ++node.incarnation;
   node.frozen = node.frozen_from = node.frozen_until = Us{0};
   begin_wall(id);
   node.wake_at = Us::max();
   node.leaving = false;
   node.engine = std::make_unique<gossip::Engine>(options, *node.store, now_at(id));
   for (Watcher* w : watchers_) w->started(id);
-  events_.after(options_.sweep_every, [this, id, life = node.life] { keep_up(id, life); });
+  events_.after(options_.sweep_every,
+                [this, id, incarnation = node.incarnation] { keep_up(id, incarnation); });
   drain(id);
 }
 
@@ -134,8 +135,8 @@ void World::leave(NodeId id) {
   nodes_[id]->leaving = true;
   nodes_[id]->engine->leave(now_at(id));
   drain(id);
-  events_.after(1s, [this, id, life = nodes_[id]->life] {
-    if (up(id) && nodes_[id]->life == life) crash(id);
+  events_.after(1s, [this, id, incarnation = nodes_[id]->incarnation] {
+    if (up(id) && nodes_[id]->incarnation == incarnation) crash(id);
   });
 }
 

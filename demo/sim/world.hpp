@@ -12,8 +12,8 @@
 
 #include "crdt/store/store.hpp"
 #include "demo/sim/network.hpp"
+#include "gossip/core/wall_time.hpp"
 #include "gossip/engine.hpp"
-#include "gossip/wall_time.hpp"
 
 namespace geolru::sim {
 
@@ -203,7 +203,7 @@ class World : private Hosts {
   [[nodiscard]] Us one_way(std::size_t from, std::size_t to) const {
     return options_.network.one_way[from][to];
   }
-  [[nodiscard]] std::uint32_t lives(NodeId node) const { return nodes_[node]->life; }
+  [[nodiscard]] std::uint32_t lives(NodeId node) const { return nodes_[node]->incarnation; }
   /// Only while it is up.
   [[nodiscard]] crdt::Store& store(NodeId node) { return *nodes_[node]->store; }
   [[nodiscard]] gossip::Engine& engine(NodeId node) { return *nodes_[node]->engine; }
@@ -222,7 +222,7 @@ class World : private Hosts {
   struct Node {
     NodeSpec spec;
     std::size_t region = 0;
-    std::uint32_t life = 0;
+    std::uint32_t incarnation = 0;
     bool leaving = false;
     std::unique_ptr<crdt::Store> store;
     std::map<LoadId, UnderWay> loads;                                               // of the store
@@ -241,7 +241,7 @@ class World : private Hosts {
     Us wake_at{Us::max()};  // of the earliest wake-up that is scheduled
   };
 
-  [[nodiscard]] std::optional<std::uint32_t> life(NodeId node) const override;
+  [[nodiscard]] std::optional<std::uint32_t> incarnation(NodeId node) const override;
   [[nodiscard]] Us ready_at(NodeId node) const override {
     return std::max(now(), nodes_[node]->paused_until);
   }
@@ -264,8 +264,8 @@ class World : private Hosts {
   void resolve(NodeId node, const std::string& seed);
   void send(NodeId node, const gossip::Send& send);
   void schedule_wake(NodeId node, Us when);
-  void wake(NodeId node, std::uint32_t life);
-  void keep_up(NodeId node, std::uint32_t life);
+  void wake(NodeId node, std::uint32_t incarnation);
+  void keep_up(NodeId node, std::uint32_t incarnation);
   void note_write(NodeId node, Write write, const crdt::Written& written);
   [[nodiscard]] std::string value(std::uint64_t id, std::size_t bytes, const std::string& text) const;
   void retire(Node& node);

@@ -12,9 +12,9 @@ constexpr std::size_t slots_per_sweep = 256;
 
 }  // namespace
 
-std::optional<std::uint32_t> World::life(NodeId id) const {
+std::optional<std::uint32_t> World::incarnation(NodeId id) const {
   if (!up(id)) return std::nullopt;
-  return nodes_[id]->life;
+  return nodes_[id]->incarnation;
 }
 
 std::optional<NodeId> World::find(const Address& address) {
@@ -90,7 +90,7 @@ void World::carry_out(NodeId id, gossip::Output& output) {
   if (const auto* message = std::get_if<gossip::Send>(&output)) return send(id, *message);
   if (const auto* wish = std::get_if<gossip::Dial>(&output))
     return network_.dial(id, wish->link, wish->address);
-  if (const auto* wish = std::get_if<gossip::Hangup>(&output)) return network_.hang_up(id, wish->link);
+  if (const auto* wish = std::get_if<gossip::Disconnect>(&output)) return network_.disconnect(id, wish->link);
   if (const auto* wish = std::get_if<gossip::Resolve>(&output)) return resolve(id, wish->name);
   if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
     for (Watcher* w : watchers_) w->fetch_ended(id, ended->hash, ended->found);
@@ -106,9 +106,10 @@ void World::answer_claim(NodeId id, const gossip::Claimed& claimed) {
   for (Watcher* w : watchers_) w->claimed(id, claimed);
   auto waiting = nodes_[id]->claims.extract(claimed.id);
   if (waiting.empty()) return;
-  events_.after(Us{0}, [this, id, life = nodes_[id]->life, claimed, then = std::move(waiting.mapped())] {
-    if (up(id) && nodes_[id]->life == life && !paused(id)) then(claimed);
-  });
+  events_.after(
+      Us{0}, [this, id, incarnation = nodes_[id]->incarnation, claimed, then = std::move(waiting.mapped())] {
+        if (up(id) && nodes_[id]->incarnation == incarnation && !paused(id)) then(claimed);
+      });
 }
 
 void World::send(NodeId id, const gossip::Send& message) {
@@ -129,8 +130,8 @@ void World::resolve(NodeId id, const std::string& seed) {
   }
   const Us delay{random_.between(1'000, 30'000)};
   if (seed == balancer_address && !fails) found = {seed};
-  events_.after(delay, [this, id, life = nodes_[id]->life, seed, found = std::move(found)] {
-    if (!up(id) || nodes_[id]->life != life) return;
+  events_.after(delay, [this, id, incarnation = nodes_[id]->incarnation, seed, found = std::move(found)] {
+    if (!up(id) || nodes_[id]->incarnation != incarnation) return;
     nodes_[id]->engine->resolved(now_at(id), seed, found, found.empty() ? "no such name" : "");
     drain(id);
   });
@@ -146,28 +147,28 @@ void World::schedule_wake(NodeId id, Us when) {
   }
   if (node.wake_at <= when) return;
   node.wake_at = when;
-  events_.at(when, [this, id, life = node.life] { wake(id, life); });
+  events_.at(when, [this, id, incarnation = node.incarnation] { wake(id, incarnation); });
 }
 
-void World::keep_up(NodeId id, std::uint32_t life) {
+void World::keep_up(NodeId id, std::uint32_t incarnation) {
   Node& node = *nodes_[id];
-  if (!node.store || node.life != life) return;
+  if (!node.store || node.incarnation != incarnation) return;
   if (!paused(id)) {
     review_clock(id);
     if (node.engine->has_output()) drain(id);
     node.store->sweep(slots_per_sweep, wall(id));
     for (Watcher* w : watchers_) w->stepped(id);
   }
-  events_.after(options_.sweep_every, [this, id, life] { keep_up(id, life); });
+  events_.after(options_.sweep_every, [this, id, incarnation] { keep_up(id, incarnation); });
 }
 
-void World::wake(NodeId id, std::uint32_t life) {
+void World::wake(NodeId id, std::uint32_t incarnation) {
   Node& node = *nodes_[id];
-  if (!node.engine || node.life != life) return;
+  if (!node.engine || node.incarnation != incarnation) return;
   if (node.wake_at > now()) return;  // an earlier wake-up took this one's place
   if (ready_at(id) > now()) {
     node.wake_at = ready_at(id);
-    events_.at(node.wake_at, [this, id, life] { wake(id, life); });
+    events_.at(node.wake_at, [this, id, incarnation] { wake(id, incarnation); });
     return;
   }
   node.wake_at = Us::max();

@@ -45,8 +45,8 @@ inline constexpr Ms accept_pause{100};
 /// TLS files that could not be read are tried again after this long, though they have not changed.
 inline constexpr Ms reread_pause{60'000};
 /// A link that was hung up has this long to deliver what was sent on it, and is looked at this often.
-inline constexpr Ms hangup_max{1'000};
-inline constexpr Ms hangup_check{20};
+inline constexpr Ms disconnect_max{1'000};
+inline constexpr Ms disconnect_check{20};
 
 /// The round trip from which a connection is one over a distance; the system's way to say that it does not know; and how
 /// often connections are looked at for that.

@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 #include "gossip/transport/congestion.hpp"
 #include "gossip/transport/open_files.hpp"
 
@@ -145,7 +145,7 @@ Connection::Flushed Connection::flush() {
   return flushed;
 }
 
-void Connection::hang_up(SteadyMs give_up_at) {
+void Connection::disconnect(SteadyMs give_up_at) {
   // A dial has nothing to deliver. Once it is refused, the system says for ever that its first packet is outstanding.
   const bool has_begun = state_ != State::dialling;
   if (!has_begun) queue_.clear();

@@ -82,7 +82,7 @@ class Connection {
   [[nodiscard]] Flushed flush();
 
   /// Reads no more. To be let go of once delivered(), or when it is time to give up.
-  void hang_up(SteadyMs give_up_at);
+  void disconnect(SteadyMs give_up_at);
   /// True if all that was sent has arrived at the peer's system, or will not.
   [[nodiscard]] bool delivered() const;
   [[nodiscard]] bool hung_up() const { return state_ == State::hung_up; }

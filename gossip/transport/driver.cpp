@@ -4,7 +4,7 @@
 #include <thread>
 #include <utility>
 
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -218,7 +218,7 @@ void Driver::tell_what_is_due(Now now) {
 void Driver::arm(SteadyMs now) {
   auto next = std::min(upkeep_.due(), now + crdt::Ms{60'000});
   if (listener_ && listener_->resume_at()) next = std::min(next, *listener_->resume_at());
-  if (!hung_up_.empty() || failed_) next = std::min(next, now + hangup_check);
+  if (!disconnected_.empty() || failed_) next = std::min(next, now + disconnect_check);
   if (!touched_.empty() || !paused_.empty() || !happened_.empty() || !doing_.empty() || !shaking_.empty())
     next = now;
   next = std::min(next, book_.due());
@@ -249,7 +249,7 @@ bool Driver::is_done(SteadyMs now) {
   }
   if (!std::exchange(parting_, true)) {
     listener_.reset();
-    for (const auto& [link, connection] : connections_) hang_up(link, now + hangup_max);
+    for (const auto& [link, connection] : connections_) disconnect(link, now + disconnect_max);
     close_delivered(now);
   }
   return connections_.empty();
@@ -269,7 +269,7 @@ void Driver::drop_all(const std::string& reason) {
   touched_.clear();
   paused_.clear();
   shaking_.clear();
-  hung_up_.clear();
+  disconnected_.clear();
   tell_what_happened();
   // The engine hears of each link before it goes. If that fails, too, the next turn goes on from there.
   for (auto each = connections_.begin(); each != connections_.end(); each = connections_.erase(each))

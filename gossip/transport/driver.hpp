@@ -100,12 +100,12 @@ class Driver final : private ConnectionOwner {
   void perform(Resolve& resolve);
   void perform(Dial& dial);
   void perform(Send& send);
-  void perform(Hangup& hangup);
+  void perform(Disconnect& hangup);
   void perform(Log& log);
   void perform(FetchEnded& ended);
   void perform(Claimed& claimed);
   void flush_touched();
-  void hang_up(LinkId link, SteadyMs give_up_at);
+  void disconnect(LinkId link, SteadyMs give_up_at);
   void close_delivered(SteadyMs now);
 
   // Proving, driver_tls.cpp.
@@ -172,7 +172,7 @@ class Driver final : private ConnectionOwner {
   std::vector<Happened> happened_;
   std::vector<LinkId> touched_;  // something was queued, or could not be written yet
   std::vector<LinkId> paused_;   // were read from often enough
-  std::vector<LinkId> hung_up_;
+  std::vector<LinkId> disconnected_;
   std::deque<LinkId> shaking_;  // a step of their handshake is due, in this order
   LogBook book_;                // of lines about peers that have not proven themselves
   SilentCloses silent_closes_;

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 #include "gossip/transport/driver.hpp"
 
 namespace geolru::gossip::transport {
@@ -69,7 +69,7 @@ void Driver::perform(Send& send) {
   if (touched_.empty() || touched_.back() != send.link) touched_.push_back(send.link);
 }
 
-void Driver::perform(Hangup& hangup) { hang_up(hangup.link, steady_now() + hangup_max); }
+void Driver::perform(Disconnect& hangup) { disconnect(hangup.link, steady_now() + disconnect_max); }
 
 void Driver::perform(Log& log) { log_thread_.tell(std::move(log)); }
 
@@ -77,12 +77,12 @@ void Driver::perform(FetchEnded& ended) { fetch_notice_(ended.hash, ended.found)
 
 void Driver::perform(Claimed& claimed) { claim_notice_(claimed); }
 
-void Driver::hang_up(LinkId link, SteadyMs give_up_at) {
+void Driver::disconnect(LinkId link, SteadyMs give_up_at) {
   const auto found = connections_.find(link);
   if (found == connections_.end() || found->second->hung_up()) return;
   if (!is_leaving()) note_unfinished(*found->second, "no handshake in time");
-  found->second->hang_up(give_up_at);
-  hung_up_.push_back(link);
+  found->second->disconnect(give_up_at);
+  disconnected_.push_back(link);
 }
 
 void Driver::flush_touched() {
@@ -100,7 +100,7 @@ void Driver::flush_touched() {
 }
 
 void Driver::close_delivered(SteadyMs now) {
-  std::erase_if(hung_up_, [&](LinkId link) {
+  std::erase_if(disconnected_, [&](LinkId link) {
     const auto found = connections_.find(link);
     if (found == connections_.end()) return true;
     if (!found->second->delivered() && now < found->second->give_up_at()) return false;

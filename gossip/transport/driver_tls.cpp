@@ -2,7 +2,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 #include "gossip/transport/driver.hpp"
 
 namespace geolru::gossip::transport {

@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "crdt/mutex.hpp"
-#include "gossip/log_book.hpp"
+#include "gossip/core/log_book.hpp"
 
 namespace geolru::gossip::transport {
 

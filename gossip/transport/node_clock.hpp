@@ -9,7 +9,7 @@
 #include <limits>
 #include <optional>
 
-#include "gossip/wall_time.hpp"
+#include "gossip/core/wall_time.hpp"
 
 namespace geolru::gossip {
 

@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "crdt/mutex.hpp"
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "gossip/transport/signals.hpp"

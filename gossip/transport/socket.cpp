@@ -14,7 +14,7 @@
 #include <stdexcept>
 #include <system_error>
 
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 #include "gossip/transport/open_files.hpp"
 
 namespace geolru::gossip::transport {

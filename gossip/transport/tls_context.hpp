@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/log_book.hpp"
+#include "gossip/core/log_book.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "gossip/transport/security.hpp"
 #include "gossip/transport/text_file.hpp"

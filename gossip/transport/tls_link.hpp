@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/log_book.hpp"
+#include "gossip/core/log_book.hpp"
 #include "gossip/transport/clear_messages.hpp"
 #include "gossip/transport/out_queue.hpp"
 #include "gossip/transport/tls_context.hpp"

@@ -76,8 +76,8 @@ Stamps stamps(capnp::Data::Reader from) {
   return *std::move(to);
 }
 
-Mark mark(capnp::Data::Reader from) {
-  require(from.size() <= limits::mark_bytes_max, "a mark too long");
+ResumeToken resume_token(capnp::Data::Reader from) {
+  require(from.size() <= limits::resume_token_bytes_max, "a mark too long");
   const auto all = bytes(from);
   return {all.begin(), all.end()};
 }
@@ -131,33 +131,33 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
 }
 
 Digest decode_one(schema::Digest::Reader from) {
-  require(from.getAsk() <= schema::Ask::REPORT, "an unknown wish");
+  require(from.getRequest() <= schema::Request::REPORT, "an unknown wish");
   require(from.getRole() <= schema::Role::INGRESS, "an unknown role");
   Digest to;
   auto known = unpack_times(bytes(from.getKnown()));
   require(known.has_value(), "times that make no sense");
   to.known = *std::move(known);
-  to.closed = stamps(from.getClosed());
-  to.floors = stamps(from.getFloors());
-  to.ask = static_cast<Ask>(from.getAsk());
+  to.watermarks = stamps(from.getWatermarks());
+  to.gc_horizons = stamps(from.getGcHorizons());
+  to.request = static_cast<Request>(from.getRequest());
   to.resync_up_to = Hlc{from.getResyncUpTo()};
   to.members_hash = from.getMembersHash();
   to.role = static_cast<Role>(from.getRole());
-  to.silent = from.getSilent();
+  to.quarantined = from.getQuarantined();
   to.begins = from.getBegins();
-  to.goes_on = from.getGoesOn();
-  to.asks = from.getAsks();
-  to.mark = mark(from.getMark());
+  to.resumes = from.getResumes();
+  to.requests = from.getRequests();
+  to.resume_token = resume_token(from.getResumeToken());
   return to;
 }
 
-Close decode_one(schema::Close::Reader from) {
-  Close to;
+Heartbeat decode_one(schema::Heartbeat::Reader from) {
+  Heartbeat to;
   to.stream = from.getStream();
   to.complete = from.getComplete();
   to.resync = from.getResync();
-  to.closes = stamps(from.getCloses());
-  to.floors = stamps(from.getFloors());
+  to.watermarks = stamps(from.getWatermarks());
+  to.gc_horizons = stamps(from.getGcHorizons());
   to.acknowledged = stamps(from.getAcknowledged());
   to.answer = from.getAnswer();
   to.wall = wall(from.getWallMs());
@@ -309,7 +309,7 @@ ReceivedRecords decode_one(schema::Records::Reader from, const DecodeRules& rule
   read_origins(from, to.records);
   read_times(from, stamps, rules, to.records);
   read_content(from, rules, to.records);
-  to.mark = mark(from.getMark());
+  to.resume_token = resume_token(from.getResumeToken());
   return to;
 }
 
@@ -346,13 +346,13 @@ KeyVersion wanted(const auto& from) {
   return {crdt::KeyHash{from.getHash()}, {Hlc{from.getAsOf()}, origin(from.getOrigin())}};
 }
 
-PieceAsk decode_one(schema::PieceAsk::Reader from) {
+ChunkRequest decode_one(schema::ChunkRequest::Reader from) {
   return {.wanted = wanted(from), .offset = from.getOffset(), .begins = from.getBegins()};
 }
 
-ReceivedPiece decode_one(schema::Piece::Reader from) {
+ReceivedChunk decode_one(schema::Chunk::Reader from) {
   const auto bytes = from.getBytes();
-  ReceivedPiece to{.wanted = wanted(from),
+  ReceivedChunk to{.wanted = wanted(from),
                    .offset = from.getOffset(),
                    .content_hash = from.getContentHash(),
                    .key_bytes = from.getKeySize(),
@@ -362,7 +362,7 @@ ReceivedPiece decode_one(schema::Piece::Reader from) {
   const std::size_t content = std::size_t{to.key_bytes} + to.value_bytes;
   require(to.key_bytes <= limits::key_bytes_max && is_large(to.value_bytes), "a size out of bounds");
   require(to.offset < content, "a piece of nothing");
-  require(to.bytes.size() == std::min(content - to.offset, limits::piece_bytes_max),
+  require(to.bytes.size() == std::min(content - to.offset, limits::chunk_bytes_max),
           "a piece of another size");
   return to;
 }
@@ -444,8 +444,8 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return decode_one(reading.look(root.getDigest()));
     case schema::Message::RECORDS:
       return decode_one(reading.look(root.getRecords()), reading.rules);
-    case schema::Message::CLOSE:
-      return decode_one(reading.look(root.getClose()));
+    case schema::Message::HEARTBEAT:
+      return decode_one(reading.look(root.getHeartbeat()));
     case schema::Message::REFUSED:
       return decode_one(reading.look(root.getRefused()), reading);
     case schema::Message::FETCH:
@@ -462,10 +462,10 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       const auto write = reading.look(root.getWatermarkRequest());
       return WatermarkRequest{{Hlc{write.getHlc()}, origin(write.getOrigin())}};
     }
-    case schema::Message::PIECE_ASK:
-      return decode_one(reading.look(root.getPieceAsk()));
-    case schema::Message::PIECE:
-      return decode_one(reading.look(root.getPiece()));
+    case schema::Message::CHUNK_REQUEST:
+      return decode_one(reading.look(root.getChunkRequest()));
+    case schema::Message::CHUNK:
+      return decode_one(reading.look(root.getChunk()));
     case schema::Message::CLAIM:
       return decode_one(reading.look(root.getClaim()), reading);
   }
@@ -513,7 +513,7 @@ bool carries_registers(std::span<const std::byte> payload) {
     capnp::FlatArrayMessageReader reader{one_segment(payload)};
     const auto which = reader.getRoot<schema::Message>().which();
     return which == schema::Message::RECORDS || which == schema::Message::FETCHED ||
-           which == schema::Message::PIECE || which == schema::Message::CLAIM;
+           which == schema::Message::CHUNK || which == schema::Message::CLAIM;
   } catch (const Malformed&) {
     return false;
   } catch (const kj::Exception&) {

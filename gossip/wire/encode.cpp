@@ -23,12 +23,12 @@ namespace limits = crdt::limits;
 
 namespace {
 
-static_assert(static_cast<int>(schema::Ask::NOTHING) == static_cast<int>(Ask::nothing));
-static_assert(static_cast<int>(schema::Ask::OFFER) == static_cast<int>(Ask::offer));
-static_assert(static_cast<int>(schema::Ask::CATCH_UP) == static_cast<int>(Ask::catch_up));
-static_assert(static_cast<int>(schema::Ask::RESYNC) == static_cast<int>(Ask::resync));
-static_assert(static_cast<int>(schema::Ask::STOPPED) == static_cast<int>(Ask::stopped));
-static_assert(static_cast<int>(schema::Ask::REPORT) == static_cast<int>(Ask::report));
+static_assert(static_cast<int>(schema::Request::NOTHING) == static_cast<int>(Request::nothing));
+static_assert(static_cast<int>(schema::Request::PUSH) == static_cast<int>(Request::push));
+static_assert(static_cast<int>(schema::Request::CATCH_UP) == static_cast<int>(Request::catch_up));
+static_assert(static_cast<int>(schema::Request::RESYNC) == static_cast<int>(Request::resync));
+static_assert(static_cast<int>(schema::Request::STOPPED) == static_cast<int>(Request::stopped));
+static_assert(static_cast<int>(schema::Request::REPORT) == static_cast<int>(Request::report));
 
 static_assert(static_cast<int>(schema::Role::NONE) == static_cast<int>(Role::none));
 static_assert(static_cast<int>(schema::Role::MEMBER) == static_cast<int>(Role::member));
@@ -215,46 +215,46 @@ Frame encode_one(const Members& members) {
 
 Frame encode_one(const Digest& digest) {
   const auto known = pack(digest.known);
-  const auto closed = pack(digest.closed);
-  const auto floors = pack(digest.floors);
+  const auto closed = pack(digest.watermarks);
+  const auto gc_horizons = pack(digest.gc_horizons);
   const std::size_t size = capnp::sizeInWords<schema::Digest>() + words(known.size()) + words(closed.size()) +
-                           words(floors.size()) + words(digest.mark.size());
+                           words(gc_horizons.size()) + words(digest.resume_token.size());
   return build_packed(size, [&](schema::Message::Builder root) {
     auto to = root.initDigest();
-    to.setAsk(static_cast<schema::Ask>(digest.ask));
+    to.setRequest(static_cast<schema::Request>(digest.request));
     to.setRole(static_cast<schema::Role>(digest.role));
-    to.setSilent(digest.silent);
+    to.setQuarantined(digest.quarantined);
     to.setBegins(digest.begins);
     to.setResyncUpTo(digest.resync_up_to.raw);
     to.setMembersHash(digest.members_hash);
     if (!known.empty()) to.setKnown(data(known));
-    if (!closed.empty()) to.setClosed(data(closed));
-    if (!floors.empty()) to.setFloors(data(floors));
-    to.setGoesOn(digest.goes_on);
-    to.setAsks(digest.asks);
-    if (!digest.mark.empty()) to.setMark(data(digest.mark));
+    if (!closed.empty()) to.setWatermarks(data(closed));
+    if (!gc_horizons.empty()) to.setGcHorizons(data(gc_horizons));
+    to.setResumes(digest.resumes);
+    to.setRequests(digest.requests);
+    if (!digest.resume_token.empty()) to.setResumeToken(data(digest.resume_token));
   });
 }
 
-Frame encode_one(const Close& close) {
-  const auto closes = pack(close.closes);
-  const auto floors = pack(close.floors);
-  const auto acknowledged = pack(close.acknowledged);
-  const std::size_t size = capnp::sizeInWords<schema::Close>() + words(closes.size()) + words(floors.size()) +
-                           words(acknowledged.size());
+Frame encode_one(const Heartbeat& heartbeat) {
+  const auto watermarks = pack(heartbeat.watermarks);
+  const auto gc_horizons = pack(heartbeat.gc_horizons);
+  const auto acknowledged = pack(heartbeat.acknowledged);
+  const std::size_t size = capnp::sizeInWords<schema::Heartbeat>() + words(watermarks.size()) +
+                           words(gc_horizons.size()) + words(acknowledged.size());
   return build_packed(size, [&](schema::Message::Builder root) {
-    auto to = root.initClose();
-    to.setStream(close.stream);
-    to.setComplete(close.complete);
-    to.setResync(close.resync);
-    to.setAnswer(close.answer);
-    if (!closes.empty()) to.setCloses(data(closes));
-    if (!floors.empty()) to.setFloors(data(floors));
+    auto to = root.initHeartbeat();
+    to.setStream(heartbeat.stream);
+    to.setComplete(heartbeat.complete);
+    to.setResync(heartbeat.resync);
+    to.setAnswer(heartbeat.answer);
+    if (!watermarks.empty()) to.setWatermarks(data(watermarks));
+    if (!gc_horizons.empty()) to.setGcHorizons(data(gc_horizons));
     if (!acknowledged.empty()) to.setAcknowledged(data(acknowledged));
-    to.setWallMs(wall_ms(close.wall));
-    to.setPing(close.ping);
-    to.setPong(close.pong);
-    to.setHeldMs(close.held_ms);
+    to.setWallMs(wall_ms(heartbeat.wall));
+    to.setPing(heartbeat.ping);
+    to.setPong(heartbeat.pong);
+    to.setHeldMs(heartbeat.held_ms);
   });
 }
 
@@ -285,16 +285,17 @@ Frame encode_one(const WatermarkRequest& request) {
 
 Frame encode_one(const Records& records) {
   const RecordSizes sizes{records.records};
-  return build(sizes.message_words() + words(records.mark.size()), [&](schema::Message::Builder root) {
-    auto to = root.initRecords();
-    to.setStream(records.stream);
-    to.setResync(records.resync);
-    to.setLate(records.late);
-    to.setEarly(records.early);
-    to.setWantsReceipt(records.wants_receipt);
-    if (!records.mark.empty()) to.setMark(data(records.mark));
-    fill(records.records, sizes, to);
-  });
+  return build(sizes.message_words() + words(records.resume_token.size()),
+               [&](schema::Message::Builder root) {
+                 auto to = root.initRecords();
+                 to.setStream(records.stream);
+                 to.setResync(records.resync);
+                 to.setLate(records.late);
+                 to.setEarly(records.early);
+                 to.setWantsReceipt(records.wants_receipt);
+                 if (!records.resume_token.empty()) to.setResumeToken(data(records.resume_token));
+                 fill(records.records, sizes, to);
+               });
 }
 
 Frame encode_one(const Fetch& fetch) {
@@ -334,27 +335,27 @@ void fill_wanted(const KeyVersion& from, auto to) {
   to.setOrigin(to_wire(from.version.origin));
 }
 
-Frame encode_one(const PieceAsk& ask) {
-  return build_packed(capnp::sizeInWords<schema::PieceAsk>(), [&](schema::Message::Builder root) {
-    auto to = root.initPieceAsk();
+Frame encode_one(const ChunkRequest& ask) {
+  return build_packed(capnp::sizeInWords<schema::ChunkRequest>(), [&](schema::Message::Builder root) {
+    auto to = root.initChunkRequest();
     fill_wanted(ask.wanted, to);
     to.setOffset(ask.offset);
     to.setBegins(ask.begins);
   });
 }
 
-Frame encode_one(const Piece& piece) {
+Frame encode_one(const Chunk& chunk) {
   std::string_view bytes;
-  if (piece.block) bytes = piece.block->content().substr(piece.offset, limits::piece_bytes_max);
-  const std::size_t size = capnp::sizeInWords<schema::Piece>() + words(bytes.size());
+  if (chunk.block) bytes = chunk.block->content().substr(chunk.offset, limits::chunk_bytes_max);
+  const std::size_t size = capnp::sizeInWords<schema::Chunk>() + words(bytes.size());
   return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initPiece();
-    fill_wanted(piece.wanted, to);
-    to.setOffset(piece.offset);
-    if (!piece.block) return;
-    to.setValueSize(static_cast<std::uint32_t>(piece.block->value().size()));
-    to.setKeySize(static_cast<std::uint16_t>(piece.block->key().size()));
-    to.setContentHash(piece.content_hash);
+    auto to = root.initChunk();
+    fill_wanted(chunk.wanted, to);
+    to.setOffset(chunk.offset);
+    if (!chunk.block) return;
+    to.setValueSize(static_cast<std::uint32_t>(chunk.block->value().size()));
+    to.setKeySize(static_cast<std::uint16_t>(chunk.block->key().size()));
+    to.setContentHash(chunk.content_hash);
     std::memcpy(to.initBytes(static_cast<unsigned>(bytes.size())).begin(), bytes.data(), bytes.size());
   });
 }

@@ -16,14 +16,14 @@ struct Message {
     members @2 :Members;
     digest @3 :Digest;
     records @4 :Records;
-    close @5 :Close;
+    heartbeat @5 :Heartbeat;
     refused @6 :Refused;
     fetch @7 :Fetch;
     fetched @8 :Fetched;
     audit @9 :Audit;
     versions @10 :Versions;
-    pieceAsk @11 :PieceAsk;
-    piece @12 :Piece;
+    chunkRequest @11 :ChunkRequest;
+    chunk @12 :Chunk;
     claim @13 :Claim;
     receipt @14 :Receipt;                    # Since protocol 6.
     watermarkRequest @15 :OriginStamp;       # Since protocol 6: send a watermark that covers this write.
@@ -80,11 +80,11 @@ struct OriginStamp {
   hlc @1 :UInt64;
 }
 
-enum Ask {
+enum Request {
   # The request that a digest makes of its receiver.
 
   nothing @0;
-  offer @1;
+  push @1;
   catchUp @2;
   resync @3;
   stopped @4;           # I have stopped streaming to you: ask again.
@@ -102,9 +102,9 @@ enum Role {
 struct Digest {
   # Rows that changed since the last digest on this link; the first one has all. rows.hpp says how stamps become Data.
 
-  ask @0 :Ask;
+  request @0 :Request;
   role @1 :Role;
-  silent @2 :Bool;      # The sender streams nothing to anybody just now.
+  quarantined @2 :Bool;      # The sender streams nothing to anybody just now.
   begins @3 :UInt32;    # A catch-up of that stream begins: its end closes what digests have told up to this one.
   resyncUpTo @4 :UInt64;
   membersHash @5 :UInt64;
@@ -112,11 +112,11 @@ struct Digest {
   known @6 :Data;
   # Times only. In the first digest of a side: closed of the origins of its greeting, if both greetings had the same.
 
-  closed @7 :Data;      # Stamps.
-  floors @8 :Data;      # Stamps.
-  goesOn @9 :Bool;      # That catch-up begins where an earlier one got to, and closes what that one was to close.
-  mark @10 :Data;       # The receiver's own, from its last records that were all taken: catch up from there.
-  asks @11 :UInt32;     # With `stopped` or `begins`: how many catchUp and resync the sender has had on this link by then.
+  watermarks @7 :Data;      # Stamps.
+  gcHorizons @8 :Data;      # Stamps.
+  resumes @9 :Bool;      # That catch-up begins where an earlier one got to, and closes what that one was to close.
+  resumeToken @10 :Data;       # The receiver's own, from its last records that were all taken: catch up from there.
+  requests @11 :UInt32;     # With `stopped` or `begins`: how many catchUp and resync the sender has had on this link by then.
 }
 
 struct Records {
@@ -162,7 +162,7 @@ struct Records {
   largeSizes @13 :List(UInt32);
   # Constant. Of the values that travel apart, in the order of their records: more than 256 KiB each.
 
-  mark @14 :Data;
+  resumeToken @14 :Data;
   # How far the walk has got with these and all before them, in the sender's own terms; at most 520 bytes.
 
   late @15 :Bool;
@@ -176,13 +176,13 @@ struct Records {
   # Since protocol 6. The receiver answers with a Receipt at once, which paces the catch-up.
 }
 
-struct Close {
+struct Heartbeat {
   stream @0 :UInt32;
   complete @1 :Bool;    # Ends the catch-up.
   resync @2 :Bool;      # Ends a resync: the floors are those that rose over what it should have sent.
   answer @3 :Bool;      # The sender wants acknowledgements at once.
-  closes @4 :Data;      # Stamps; of a catch-up beside those promised at its beginning.
-  floors @5 :Data;      # Stamps.
+  watermarks @4 :Data;      # Stamps; of a catch-up beside those promised at its beginning.
+  gcHorizons @5 :Data;      # Stamps.
   acknowledged @6 :Data;  # Stamps.
   wallMs @7 :UInt64;    # The sender's wall clock, milliseconds since 1970, below 2^48.
   ping @8 :UInt64;      # The sender's steady milliseconds.
@@ -220,7 +220,7 @@ struct Fetched {
   whole @2 :Bool;
 }
 
-struct PieceAsk {
+struct ChunkRequest {
   # Asks for the next piece of a value that travels apart.
 
   hash @0 :UInt64;
@@ -230,7 +230,7 @@ struct PieceAsk {
   begins @4 :Bool;      # The answer is to tell the hash of the content.
 }
 
-struct Piece {
+struct Chunk {
   # 64 KiB of a content, or what is left of it from the offset on.
 
   hash @0 :UInt64;

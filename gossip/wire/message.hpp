@@ -24,13 +24,13 @@ using crdt::SteadyMs;
 using crdt::WallMs;
 
 /// How far a walk has got, in its sender's own terms: whoever received it gives it back. Empty: nowhere.
-using Mark = std::vector<std::byte>;
+using ResumeToken = std::vector<std::byte>;
 
 /// Raised whenever an old node could misread a new one; and the lowest that this node still speaks.
 inline constexpr std::uint32_t protocol_version = 6;
 inline constexpr std::uint32_t protocol_version_lowest = 4;
 /// From which on nodes keep keys for each other: others are asked for versions that are known, and for nothing else.
-inline constexpr std::uint32_t protocol_version_of_keepers = 5;
+inline constexpr std::uint32_t protocol_version_of_owners = 5;
 /// The first version whose claims carry tickets and the results of loads.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
 /// First version with early changes, receipts and watermark requests.
@@ -62,7 +62,8 @@ struct Hello {
 
 /// Why the sender hangs up, for both sides' logs. The last message of a link.
 struct Goodbye {
-  static constexpr const char* silent = "silent for too long";  ///< A reason: nothing came from the receiver.
+  static constexpr const char* timed_out =
+      "silent for too long";  ///< A reason: nothing came from the receiver.
   static constexpr const char* rejected =
       "rejected: ";  ///< A reason begins so: the receiver broke the protocol.
   std::string reason;
@@ -90,9 +91,9 @@ struct Members {
 };
 
 /// The request that a digest makes of its receiver.
-enum class Ask : std::uint8_t {
+enum class Request : std::uint8_t {
   nothing,   ///< For your information.
-  offer,     ///< Anti-entropy: if I lack much that you hold, send it.
+  push,      ///< Anti-entropy: if I lack much that you hold, send it.
   catch_up,  ///< Send all that I lack, then stream.
   resync,    ///< The same, and all as of `resync_up_to` or before; then your floors.
   stopped,   ///< Nothing; I have stopped streaming to you: ask again when you can be caught up.
@@ -110,17 +111,18 @@ enum class Role : std::uint8_t {
 struct Digest {
   /// closed(o) of the origins of its greeting, in their order, if both greetings had the same; in its first digest only.
   std::vector<Hlc> known;
-  Stamps closed;
-  Stamps floors;
-  Ask ask = Ask::nothing;
+  Stamps watermarks;
+  Stamps gc_horizons;
+  Request request = Request::nothing;
   Hlc resync_up_to;
   std::uint64_t members_hash = 0;  ///< Of the sender's membership map, to notice that it differs.
   Role role = Role::none;
-  bool silent = false;       ///< The sender streams nothing to anybody just now: its clock is wrong.
+  bool quarantined = false;  ///< The sender streams nothing to anybody just now: its clock is wrong.
   std::uint32_t begins = 0;  ///< A catch-up of that stream begins: its end closes what was told up to here.
-  bool goes_on = false;    ///< It begins where an earlier one got to, and closes what that one was to close.
-  Mark mark;               ///< Of the receiver's: catch up from there.
-  std::uint32_t asks = 0;  ///< Of `stopped` and `begins`: how often the receiver had asked to be caught up.
+  bool resumes = false;  ///< It begins where an earlier one got to, and closes what that one was to close.
+  ResumeToken resume_token;  ///< Of the receiver's: catch up from there.
+  std::uint32_t requests =
+      0;  ///< Of `stopped` and `begins`: how often the receiver had asked to be caught up.
 };
 
 /// Registers of one stream, to be merged in order.
@@ -133,7 +135,8 @@ struct Records {
   bool early = false;  ///< Live changes that overtake a catch-up. They belong to no stream.
   bool wants_receipt = false;  ///< The receiver answers with a Receipt at once.
   std::vector<crdt::Outgoing> records;
-  Mark mark;  ///< How far the walk has got with these and all before them; empty: no further than it had.
+  ResumeToken
+      resume_token;  ///< How far the walk has got with these and all before them; empty: no further than it had.
 };
 
 /// The same as it arrives: the views point into the frame.
@@ -144,17 +147,17 @@ struct ReceivedRecords {
   bool early = false;
   bool wants_receipt = false;
   std::vector<crdt::Incoming> records;
-  Mark mark;
+  ResumeToken resume_token;
 };
 
 /// "Of every write of these origins up to there you now hold that version or a newer one", and how far
 /// the sender itself has closed what the receiver streams to it.
-struct Close {
+struct Heartbeat {
   std::uint32_t stream = 0;
   bool complete = false;  ///< Ends the catch-up: all origins promised, at once. The stream is live from here.
   bool resync = false;    ///< Ends a resync: these floors are to be taken over, too.
-  Stamps closes;
-  Stamps floors;
+  Stamps watermarks;
+  Stamps gc_horizons;
   Stamps acknowledged;
   bool answer = false;  ///< The sender wants acknowledgements at once.
   WallMs wall{};
@@ -196,14 +199,14 @@ struct Fetch {
 };
 
 /// Asks for the next piece of a value that travels apart. Answered by a Piece.
-struct PieceAsk {
+struct ChunkRequest {
   KeyVersion wanted;
   std::uint32_t offset = 0;  ///< In its content: the key, and the value right behind it.
   bool begins = false;  ///< The first that is asked of this peer: the answer tells the hash of the content.
 };
 
 /// A piece of a key and its value. No part of any stream.
-struct Piece {
+struct Chunk {
   KeyVersion wanted;
   std::uint32_t offset = 0;
   std::uint64_t content_hash = 0;  ///< 0: it was not asked for.
@@ -211,7 +214,7 @@ struct Piece {
 };
 
 /// The same as it arrives: the view points into the frame.
-struct ReceivedPiece {
+struct ReceivedChunk {
   KeyVersion wanted;
   std::uint32_t offset = 0;
   std::uint64_t content_hash = 0;
@@ -341,10 +344,10 @@ struct ReceivedClaim {
   }
 };
 
-using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Close, Refused, Fetch, Fetched, Audit,
-                             Versions, PieceAsk, Piece, Claim, Receipt, WatermarkRequest>;
-using Received =
-    std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Close, Refused, Fetch, ReceivedFetched,
-                 Audit, ReceivedVersions, PieceAsk, ReceivedPiece, ReceivedClaim, Receipt, WatermarkRequest>;
+using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
+                             Audit, Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest>;
+using Received = std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch,
+                              ReceivedFetched, Audit, ReceivedVersions, ChunkRequest, ReceivedChunk,
+                              ReceivedClaim, Receipt, WatermarkRequest>;
 
 }  // namespace geolru::gossip

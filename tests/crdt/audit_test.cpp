@@ -23,14 +23,14 @@ void fill(Store& store, unsigned count) {
 
 std::vector<Fingerprint> sums(Store& store, const AuditRange& range, std::uint64_t with = key) {
   AuditSums sums{.range = range, .key = with};
-  while (!store.go_on(sums, 50)) {
+  while (!store.resume(sums, 50)) {
   }
   return sums.of_parts;
 }
 
 std::vector<Outgoing> listed_in(Store& store, const AuditRange& range, const Parts& parts, std::size_t most) {
   AuditList list{.range = range, .parts = parts, .most = most};
-  while (!store.go_on(list, 50)) {
+  while (!store.resume(list, 50)) {
   }
   return list.records;
 }

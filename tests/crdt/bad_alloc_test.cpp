@@ -49,13 +49,13 @@ template <typename Call>
 void fail_each_allocation(Store& store, Call call) {
   for (long nth = 0;; ++nth) {
     const auto before = seen_of(store);
-    const auto life_and_floors = std::pair{store.self(), store.floors()};
+    const auto life_and_gc_horizons = std::pair{store.self(), store.gc_horizons()};
     const bool has_thrown = throws_when_failing(nth, call);
     INFO("allocation " << nth);
     REQUIRE(store.check() == "");
     if (!has_thrown) return;
     REQUIRE(seen_of(store) == before);
-    REQUIRE(std::pair{store.self(), store.floors()} == life_and_floors);
+    REQUIRE(std::pair{store.self(), store.gc_horizons()} == life_and_gc_horizons);
     REQUIRE(nth < 100);
   }
 }
@@ -106,9 +106,9 @@ TEST_CASE("memory: a call for which there is none throws, and nothing has change
           break;
         case 8:
           fail_each_allocation(store, [&] {
-            Walk walk = store.begin_walk({});
+            Scan scan = store.begin_scan({});
             std::vector<Outgoing> sent;
-            store.walk(walk, 1 << 20, at(now), sent);
+            store.scan(scan, 1 << 20, at(now), sent);
           });
           break;
         default:
@@ -153,19 +153,19 @@ TEST_CASE("memory: a call of the engine for which there is none throws, and noth
   });
   fail_each_allocation(store, [&] {
     RingCursor cursor;
-    return store.end_walk(store.begin_walk({}), cursor);
+    return store.end_scan(store.begin_scan({}), cursor);
   });
   fail_each_allocation(store, [&] { return store.origins_held(); });
   fail_each_allocation(store, [&] {
-    store.adopt_floors({{east, hlc(1)}, {Origin{2}, hlc(2)}, {Origin{3}, hlc(3)}});
+    store.adopt_gc_horizons({{east, hlc(1)}, {Origin{2}, hlc(2)}, {Origin{3}, hlc(3)}});
   });
-  fail_each_allocation(store, [&] { return store.floors(); });
+  fail_each_allocation(store, [&] { return store.gc_horizons(); });
   fail_each_allocation(store, [&] { return cursor_now(store); });
-  fail_each_allocation(store, [&] { return store.visited(store.begin_walk({}, {.heads = {1}})); });
+  fail_each_allocation(store, [&] { return store.visited(store.begin_scan({}, {.heads = {1}})); });
   fail_each_allocation(store, [&] {
     AuditSums sums{.range = {.up_to = hlc(2'000)}};
     AuditList list{.range = sums.range, .parts = {0}, .most = 10};
-    return store.go_on(sums, 1 << 20) && store.go_on(list, 1 << 20);
+    return store.resume(sums, 1 << 20) && store.resume(list, 1 << 20);
   });
   fail_each_allocation(store, [&] { return store.fingerprint({}, {{self, hlc(2'000)}}, 1); });
   // This call works in steps, and goes on after the last that it made.
@@ -197,7 +197,7 @@ TEST_CASE("memory: a read needs none, of an entry, of a stub or of an unknown ke
                       store.wanted(hash, at(0)),
                       store.may_be_wanted(hash, at(0)),
                       store.awaits(hash, {}, at(0)),
-                      store.tail(self, {}),
+                      store.orphan_summary(self, {}),
                       store.newest(self),
                       store.stats()};
   }));
@@ -210,14 +210,14 @@ TEST_CASE("memory: a store takes new settings, frees and ends without any", "[me
   for (int i = 0; i < 1'000; ++i) store->set(std::to_string(i % 500), "v", ttl, at(0));
   const Write write = put_of("k", "v", hlc(0), east);
   deliver(*store, write, at(0), {.confirms = store->begin_confirming()});
-  const auto keepers =
-      std::make_shared<const Keepers>(std::vector<Keepers::Member>{{self, 1}, {east, 1}}, self, 1);
+  const auto owners =
+      std::make_shared<const Owners>(std::vector<Owners::Member>{{self, 1}, {east, 1}}, self, 1);
   const auto closed = std::make_shared<const Stamps>(Stamps{{east, hlc(0)}});
   REQUIRE_FALSE(throws_when_failing(0, [&] {
-    store->share_keys(keepers);
-    store->keep_unclosed(closed);
+    store->share_keys(owners);
+    store->keep_uncovered(closed);
     store->void_loads(write.meta);
-    store->begin_life(Origin{8});
+    store->new_incarnation(Origin{8});
     store->end_confirming();
     store->free_retired();
   }));
@@ -246,11 +246,11 @@ TEST_CASE("memory: a value that compaction cannot move leaves a stub or a floor"
     if (i % 10 == 9) REQUIRE(store.check() == "");
   }
   CHECK(store.stats().evictions > 0);
-  const Hlc floor = find_stamp(store.floors(), self);
+  const Hlc gc_horizon = find_stamp(store.gc_horizons(), self);
   for (std::size_t i = 1; i < count; i += 2) {
     CAPTURE(i);
     const auto held = store.peek(store.hash(std::to_string(i)));
-    REQUIRE((held ? !held->block || held->block->value() == value_of(i) : floor >= stamps[i]));
+    REQUIRE((held ? !held->block || held->block->value() == value_of(i) : gc_horizon >= stamps[i]));
   }
 }
 
@@ -258,10 +258,10 @@ TEST_CASE("memory: no origin is dropped without its floor where there is none", 
   Store store{one_shard(), self};
   for (std::uint64_t i = 0; i < limits::origins_per_shard_max; ++i)
     deliver(store, erase_of(std::to_string(i), hlc(5), Origin{1'000 + i}), at(10));
-  const WorthOf worth_of = [](Origin) { return Worth::stranger; };
-  for (long nth = 0; throws_when_failing(nth, [&] { return store.make_room_for_origins(worth_of); }); ++nth)
+  const PriorityOf priority_of = [](Origin) { return RetentionPriority::stranger; };
+  for (long nth = 0; throws_when_failing(nth, [&] { return store.evict_origins(priority_of); }); ++nth)
     REQUIRE(store.stats().stubs == limits::origins_per_shard_max);
-  CHECK(store.floors() == Stamps{{Origin::others, hlc(5)}});
+  CHECK(store.gc_horizons() == Stamps{{Origin::others, hlc(5)}});
   CHECK(store.check() == "");
 }
 

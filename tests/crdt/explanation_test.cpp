@@ -60,7 +60,7 @@ TEST_CASE("account: it says why there is nothing", "[account]") {
   deliver(store, stub_of(put_of("without", "v", hlc(1), east)), at(1));
   CHECK(store.explain("without", at(2)).state == State::absent);
   CHECK(store.explain("without", at(2)).absence == Absence::never_came);
-  deliver(store, put_of("doubtful", "v", hlc(2), east), at(2), {.danger = hlc(2)});
+  deliver(store, put_of("doubtful", "v", hlc(2), east), at(2), {.unsafe_up_to = hlc(2)});
   CHECK(store.explain("doubtful", at(3)).absence == Absence::doubtful);
 
   store.set("first", "v", ttl, at(3));

@@ -14,14 +14,14 @@ TEST_CASE(
   REQUIRE(origins.number_of(Origin{1}) == number);
   REQUIRE(origins.number_of(Origin{2}) != number);
   origins[number].overrun = hlc(5);
-  origins[number].floor = hlc(4);
+  origins[number].gc_horizon = hlc(4);
   REQUIRE(origins.dropped_overrun().is_zero());
   origins.drop(number);
   REQUIRE(origins.dropped_overrun() == hlc(5));
   REQUIRE_FALSE(origins.find(Origin{1}));
   REQUIRE(origins.number_of(Origin{3}) == number);
   REQUIRE(origins[number].overrun.is_zero());
-  REQUIRE(origins[number].floor.is_zero());
+  REQUIRE(origins[number].gc_horizon.is_zero());
   origins[number].overrun = hlc(3);
   origins.drop(number);
   REQUIRE(origins.dropped_overrun() == hlc(5));
@@ -36,26 +36,26 @@ TEST_CASE("origins: what goes for room under a walk is told as missed", "[origin
   for (std::uint64_t i = 0; i < limits::origins_per_shard_max; ++i)
     deliver(store, erase_of(std::to_string(i), hlc(5), Origin{1'000 + i}), at(10));
   REQUIRE(deliver(store, erase_of("k", hlc(5), Origin{1}), at(10)) == Applied::refused);
-  Walk walk = store.begin_walk({});
-  REQUIRE(store.make_room_for_origins([](Origin) { return Worth::stranger; }));
+  Scan scan = store.begin_scan({});
+  REQUIRE(store.evict_origins([](Origin) { return RetentionPriority::stranger; }));
   REQUIRE(deliver(store, erase_of("k", hlc(5), Origin{1}), at(10)) == Applied::stubbed);
-  REQUIRE(store.floors() == Stamps{{Origin::others, hlc(5)}});
+  REQUIRE(store.gc_horizons() == Stamps{{Origin::others, hlc(5)}});
   RingCursor cursor;
-  REQUIRE(store.end_walk(std::move(walk), cursor) == Stamps{{Origin::others, hlc(5)}});
+  REQUIRE(store.end_scan(std::move(scan), cursor) == Stamps{{Origin::others, hlc(5)}});
   REQUIRE(store.check().empty());
 }
 
 TEST_CASE("origins: the ring does not answer for dropped origins whose changes have left it", "[origins]") {
   Store store{{.capacity_bytes = 8 << 20, .shards = 1}, Origin{7}};
-  WalkFilter filter;
+  ScanFilter filter;
   for (std::uint64_t i = 0; i < limits::origins_per_shard_max; ++i) {
     deliver(store, erase_of(std::to_string(i), hlc(5), Origin{1'000 + i}), at(10));
-    raise_stamp(filter.closed, Origin{1'000 + i}, hlc(9));
+    raise_stamp(filter.watermarks, Origin{1'000 + i}, hlc(9));
   }
-  walked(store, filter, at(10));
+  scanned(store, filter, at(10));
   REQUIRE(store.stats().shards_walked == 0);
-  REQUIRE(store.make_room_for_origins([](Origin) { return Worth::stranger; }));
-  walked(store, filter, at(10));
+  REQUIRE(store.evict_origins([](Origin) { return RetentionPriority::stranger; }));
+  scanned(store, filter, at(10));
   CHECK(store.stats().shards_walked == 1);
 }
 

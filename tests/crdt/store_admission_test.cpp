@@ -111,14 +111,14 @@ TEST_CASE("admission: copies that are read once take a twentieth of a large stor
           "[store]") {
   constexpr int entries = 2'000;
   Store store{{.capacity_entries = entries, .shards = 1}, self};
-  const auto keepers =
-      std::make_shared<const Keepers>(std::vector<Keepers::Member>{{self, 1}, {east, 1}}, self, 1);
-  store.share_keys(keepers);
+  const auto owners =
+      std::make_shared<const Owners>(std::vector<Owners::Member>{{self, 1}, {east, 1}}, self, 1);
+  store.share_keys(owners);
   std::vector<std::string> kept;
   for (int i = 0, copies = 0; copies < 5 * entries; ++i) {
     const std::string key = std::to_string(i);
     const bool is_full = std::ssize(kept) >= entries;
-    if (!keepers->keeps(store.hash(key))) {
+    if (!owners->keeps(store.hash(key))) {
       if (!is_full) continue;
       const Write write = put_of(key, "v", hlc(++copies), east);
       deliver(store, write, at(copies));

@@ -332,23 +332,23 @@ TEST_CASE("stubs: over the budget the oldest stamps go first and raise their flo
   // One was dropped at each arrival after the fifth: 0, 1, 2, 3 (4 came first) and 4.
   for (int i = 0; i < 10; ++i) REQUIRE(store.peek(store.hash(std::to_string(i))).has_value() == (i >= 5));
   // Floors are as coarse as the ages by which stubs are forgotten, but no origin's is above its own stubs.
-  const Stamps floors = store.floors();
-  REQUIRE(floors.size() == 2);
-  for (const auto& [origin, floor] : floors) REQUIRE(floor.ms() == at(4));
+  const Stamps gc_horizons = store.gc_horizons();
+  REQUIRE(gc_horizons.size() == 2);
+  for (const auto& [origin, gc_horizon] : gc_horizons) REQUIRE(gc_horizon.ms() == at(4));
   REQUIRE(store.stats().stubs_dropped == 5);
 }
 
 TEST_CASE("stubs: the revision of the floors tells every rise", "[store]") {
   Store store{{.shards = 4, .stub_slots = 8, .stub_age_min = Ms{0}}, self};
-  Stamps floors;
-  std::uint64_t revision = store.floors_revision();
+  Stamps gc_horizons;
+  std::uint64_t revision = store.gc_horizons_revision();
   for (int i = 0; i < 200; ++i) {
     store.erase(std::to_string(i), at(i));
-    if (store.floors() != floors) REQUIRE(store.floors_revision() > revision);
-    floors = store.floors();
-    revision = store.floors_revision();
+    if (store.gc_horizons() != gc_horizons) REQUIRE(store.gc_horizons_revision() > revision);
+    gc_horizons = store.gc_horizons();
+    revision = store.gc_horizons_revision();
   }
-  REQUIRE(floors.size() == 1);
+  REQUIRE(gc_horizons.size() == 1);
 }
 
 TEST_CASE("stubs: young ones stay, though values have to go for them", "[store]") {
@@ -358,29 +358,29 @@ TEST_CASE("stubs: young ones stay, though values have to go for them", "[store]"
   REQUIRE(store.stats().stubs == 99);  // the first is ten seconds old, and the budget long exceeded
   store.sweep(1'000, at(10'099));
   REQUIRE(store.stats().stubs == 5);
-  REQUIRE(store.floors() == Stamps{{self, store.floors().front().second}});
-  REQUIRE(store.floors().front().second.ms() == at(94));
+  REQUIRE(store.gc_horizons() == Stamps{{self, store.gc_horizons().front().second}});
+  REQUIRE(store.gc_horizons().front().second.ms() == at(94));
 }
 
 TEST_CASE("stubs: adopted floors that have ended take no room from new ones", "[store]") {
   Store store{{.max_ttl = Ms{1'000}, .shards = 1}, self};
-  store.adopt_floors({{east, hlc(10)}});
+  store.adopt_gc_horizons({{east, hlc(10)}});
   (void)store.clock().now(at(5'000));
   Stamps most;  // With one more, the lowest would be folded into a floor for all others.
   for (std::size_t i = 1; i < limits::digest_rows_max; ++i) raise_stamp(most, Origin{100 + i}, hlc(5'000));
-  store.adopt_floors(most);
-  CHECK(store.floors().size() == most.size());
+  store.adopt_gc_horizons(most);
+  CHECK(store.gc_horizons().size() == most.size());
 }
 
 TEST_CASE("stubs: floors end with the retention of what they stand for", "[store]") {
   Store store{{.max_ttl = Ms{1'000}, .shards = 1, .stub_slots = 0, .stub_age_min = Ms{0}}, self};
   store.erase("k", at(0));
-  store.adopt_floors({{east, hlc(10)}});
-  REQUIRE(store.floors().size() == 2);
+  store.adopt_gc_horizons({{east, hlc(10)}});
+  REQUIRE(store.gc_horizons().size() == 2);
   (void)store.clock().now(at(2'000));
-  REQUIRE(store.floors() == Stamps{{east, hlc(10)}});
+  REQUIRE(store.gc_horizons() == Stamps{{east, hlc(10)}});
   (void)store.clock().now(at(2'010));
-  REQUIRE(store.floors().empty());
+  REQUIRE(store.gc_horizons().empty());
 }
 
 }  // namespace

@@ -12,12 +12,12 @@ constexpr int room = 2'048;
 /// A store that is full of entries that were all read at time 0.
 struct Full {
   Store store;
-  const Keepers keepers{{{self, 1}, {east, 1}}, self, 1};
+  const Owners owners{{{self, 1}, {east, 1}}, self, 1};
   int now = 0;
 
   Full(Eviction eviction, std::size_t shards, bool shares_keys)
       : store{{.capacity_entries = room, .shards = shards, .eviction = eviction}, self} {
-    if (shares_keys) store.share_keys(std::make_shared<const Keepers>(keepers));
+    if (shares_keys) store.share_keys(std::make_shared<const Owners>(owners));
     for (const std::string& key : keys("old", room, true)) {
       store.set(key, "v", hour, at(0));
       static_cast<void>(store.get(key, at(0)));
@@ -27,7 +27,7 @@ struct Full {
     Strings found;
     for (int i = 0; found.size() < count; ++i) {
       const std::string key = prefix + std::to_string(i);
-      if (keepers.keeps(store.hash(key)) == are_kept_here) found.push_back(key);
+      if (owners.keeps(store.hash(key)) == are_kept_here) found.push_back(key);
     }
     return found;
   }

@@ -22,8 +22,8 @@ StoreOptions local() {
   return options;
 }
 
-bool finish(Store& store, Load load, WallMs wall, Ms life = ttl, const std::string& key = "k") {
-  return store.finish_load(std::move(load), key, "loaded", life, wall).has_value();
+bool finish(Store& store, Load load, WallMs wall, Ms incarnation = ttl, const std::string& key = "k") {
+  return store.finish_load(std::move(load), key, "loaded", incarnation, wall).has_value();
 }
 
 /// One load from its beginning to its end at once.
@@ -109,7 +109,7 @@ TEST_CASE("load: a local cache keeps what it loads, whatever was written just be
   CHECK(loaded.expires() == at(1'000) + ttl);
   // Nor does it need to remember what was overwritten.
   Load load = store.begin_load("k", at(1'001));
-  store.adopt_floors({{self, hlc(1'002)}});
+  store.adopt_gc_horizons({{self, hlc(1'002)}});
   CHECK(finish(store, std::move(load), at(1'002)));
 }
 
@@ -213,13 +213,13 @@ TEST_CASE("load: it ends no later than max_ttl after the time it competes as of"
 TEST_CASE("load: as of a floor or before it is not stored", "[store][load]") {
   Store store{replicated(), self};
   Load pending = store.begin_load("k", at(1'000));
-  store.set_pending_floor(pending.as_of());
+  store.set_pending_gc_horizon(pending.as_of());
   CHECK_FALSE(finish(store, std::move(pending), at(1'001)));
-  store.set_pending_floor({});
+  store.set_pending_gc_horizon({});
   Load load = store.begin_load("k", at(1'000));
-  const auto revision = store.floors_revision();
-  store.adopt_floors({{east, load.as_of()}});
-  REQUIRE(store.floors_revision() != revision);
+  const auto revision = store.gc_horizons_revision();
+  store.adopt_gc_horizons({{east, load.as_of()}});
+  REQUIRE(store.gc_horizons_revision() != revision);
   CHECK_FALSE(finish(store, std::move(load), at(1'001)));
   // Not when it began: as of when it competes.
   CHECK_FALSE(finish(store, store.begin_load("k", at(1'000)), at(1'000)));
@@ -254,7 +254,7 @@ TEST_CASE("load: it is void in another life", "[store][load]") {
   for (const bool keeps : {true, false}) {
     Store store{replicated(), self};
     Load load = store.begin_load("k", at(1'000));
-    keeps ? store.begin_life(Origin{9}) : store.begin_from_nothing(Origin{9}, at(1'000));
+    keeps ? store.new_incarnation(Origin{9}) : store.begin_from_nothing(Origin{9}, at(1'000));
     CHECK_FALSE(finish(store, std::move(load), at(1'001)));
     CHECK(finish(store, store.begin_load("k", at(2'000)), at(2'000)));
     CHECK(store.peek(store.hash("k"))->meta.stamp.origin == Origin{9});

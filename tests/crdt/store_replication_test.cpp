@@ -44,23 +44,24 @@ TEST_CASE("apply: an equal version changes nothing, be it a stub or live, here o
 }
 
 TEST_CASE("apply: a value as of the danger or before is kept as a stub", "[store]") {
-  for (const std::int64_t danger : {0, 1, 2}) {
+  for (const std::int64_t unsafe_up_to : {0, 1, 2}) {
     Store store{one_shard(), self};
     deliver(store, put_of("k", "old", hlc(0), east), at(2));
-    const Applied applied = deliver(store, put_of("k", "v", hlc(1), east), at(2), {.danger = hlc(danger)});
-    REQUIRE(applied == (danger >= 1 ? Applied::stubbed : Applied::stored));
-    REQUIRE(value_at(store, "k", at(2)).has_value() == (danger < 1));
+    const Applied applied =
+        deliver(store, put_of("k", "v", hlc(1), east), at(2), {.unsafe_up_to = hlc(unsafe_up_to)});
+    REQUIRE(applied == (unsafe_up_to >= 1 ? Applied::stubbed : Applied::stored));
+    REQUIRE(value_at(store, "k", at(2)).has_value() == (unsafe_up_to < 1));
     REQUIRE(store.peek(store.hash("k"))->meta.stamp == Stamp{hlc(1), east});
   }
 }
 
 TEST_CASE("apply: by rules that are out of date nothing is done", "[store]") {
   Store store{one_shard(), self};
-  const std::uint64_t revision = store.floors_revision();
+  const std::uint64_t revision = store.gc_horizons_revision();
   const Write write = put_of("k", "v", hlc(1), east);
-  REQUIRE(deliver(store, write, at(1), {.floors_revision = revision + 1}) == Applied::outdated);
+  REQUIRE(deliver(store, write, at(1), {.gc_horizons_revision = revision + 1}) == Applied::outdated);
   REQUIRE_FALSE(store.peek(store.hash("k")));
-  REQUIRE(deliver(store, write, at(1), {.floors_revision = revision}) == Applied::stored);
+  REQUIRE(deliver(store, write, at(1), {.gc_horizons_revision = revision}) == Applied::stored);
 }
 
 TEST_CASE("apply: what has expired is kept as a stub, what nobody remembers not at all", "[store]") {
@@ -155,11 +156,11 @@ TEST_CASE("revive: not where it is in doubt, nor by rules that are out of date",
   Store store{one_shard(), self};
   const Write write = put_of("k", "v", hlc(2), east);
   deliver(store, stub_of(write), at(3));
-  REQUIRE(store.revive(write.incoming(), {.danger = hlc(2)}, at(3)) == Applied::unchanged);
-  const std::uint64_t revision = store.floors_revision();
-  REQUIRE(store.revive(write.incoming(), {.floors_revision = revision + 1}, at(3)) == Applied::outdated);
+  REQUIRE(store.revive(write.incoming(), {.unsafe_up_to = hlc(2)}, at(3)) == Applied::unchanged);
+  const std::uint64_t revision = store.gc_horizons_revision();
+  REQUIRE(store.revive(write.incoming(), {.gc_horizons_revision = revision + 1}, at(3)) == Applied::outdated);
   REQUIRE_FALSE(value_at(store, "k", at(3)));
-  REQUIRE(store.revive(write.incoming(), {.danger = hlc(1), .floors_revision = revision}, at(3)) ==
+  REQUIRE(store.revive(write.incoming(), {.unsafe_up_to = hlc(1), .gc_horizons_revision = revision}, at(3)) ==
           Applied::stored);
   REQUIRE(value_at(store, "k", at(3)) == "v");
 }
@@ -303,9 +304,9 @@ TEST_CASE("resync: live values up to the danger become stubs unless confirmed li
   const ApplyRules rules{.confirms = store.begin_confirming()};
   REQUIRE(deliver(store, confirmed, at(10), rules) == Applied::unchanged);
   deliver(store, stub_of(by_stub), at(10), rules);
-  Write mark = stub_of(by_mark);
-  mark.large_bytes = 300'000;
-  deliver(store, mark, at(10), rules);
+  Write resume_token = stub_of(by_mark);
+  resume_token.large_bytes = 300'000;
+  deliver(store, resume_token, at(10), rules);
   deliver(store, put_of("received", "v", hlc(2), west), at(10), rules);
   deliver(store, put_of("overwritten", "v", hlc(1), east), at(10), rules);
   deliver(store, put_of("overwritten", "w", hlc(2), west), at(10));
@@ -328,7 +329,7 @@ TEST_CASE("resync: live values up to the danger become stubs unless confirmed li
 TEST_CASE("life: later writes carry the new origin", "[store]") {
   Store store{one_shard(), self};
   const Written before = store.set("k", "old life", ttl, at(1));
-  store.begin_life(Origin{9});
+  store.new_incarnation(Origin{9});
   const Written after = store.set("k", "new life", ttl, at(1));
   REQUIRE(before.stamp.origin == self);
   REQUIRE(after.stamp.origin == Origin{9});
@@ -347,9 +348,9 @@ TEST_CASE("life: one begun from nothing keeps nothing, and its clock is set", "[
     }
     store.erase("own 1", at(5'000));
     for (int i = 0; i < 20; ++i) store.erase("own " + std::to_string(i), at(5'000));  // and drops stubs
-    REQUIRE_FALSE(store.floors().empty());
-    store.adopt_floors({{west, hlc(3)}});
-    store.set_pending_floor(hlc(4'000));
+    REQUIRE_FALSE(store.gc_horizons().empty());
+    store.adopt_gc_horizons({{west, hlc(3)}});
+    store.set_pending_gc_horizon(hlc(4'000));
     store.clear(at(5'000));
     RingCursor cursor = cursor_now(store);
     Load early = store.begin_load("late", at(5'000));
@@ -360,7 +361,7 @@ TEST_CASE("life: one begun from nothing keeps nothing, and its clock is set", "[
     CHECK(after.stubs == 0);
     CHECK(after.bytes == empty.bytes);
     CHECK(held_by(store).empty());
-    CHECK(store.floors().empty());
+    CHECK(store.gc_horizons().empty());
     CHECK(store.clock().last() == hlc(1'000));
     CHECK(store.self() == Origin{9});
     CHECK(drained(store, cursor, Changes::own_and_relayed).empty());
@@ -407,7 +408,7 @@ TEST_CASE("life: one begun from nothing frees what it dropped some slots at a ti
       REQUIRE(turns < 2 * entries / step);
       REQUIRE(store.check().empty());
       REQUIRE(held_by(store).size() == 1);
-      REQUIRE(walked(store, {}, at(6'002)).size() == 1);
+      REQUIRE(scanned(store, {}, at(6'002)).size() == 1);
       for (std::size_t i = 0; i < 30; ++i) {
         const auto value = value_at(store, key(i), at(6'002));
         REQUIRE((i == 7 ? value == "of the second" : !value));

@@ -28,7 +28,7 @@ TEST_CASE("reserve: unacknowledged stubs stay beyond the capacity until they are
   store.keep_unacknowledged(shared({}));
   for (int i = 0; i < 100; ++i) store.set(std::to_string(i), std::string(100, 'v'), hour, at(0));
   erase_many(store, 30'000, 1);
-  CHECK(store.floors().empty());
+  CHECK(store.gc_horizons().empty());
   CHECK(store.stats().stubs == 30'000);
   CHECK(store.stats().live == 100);
   CHECK(store.stats().reserve_bytes > 128 << 10);
@@ -36,7 +36,7 @@ TEST_CASE("reserve: unacknowledged stubs stay beyond the capacity until they are
 
   store.keep_unacknowledged(shared({{self, hlc(200)}}));
   for (int ms = 400; ms < 1'000; ms += 100) store.sweep(100'000, at(ms));
-  CHECK(find_stamp(store.floors(), self) <= hlc(200));
+  CHECK(find_stamp(store.gc_horizons(), self) <= hlc(200));
   CHECK(store.stats().stubs >= 10'000);
   CHECK(store.stats().stubs <= 12'000);
 
@@ -53,7 +53,7 @@ TEST_CASE("reserve: old unacknowledged stubs displace no more values than the st
   store.keep_unacknowledged(shared({}));
   for (int i = 0; i < 1'200; ++i) store.set(std::to_string(i), std::string(100, 'v'), hour, at(0));
   for (int i = 0; i < 10'000; ++i) store.erase("gone " + std::to_string(i), at(100 * i));
-  CHECK(store.floors().empty());
+  CHECK(store.gc_horizons().empty());
   CHECK(store.stats().live == 1'200);
   CHECK(store.stats().reserve_bytes > 0);
 }
@@ -68,14 +68,14 @@ TEST_CASE("reserve: it is not used while acknowledged stubs can go", "[reserve]"
   CHECK(store.stats().reserve_bytes == 0);
   CHECK(store.stats().stubs_dropped > 10'000);
   CHECK(store.peek(store.hash("relayed")));
-  CHECK(find_stamp(store.floors(), east).is_zero());
+  CHECK(find_stamp(store.gc_horizons(), east).is_zero());
 }
 
 TEST_CASE("reserve: when it is full the oldest stubs go, but not the last writes of a dead node",
           "[reserve]") {
   const std::size_t reserve = GENERATE(0, 100'000);
   Store store{{.capacity_bytes = 128 << 10, .shards = 1, .reserve_bytes = reserve}, self};
-  store.keep_unclosed(shared({{self, all}}));
+  store.keep_uncovered(shared({{self, all}}));
   store.keep_unacknowledged(shared({}));
   deliver(store, erase_of("last words", hlc(0), dead), at(0));
   erase_many(store, 30'000, 1);
@@ -83,7 +83,7 @@ TEST_CASE("reserve: when it is full the oldest stubs go, but not the last writes
   CHECK(store.peek(store.hash("gone 1 27000")));
   CHECK(store.stats().reserve_bytes >= reserve * 3 / 4);
   CHECK(store.peek(store.hash("last words")));
-  CHECK(find_stamp(store.floors(), dead).is_zero());
+  CHECK(find_stamp(store.gc_horizons(), dead).is_zero());
   CHECK(store.check() == "");
 }
 
@@ -108,7 +108,7 @@ TEST_CASE_METHOD(Streaming, "reserve: evicted values are sent, and then freed", 
   CHECK_FALSE(value_at(store, "0", at(0)));
   CHECK(store.has_unsent_values());
   CHECK(store.give(store.hash("0"), at(0)));
-  CHECK(values_in(walked(store, {}, at(0))) == 100);
+  CHECK(values_in(scanned(store, {}, at(0))) == 100);
   CHECK(values_in(drained(store, cursor, Changes::own)) == 100);
   CHECK(store.check() == "");
   tell();

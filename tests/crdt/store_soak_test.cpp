@@ -28,16 +28,16 @@ class Soak {
     const std::uint64_t erases_in = 1 + random_.below(10);
     CAPTURE(bytes_max, writes, ttl.count(), erases_in);
     const Hlc began = store_.clock().last();
-    Walk walk = store_.begin_walk({});
-    walked_.clear();
+    Scan scan = store_.begin_scan({});
+    scanned_.clear();
     for (std::size_t i = 0; i < writes; ++i) {
       random_.one_in(erases_in) ? erase() : set(random_.below(bytes_max), ttl);
       read(random_.below(keys));
       if (i % 200 != 0) continue;
       store_.sweep(100, at(now_ += 10));
-      go_on(walk);
+      resume(scan);
     }
-    while (!go_on(walk)) {
+    while (!resume(scan)) {
     }
     check(began);
     strike();
@@ -72,14 +72,14 @@ class Soak {
     if (block && (latest.expires <= now_ || block->value() != std::string(latest.bytes, latest.fill)))
       FAIL("a wrong value of key " << key);
   }
-  bool go_on(Walk& walk) {
+  bool resume(Scan& scan) {
     std::vector<Outgoing> sent;
-    const bool is_done = store_.walk(walk, 50'000, at(now_), sent);
-    for (const Outgoing& each : sent) walked_[each.meta.hash] = each.meta.stamp.hlc;
+    const bool is_done = store_.scan(scan, 50'000, at(now_), sent);
+    for (const Outgoing& each : sent) scanned_[each.meta.hash] = each.meta.stamp.hlc;
     return is_done;
   }
 
-  void check(Hlc walk_began) {
+  void check(Hlc scan_began) {
     REQUIRE(store_.check() == "");
     REQUIRE(store_.stats().bytes <= capacity);
     REQUIRE(store_.stats().resident_bytes <=
@@ -87,7 +87,7 @@ class Soak {
     std::size_t passed_over = 0;
     store_.for_each([&](const Outgoing& held) {
       const Hlc stamp = held.meta.stamp.hlc;
-      passed_over += stamp <= walk_began && walked_[held.meta.hash] != stamp;
+      passed_over += stamp <= scan_began && scanned_[held.meta.hash] != stamp;
     });
     REQUIRE(passed_over == 0);
   }
@@ -116,7 +116,7 @@ class Soak {
   Store store_;
   std::int64_t now_ = 1;
   std::vector<Latest> latest_ = std::vector<Latest>(keys);
-  std::unordered_map<KeyHash, Hlc> walked_;
+  std::unordered_map<KeyHash, Hlc> scanned_;
 };
 
 void soak(std::uint64_t seed) {

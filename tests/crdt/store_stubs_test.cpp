@@ -67,7 +67,7 @@ struct Twins {
     if (same.one_in(4)) write = erase_of(key, when, write.meta.stamp.origin);
     if (same.one_in(4)) write.meta.as_of = Hlc{when.raw - same.below(1 << 20)};
     if (same.one_in(3)) write = stub_of(write);
-    deliver(store, write, at(now), {.danger = same.one_in(9) ? when : Hlc{}, .relay = same.one_in(2)});
+    deliver(store, write, at(now), {.unsafe_up_to = same.one_in(9) ? when : Hlc{}, .relay = same.one_in(2)});
   }
 
   void fetch(Store& store, const std::string& key, const std::optional<Outgoing>& held) const {
@@ -105,12 +105,12 @@ struct Twins {
       raise_stamp(above, origin, hlc(now - static_cast<std::int64_t>(random.below(500))));
       raise_stamp(up_to, origin, hlc(now - static_cast<std::int64_t>(random.below(300))));
       const Hlc closed = find_stamp(above, origin);
-      REQUIRE(one.tail(origin, closed).newest == two.tail(origin, closed).newest);
+      REQUIRE(one.orphan_summary(origin, closed).newest == two.orphan_summary(origin, closed).newest);
     }
     REQUIRE(one.fingerprint(above, up_to, 5) == two.fingerprint(above, up_to, 5));
-    WalkFilter filter{.closed = above};
+    ScanFilter filter{.watermarks = above};
     if (random.one_in(2)) filter.resync_up_to = hlc(now - static_cast<std::int64_t>(random.below(500)));
-    REQUIRE(set_of(walked(one, filter, at(now))) == set_of(walked(two, filter, at(now))));
+    REQUIRE(set_of(scanned(one, filter, at(now))) == set_of(scanned(two, filter, at(now))));
   }
 
   Random random;
@@ -125,7 +125,7 @@ TEST_CASE("stubs: an old one that comes is forgotten at once, though there is ro
   const std::size_t stubs = store.stats().stubs;
   REQUIRE(stubs < 990);
   deliver(store, erase_of("old", hlc(1), east), at(2'000));
-  CHECK(find_stamp(store.floors(), east) == hlc(1));
+  CHECK(find_stamp(store.gc_horizons(), east) == hlc(1));
   CHECK(store.stats().stubs == stubs);
 }
 
@@ -189,9 +189,9 @@ TEST_CASE("stubs: over the budget the oldest goes first", "[stubs]") {
   deliver(store, erase_of("first", hlc(2), east), at(4));
   deliver(store, erase_of("fourth", hlc(5), east), at(5));
   // Stubs are forgotten by the millisecond.
-  REQUIRE(store.floors() == Stamps{{east, hlc(2)}});
+  REQUIRE(store.gc_horizons() == Stamps{{east, hlc(2)}});
   deliver(store, erase_of("fifth", hlc(6), east), at(6));
-  REQUIRE(store.floors() == Stamps{{east, hlc(3)}});
+  REQUIRE(store.gc_horizons() == Stamps{{east, hlc(3)}});
   REQUIRE(store.stats().horizon == at(4));
 }
 
@@ -214,12 +214,12 @@ TEST_CASE("floors: without a reserve, unclosed stubs go only when they fill the 
   StoreOptions options = forgetful();
   options.stub_slots = 10;
   Store store{options, self};
-  store.keep_unclosed(std::make_shared<Stamps>(Stamps{{self, hlc(1'000)}}));
+  store.keep_uncovered(std::make_shared<Stamps>(Stamps{{self, hlc(1'000)}}));
   const int unclosed = GENERATE(8, 10);
   for (int i = 0; i < unclosed; ++i)
     deliver(store, erase_of("east " + std::to_string(i), hlc(1), east), at(1));
   for (int i = 0; i < 20; ++i) store.erase(std::to_string(i), at(10 + i));
-  CHECK(find_stamp(store.floors(), east) == (unclosed > 8 ? hlc(1) : Hlc{}));
+  CHECK(find_stamp(store.gc_horizons(), east) == (unclosed > 8 ? hlc(1) : Hlc{}));
 }
 
 TEST_CASE("stubs: those that were closed since go before those that are still unclosed", "[stubs]") {
@@ -228,16 +228,16 @@ TEST_CASE("stubs: those that were closed since go before those that are still un
   options.stub_slots = 10;
   Store store{options, self};
   const auto close_east = [&](Hlc up_to) {
-    store.keep_unclosed(std::make_shared<Stamps>(Stamps{{east, up_to}, {self, hlc(1'000)}}));
+    store.keep_uncovered(std::make_shared<Stamps>(Stamps{{east, up_to}, {self, hlc(1'000)}}));
   };
   close_east(hlc(0));
   deliver(store, erase_of("last words", hlc(1), dead), at(1));
   for (int i = 0; i < 4; ++i) deliver(store, erase_of("cut off " + std::to_string(i), hlc(2), east), at(2));
   for (int i = 0; i < 6; ++i) store.erase(std::to_string(i), at(10 + i));
-  REQUIRE(store.floors() == Stamps{{self, hlc(10)}});
+  REQUIRE(store.gc_horizons() == Stamps{{self, hlc(10)}});
   close_east(hlc(2));
   deliver(store, erase_of("more last words", hlc(3), dead), at(20));
-  CHECK(store.floors() == Stamps{{east, hlc(2)}, {self, hlc(10)}});
+  CHECK(store.gc_horizons() == Stamps{{east, hlc(2)}, {self, hlc(10)}});
 }
 
 TEST_CASE("stubs: a sweep takes about as many away as it may look at", "[stubs]") {
@@ -309,15 +309,15 @@ TEST_CASE("stubs: what is overwritten under a walk is sent by it", "[stubs]") {
     if (i == 40) write.meta.as_of = hlc(10);  // a load that took long
     deliver(store, write, at(200));
   }
-  Walk walk = store.begin_walk({});
+  Scan scan = store.begin_scan({});
   std::vector<Outgoing> sent;
-  while (sent.size() < 25) REQUIRE_FALSE(store.walk(walk, 1, at(200), sent));
+  while (sent.size() < 25) REQUIRE_FALSE(store.scan(scan, 1, at(200), sent));
   // Before its turn it is overwritten by one whose place is where the walk has been, of an origin unheard of.
   deliver(store, erase_of("40", hlc(50), Origin{2}), at(200));
-  while (!store.walk(walk, 1, at(200), sent)) {
+  while (!store.scan(scan, 1, at(200), sent)) {
   }
   RingCursor cursor;
-  REQUIRE(store.end_walk(std::move(walk), cursor).empty());
+  REQUIRE(store.end_scan(std::move(scan), cursor).empty());
   REQUIRE(set_of(sent).size() == 50);
   REQUIRE(set_of(sent).contains({store.hash("40"), Stamp{hlc(50), Origin{2}}}));
 }
@@ -326,17 +326,17 @@ TEST_CASE("stubs: what a walk has yet to visit is not lost when it gets its valu
   Store store{forgetful(), self};
   for (int i = 0; i < 50; ++i)
     deliver(store, stub_of(put_of(std::to_string(i), "v", hlc(100 + i), east)), at(200));
-  Walk walk = store.begin_walk({});
+  Scan scan = store.begin_scan({});
   std::vector<Outgoing> sent;
-  while (sent.size() < 25) REQUIRE_FALSE(store.walk(walk, 1, at(200), sent));
+  while (sent.size() < 25) REQUIRE_FALSE(store.scan(scan, 1, at(200), sent));
   for (const int i : {10, 40}) {
     const Write write = put_of(std::to_string(i), "v", hlc(100 + i), east);
     REQUIRE(store.revive(write.incoming(), {.is_missed = true}, at(200)) == Applied::stored);
   }
-  while (!store.walk(walk, 1, at(200), sent)) {
+  while (!store.scan(scan, 1, at(200), sent)) {
   }
   RingCursor cursor;
-  REQUIRE(store.end_walk(std::move(walk), cursor).empty());
+  REQUIRE(store.end_scan(std::move(scan), cursor).empty());
   REQUIRE(set_of(sent).size() == 50);
 }
 
@@ -345,16 +345,16 @@ TEST_CASE("stubs: what is dropped before a walk comes to it is told", "[stubs]")
   options.stub_slots = 10;
   Store store{options, self};
   for (int i = 0; i < 10; ++i) deliver(store, erase_of(std::to_string(i), hlc(100 + i), east), at(200));
-  Walk walk = store.begin_walk({.closed = {{east, hlc(104)}}});
+  Scan scan = store.begin_scan({.watermarks = {{east, hlc(104)}}});
   std::vector<Outgoing> sent;
-  REQUIRE_FALSE(store.walk(walk, 1, at(200), sent));
+  REQUIRE_FALSE(store.scan(scan, 1, at(200), sent));
   REQUIRE(sent.size() == 1);
   RingCursor cursor;
   for (int i = 0; i < 6; ++i) store.erase("more" + std::to_string(i), at(201));
   const auto ms_of_east = [](const Stamps& stamps) { return find_stamp(stamps, east).ms(); };
-  REQUIRE(ms_of_east(store.floors()) == at(105));
+  REQUIRE(ms_of_east(store.gc_horizons()) == at(105));
   for (int i = 0; i < 2; ++i) store.erase("yet more" + std::to_string(i), at(201));
-  REQUIRE(ms_of_east(store.end_walk(std::move(walk), cursor)) == at(107));
+  REQUIRE(ms_of_east(store.end_scan(std::move(scan), cursor)) == at(107));
 }
 
 TEST_CASE("stubs: each is kept for its own retention, and hardly longer", "[stubs]") {
@@ -381,13 +381,13 @@ TEST_CASE(
   options.stub_slots = 2;
   Store store{options, self};
   for (int i = 1; i <= 4; ++i) deliver(store, erase_of(std::to_string(i), hlc(10 * i), east), at(50));
-  const Hlc floor = find_stamp(store.floors(), east);
-  REQUIRE(floor >= hlc(20));
-  const std::uint64_t revision = store.floors_revision();
+  const Hlc gc_horizon = find_stamp(store.gc_horizons(), east);
+  REQUIRE(gc_horizon >= hlc(20));
+  const std::uint64_t revision = store.gc_horizons_revision();
   deliver(store, erase_of("old", hlc(10), Origin{2}), at(50));
   REQUIRE_FALSE(store.peek(store.hash("old")));
-  REQUIRE(find_stamp(store.floors(), Origin{2}) >= hlc(10));
-  REQUIRE(store.floors_revision() > revision);
+  REQUIRE(find_stamp(store.gc_horizons(), Origin{2}) >= hlc(10));
+  REQUIRE(store.gc_horizons_revision() > revision);
   REQUIRE(store.stats().stubs == 2);
 }
 
@@ -399,30 +399,30 @@ TEST_CASE("floors: an entry that is evicted too old to be a stub raises one", "[
   for (int i = 1; i <= 4; ++i) store.erase(std::to_string(i), at(10 * i));
   for (int i = 0; i < 20; ++i) store.set("new" + std::to_string(i), "v", ttl, at(50));
   REQUIRE_FALSE(store.peek(store.hash("old")));
-  REQUIRE(find_stamp(store.floors(), east) == hlc(1));
+  REQUIRE(find_stamp(store.gc_horizons(), east) == hlc(1));
 }
 
 TEST_CASE("floors: none rises above a close while closed stubs can go", "[stubs]") {
   StoreOptions options = forgetful();
   options.stub_slots = 8;
   Store store{options, self};
-  store.keep_unclosed(std::make_shared<Stamps>(Stamps{{east, hlc(1)}, {self, hlc(1'000)}}));
+  store.keep_uncovered(std::make_shared<Stamps>(Stamps{{east, hlc(1)}, {self, hlc(1'000)}}));
   deliver(store, erase_of("unclosed", hlc(2), east), at(2));
   for (int i = 1; i <= 20; ++i) store.erase(std::to_string(i), at(10 * i));
-  REQUIRE(find_stamp(store.floors(), self) > hlc(2));
-  REQUIRE(find_stamp(store.floors(), east) <= hlc(1));
+  REQUIRE(find_stamp(store.gc_horizons(), self) > hlc(2));
+  REQUIRE(find_stamp(store.gc_horizons(), east) <= hlc(1));
   REQUIRE(store.peek(store.hash("unclosed")));
 }
 
 TEST_CASE("offers: a tail changes only by writes above the close", "[stubs]") {
   Store store{forgetful(), self};
-  store.keep_unclosed(std::make_shared<Stamps>(Stamps{{east, hlc(5)}}));
+  store.keep_uncovered(std::make_shared<Stamps>(Stamps{{east, hlc(5)}}));
   deliver(store, erase_of("last", hlc(9), east), at(9));
-  const Tail tail = store.tail(east, hlc(5));
+  const OrphanSummary tail = store.orphan_summary(east, hlc(5));
   deliver(store, erase_of("closed", hlc(4), east), at(9));
-  REQUIRE(store.tail(east, hlc(5)) == tail);
+  REQUIRE(store.orphan_summary(east, hlc(5)) == tail);
   deliver(store, erase_of("unclosed", hlc(6), east), at(9));
-  REQUIRE_FALSE(store.tail(east, hlc(5)) == tail);
+  REQUIRE_FALSE(store.orphan_summary(east, hlc(5)) == tail);
 }
 
 TEST_CASE("offers: a write changes a tail also where the close has risen over another shard's", "[stubs]") {
@@ -431,9 +431,9 @@ TEST_CASE("offers: a write changes a tail also where the close has risen over an
     const std::string name = std::to_string(i);
     deliver(store, erase_of("last" + name, hlc(9), east), at(9));
     deliver(store, erase_of("early" + name, hlc(6), east), at(9));
-    const Tail sent = store.tail(east, hlc(5));
+    const OrphanSummary sent = store.orphan_summary(east, hlc(5));
     deliver(store, erase_of("missed" + name, hlc(7), east), at(9));
-    REQUIRE_FALSE(store.tail(east, hlc(8)) == sent);
+    REQUIRE_FALSE(store.orphan_summary(east, hlc(8)) == sent);
   }
 }
 
@@ -442,17 +442,17 @@ TEST_CASE("stubs: as soon as floors have risen those below are as if they had ne
   options.stub_slots = 2'000;
   Store store{options, self};
   int count = 0;
-  for (; store.floors().empty(); ++count)
+  for (; store.gc_horizons().empty(); ++count)
     deliver(store, erase_of(std::to_string(count), hlc(count), east), at(count));
-  const Hlc floor = find_stamp(store.floors(), east);
-  const auto is_below = [&](const Outgoing& one) { return one.meta.stamp.hlc <= floor; };
-  REQUIRE(floor >= hlc(200));
+  const Hlc gc_horizon = find_stamp(store.gc_horizons(), east);
+  const auto is_below = [&](const Outgoing& one) { return one.meta.stamp.hlc <= gc_horizon; };
+  REQUIRE(gc_horizon >= hlc(200));
   REQUIRE(store.stats().stubs > 1'900);  // most of their buckets have not been gone through
-  const std::vector<Outgoing> sent = walked(store, {.resync_up_to = hlc(10'000)}, at(count));
+  const std::vector<Outgoing> sent = scanned(store, {.resync_up_to = hlc(10'000)}, at(count));
   REQUIRE(std::ranges::none_of(sent, is_below));
   REQUIRE(held_by(store).size() == sent.size());
   for (int i = 0; i < count; ++i)
-    REQUIRE(store.peek(store.hash(std::to_string(i))).has_value() == (hlc(i) > floor));
+    REQUIRE(store.peek(store.hash(std::to_string(i))).has_value() == (hlc(i) > gc_horizon));
   // Any version is news.
   REQUIRE(deliver(store, put_of("100", "v", hlc(50), Origin{2}), at(count)) == Applied::stored);
   REQUIRE(deliver(store, put_of("101", "v", hlc(2'000), Origin{2}), at(count)) == Applied::stored);

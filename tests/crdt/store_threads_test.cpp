@@ -48,22 +48,22 @@ bool use(Store& store, std::uint64_t seed, int steps) {
 /// What links and the loop do meanwhile.
 void stream(Store& store, const std::atomic<bool>& done) {
   while (!done) {
-    Walk walk = store.begin_walk({});
+    Scan scan = store.begin_scan({});
     std::vector<Outgoing> sent;
-    while (!store.walk(walk, 500, at(0), sent)) {
+    while (!store.scan(scan, 500, at(0), sent)) {
     }
     RingCursor cursor;
-    (void)store.end_walk(std::move(walk), cursor);
+    (void)store.end_scan(std::move(scan), cursor);
     (void)store.take_dirty();
     store.mark_changes(cursor.end);
     for (std::size_t shard = 0; shard < store.shard_count(); ++shard) {
       std::size_t bytes = 1 << 20;
       (void)store.drain(shard, cursor, Changes::own_and_relayed, bytes, sent);
     }
-    (void)store.floors();
+    (void)store.gc_horizons();
     (void)store.stats();
     (void)store.fingerprint({}, {{Origin{7}, Hlc{~std::uint64_t{0}}}}, 1);
-    store.begin_life(Origin{7});
+    store.new_incarnation(Origin{7});
   }
 }
 
@@ -108,7 +108,7 @@ TEST_CASE("threads: a peer that reconnects beyond the ring, beside writers, miss
   Hlc closed;
   const auto catch_up = [&] {
     const Hlc promised = store.clock().tick(at(0));
-    for (const Outgoing& each : walked(store, {.closed = {{store.self(), closed}}}, at(0)))
+    for (const Outgoing& each : scanned(store, {.watermarks = {{store.self(), closed}}}, at(0)))
       deliver(peer, {each.meta}, each.meta.stamp.hlc.ms());
     closed = promised;
   };
@@ -217,16 +217,17 @@ TEST_CASE("threads: a clear by the old clock hides no write of a life from nothi
   Store store{{.capacity_bytes = 512 * 1024, .shards = 2}, Origin{7}};
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds{1};
   // More threads than cores, so that some lose theirs between the stamp of a clear and its end.
-  for (std::uint64_t life = 8; std::chrono::steady_clock::now() < end; ++life) {
+  for (std::uint64_t incarnation = 8; std::chrono::steady_clock::now() < end; ++incarnation) {
     store.clock().lift(hlc(3'600'000));
     std::vector<std::jthread> clearing;
     for (unsigned i = 0; i < 6; ++i) {
       clearing.emplace_back([&] {
-        while (store.self() != Origin{life} && std::chrono::steady_clock::now() < end) store.clear(at(0));
+        while (store.self() != Origin{incarnation} && std::chrono::steady_clock::now() < end)
+          store.clear(at(0));
       });
     }
     std::this_thread::sleep_for(Ms{2});
-    store.begin_from_nothing(Origin{life}, at(0));
+    store.begin_from_nothing(Origin{incarnation}, at(0));
     clearing.clear();
     for (const char* const key : {"a", "b", "c", "d"}) {
       store.set(key, "v", ttl, at(0));

@@ -123,10 +123,10 @@ struct Stream {
 };
 
 /// Walks to the end, with other things happening whenever it pauses.
-void walk_through(Stream& s, Walk& walk, std::uint64_t steps_between) {
+void scan_through(Stream& s, Scan& scan, std::uint64_t steps_between) {
   for (bool done = false; !done;) {
     std::vector<Outgoing> sent;
-    done = s.store.walk(walk, 1 + s.random.below(200), at(s.now), sent);
+    done = s.store.scan(scan, 1 + s.random.below(200), at(s.now), sent);
     s.check_and_receive(sent);
     for (std::uint64_t i = s.random.below(steps_between + 1); i > 0; --i) s.step();
   }
@@ -170,18 +170,18 @@ TEST_CASE("walk: after it and a drain the receiver holds all, or was told what i
     for (std::uint64_t i = s.random.below(300); i > 0; --i) s.step();
     if (s.random.one_in(2)) s.catch_up_out_of_band();
     for (std::uint64_t i = s.random.below(100); i > 0; --i) s.step();
-    WalkFilter filter{.closed = s.closed};
+    ScanFilter filter{.watermarks = s.watermarks};
     if (s.random.one_in(3)) filter.resync_up_to = hlc(s.now - static_cast<std::int64_t>(s.random.below(100)));
 
     const auto start = held_by(s.store);
     s.own.clear();
     s.relayed.clear();
     s.dropped.clear();
-    const Stamps floors = s.store.floors();
-    Walk walk = s.store.begin_walk(filter);
-    walk_through(s, walk, s.random.below(6));
+    const Stamps gc_horizons = s.store.gc_horizons();
+    Scan scan = s.store.begin_scan(filter);
+    scan_through(s, scan, s.random.below(6));
     RingCursor cursor;
-    const Stamps missed = s.store.end_walk(std::move(walk), cursor);
+    const Stamps missed = s.store.end_scan(std::move(scan), cursor);
     for (const auto& [hash, held] : start) {
       const Version version = held.meta.version();
       // In a resync these are sent though the receiver closed over them, unless it has something newer.
@@ -189,7 +189,7 @@ TEST_CASE("walk: after it and a drain the receiver holds all, or was told what i
       const bool has =
           all_over ? s.emitted[hash] >= version || s.received[hash] > version : s.received[hash] >= version;
       // A stub may also go below a floor that had risen before, which the peer knows of.
-      REQUIRE((has || s.owned_up(hash, version, missed) || s.owned_up(hash, version, floors)));
+      REQUIRE((has || s.owned_up(hash, version, missed) || s.owned_up(hash, version, gc_horizons)));
     }
     complete += missed.empty();
     if (!missed.empty()) continue;  // the engine walks again
@@ -205,17 +205,17 @@ TEST_CASE("walk: everything above closed is sent once, and nothing else", "[stor
     Store store{{.shards = shards}, self};
     for (int i = 0; i < 100; ++i)
       deliver(store, put_of(std::to_string(i), "v", hlc(i), Origin{i % 3 + 1u}), at(200));
-    const WalkFilter filter{.closed = {{Origin{1}, hlc(30)}, {Origin{2}, hlc(200)}}};
-    Walk walk = store.begin_walk(filter);
+    const ScanFilter filter{.watermarks = {{Origin{1}, hlc(30)}, {Origin{2}, hlc(200)}}};
+    Scan scan = store.begin_scan(filter);
     std::vector<Outgoing> sent;
-    while (!store.walk(walk, 1, at(200), sent)) {
+    while (!store.scan(scan, 1, at(200), sent)) {
     }
     RingCursor cursor;
-    REQUIRE(store.end_walk(std::move(walk), cursor).empty());
+    REQUIRE(store.end_scan(std::move(scan), cursor).empty());
     std::set<KeyHash> seen;
     for (const Outgoing& each : sent) {
       REQUIRE(seen.insert(each.meta.hash).second);
-      REQUIRE(each.meta.stamp.hlc > find_stamp(filter.closed, each.meta.stamp.origin));
+      REQUIRE(each.meta.stamp.hlc > find_stamp(filter.watermarks, each.meta.stamp.origin));
     }
     REQUIRE(sent.size() == 23 + 33);  // of origin 1: 33 to 99, of origin 3: 2 to 98
     if (shards != 1) continue;
@@ -230,14 +230,14 @@ TEST_CASE("walk: a write behind a paused walk is left to the drain", "[store]") 
   Store store{{.shards = 1}, self};
   store.set("mine", "v", ttl, at(1));
   for (int i = 0; i < 10; ++i) deliver(store, put_of(std::to_string(i), "v", hlc(i), Origin{1}), at(20));
-  Walk walk = store.begin_walk({});
+  Scan scan = store.begin_scan({});
   std::vector<Outgoing> sent;
-  for (int i = 0; i < 5; ++i) REQUIRE_FALSE(store.walk(walk, 1, at(20), sent));
+  for (int i = 0; i < 5; ++i) REQUIRE_FALSE(store.scan(scan, 1, at(20), sent));
   store.set("new", "v", ttl, at(21));
-  while (!store.walk(walk, 1, at(21), sent)) {
+  while (!store.scan(scan, 1, at(21), sent)) {
   }
   RingCursor cursor;
-  REQUIRE(store.end_walk(std::move(walk), cursor).empty());
+  REQUIRE(store.end_scan(std::move(scan), cursor).empty());
   store.mark_changes(cursor.end);
   std::size_t bytes = 1'000;
   REQUIRE(store.drain(0, cursor, Changes::own, bytes, sent) == Drained::done);
@@ -250,18 +250,18 @@ TEST_CASE("walk: what moves behind it counts towards its budget too", "[store]")
   Store store{{.shards = 1}, self};
   store.set("first", "v", ttl, at(1));
   for (int i = 0; i < 50; ++i) deliver(store, put_of(std::to_string(i), "v", hlc(i), Origin{1}), at(60));
-  Walk walk = store.begin_walk({});
+  Scan scan = store.begin_scan({});
   std::vector<Outgoing> sent;
-  REQUIRE_FALSE(store.walk(walk, 40, at(60), sent));
-  REQUIRE_FALSE(store.walk(walk, 40, at(60), sent));
+  REQUIRE_FALSE(store.scan(scan, 40, at(60), sent));
+  REQUIRE_FALSE(store.scan(scan, 40, at(60), sent));
   for (int i = 0; i < 50; ++i) store.set(std::to_string(i), "v", ttl, at(61));  // all behind the walk now
   for (bool done = false; !done;) {
     const std::size_t before = sent.size();
-    done = store.walk(walk, 40, at(61), sent);
+    done = store.scan(scan, 40, at(61), sent);
     REQUIRE(sent.size() - before <= 2);
   }
   RingCursor cursor;
-  (void)store.end_walk(std::move(walk), cursor);
+  (void)store.end_scan(std::move(scan), cursor);
   REQUIRE(sent.size() >= 51);
 }
 
@@ -271,11 +271,11 @@ TEST_CASE("walk: a call looks at no more than so many slots, also where the peer
   deliver(store, put_of("unclosed", "v", hlc(1), gone), at(1), {.relay = true});
   // So many that the ring no longer tells what there was of the one that is gone.
   for (int i = 0; i < 40'000; ++i) store.set(std::to_string(i), "v", ttl, at(2));
-  Walk walk = store.begin_walk({.closed = {{self, Hlc{~std::uint64_t{0}}}}});
+  Scan scan = store.begin_scan({.watermarks = {{self, Hlc{~std::uint64_t{0}}}}});
   std::vector<Outgoing> sent;
   int calls = 1;
-  for (; !store.walk(walk, 1'000, at(3), sent); ++calls)
-    REQUIRE(walk.looks <= limits::slots_per_turn_max + limits::slots_per_hold_max);
+  for (; !store.scan(scan, 1'000, at(3), sent); ++calls)
+    REQUIRE(scan.looks <= limits::slots_per_turn_max + limits::slots_per_hold_max);
   REQUIRE(calls >= 5);
   REQUIRE(sent.size() == 1);
 }
@@ -286,25 +286,25 @@ TEST_CASE("walk: what is dropped under it is told as missed", "[store]") {
     for (int i = 0; i < 4; ++i)
       deliver(store, put_of(std::to_string(origin * 10 + i), "v", hlc(i), Origin{origin}), at(9));
   }
-  Walk walk = store.begin_walk({});
+  Scan scan = store.begin_scan({});
   std::vector<Outgoing> sent;
-  for (int i = 0; i < 5; ++i) REQUIRE_FALSE(store.walk(walk, 1, at(9), sent));
+  for (int i = 0; i < 5; ++i) REQUIRE_FALSE(store.scan(scan, 1, at(9), sent));
   for (const std::string key : {"10", "11", "12", "13", "20", "21", "22", "23"})
     deliver(store, erase_of(key, hlc(5), Origin{1}), at(9));  // and they are out
   REQUIRE_FALSE(store.peek(store.hash("23")));
-  REQUIRE(store.walk(walk, 1'000, at(9), sent));
+  REQUIRE(store.scan(scan, 1'000, at(9), sent));
   RingCursor cursor;
-  const Stamps missed = store.end_walk(std::move(walk), cursor);
+  const Stamps missed = store.end_scan(std::move(scan), cursor);
   REQUIRE(find_stamp(missed, Origin{1}) >= hlc(5));
 }
 
 TEST_CASE("walk: what an unfinished one has not seen is not skipped by its cursor", "[store]") {
   Store store{{.shards = 2}, self};
   store.set("before", "v", ttl, at(1));
-  Walk walk = store.begin_walk({});
+  Scan scan = store.begin_scan({});
   for (int i = 0; i < 10; ++i) store.set(std::to_string(i), "v", ttl, at(2));
   RingCursor cursor;
-  (void)store.end_walk(std::move(walk), cursor);
+  (void)store.end_scan(std::move(scan), cursor);
   store.mark_changes(cursor.end);
   std::vector<Outgoing> sent;
   std::size_t bytes = 10'000;
@@ -318,11 +318,11 @@ TEST_CASE("walk: in a resync, doubtful values travel as stubs, and so does what 
           "[store]") {
   Store store{{.shards = 1}, self};
   for (int i = 0; i < 10; ++i) deliver(store, put_of(std::to_string(i), "v", hlc(i), Origin{1}), at(20));
-  Walk walk = store.begin_walk({.closed = {{Origin{1}, hlc(7)}}, .resync_up_to = hlc(5)});
+  Scan scan = store.begin_scan({.watermarks = {{Origin{1}, hlc(7)}}, .resync_up_to = hlc(5)});
   std::vector<Outgoing> sent;
-  REQUIRE(store.walk(walk, 100'000, at(20), sent, hlc(3)));
+  REQUIRE(store.scan(scan, 100'000, at(20), sent, hlc(3)));
   RingCursor cursor;
-  (void)store.end_walk(std::move(walk), cursor);
+  (void)store.end_scan(std::move(scan), cursor);
   REQUIRE(sent.size() == 8);  // 0 to 5 and 8, 9
   for (const Outgoing& each : sent) {
     REQUIRE(bool{each.block} == (each.meta.as_of > hlc(7)));
@@ -335,9 +335,9 @@ std::uint64_t shard_of(KeyHash hash) { return static_cast<std::uint64_t>(Placeme
 
 TEST_CASE("walk: another goes on where one has left off", "[store]") {
   // A resync goes over the entries, and a catch-up over the changes.
-  const WalkFilter resync{{}, hlc(1'000)};
+  const ScanFilter resync{{}, hlc(1'000)};
   for (const auto& [shards, filter] :
-       std::vector<std::pair<std::size_t, WalkFilter>>{{1, resync}, {8, resync}, {1, {}}, {8, {}}}) {
+       std::vector<std::pair<std::size_t, ScanFilter>>{{1, resync}, {8, resync}, {1, {}}, {8, {}}}) {
     Store store{{.shards = shards}, self};
     for (int i = 0; i < 100; ++i) (void)store.set(std::to_string(i), "v", ttl, at(1));
     std::vector<std::uint64_t> heads;
@@ -346,10 +346,10 @@ TEST_CASE("walk: another goes on where one has left off", "[store]") {
     std::vector<Outgoing> sent;
     RingCursor cursor;
     for (bool done = false; !done;) {
-      Walk walk = store.begin_walk(filter, visited);
-      done = store.walk(walk, 100, at(1), sent);
-      visited = store.visited(walk);
-      (void)store.end_walk(std::move(walk), cursor);
+      Scan scan = store.begin_scan(filter, visited);
+      done = store.scan(scan, 100, at(1), sent);
+      visited = store.visited(scan);
+      (void)store.end_scan(std::move(scan), cursor);
       (void)store.set("0", "again", ttl, at(2));  // of which the ring tells those that have passed it
     }
     REQUIRE(visited.heads.size() == shards);
@@ -371,12 +371,12 @@ TEST_CASE("walk: another goes on where one has left off", "[store]") {
 TEST_CASE("walk: places that no ring ever was at are nobody's", "[store]") {
   Store store{{.shards = 8}, self};
   for (int i = 0; i < 100; ++i) (void)store.set(std::to_string(i), "v", ttl, at(1));
-  Walk walk = store.begin_walk({}, {.heads = std::vector(8, ~std::uint64_t{0})});
+  Scan scan = store.begin_scan({}, {.heads = std::vector(8, ~std::uint64_t{0})});
   std::vector<Outgoing> sent;
-  while (!store.walk(walk, 1'000, at(1), sent)) {
+  while (!store.scan(scan, 1'000, at(1), sent)) {
   }
   RingCursor cursor;
-  (void)store.end_walk(std::move(walk), cursor);
+  (void)store.end_scan(std::move(scan), cursor);
   REQUIRE(sent.size() == 100);
 }
 

@@ -153,13 +153,13 @@ inline std::vector<std::string> keys_of(const std::vector<Outgoing>& sent) {
 using Strings = std::vector<std::string>;
 
 /// The registers that a walk sends. Throws where it could not tell the peer all of it.
-inline std::vector<Outgoing> walked(Store& store, const WalkFilter& filter, WallMs now) {
-  Walk walk = store.begin_walk(filter);
+inline std::vector<Outgoing> scanned(Store& store, const ScanFilter& filter, WallMs now) {
+  Scan scan = store.begin_scan(filter);
   std::vector<Outgoing> sent;
-  while (!store.walk(walk, 100, now, sent)) {
+  while (!store.scan(scan, 100, now, sent)) {
   }
   RingCursor cursor;
-  if (!store.end_walk(std::move(walk), cursor).empty()) throw std::logic_error{"floors rose under the walk"};
+  if (!store.end_scan(std::move(scan), cursor).empty()) throw std::logic_error{"floors rose under the walk"};
   return sent;
 }
 

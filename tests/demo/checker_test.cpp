@@ -308,7 +308,8 @@ TEST_CASE("checker: a stamp that an outlier sends is seen, unless it is from bef
   world.events().run_until(3s);
   const Stamp before = world.set(0, "k", 60s);
   const auto says = [&](Hlc closed) {
-    const auto frame = geolru::gossip::encode(geolru::gossip::Close{.closes = {{before.origin, closed}}});
+    const auto frame =
+        geolru::gossip::encode(geolru::gossip::Heartbeat{.watermarks = {{before.origin, closed}}});
     return violated([&] { checker.sending(0, 1, frame); });
   };
   REQUIRE(says(Hlc::at(world.wall(0) + 10s)) == "nothing");

@@ -1,4 +1,4 @@
-#include "gossip/address.hpp"
+#include "gossip/core/address.hpp"
 
 #include <string>
 

@@ -115,7 +115,7 @@ TEST_CASE("audit: what was forgotten for lack of memory is not missing", "[gossi
   settle(wires, a, b);
   for (int i = 0; i < 100; ++i) wires.set(a, "k" + std::to_string(i), "v");
   wires.run(5s);
-  REQUIRE_FALSE(b.store->floors().empty());
+  REQUIRE_FALSE(b.store->gc_horizons().empty());
   wires.set(a, "k99", "w");
   wires.run(60s);
   CHECK(a.stats().audits + b.stats().audits > 5);
@@ -158,7 +158,7 @@ TEST_CASE("audit: of what a peer lists only what was closed over and is not held
   const Hlc now = Hlc::at(wires.wall(b));
   const Hlc long_ago = Hlc::at(wires.wall(b) - 2 * hour);
   wires.say(stranger, Digest{});
-  wires.say(stranger, Close{.stream = 1, .complete = true, .closes = {{Origin{77}, now}}});
+  wires.say(stranger, Heartbeat{.stream = 1, .complete = true, .watermarks = {{Origin{77}, now}}});
   Versions versions{.range = {.up_to = now}, .parts = {0}};
   versions.records = {
       listed("closed over", Hlc{now.raw - 1}, Origin{77}),
@@ -184,7 +184,7 @@ TEST_CASE("audit: what is asked for is not missed again before it had the time t
   wires.run(100ms);
   const Hlc now = Hlc::at(wires.wall(b));
   wires.say(stranger, Digest{});
-  wires.say(stranger, Close{.stream = 1, .complete = true, .closes = {{Origin{77}, now}}});
+  wires.say(stranger, Heartbeat{.stream = 1, .complete = true, .watermarks = {{Origin{77}, now}}});
   const Hlc then{now.raw - 1};
   Versions versions{.range = {.up_to = now}, .parts = {0}};
   versions.records.push_back(
@@ -193,7 +193,7 @@ TEST_CASE("audit: what is asked for is not missed again before it had the time t
   CHECK(b.stats().audit_repairs == 1);
   CHECK(missed(stranger).size() == 1);
   for (int i = 0; i < 10; ++i) {
-    wires.say(stranger, Close{});  // it is still there
+    wires.say(stranger, Heartbeat{});  // it is still there
     wires.run(1s);
   }
   wires.say(stranger, versions);
@@ -257,7 +257,7 @@ TEST_CASE_METHOD(Pair, "audit: a second look is answered, however soon after ano
   wires.say(stranger, hello_of(wires, a));
   const auto audits = [](const Received& message) { return std::holds_alternative<Audit>(message); };
   for (int i = 0; i < 100 && !heard(stranger, audits); ++i) {
-    wires.say(stranger, Close{});  // it is still there
+    wires.say(stranger, Heartbeat{});  // it is still there
     wires.run(2s);
   }
   REQUIRE(heard(stranger, audits));

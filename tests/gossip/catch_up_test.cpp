@@ -52,7 +52,7 @@ TEST_CASE("catch-up: after a short cut the changes that were kept answer it, and
   wires.cut(a, c);
   wires.cut(b, c);  // for good
   wires.run(10s);
-  const auto walked = a.store->stats().shards_walked;
+  const auto scanned = a.store->stats().shards_walked;
   for (int i = 0; i < 3; ++i) {
     wires.cut(a, b);
     const std::string missed = "missed" + std::to_string(i);
@@ -62,7 +62,7 @@ TEST_CASE("catch-up: after a short cut the changes that were kept answer it, and
     wires.cut(a, c);
     wires.cut(b, c);
     REQUIRE(wires.run_until([&] { return streams(a, b) && (i == 0 || wires.get(b, missed) == "v"); }, 30s));
-    CHECK(a.store->stats().shards_walked == walked);
+    CHECK(a.store->stats().shards_walked == scanned);
   }
   CHECK(b.store->stats().shards_walked == 0);
 }
@@ -94,17 +94,17 @@ TEST_CASE("catch-up: its end closes what was told up to its beginning, and no st
   constexpr Origin other{99}, unheard{100};
   const auto ago = [&](std::int64_t ms) { return Hlc::at(wires.wall(node) - Ms{ms}); };
   const Hlc before = ago(30), after = ago(20), last = ago(10);
-  wires.say(stranger, Digest{.closed = {{other, before}}});
+  wires.say(stranger, Digest{.watermarks = {{other, before}}});
   wires.say(stranger, Digest{.role = Role::member, .begins = 7});
-  wires.say(stranger, Digest{.closed = {{other, after}, {unheard, after}}});
-  wires.say(stranger, Close{.stream = 6, .complete = true});
+  wires.say(stranger, Digest{.watermarks = {{other, after}, {unheard, after}}});
+  wires.say(stranger, Heartbeat{.stream = 6, .complete = true});
   CHECK(closed_at(node, other).is_zero());
   wires.say(stranger, Digest{.begins = 8});
-  wires.say(stranger, Digest{.closed = {{other, last}}});
-  wires.say(stranger, Close{.stream = 8, .complete = true, .acknowledged = {{other, last}}});
+  wires.say(stranger, Digest{.watermarks = {{other, last}}});
+  wires.say(stranger, Heartbeat{.stream = 8, .complete = true, .acknowledged = {{other, last}}});
   CHECK(closed_at(node, other) == after);
   CHECK(closed_at(node, unheard) == after);
-  wires.say(stranger, Close{.stream = 9, .complete = true});
+  wires.say(stranger, Heartbeat{.stream = 9, .complete = true});
   CHECK(closed_at(node, other) == after);
 }
 
@@ -118,27 +118,29 @@ TEST_CASE("catch-up: what one brought that is not passed on is not closed for th
   geolru::crdt::Store theirs = store_of(origin);
   theirs.set("k", "v", hour, wires.wall(node));
   const Records records{.stream = 1, .records = {*theirs.peek(theirs.hash("k"))}};
-  const Stamps closes{{origin, records.records[0].meta.stamp.hlc}};
+  const Stamps watermarks{{origin, records.records[0].meta.stamp.hlc}};
   auto& far = wires.stranger(node);
   Hello hello = hello_of(wires, node, origin);
   hello.region = "far";
   wires.say(far, hello);
   wires.say(far, Digest{.role = Role::member});
-  REQUIRE(takes_ask(far, Ask::catch_up));
-  wires.say(far, Digest{.role = Role::member, .begins = 1, .asks = 1});
+  REQUIRE(takes_ask(far, Request::catch_up));
+  wires.say(far, Digest{.role = Role::member, .begins = 1, .requests = 1});
   wires.say(far, records);
-  wires.say(far, Digest{.role = Role::ingress, .asks = 1});
-  REQUIRE(takes_ask(far, Ask::catch_up));
+  wires.say(far, Digest{.role = Role::ingress, .requests = 1});
+  REQUIRE(takes_ask(far, Request::catch_up));
   const auto end = [&](std::uint32_t stream) {
-    wires.say(far, Close{.stream = stream, .complete = true, .closes = closes, .wall = wires.wall(node)});
-    wires.say(far, Close{.stream = stream, .closes = closes, .wall = wires.wall(node)});
+    wires.say(
+        far,
+        Heartbeat{.stream = stream, .complete = true, .watermarks = watermarks, .wall = wires.wall(node)});
+    wires.say(far, Heartbeat{.stream = stream, .watermarks = watermarks, .wall = wires.wall(node)});
     wires.run(1s);
   };
   end(1);
-  CHECK(node.engine->closed() >= closes);
-  const bool near_closes = !geolru::crdt::find_stamp(near.engine->closed(), origin).is_zero();
+  CHECK(node.engine->watermarks() >= watermarks);
+  const bool near_closes = !geolru::crdt::find_stamp(near.engine->watermarks(), origin).is_zero();
   CHECK((!near_closes || wires.get(near, "k") == "v"));
-  wires.say(far, Digest{.role = Role::ingress, .begins = 2, .asks = 2});
+  wires.say(far, Digest{.role = Role::ingress, .begins = 2, .requests = 2});
   wires.say(far, Records{.stream = 2, .records = records.records});
   end(2);
   CHECK(wires.get(near, "k") == "v");
@@ -154,12 +156,12 @@ TEST_CASE("catch-up: a stream that stops is asked for at once, unless it got now
     wires.say(stranger, Digest{.role = Role::member});
     std::uint32_t asks = 0;
     for (const SteadyMs end = wires.steady + 1s; wires.steady < end; wires.run(1ms)) {
-      if (!takes_ask(stranger, Ask::catch_up)) continue;
+      if (!takes_ask(stranger, Request::catch_up)) continue;
       ++asks;
-      wires.say(stranger, Digest{.role = Role::member, .begins = asks, .asks = asks});
-      if (gets_further) wires.say(stranger, Close{.stream = asks, .complete = true});
+      wires.say(stranger, Digest{.role = Role::member, .begins = asks, .requests = asks});
+      if (gets_further) wires.say(stranger, Heartbeat{.stream = asks, .complete = true});
       wires.run(each_lasts);
-      wires.say(stranger, Digest{.ask = Ask::stopped, .role = Role::member, .asks = asks});
+      wires.say(stranger, Digest{.request = Request::stopped, .role = Role::member, .requests = asks});
     }
     CHECK(asks >= 2u);
     return asks;

@@ -27,17 +27,17 @@ TEST_CASE_METHOD(Region, "claim: of all nodes that miss a key one loads, and the
 }
 
 TEST_CASE_METHOD(Region, "claim: a value at the keeper is the answer", "[gossip]") {
-  Wires::Node& keeper = *ranked("k")[0];
+  Wires::Node& owner = *ranked("k")[0];
   Wires::Node& asks = *ranked("k")[2];
-  wires.stall(keeper, asks);  // its stream gets there late
-  wires.set(keeper, "k", "v");
+  wires.stall(owner, asks);  // its stream gets there late
+  wires.set(owner, "k", "v");
   wires.claim(asks, "k");
   wires.run(5ms);
-  wires.stall(keeper, asks, false);
+  wires.stall(owner, asks, false);
   wires.run(5ms);
   CHECK(answer(asks) == Answer::found);
   CHECK(wires.get(asks, "k") == "v");
-  CHECK(keeper.stats().rights_given == 0);
+  CHECK(owner.stats().rights_given == 0);
 }
 
 TEST_CASE_METHOD(Region, "claim: after a lease without a load the next who waits has the right, and so on",
@@ -85,17 +85,17 @@ TEST_CASE_METHOD(Region, "claim: a second load of the holder does not prolong it
 }
 
 TEST_CASE_METHOD(Region, "claim: the outcome of a load waits for room on the link", "[gossip]") {
-  Wires::Node& keeper = *ranked("k")[0];
+  Wires::Node& owner = *ranked("k")[0];
   Wires::Node& holder = *ranked("k")[1];
   Wires::Node& waits = *ranked("k")[2];
   for (Wires::Node* node : {&holder, &waits}) {
     wires.claim(*node, "k");
     wires.run(5ms);
   }
-  wires.stall(holder, keeper);
+  wires.stall(holder, owner);
   for (int i = 0; i < 12; ++i) wires.set(holder, "big" + std::to_string(i), std::string(100'000, 'x'));
   load(holder, "k", "v");
-  wires.stall(holder, keeper, false);
+  wires.stall(holder, owner, false);
   wires.run(100ms);
   CHECK(answer(waits) == Answer::found);
 }
@@ -127,14 +127,14 @@ TEST_CASE_METHOD(Region, "claim: a node that is lost while it waits is passed by
 }
 
 TEST_CASE_METHOD(Region, "claim: a right ends with the link of who holds it", "[gossip]") {
-  Wires::Node& keeper = *ranked("k")[0];
+  Wires::Node& owner = *ranked("k")[0];
   Wires::Node& holder = *ranked("k")[1];
   Wires::Node& waits = *ranked("k")[2];
   wires.claim(holder, "k");
   wires.run(5ms);
   wires.claim(waits, "k");
   wires.run(5ms);
-  wires.cut(holder, keeper);
+  wires.cut(holder, owner);
   wires.run(5ms);
   CHECK(answer(waits) == Answer::granted);
   CHECK(sum(&EngineStats::rights_timed_out) == 0);
@@ -143,7 +143,7 @@ TEST_CASE_METHOD(Region, "claim: a right ends with the link of who holds it", "[
 TEST_CASE_METHOD(Region,
                  "claim: when the keeper is lost, its holder tells the next, where the others go on waiting",
                  "[gossip]") {
-  Wires::Node& keeper = *ranked("k")[0];
+  Wires::Node& owner = *ranked("k")[0];
   Wires::Node& next = *ranked("k")[1];
   Wires::Node& holder = *ranked("k")[2];
   Wires::Node& waits = *ranked("k")[3];
@@ -152,9 +152,9 @@ TEST_CASE_METHOD(Region,
   wires.claim(waits, "k");
   wires.claim(next, "k");
   wires.run(5ms);
-  wires.cut(holder, keeper);
-  wires.cut(waits, keeper);
-  wires.cut(next, keeper);
+  wires.cut(holder, owner);
+  wires.cut(waits, owner);
+  wires.cut(next, owner);
   wires.run(100ms);
   CHECK_FALSE(answer(waits));
   CHECK_FALSE(answer(next));
@@ -167,9 +167,9 @@ TEST_CASE_METHOD(Region,
 
 TEST_CASE_METHOD(Region, "claim: a keeper that says nothing costs one fetch_timeout, and then nothing",
                  "[gossip]") {
-  Wires::Node& keeper = *ranked("k")[0];
+  Wires::Node& owner = *ranked("k")[0];
   Wires::Node& asks = *ranked("k")[2];
-  wires.stall(keeper, asks);
+  wires.stall(owner, asks);
   wires.claim(asks, "k");
   wires.run(249ms);
   CHECK_FALSE(answer(asks));
@@ -184,14 +184,14 @@ TEST_CASE_METHOD(Region, "claim: a keeper that says nothing costs one fetch_time
 
 TEST_CASE_METHOD(Region, "claim: a keeper that falls silent while one waits is left after one fetch_timeout",
                  "[gossip]") {
-  Wires::Node& keeper = *ranked("k")[0];
+  Wires::Node& owner = *ranked("k")[0];
   Wires::Node& waits = *ranked("k")[3];
   wires.claim(*ranked("k")[2], "k");
   wires.run(5ms);
   wires.claim(waits, "k");
   wires.run(1s);
   CHECK_FALSE(answer(waits));  // it is told again and again that it waits
-  wires.stall(keeper, waits);
+  wires.stall(owner, waits);
   wires.run(260ms);
   CHECK(answer(waits) == Answer::granted);
 }
@@ -222,16 +222,16 @@ TEST_CASE_METHOD(Region, "claim: who has waited too long is passed by, and a rig
 
 TEST_CASE_METHOD(Region, "claim: a value that was loaded before an erase is not taken by who erased",
                  "[gossip]") {
-  Wires::Node& keeper = *ranked("k")[0];
+  Wires::Node& owner = *ranked("k")[0];
   Wires::Node& holder = *ranked("k")[1];
   Wires::Node& erases = *ranked("k")[2];
   wires.claim(holder, "k");
   wires.run(5ms);
   crdt::Load begun = holder.store->begin_load("k", wires.wall(holder));
-  for (Wires::Node* other : {&holder, &keeper}) wires.stall(erases, *other);
+  for (Wires::Node* other : {&holder, &owner}) wires.stall(erases, *other);
   wires.erase(erases, "k");
   wires.run(600ms);  // beyond what clocks may differ by
-  for (Wires::Node* other : {&holder, &keeper}) wires.stall(erases, *other, false);
+  for (Wires::Node* other : {&holder, &owner}) wires.stall(erases, *other, false);
   wires.claim(erases, "k");
   static_cast<void>(holder.store->finish_load(std::move(begun), "k", "old", hour, wires.wall(holder)));
   wires.end_claim(holder, "k");
@@ -254,7 +254,7 @@ struct Forgetful {
     setup.store.stub_age_min = Ms{0};
     return setup;
   }());
-  Wires::Stranger& keeper = wires.stranger(node);
+  Wires::Stranger& owner = wires.stranger(node);
   crdt::Store elsewhere = store_of(Origin{77});
   crdt::KeyHash hash = elsewhere.hash("k");
   crdt::Outgoing old;
@@ -262,38 +262,38 @@ struct Forgetful {
   Forgetful() {
     Hello hello = hello_of(wires, node);
     hello.capacity = std::uint64_t{1} << 50;  // it keeps all keys
-    wires.say(keeper, hello);
+    wires.say(owner, hello);
     wires.run(600ms);
     static_cast<void>(elsewhere.set("k", "old", hour, wires.wall(node)));
     old = *elsewhere.peek(hash);
     wires.run(600ms);
     for (int i = 0; i < 5'000; ++i) wires.erase(node, "other" + std::to_string(i));
     wires.run(600ms);
-    keeper.heard.clear();
+    owner.heard.clear();
   }
   /// It holds all that was written until now.
   void catches_up() {
     const Hlc now = Hlc::at(wires.wall(node));
     Stamps closed{{node.origin(), now}, {Origin{77}, now}};
     std::ranges::sort(closed);
-    wires.say(keeper, Digest{.closed = std::move(closed)});
+    wires.say(owner, Digest{.watermarks = std::move(closed)});
   }
   void gives(bool is_passed_on) {
     wires.say(
-        keeper,
+        owner,
         Claim{.hash = hash, .kind = Claim::Kind::value, .is_passed_on = is_passed_on, .records = {old}});
   }
   /// The last that it was asked for, and how often it was asked.
   std::optional<Claim> asked() {
     std::optional<Claim> last;
-    for (const Frame& frame : keeper.heard) {
+    for (const Frame& frame : owner.heard) {
       const Received message = decoded(frame);
       const auto* claim = std::get_if<ReceivedClaim>(&message);
       if (claim != nullptr && claim->kind == Claim::Kind::ask)
         last =
             Claim{.hash = claim->hash, .kind = claim->kind, .above = claim->above, .or_same = claim->or_same};
     }
-    keeper.heard.clear();
+    owner.heard.clear();
     return last;
   }
 };
@@ -373,9 +373,9 @@ TEST_CASE_METHOD(Forgetful, "claim: a right that comes too late is given back", 
   wires.claim(node, "k");
   wires.run(260ms);
   REQUIRE(node.claimed.size() == 1);  // by the next in rank, which is this node
-  keeper.heard.clear();
-  wires.say(keeper, Claim{.hash = hash, .kind = Claim::Kind::granted});
-  CHECK(heard(keeper, [&](const Received& message) {
+  owner.heard.clear();
+  wires.say(owner, Claim{.hash = hash, .kind = Claim::Kind::granted});
+  CHECK(heard(owner, [&](const Received& message) {
     const auto* claim = std::get_if<ReceivedClaim>(&message);
     return claim != nullptr && claim->kind == Claim::Kind::ends && claim->hash == hash;
   }));
@@ -416,8 +416,8 @@ TEST_CASE_METHOD(Forgetful, "claim: a keeper does not vouch for the value of a s
                  "[gossip]") {
   elsewhere.set("k", "new", hour, wires.wall(node) - 100ms);
   old = *elsewhere.peek(hash);
-  wires.say(keeper, Records{.stream = 1, .records = {{.meta = old.meta}}});
-  node.store->adopt_floors({{Origin{77}, Hlc::at(wires.wall(node))}});
+  wires.say(owner, Records{.stream = 1, .records = {{.meta = old.meta}}});
+  node.store->adopt_gc_horizons({{Origin{77}, Hlc::at(wires.wall(node))}});
   REQUIRE(node.store->wanted(hash, wires.wall(node)) == old.meta.version());
   catches_up();
   wires.claim(node, "k");

@@ -1,4 +1,4 @@
-#include "gossip/dialer.hpp"
+#include "gossip/cluster/dialer.hpp"
 
 #include <set>
 

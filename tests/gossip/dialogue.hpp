@@ -28,10 +28,10 @@ struct Dialogue {
   [[nodiscard]] Hlc now(Ms ahead = 0ms) const { return Hlc::at(wires.wall(node) + ahead); }
 
   /// The peer catches the node up, with no records. Its stream 1 is then live.
-  void catch_node_up(const Stamps& closes = {}) {
+  void catch_node_up(const Stamps& watermarks = {}) {
     say(Digest{.role = Role::member});
-    say(Digest{.role = Role::member, .begins = 1, .asks = 1});
-    say(Close{.stream = 1, .complete = true, .closes = closes});
+    say(Digest{.role = Role::member, .begins = 1, .requests = 1});
+    say(Heartbeat{.stream = 1, .complete = true, .watermarks = watermarks});
     peer.heard.clear();
   }
 
@@ -48,8 +48,8 @@ struct Dialogue {
   /// The highest close of an origin that the peer has heard.
   [[nodiscard]] Hlc told_closed(Origin origin) const {
     Hlc highest;
-    for (const Close& close : told<Close>())
-      highest = std::max(highest, crdt::find_stamp(close.closes, origin));
+    for (const Heartbeat& close : told<Heartbeat>())
+      highest = std::max(highest, crdt::find_stamp(close.watermarks, origin));
     return highest;
   }
 };

@@ -143,16 +143,16 @@ TEST_CASE("resolver: a lookup that finds no memory is answered", "[transport]") 
 }
 
 TEST_CASE("log: a line for which there is no memory is dropped", "[transport]") {
-  std::latch go_on{1};
+  std::latch resume{1};
   std::atomic<std::size_t> told{0};
   {
     transport::LogThread log{[&](Severity, std::string_view) {
       memory_is_out = true;
-      go_on.wait();
+      resume.wait();
       ++told;
     }};
     for (std::size_t i = 0; i < crdt::limits::log_lines_max + 10; ++i) log.tell({Severity::info, "line"});
-    go_on.count_down();  // The last line would say how many were lost.
+    resume.count_down();  // The last line would say how many were lost.
   }
   CHECK(told >= crdt::limits::log_lines_max);
 }

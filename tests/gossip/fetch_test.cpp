@@ -123,7 +123,7 @@ TEST_CASE("fetch: beside one that does not answer another is asked", "[gossip]")
   wires.run(1s);
   require_evicted(wires, b, "k");
   // The mute one hangs around: nothing is heard of it for less than its link's patience.
-  wires.say(mute, Close{});
+  wires.say(mute, Heartbeat{});
   wires.fetch(b, "k");
   REQUIRE(wires.run_until([&] { return b.fetched.size() == 1; }, 200ms));
   CHECK(wishes(mute).size() == 1);
@@ -245,12 +245,12 @@ TEST_CASE("fetch: not from a peer that may hold what was overwritten and forgott
   const Hlc as_of = load.as_of();
   for (int i = 0; i < 2; ++i) wires.set(b, "y" + std::to_string(i), "w");
   const std::size_t before = wishes(stranger).size();
-  REQUIRE(b.store->floors().size() == 1);
+  REQUIRE(b.store->gc_horizons().size() == 1);
   wires.run(2ms);  // stubs of one millisecond go together
   REQUIRE(b.store->finish_load(std::move(load), "l", "loaded", hour, wires.wall(b)));
   wires.set(b, "z0", "w");
   wires.set(b, "z1", "w");
-  REQUIRE(as_of <= b.store->floors().front().second);
+  REQUIRE(as_of <= b.store->gc_horizons().front().second);
   require_evicted(wires, b, "l");
   wires.fetch(b, "l");
   CHECK(wishes(stranger).size() == before);

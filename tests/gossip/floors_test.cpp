@@ -1,6 +1,6 @@
 // One side has forgotten writes that the other may lack. Sender and receiver each guard against that, so with two real
 // nodes one would hide a fault of the other.
-#include "gossip/mark.hpp"
+#include "gossip/replication/resume_token.hpp"
 #include "tests/gossip/dialogue.hpp"
 #include "tests/support/catch.hpp"
 
@@ -8,14 +8,14 @@ using namespace geolru::gossip;
 
 TEST_CASE_METHOD(Dialogue, "danger: a live peer behind the floor of another origin is closed nothing",
                  "[resync]") {
-  say(Digest{.ask = Ask::catch_up});
-  const Stamps floors{{third, now(-1s)}};
-  node.store->adopt_floors(floors);
+  say(Digest{.request = Request::catch_up});
+  const Stamps gc_horizons{{third, now(-1s)}};
+  node.store->adopt_gc_horizons(gc_horizons);
   peer.heard.clear();
   wires.run(1s);
   CHECK(told_closed(node.origin()).is_zero());
-  CHECK(takes_ask(peer, Ask::report));
-  say(Digest{.closed = floors});
+  CHECK(takes_ask(peer, Request::report));
+  say(Digest{.watermarks = gc_horizons});
   wires.run(1s);
   CHECK(told_closed(node.origin()) >= now(-1s));
 }
@@ -24,12 +24,13 @@ TEST_CASE_METHOD(Dialogue, "danger: a catch-up of a peer behind the floors is ne
                  "[resync]") {
   const bool resumes = GENERATE(false, true);
   wires.set(node, "k", "v");
-  node.store->adopt_floors({{third, now(-1s)}});
-  say(Digest{.ask = Ask::catch_up, .mark = resumes ? make_mark(node.origin(), {.heads = {0}}) : Mark{}});
+  node.store->adopt_gc_horizons({{third, now(-1s)}});
+  say(Digest{.request = Request::catch_up,
+             .resume_token = resumes ? make_resume_token(node.origin(), {.heads = {0}}) : ResumeToken{}});
   REQUIRE(node.stats().catch_ups_resumed == (resumes ? 1 : 0));
   CHECK(std::ranges::all_of(told<ReceivedRecords>(), &ReceivedRecords::early));
-  CHECK(std::ranges::none_of(told<Close>(), &Close::complete));
-  CHECK(takes_ask(peer, Ask::stopped));
+  CHECK(std::ranges::none_of(told<Heartbeat>(), &Heartbeat::complete));
+  CHECK(takes_ask(peer, Request::stopped));
 }
 
 TEST_CASE("danger: a catch-up is not ended if a stub was dropped ahead of its walk", "[resync]") {
@@ -39,35 +40,36 @@ TEST_CASE("danger: a catch-up is not ended if a stub was dropped ahead of its wa
   setup.store.stub_age_min = 0ms;
   Dialogue t{setup};
   fill(t.wires, t.node);
-  t.say(Digest{.ask = Ask::catch_up});
+  t.say(Digest{.request = Request::catch_up});
   REQUIRE_FALSE(t.told<ReceivedRecords>().empty());
   // No time passes, so the walk waits for its window.
   for (int i = 0; i < 400; ++i) t.wires.erase(t.node, "gone " + std::to_string(i));
-  REQUIRE_FALSE(t.node.store->floors().empty());
+  REQUIRE_FALSE(t.node.store->gc_horizons().empty());
   t.wires.run(100ms);
-  CHECK(std::ranges::none_of(t.told<Close>(), &Close::complete));
-  CHECK(takes_ask(t.peer, Ask::stopped));
+  CHECK(std::ranges::none_of(t.told<Heartbeat>(), &Heartbeat::complete));
+  CHECK(takes_ask(t.peer, Request::stopped));
 }
 
 TEST_CASE_METHOD(Dialogue, "resync: it begins at once where no other peer can tell the missing writes",
                  "[resync]") {
   catch_node_up();
-  say(Digest{.floors = {{third, now(-1s)}}, .ask = Ask::stopped, .role = Role::member, .asks = 1});
-  CHECK(takes_ask(peer, Ask::resync));
+  say(Digest{
+      .gc_horizons = {{third, now(-1s)}}, .request = Request::stopped, .role = Role::member, .requests = 1});
+  CHECK(takes_ask(peer, Request::resync));
 }
 
 TEST_CASE_METHOD(Dialogue, "resync: the pause grows after each that was in vain", "[resync]") {
-  say(Digest{.floors = {{third, now(-1s)}}, .role = Role::member});
+  say(Digest{.gc_horizons = {{third, now(-1s)}}, .role = Role::member});
   std::uint32_t resyncs = 0;
   for (int i = 0; i < 300; ++i) {
     wires.run(100ms);
-    say(Close{});  // it is still there
-    if (!takes_ask(peer, Ask::resync)) continue;
+    say(Heartbeat{});  // it is still there
+    if (!takes_ask(peer, Request::resync)) continue;
     ++resyncs;
-    say(Digest{.role = Role::member, .begins = resyncs, .asks = resyncs});
-    say(Digest{.floors = {{third, now()}}, .role = Role::member});
-    say(Close{.stream = resyncs, .complete = true, .resync = true});
-    say(Digest{.ask = Ask::stopped, .role = Role::member, .asks = resyncs});
+    say(Digest{.role = Role::member, .begins = resyncs, .requests = resyncs});
+    say(Digest{.gc_horizons = {{third, now()}}, .role = Role::member});
+    say(Heartbeat{.stream = resyncs, .complete = true, .resync = true});
+    say(Digest{.request = Request::stopped, .role = Role::member, .requests = resyncs});
   }
   CHECK(resyncs >= 5);
   CHECK(resyncs <= 10);
@@ -79,8 +81,8 @@ TEST_CASE_METHOD(Dialogue, "resync: the peer's floors count against other sender
   geolru::crdt::Store store = store_of(Origin{78});
   store.set("below", "v", hour, wires.wall(node) - 2s);
   store.set("above", "v", hour, wires.wall(node));
-  say(Digest{.floors = {{third, now(-1s)}}, .role = Role::member});
-  REQUIRE(takes_ask(peer, Ask::resync));
+  say(Digest{.gc_horizons = {{third, now(-1s)}}, .role = Role::member});
+  REQUIRE(takes_ask(peer, Request::resync));
   wires.say(other, Records{.stream = 1,
                            .records = {*store.peek(store.hash("below")), *store.peek(store.hash("above"))}});
   CHECK(node.stats().records_stubbed == 1);
@@ -94,30 +96,30 @@ TEST_CASE_METHOD(Dialogue, "resync: no offer replaces one whose end waits for th
   Hello hello = hello_of(wires, node, Origin{78});
   hello.wall -= 2s;
   auto& late = greet(hello);
-  wires.say(late, Digest{.ask = Ask::resync, .resync_up_to = now(-3s)});
+  wires.say(late, Digest{.request = Request::resync, .resync_up_to = now(-3s)});
   REQUIRE(node.stats().records_held_back == 1);
-  wires.say(late, Digest{.ask = Ask::offer});
+  wires.say(late, Digest{.request = Request::push});
   wires.run(2s);
   CHECK(heard(late, [](const Received& said) {
-    const auto* close = std::get_if<Close>(&said);
+    const auto* close = std::get_if<Heartbeat>(&said);
     return close != nullptr && close->resync;
   }));
 }
 
 TEST_CASE_METHOD(Dialogue, "close: none counts on a stream whose resync this node did not take", "[resync]") {
   say(Digest{.role = Role::member, .begins = 1});
-  say(Close{.stream = 1, .complete = true, .resync = true});
-  say(Close{.stream = 1, .closes = {{theirs, now()}}});
+  say(Heartbeat{.stream = 1, .complete = true, .resync = true});
+  say(Heartbeat{.stream = 1, .watermarks = {{theirs, now()}}});
   CHECK(closed_at(node, theirs).is_zero());
-  say(Close{.stream = 2, .complete = true});
-  say(Close{.stream = 2, .closes = {{theirs, now()}}});
+  say(Heartbeat{.stream = 2, .complete = true});
+  say(Heartbeat{.stream = 2, .watermarks = {{theirs, now()}}});
   CHECK(closed_at(node, theirs) == now());
 }
 
 TEST_CASE_METHOD(Dialogue, "audit: a write at a floor may have been forgotten, and is not missed",
                  "[gossip]") {
   catch_node_up({{theirs, now()}});
-  node.store->adopt_floors({{third, now(-1s)}});
+  node.store->adopt_gc_horizons({{third, now(-1s)}});
   Versions versions{.range = {.up_to = now()}, .parts = {0}};
   for (const auto& [key, at] : {std::pair{"at", now(-1s)}, std::pair{"above", now(-999ms)}})
     versions.records.push_back(
@@ -135,11 +137,11 @@ TEST_CASE_METHOD(Dialogue, "fetch: a peer behind the floors is not asked for a v
   const geolru::crdt::Meta stub{
       .hash = node.store->hash("k"), .stamp = {at, theirs}, .as_of = at, .ttl_ms = 60'000};
   say(Records{.stream = 1, .records = {{.meta = stub}}});
-  const Stamps floors{{third, now(-1s)}};
-  node.store->adopt_floors(floors);
+  const Stamps gc_horizons{{third, now(-1s)}};
+  node.store->adopt_gc_horizons(gc_horizons);
   wires.fetch(node, "k");
   CHECK(told<Fetch>().empty());
-  say(Digest{.closed = floors});
+  say(Digest{.watermarks = gc_horizons});
   wires.fetch(node, "k");
   CHECK(told<Fetch>().size() == 1);
 }

@@ -357,7 +357,7 @@ TEST_CASE("handshake: a node known by two addresses is linked once", "[handshake
 }
 
 TEST_CASE("handshake: who speaks before greeting is counted and hung up", "[handshake]") {
-  const Message early[] = {Members{}, Digest{}, Records{}, Close{}, Refused{}, Fetch{}, Fetched{}};
+  const Message early[] = {Members{}, Digest{}, Records{}, Heartbeat{}, Refused{}, Fetch{}, Fetched{}};
   for (const Message& message : early) {
     Wires wires;
     auto& a = wires.add();
@@ -499,7 +499,7 @@ TEST_CASE("handshake: a pong that was never pinged does no harm", "[handshake]")
   auto& stranger = wires.stranger(a);
   wires.say(stranger, hello_of(wires, a));
   for (const std::uint64_t pong : {std::uint64_t{1}, std::uint64_t{1} << 63, ~std::uint64_t{0}}) {
-    wires.say(stranger, Close{.stream = 1, .pong = pong, .held_ms = 0xffffffff});
+    wires.say(stranger, Heartbeat{.stream = 1, .pong = pong, .held_ms = 0xffffffff});
     const auto members = a.engine->members(wires.now(a));
     CHECK(std::ranges::all_of(members, [](const MemberView& m) { return m.round_trip <= 60s; }));
   }
@@ -527,15 +527,15 @@ TEST_CASE("handshake: who knows the same origins is told of them without their n
   };
   const auto [named, hash, refuses] = digest_for(12345);
   CHECK(named.known.empty());
-  REQUIRE(named.closed.size() == 1);
-  CHECK(named.closed[0].first == node.origin());
+  REQUIRE(named.watermarks.size() == 1);
+  CHECK(named.watermarks[0].first == node.origin());
   CHECK(refuses);  // times of origins that were not agreed on
   CHECK(node.stats().rejected_frames == 1);
 
   const auto [unnamed, same_hash, refuses_known] = digest_for(hash);
   CHECK(same_hash == hash);
   CHECK(unnamed.known.size() == 1);
-  CHECK(unnamed.closed.empty());
+  CHECK(unnamed.watermarks.empty());
   CHECK_FALSE(refuses_known);
 }
 

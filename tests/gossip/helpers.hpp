@@ -59,7 +59,7 @@ inline void settle(Wires& wires, const Wires::Node& a, const Wires::Node& b) {
 }
 
 inline Hlc closed_at(const Wires::Node& node, Origin origin) {
-  return crdt::find_stamp(node.engine->closed(), origin);
+  return crdt::find_stamp(node.engine->watermarks(), origin);
 }
 
 /// What a node said. The views point into the frame.
@@ -73,10 +73,10 @@ inline bool heard(const Wires::Stranger& stranger, const std::function<bool(cons
 }
 
 /// Whether the node asked the stranger for that since the last call.
-inline bool takes_ask(Wires::Stranger& stranger, Ask what) {
+inline bool takes_ask(Wires::Stranger& stranger, Request what) {
   const bool is_asked = heard(stranger, [&](const Received& message) {
     const auto* digest = std::get_if<Digest>(&message);
-    return digest != nullptr && digest->ask == what;
+    return digest != nullptr && digest->request == what;
   });
   stranger.heard.clear();
   return is_asked;

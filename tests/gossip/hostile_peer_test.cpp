@@ -54,19 +54,23 @@ TEST_CASE("hostile peer: a digest that claims closes and floors far ahead moves 
   Wires& wires = besieged.wires;
   Wires::Node& a = besieged.a;
   for (const Origin origin : {a.origin(), besieged.b.origin(), Origin{77}, Origin{4'711}}) {
-    for (const Ask ask : {Ask::nothing, Ask::offer, Ask::catch_up, Ask::report}) {
-      besieged.say(Digest{.closed = {{origin, highest}}, .ask = ask});
-      besieged.say(Digest{.floors = {{origin, highest}}, .ask = ask});
-      besieged.say(Digest{.closed = {{origin, highest}}, .floors = {{origin, highest}}, .ask = ask});
+    for (const Request ask : {Request::nothing, Request::push, Request::catch_up, Request::report}) {
+      besieged.say(Digest{.watermarks = {{origin, highest}}, .request = ask});
+      besieged.say(Digest{.gc_horizons = {{origin, highest}}, .request = ask});
+      besieged.say(
+          Digest{.watermarks = {{origin, highest}}, .gc_horizons = {{origin, highest}}, .request = ask});
     }
   }
   // Nobody else is there who would vouch for what it holds.
   wires.cut(a, besieged.b);
-  const Stamps floors{{besieged.b.origin(), highest}};
+  const Stamps gc_horizons{{besieged.b.origin(), highest}};
   for (std::uint32_t second = 1; second <= 15; ++second) {
-    besieged.say(Digest{.floors = floors, .role = Role::member, .begins = second});
-    besieged.say(
-        Close{.stream = second, .complete = true, .resync = true, .floors = floors, .wall = wires.wall(a)});
+    besieged.say(Digest{.gc_horizons = gc_horizons, .role = Role::member, .begins = second});
+    besieged.say(Heartbeat{.stream = second,
+                           .complete = true,
+                           .resync = true,
+                           .gc_horizons = gc_horizons,
+                           .wall = wires.wall(a)});
     wires.run(1s);
   }
   CHECK(wires.get(a, "k") == "v");
@@ -81,12 +85,12 @@ TEST_CASE("hostile peer: closes far ahead of others' origins make nobody miss a 
   const Origin b = besieged.b.origin();
   for (std::uint32_t stream = 1; stream <= 4; ++stream) {
     besieged.say(Digest{.role = Role::member, .begins = stream});
-    besieged.say(
-        Close{.stream = stream,
-              .complete = true,
-              .closes = stream % 2 == 0 ? Stamps{{Origin{77}, highest}, {b, highest}} : Stamps{{b, highest}},
-              .acknowledged = {{besieged.a.origin(), highest}},
-              .wall = wires.wall(besieged.a)});
+    besieged.say(Heartbeat{
+        .stream = stream,
+        .complete = true,
+        .watermarks = stream % 2 == 0 ? Stamps{{Origin{77}, highest}, {b, highest}} : Stamps{{b, highest}},
+        .acknowledged = {{besieged.a.origin(), highest}},
+        .wall = wires.wall(besieged.a)});
   }
   CHECK(closed_at(besieged.a, b) <= Hlc::at(wires.wall(besieged.a) + 500ms));
   wires.cut(besieged.a, besieged.b);

@@ -1,4 +1,4 @@
-#include "gossip/ingress.hpp"
+#include "gossip/cluster/ingress.hpp"
 
 #include <map>
 #include <set>
@@ -138,7 +138,7 @@ TEST_CASE("ingress: beside one that is stuck another is chosen, until the first 
   Cluster cluster{5};
   const Origin best = cluster.settle();
   cluster.standings[best] = Standing::linked;
-  cluster.now += Ingresses::sound_patience;
+  cluster.now += Ingresses::sound_timeout;
   const auto both = cluster.choose();
   REQUIRE(both.size() == 2);
   CHECK(cluster.ingresses.hedges() == 1);
@@ -154,7 +154,7 @@ TEST_CASE("ingress: beside one that is stuck another is chosen, until the first 
 TEST_CASE("ingress: each one tried has its time before the next, and there are few at once", "[ingress]") {
   Cluster cluster{10};
   CHECK(cluster.choose().size() == 1);
-  cluster.now += Ingresses::dial_patience - Ms{1};
+  cluster.now += Ingresses::dial_timeout - Ms{1};
   CHECK(cluster.choose().size() == 1);
   cluster.now += Ms{1};
   CHECK(cluster.choose().size() == 2);

@@ -1,6 +1,6 @@
 // tests/gossip/invalidation_test.cpp – a write takes effect in bounded time: at a node that catches up, behind a frozen
 // ingress, and when its writer exits at once.
-#include "gossip/receipts.hpp"
+#include "gossip/replication/catch_up_window.hpp"
 #include "tests/gossip/regions.hpp"
 #include "tests/support/catch.hpp"
 
@@ -69,7 +69,7 @@ TEST_CASE("pacing: a catch-up waits for receipts, unless the peer speaks protoco
   Hello hello = hello_of(wires, node);
   hello.version = version;
   wires.say(peer, hello);
-  wires.say(peer, Digest{.ask = Ask::catch_up});
+  wires.say(peer, Digest{.request = Request::catch_up});
   wires.run(1s);
   if (version == 6) CHECK(node.stats().values_out == 2);
   for (int i = 0; i < 30 && version == 6; ++i) {

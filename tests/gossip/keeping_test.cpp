@@ -38,21 +38,21 @@ struct Region {
   }
 
   [[nodiscard]] Wires::Node& ranked(std::string_view key, std::size_t nth) {
-    std::vector<crdt::Keepers::Member> all;
+    std::vector<crdt::Owners::Member> all;
     for (const auto& node : wires.nodes()) all.push_back({node->origin(), 1});
-    const crdt::Keepers keepers{all, a.origin(), 1};
-    const Origin origin = keepers.ranked(hash_of(a, key), nth + 1).at(nth);
+    const crdt::Owners owners{all, a.origin(), 1};
+    const Origin origin = owners.ranked(hash_of(a, key), nth + 1).at(nth);
     for (const auto& node : wires.nodes()) {
       if (node->origin() == origin) return *node;
     }
     throw std::logic_error{"nobody has that origin"};
   }
-  Wires::Node& keeper(std::string_view key) { return ranked(key, 0); }
+  Wires::Node& owner(std::string_view key) { return ranked(key, 0); }
   /// The next key that one of the nodes keeps.
   std::string key_of(const Wires::Node& node) {
     for (;;) {
       const std::string key = "k" + std::to_string(count++);
-      if (keeper(key).origin() == node.origin()) return key;
+      if (owner(key).origin() == node.origin()) return key;
     }
   }
   /// Six keys that c keeps and has written. b has no room left for their values.
@@ -96,16 +96,16 @@ TEST_CASE_METHOD(Region, "keeping: full nodes hold different keys, and find them
   wires.run(1s);
   std::size_t here = 0;
   for (const std::string& key : keys) {
-    CHECK(wires.get(keeper(key), key) == "v" + key);
+    CHECK(wires.get(owner(key), key) == "v" + key);
     here += wires.get(b, key) == "-" ? 0 : 1;
   }
   CHECK(here == 8);  // what it does not keep fills the room that is left
   for (const std::string& one : keys) {
     if (wires.get(b, one) != "-") continue;
-    const std::uint64_t before = given(keeper(one));
+    const std::uint64_t before = given(owner(one));
     wires.fetch(b, one);
     REQUIRE(wires.run_until([&] { return wires.get(b, one) != "-"; }, 100ms));
-    CHECK(given(keeper(one)) == before + 1);
+    CHECK(given(owner(one)) == before + 1);
     break;
   }
   CHECK(b.stats().fetch_asks_out == 1);
@@ -121,7 +121,7 @@ TEST_CASE_METHOD(Region, "keeping: a key of which nothing is known is asked for,
 TEST_CASE("keeping: after the keepers, the node that wrote a key is asked", "[gossip]") {
   Wires wires;
   std::vector<const Wires::Node*> seeds;
-  std::vector<crdt::Keepers::Member> members;
+  std::vector<crdt::Owners::Member> members;
   for (int i = 0; i < 4; ++i) {
     Wires::Node& node = wires.add(sharing(joining(seeds)));
     for (const auto& other : wires.nodes()) {
@@ -132,10 +132,10 @@ TEST_CASE("keeping: after the keepers, the node that wrote a key is asked", "[go
   }
   Wires::Node& writer = *wires.nodes()[0];
   Wires::Node& reader = *wires.nodes()[1];
-  const crdt::Keepers keepers{members, writer.origin(), 1};
+  const crdt::Owners owners{members, writer.origin(), 1};
   std::string key = "k";
-  while (keepers.ranked(hash_of(writer, key), 4)[3] != writer.origin() ||
-         keepers.ranked(hash_of(writer, key), 4)[2] != reader.origin())
+  while (owners.ranked(hash_of(writer, key), 4)[3] != writer.origin() ||
+         owners.ranked(hash_of(writer, key), 4)[2] != reader.origin())
     key += 'k';
   wires.set(writer, key, "v");
   for (int i = 0; i < 200; ++i) wires.set(writer, "x" + std::to_string(i), "x");
@@ -274,13 +274,13 @@ TEST_CASE("keeping: another region's writes go before what is written and read i
   Wires::Node& e2 = wires.add(sharing(joining({&e1}, in_region("east"))));
   Wires::Node& west = wires.add(sharing(joining({&e1}, in_region("west")), 1'000));
   wires.run(15s);
-  const crdt::Keepers keepers{{{e1.origin(), 1}, {e2.origin(), 1}}, e1.origin(), 1};
+  const crdt::Owners owners{{{e1.origin(), 1}, {e2.origin(), 1}}, e1.origin(), 1};
   int count = 0;
   const auto write = [&](Wires::Node& at, int keys) {
     std::vector<std::string> written;
     while (std::ssize(written) < keys) {
       const std::string key = "k" + std::to_string(count++);
-      if (!keepers.keeps(hash_of(e1, key))) continue;
+      if (!owners.keeps(hash_of(e1, key))) continue;
       wires.set(at, key, "v");
       written.push_back(key);
     }
@@ -396,7 +396,7 @@ TEST_CASE("keeping: the keepers are asked by rank, then the writer, then the nea
     hello.capacity = capacity;
     wires.say(peer, hello);
     const auto steady = static_cast<std::uint64_t>(wires.steady.time_since_epoch().count());
-    wires.say(peer, Close{.wall = wires.wall(b), .pong = steady - round_trip});
+    wires.say(peer, Heartbeat{.wall = wires.wall(b), .pong = steady - round_trip});
     peers.push_back(&peer);
   };
   for (std::size_t i = 0; i <= copies; ++i) greets("default", std::uint64_t{1} << (50 - 12 * i), 1);

@@ -1,6 +1,6 @@
-#include "gossip/knowledge.hpp"
+#include "gossip/cluster/watermarks.hpp"
 
-#include "gossip/random.hpp"
+#include "gossip/core/random.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
@@ -16,14 +16,14 @@ Hlc at(std::int64_t ms) { return Hlc::at(wall(ms)); }
 }  // namespace
 
 TEST_CASE("danger: the highest floor above what the other has closed of the same origin", "[knowledge]") {
-  CHECK(danger({}, {}).is_zero());
-  CHECK(danger({}, {{a, at(9)}}).is_zero());
-  CHECK(danger({{a, at(5)}}, {{a, at(5)}}).is_zero());
-  CHECK(danger({{a, at(5)}}, {{a, at(4)}}) == at(5));
-  CHECK(danger({{a, at(5)}}, {}) == at(5));
-  CHECK(danger({{b, at(5)}}, {{a, at(9)}, {c, at(9)}}) == at(5));  // closes of others say nothing
+  CHECK(unsafe_up_to({}, {}).is_zero());
+  CHECK(unsafe_up_to({}, {{a, at(9)}}).is_zero());
+  CHECK(unsafe_up_to({{a, at(5)}}, {{a, at(5)}}).is_zero());
+  CHECK(unsafe_up_to({{a, at(5)}}, {{a, at(4)}}) == at(5));
+  CHECK(unsafe_up_to({{a, at(5)}}, {}) == at(5));
+  CHECK(unsafe_up_to({{b, at(5)}}, {{a, at(9)}, {c, at(9)}}) == at(5));  // closes of others say nothing
   // Only floors that count: a's is higher, but closed over.
-  CHECK(danger({{a, at(8)}, {b, at(5)}, {c, at(3)}}, {{a, at(8)}, {b, at(1)}, {c, at(1)}}) == at(5));
+  CHECK(unsafe_up_to({{a, at(8)}, {b, at(5)}, {c, at(3)}}, {{a, at(8)}, {b, at(1)}, {c, at(1)}}) == at(5));
 }
 
 TEST_CASE("knowledge: many stamps are learned at once as they are one by one", "[knowledge]") {
@@ -46,22 +46,22 @@ TEST_CASE("knowledge: many stamps are learned at once as they are one by one", "
 }
 
 TEST_CASE("knowledge: closed stamps only rise, and silence counts from their last rise", "[knowledge]") {
-  Knowledge knowledge;
-  CHECK(knowledge.silent_for(a, steady(10)) == Ms::max());
-  CHECK(knowledge.close(a, at(5), steady(10)));
-  CHECK_FALSE(knowledge.close(a, at(5), steady(20)));
-  CHECK_FALSE(knowledge.close(a, at(4), steady(20)));
-  CHECK(knowledge.closed(a) == at(5));
-  CHECK(knowledge.silent_for(a, steady(30)) == Ms{20});
-  CHECK(knowledge.close(a, at(6), steady(40)));
-  CHECK(knowledge.silent_for(a, steady(40)) == Ms{0});
+  Watermarks watermarks;
+  CHECK(watermarks.stalled_for(a, steady(10)) == Ms::max());
+  CHECK(watermarks.advance(a, at(5), steady(10)));
+  CHECK_FALSE(watermarks.advance(a, at(5), steady(20)));
+  CHECK_FALSE(watermarks.advance(a, at(4), steady(20)));
+  CHECK(watermarks.of(a) == at(5));
+  CHECK(watermarks.stalled_for(a, steady(30)) == Ms{20});
+  CHECK(watermarks.advance(a, at(6), steady(40)));
+  CHECK(watermarks.stalled_for(a, steady(40)) == Ms{0});
 }
 
 TEST_CASE("knowledge: rows older than the horizon are forgotten, the others stay", "[knowledge]") {
-  Knowledge knowledge;
-  knowledge.close(a, at(5), steady(0));
-  knowledge.close(b, at(6), steady(0));
-  knowledge.forget_before(wall(6));
-  CHECK(knowledge.closed() == Stamps{{b, at(6)}});
-  CHECK(knowledge.silent_for(a, steady(1)) == Ms::max());
+  Watermarks watermarks;
+  watermarks.advance(a, at(5), steady(0));
+  watermarks.advance(b, at(6), steady(0));
+  watermarks.forget_before(wall(6));
+  CHECK(watermarks.all() == Stamps{{b, at(6)}});
+  CHECK(watermarks.stalled_for(a, steady(1)) == Ms::max());
 }

@@ -1,4 +1,4 @@
-#include "gossip/log_book.hpp"
+#include "gossip/core/log_book.hpp"
 
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"

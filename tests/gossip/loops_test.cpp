@@ -62,7 +62,7 @@ TEST_CASE("loops: no offer takes the place of a resync whose end waits for the p
   erase_many(wires, w, 1'500);
   wires.run(15s);
   x.store->sweep(100'000, wires.wall(x));
-  REQUIRE_FALSE(x.store->floors().empty());
+  REQUIRE_FALSE(x.store->gc_horizons().empty());
   wires.cut(w, z);
   wires.run(1s);
   wires.cut(w, x);
@@ -85,7 +85,7 @@ TEST_CASE("loops: no offer takes the place of a resync whose end waits for the p
   const Hlc last = wires.erase(z, "last").hlc;
   wires.run(15s);
   z.store->sweep(100'000, wires.wall(z));
-  REQUIRE_FALSE(z.store->floors().empty());
+  REQUIRE_FALSE(z.store->gc_horizons().empty());
   heal_but_w();
   wires.run(60s);
   CHECK(closed_at(y, z.origin()) > last);
@@ -205,23 +205,24 @@ TEST_CASE("loops: a node that knows of too many origins does not resync again an
   auto& other = wires.stranger(node);
   wires.say(other, hello_of(wires, node, Origin{78}));
   wires.say(other, Digest{.role = Role::member, .begins = 1});
-  Close close{.stream = 1, .complete = true, .wall = wires.wall(node)};
+  Heartbeat close{.stream = 1, .complete = true, .wall = wires.wall(node)};
   for (std::uint64_t i = 1; i <= 10'000; ++i)
-    close.closes.emplace_back(Origin{i * 1'000'003}, Hlc::at(wires.wall(node)));
+    close.watermarks.emplace_back(Origin{i * 1'000'003}, Hlc::at(wires.wall(node)));
   wires.say(other, close);
   auto& peer = wires.stranger(node);
   wires.say(peer, hello_of(wires, node, Origin{77}));
-  Digest floors;
+  Digest gc_horizons;
   for (std::uint64_t i = 1; i <= 60'000; ++i)
-    floors.floors.emplace_back(Origin{(std::uint64_t{1} << 40) + i}, Hlc::at(wires.wall(node) - 20s));
-  wires.say(peer, floors);
+    gc_horizons.gc_horizons.emplace_back(Origin{(std::uint64_t{1} << 40) + i},
+                                         Hlc::at(wires.wall(node) - 20s));
+  wires.say(peer, gc_horizons);
   std::uint32_t asks = 0;
   for (int ms = 0; ms < 8'000 && asks < 20; ms += 10) {
     wires.run(10ms);
-    if (!takes_ask(peer, Ask::resync)) continue;
+    if (!takes_ask(peer, Request::resync)) continue;
     ++asks;
-    wires.say(peer, Digest{.begins = asks, .asks = asks});
-    wires.say(peer, Close{.stream = asks, .complete = true, .resync = true});
+    wires.say(peer, Digest{.begins = asks, .requests = asks});
+    wires.say(peer, Heartbeat{.stream = asks, .complete = true, .resync = true});
   }
   CHECK(asks >= 1u);
   CHECK(asks <= 6u);

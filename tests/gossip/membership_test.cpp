@@ -1,4 +1,4 @@
-#include "gossip/membership.hpp"
+#include "gossip/cluster/membership.hpp"
 
 #include "crdt/limits.hpp"
 #include "tests/gossip/helpers.hpp"
@@ -80,7 +80,7 @@ TEST_CASE("membership: equal maps have equal hashes, other ones do not", "[membe
 TEST_CASE("membership: of the lives at one address under one name the newest stays, in every order",
           "[membership]") {
   std::array<Member, 3> lives{member(1, 0), member(2, 1), member(3, 1)};
-  for (Member& life : lives) life.address = "10.0.0.1:1";
+  for (Member& incarnation : lives) incarnation.address = "10.0.0.1:1";
   Member neighbour = member(4, 0);
   neighbour.address = "10.0.0.1:1";
   neighbour.name = "another";
@@ -153,11 +153,11 @@ TEST_CASE("membership: short messages about ever new lives cost no look at all m
   auto& a = wires.add();
   auto& stranger = wires.stranger(a);
   wires.say(stranger, hello_of(wires, a));
-  std::uint64_t life = 1'000'000;
+  std::uint64_t incarnation = 1'000'000;
   const auto tell_of = [&](std::size_t count) {
     Members lives;
     for (std::size_t i = 0; i < count; ++i)
-      lives.members.push_back({.origin = Origin{++life},
+      lives.members.push_back({.origin = Origin{++incarnation},
                                .stamp = Hlc::at(wires.wall(a)),
                                .lifetime = Ms{300'000},
                                .region = "r"});
@@ -185,17 +185,17 @@ TEST_CASE("membership: five thousand lives in a minute keep nobody out, and node
   settle(wires, a, b);
   auto& stranger = wires.stranger(a);
   wires.say(stranger, hello_of(wires, a));
-  std::uint64_t life = 1'000'000;
+  std::uint64_t incarnation = 1'000'000;
   for (int second = 0; second < 60; ++second) {
     Members lives{.are_news = second % 2 == 0};
-    for (int i = 0; i < 84; ++i, ++life) {
-      Member one{.origin = Origin{life},
+    for (int i = 0; i < 84; ++i, ++incarnation) {
+      Member one{.origin = Origin{incarnation},
                  .stamp = Hlc::at(wires.wall(a)),
                  .lifetime = Ms{300'000},
                  .left = i % 2 == 0,
                  .region = "elsewhere",
                  .name = "job",
-                 .address = "10.3.0.1:" + std::to_string(life % 60'000 + 1)};
+                 .address = "10.3.0.1:" + std::to_string(incarnation % 60'000 + 1)};
       lives.members.push_back(one);
     }
     wires.say(stranger, lives);
@@ -316,7 +316,7 @@ Ms joining_time(std::uint64_t dead) {
   }
   wires.say(stranger, members);
   wires.run(60s);
-  CHECK(a.engine->links().size() <= geolru::crdt::limits::dials_doubtful_max + 2);
+  CHECK(a.engine->links().size() <= geolru::crdt::limits::dials_presumed_dead_max + 2);
   auto& c = wires.add(joining({&a}));
   const SteadyMs began = wires.steady;
   CHECK(wires.run_until([&] { return streams(a, c); }, 1s));

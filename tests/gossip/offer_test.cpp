@@ -21,10 +21,10 @@ struct Left {
     theirs.set("k", "v", hour, wires.wall(node));
     wires.say(gone, Digest{.begins = 1});
     const Origin known = closed == Closed::never ? Origin{66} : writer;
-    wires.say(gone, Close{.stream = 1, .complete = true, .closes = {{known, before}}});
+    wires.say(gone, Heartbeat{.stream = 1, .complete = true, .watermarks = {{known, before}}});
     wires.say(gone, Records{.stream = 1, .records = {*theirs.peek(theirs.hash("k"))}});
     const Hlc after = theirs.clock().tick(wires.wall(node));
-    if (closed == Closed::yes) wires.say(gone, Close{.stream = 1, .closes = {{writer, after}}});
+    if (closed == Closed::yes) wires.say(gone, Heartbeat{.stream = 1, .watermarks = {{writer, after}}});
     wires.run(5s);
   }
 
@@ -40,9 +40,9 @@ struct Left {
     std::uint64_t ping = 0;
     for (const Frame& frame : peer.heard) {
       const Received said = decoded(frame);
-      if (const auto* close = std::get_if<Close>(&said)) ping = close->ping;
+      if (const auto* close = std::get_if<Heartbeat>(&said)) ping = close->ping;
     }
-    wires.say(peer, Close{.wall = wires.wall(node) + ahead, .pong = ping});
+    wires.say(peer, Heartbeat{.wall = wires.wall(node) + ahead, .pong = ping});
   }
   [[nodiscard]] static std::size_t records_to(const Wires::Stranger& peer) {
     std::size_t records = 0;
@@ -84,16 +84,16 @@ TEST_CASE("offers: none before the last was answered, however long that takes", 
   auto& peer = t.peer(Origin{88});
   const auto before = t.node.stats().catch_ups;
   for (int i = 0; i < 20; ++i) {
-    t.wires.say(peer, Digest{.ask = Ask::offer});
+    t.wires.say(peer, Digest{.request = Request::push});
     t.wires.run(3s);
   }
   CHECK(t.node.stats().catch_ups == before + 1);
   CHECK(heard(peer, [](const Received& said) {
-    const auto* close = std::get_if<Close>(&said);
+    const auto* close = std::get_if<Heartbeat>(&said);
     return close != nullptr && close->complete && close->answer;
   }));
   t.answer(peer);
-  t.wires.say(peer, Digest{.ask = Ask::offer});
+  t.wires.say(peer, Digest{.request = Request::push});
   CHECK(t.node.stats().catch_ups == before + 2);
 }
 
@@ -101,10 +101,10 @@ TEST_CASE("offers: one whose end was never sent is made again", "[anti-entropy]"
   Left t;
   auto& peer = t.peer(Origin{88}, -10s);  // The write is held back for its clock, and the end with it.
   const auto before = t.node.stats().catch_ups;
-  for (int i = 0; i < 3; ++i) t.wires.say(peer, Digest{.ask = Ask::offer});
+  for (int i = 0; i < 3; ++i) t.wires.say(peer, Digest{.request = Request::push});
   CHECK(t.node.stats().catch_ups == before + 1);
-  t.wires.say(peer, Digest{.ask = Ask::catch_up});
-  t.wires.say(peer, Digest{.ask = Ask::offer});
+  t.wires.say(peer, Digest{.request = Request::catch_up});
+  t.wires.say(peer, Digest{.request = Request::push});
   CHECK(t.node.stats().catch_ups == before + 3);
   CHECK(t.records_to(peer) == 0);
 }
@@ -115,13 +115,13 @@ TEST_CASE("offers: what cannot be closed is sent once a link, or again if it was
   auto& peer = t.peer(Origin{88});
   for (int i = 0; i < 3; ++i) {
     t.wires.run(1ms);
-    t.wires.say(peer, Digest{.ask = Ask::offer});
+    t.wires.say(peer, Digest{.request = Request::push});
     t.answer(peer);
   }
   CHECK(t.records_to(peer) == 1);
   t.wires.say(peer, Refused{.stream = 1, .stamp = {Hlc::at(t.wires.wall(t.node)), Origin{77}}, .wait_ms = 1});
   t.wires.run(1s);
-  t.wires.say(peer, Digest{.ask = Ask::offer});
+  t.wires.say(peer, Digest{.request = Request::push});
   CHECK(t.records_to(peer) == 2);
 }
 
@@ -130,12 +130,12 @@ TEST_CASE("offers: what cannot be closed is not sent again over the next link", 
   Left t;
   auto& first = t.peer(Origin{88});
   t.wires.run(1ms);
-  t.wires.say(first, Digest{.ask = Ask::offer});
+  t.wires.say(first, Digest{.request = Request::push});
   const bool is_answered = GENERATE(false, true);
   if (is_answered) t.answer(first);
   t.wires.act(t.node, [&](Engine& engine, Now now) { engine.disconnected(now, first.link, "lost"); });
   auto& second = t.peer(Origin{88});
-  t.wires.say(second, Digest{.ask = Ask::offer});
+  t.wires.say(second, Digest{.request = Request::push});
   CHECK(t.records_to(first) + t.records_to(second) == (is_answered ? 1 : 2));
 }
 
@@ -143,9 +143,9 @@ TEST_CASE("offers: what cannot be closed is not sent again over the next link", 
 TEST_CASE("offers: what a stream still held back when it ended was not sent", "[anti-entropy]") {
   Left t;
   auto& peer = t.peer(Origin{88}, -7s);  // The write is 5 s old.
-  t.wires.say(peer, Digest{.ask = Ask::catch_up});
+  t.wires.say(peer, Digest{.request = Request::catch_up});
   REQUIRE(t.node.stats().records_held_back == 1);
-  t.wires.say(peer, Digest{.ask = Ask::offer});
+  t.wires.say(peer, Digest{.request = Request::push});
   t.wires.run(3s);
   CHECK(t.records_to(peer) == 1);
 }
@@ -156,20 +156,20 @@ TEST_CASE("offers: nor what a node held back when it fell silent", "[anti-entrop
   const auto run = [&](Ms time, Ms ahead) {
     for (Ms passed{0}; passed < time; passed += 200ms) {
       for (Wires::Stranger* peer : peers) {
-        t.wires.say(*peer, Close{.answer = true, .wall = t.wires.wall(t.node) + ahead});
+        t.wires.say(*peer, Heartbeat{.answer = true, .wall = t.wires.wall(t.node) + ahead});
         t.answer(*peer, ahead);
       }
       t.wires.run(200ms);
     }
   };
-  t.wires.say(*peers[0], Digest{.ask = Ask::catch_up});
+  t.wires.say(*peers[0], Digest{.request = Request::catch_up});
   REQUIRE(t.node.stats().records_held_back == 1);
   run(1s, -7s);
   REQUIRE(t.node.engine->clock_is_wrong());
   run(4s, 0s);
   REQUIRE_FALSE(t.node.engine->clock_is_wrong());
   REQUIRE(t.records_to(*peers[0]) == 0);
-  t.wires.say(*peers[0], Digest{.closed = t.node.engine->closed(), .ask = Ask::offer});
+  t.wires.say(*peers[0], Digest{.watermarks = t.node.engine->watermarks(), .request = Request::push});
   CHECK(t.records_to(*peers[0]) == 1);
 }
 
@@ -178,11 +178,11 @@ TEST_CASE("offers: what was sent counts as taken once the peer has answered", "[
   Left t;
   auto& peer = t.peer(Origin{88});
   t.wires.run(1ms);
-  t.wires.say(peer, Digest{.ask = Ask::catch_up});
+  t.wires.say(peer, Digest{.request = Request::catch_up});
   REQUIRE(t.records_to(peer) == 1);
   const bool is_answered = GENERATE(false, true);
   if (is_answered) t.answer(peer);
-  t.wires.say(peer, Digest{.ask = Ask::offer});
+  t.wires.say(peer, Digest{.request = Request::push});
   CHECK(t.node.stats().catch_ups == 2);
   CHECK(t.records_to(peer) == (is_answered ? 1 : 2));
 }
@@ -192,7 +192,7 @@ TEST_CASE("offers: a new ingress catches a neighbour up by the rules of offers",
   Left t;
   auto& neighbour = t.peer(Origin{88});
   t.wires.run(1ms);
-  t.wires.say(neighbour, Digest{.ask = Ask::catch_up});
+  t.wires.say(neighbour, Digest{.request = Request::catch_up});
   t.answer(neighbour);
   const Origin far{99};
   Hello hello = hello_of(t.wires, t.node, far);
@@ -202,9 +202,9 @@ TEST_CASE("offers: a new ingress catches a neighbour up by the rules of offers",
   t.wires.say(writer, Digest{.role = Role::ingress});
   std::uint32_t stream = 0;
   const auto relay_anew = [&] {
-    t.wires.say(writer, Digest{.role = Role::ingress, .begins = ++stream, .asks = 1});
-    const Stamps closes{{far, Hlc::at(t.wires.wall(t.node))}};
-    t.wires.say(writer, Close{.stream = stream, .complete = true, .closes = closes});
+    t.wires.say(writer, Digest{.role = Role::ingress, .begins = ++stream, .requests = 1});
+    const Stamps watermarks{{far, Hlc::at(t.wires.wall(t.node))}};
+    t.wires.say(writer, Heartbeat{.stream = stream, .complete = true, .watermarks = watermarks});
     t.wires.run(700ms);
     t.wires.say(neighbour, Digest{});  // a report, without any close of the writer
   };
@@ -222,7 +222,7 @@ TEST_CASE("offers: a tail that waited for room is sent, also if it was closed me
   fill(t.wires, t.node);
   t.wires.run(1s);
   auto& peer = t.peer(Origin{88});
-  t.wires.say(peer, Digest{.closed = t.node.engine->closed(), .ask = Ask::catch_up});
+  t.wires.say(peer, Digest{.watermarks = t.node.engine->watermarks(), .request = Request::catch_up});
   t.answer(peer);
   REQUIRE(t.records_to(peer) == 1);
 
@@ -231,7 +231,7 @@ TEST_CASE("offers: a tail that waited for room is sent, also if it was closed me
   auto& silent = t.peer(writer);
   t.wires.say(silent, Digest{.begins = 1});
   const Hlc long_ago = Hlc::at(t.wires.wall(t.node) - 10s);
-  t.wires.say(silent, Close{.stream = 1, .complete = true, .closes = {{writer, long_ago}}});
+  t.wires.say(silent, Heartbeat{.stream = 1, .complete = true, .watermarks = {{writer, long_ago}}});
   const Hlc written = theirs.set("late", "v", hour, t.wires.wall(t.node)).stamp.hlc;
   t.wires.say(silent, Records{.stream = 1, .records = {*theirs.peek(theirs.hash("late"))}});
 
@@ -239,12 +239,12 @@ TEST_CASE("offers: a tail that waited for room is sent, also if it was closed me
   for (std::uint64_t i = 0; i < 200; ++i) {
     auto& one = t.peer(Origin{100 + i});
     one.reads = false;
-    t.wires.say(one, Digest{.ask = Ask::catch_up});
+    t.wires.say(one, Digest{.request = Request::catch_up});
     slow.push_back(one.link);
   }
-  t.wires.say(peer, Digest{.closed = t.node.engine->closed(), .ask = Ask::offer});
+  t.wires.say(peer, Digest{.watermarks = t.node.engine->watermarks(), .request = Request::push});
   REQUIRE(t.records_to(peer) == 1);
-  t.wires.say(silent, Close{.stream = 1, .closes = {{writer, written}}});
+  t.wires.say(silent, Heartbeat{.stream = 1, .watermarks = {{writer, written}}});
   for (const LinkId link : slow)
     t.wires.act(t.node, [&](Engine& engine, Now now) { engine.disconnected(now, link, "lost"); });
   t.wires.run(1s);
@@ -257,7 +257,7 @@ TEST_CASE("offers: what comes of a silent member behind a catch-up is sent after
   auto& peer = t.peer(Origin{88});
   t.wires.run(1ms);
   peer.reads = false;
-  t.wires.say(peer, Digest{.ask = Ask::catch_up});
+  t.wires.say(peer, Digest{.request = Request::catch_up});
   // The walk stands still after a third of what is held.
   constexpr std::size_t late = 30;
   geolru::crdt::Store theirs = store_of(Origin{77});
@@ -279,7 +279,7 @@ TEST_CASE("offers: what comes of a silent member behind a catch-up is sent after
   t.wires.run(1ms);
   REQUIRE(t.records_to(peer) < 31 + late);
   t.answer(peer);
-  t.wires.say(peer, Digest{.ask = Ask::offer});
+  t.wires.say(peer, Digest{.request = Request::push});
   t.wires.run(1ms);
   std::set<std::string> heard;
   for (const Frame& frame : peer.heard) {
@@ -298,7 +298,7 @@ TEST_CASE(
   auto& peer = t.peer(Origin{88});
   const auto offers = [&](Wires::Stranger& to) {
     const auto before = t.node.stats().catch_ups;
-    t.wires.say(to, Digest{.ask = Ask::offer});
+    t.wires.say(to, Digest{.request = Request::push});
     return t.node.stats().catch_ups - before;
   };
   CHECK(offers(peer) == 1);
@@ -316,7 +316,7 @@ TEST_CASE(
     CHECK(offers(other) == 1);
     CHECK(t.records_to(other) == 1);
     // An offer is no longer remembered once the peer has closed it.
-    t.wires.say(peer, Digest{.closed = {{Origin{77}, closed_at(t.node, Origin{77})}}});
+    t.wires.say(peer, Digest{.watermarks = {{Origin{77}, closed_at(t.node, Origin{77})}}});
     CHECK(offers(peer) == 0);
   }
   SECTION("not if it did not answer before the link was lost") {
@@ -335,7 +335,7 @@ TEST_CASE(
   }
   SECTION("not by an answer to a close of the same millisecond") {
     auto& other = t.peer(Origin{99});
-    t.wires.say(other, Close{.answer = true});
+    t.wires.say(other, Heartbeat{.answer = true});
     CHECK(offers(other) == 1);
     t.answer(other);
     CHECK(offers(other) == 1);
@@ -347,7 +347,7 @@ TEST_CASE(
 TEST_CASE("unneeded links: none before what was offered on it is answered", "[anti-entropy]") {
   Unneeded t;
   SECTION("by the node that offers") {
-    t.wires.say(t.far, Digest{.ask = Ask::offer});
+    t.wires.say(t.far, Digest{.request = Request::push});
     REQUIRE(t.records_to(t.far) == 1);
     CHECK_FALSE(t.is_dropped_within(20s));
     t.answer(t.far);
@@ -355,16 +355,16 @@ TEST_CASE("unneeded links: none before what was offered on it is answered", "[an
   SECTION("by the node to which it is offered") {
     t.wires.say(t.far, Digest{.begins = 1});
     CHECK_FALSE(t.is_dropped_within(20s));
-    t.wires.say(t.far, Close{.stream = 1, .complete = true});
+    t.wires.say(t.far, Heartbeat{.stream = 1, .complete = true});
   }
   SECTION("nor before it stops") {
     t.wires.say(t.far, Digest{.begins = 1});
     CHECK_FALSE(t.is_dropped_within(20s));
-    t.wires.say(t.far, Digest{.ask = Ask::stopped});
+    t.wires.say(t.far, Digest{.request = Request::stopped});
   }
   SECTION("or ends a resync that nobody waits for") {
     t.wires.say(t.far, Digest{.begins = 1});
-    t.wires.say(t.far, Close{.stream = 1, .complete = true, .resync = true});
+    t.wires.say(t.far, Heartbeat{.stream = 1, .complete = true, .resync = true});
   }
   SECTION("if anything is") {}
   CHECK(t.is_dropped_within(8s));

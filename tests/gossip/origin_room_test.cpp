@@ -1,12 +1,12 @@
 // Peers that name any number of origins cost rows of nobody, and no member is locked out.
 #include "crdt/limits.hpp"
-#include "gossip/knowledge.hpp"
+#include "gossip/cluster/watermarks.hpp"
 #include "tests/gossip/dialogue.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;
 namespace limits = geolru::crdt::limits;
-using geolru::crdt::Worth;
+using geolru::crdt::RetentionPriority;
 
 namespace {
 
@@ -41,25 +41,25 @@ void make_up_writes(Wires& wires, Wires::Node& node, Wires::Stranger& stranger, 
 
 TEST_CASE("origins: a full table drops rows of strangers, then of members that are gone, the oldest first",
           "[origins]") {
-  Knowledge knowledge;
+  Watermarks watermarks;
   for (std::uint64_t i = 1; i <= limits::digest_rows_max; ++i) {
-    CHECK_FALSE(knowledge.is_full());
-    knowledge.close(Origin{i}, Hlc{i}, start);
+    CHECK_FALSE(watermarks.is_full());
+    watermarks.advance(Origin{i}, Hlc{i}, start);
   }
-  CHECK(knowledge.is_full());
-  for (const std::uint64_t i : {1, 2, 3}) knowledge.note_member(Origin{i});
-  const auto worth = [&](Origin origin) {
-    if (origin == Origin{4}) return Worth::kept;
-    return knowledge.was_member(origin) ? Worth::gone : Worth::stranger;
+  CHECK(watermarks.is_full());
+  for (const std::uint64_t i : {1, 2, 3}) watermarks.note_member(Origin{i});
+  const auto priority = [&](Origin origin) {
+    if (origin == Origin{4}) return RetentionPriority::kept;
+    return watermarks.was_member(origin) ? RetentionPriority::gone : RetentionPriority::stranger;
   };
-  knowledge.drop(limits::origins_dropped_at_once, worth);
-  CHECK(knowledge.closed().size() == limits::digest_rows_max - limits::origins_dropped_at_once);
-  for (const std::uint64_t i : {1, 2, 3, 4}) CHECK(knowledge.closed(Origin{i}) == Hlc{i});
-  CHECK(knowledge.closed(Origin{5}).is_zero());
-  CHECK(knowledge.closed(Origin{limits::origins_dropped_at_once + 4}).is_zero());
-  CHECK_FALSE(knowledge.closed(Origin{limits::origins_dropped_at_once + 5}).is_zero());
-  knowledge.drop(limits::digest_rows_max - limits::origins_dropped_at_once - 2, worth);
-  CHECK(knowledge.closed() == Stamps{{Origin{3}, Hlc{3}}, {Origin{4}, Hlc{4}}});
+  watermarks.drop(limits::origins_dropped_at_once, priority);
+  CHECK(watermarks.all().size() == limits::digest_rows_max - limits::origins_dropped_at_once);
+  for (const std::uint64_t i : {1, 2, 3, 4}) CHECK(watermarks.of(Origin{i}) == Hlc{i});
+  CHECK(watermarks.of(Origin{5}).is_zero());
+  CHECK(watermarks.of(Origin{limits::origins_dropped_at_once + 4}).is_zero());
+  CHECK_FALSE(watermarks.of(Origin{limits::origins_dropped_at_once + 5}).is_zero());
+  watermarks.drop(limits::digest_rows_max - limits::origins_dropped_at_once - 2, priority);
+  CHECK(watermarks.all() == Stamps{{Origin{3}, Hlc{3}}, {Origin{4}, Hlc{4}}});
 }
 
 TEST_CASE("origins: closes of any number of made-up origins lock no member out", "[origins][slow]") {
@@ -69,16 +69,17 @@ TEST_CASE("origins: closes of any number of made-up origins lock no member out",
   wires.say(stranger, hello_of(wires, a));
   for (std::uint32_t part = 0; part < 3; ++part) {
     wires.say(stranger, Digest{.role = Role::member, .begins = part + 1});
-    Close close{.stream = part + 1, .complete = true, .wall = wires.wall(a)};
+    Heartbeat close{.stream = part + 1, .complete = true, .wall = wires.wall(a)};
     for (std::uint64_t i = 1; i <= limits::digest_rows_max; ++i)
-      close.closes.emplace_back(Origin{(std::uint64_t{part} << 32) + i * 1'000'003}, Hlc::at(wires.wall(a)));
+      close.watermarks.emplace_back(Origin{(std::uint64_t{part} << 32) + i * 1'000'003},
+                                    Hlc::at(wires.wall(a)));
     wires.say(stranger, close);
     Digest digest;
-    digest.closed = close.closes;
+    digest.watermarks = close.watermarks;
     wires.say(stranger, digest);
   }
   CHECK_FALSE(stranger.hung_up);
-  CHECK(a.engine->closed().size() > limits::digest_rows_max / 2);
+  CHECK(a.engine->watermarks().size() > limits::digest_rows_max / 2);
   auto& b = wires.add(joining({&a}));
   settle(wires, a, b);
   const auto here = wires.set(a, "here", "v");
@@ -101,7 +102,7 @@ TEST_CASE(
   make_up_writes(wires, a, stranger, 1'000'000, limits::origins_per_shard_max + 100);
   CHECK_FALSE(
       heard(stranger, [](const Received& message) { return std::holds_alternative<Refused>(message); }));
-  CHECK_FALSE(geolru::crdt::find_stamp(a.store->floors(), Origin::others).is_zero());
+  CHECK_FALSE(geolru::crdt::find_stamp(a.store->gc_horizons(), Origin::others).is_zero());
   CHECK(wires.get(a, "mine") == "v");
   auto& b = wires.add(joining({&a}, wide()));
   CHECK(wires.run_until([&] { return streams(a, b); }, 60s));
@@ -133,7 +134,7 @@ TEST_CASE_METHOD(Dialogue, "origins: full tables of closes and of numbers make r
   for (std::uint64_t i = 0; i < limits::digest_rows_max; ++i)
     made_up.emplace_back(Origin{1'000'000 + i}, now());
   catch_node_up(made_up);
-  say(Close{.stream = 1, .closes = {{third, now()}}});
+  say(Heartbeat{.stream = 1, .watermarks = {{third, now()}}});
   CHECK(closed_at(node, third) == now());
   CHECK(node.engine->acknowledged({now(), third}).neighbours == 1);
 }

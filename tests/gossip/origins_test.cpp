@@ -1,9 +1,9 @@
-#include "gossip/origins.hpp"
+#include "gossip/link/origins.hpp"
 
 #include <map>
 
 #include "crdt/limits.hpp"
-#include "gossip/random.hpp"
+#include "gossip/core/random.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;

@@ -1,4 +1,4 @@
-#include "gossip/random.hpp"
+#include "gossip/core/random.hpp"
 
 #include "tests/support/catch.hpp"
 

@@ -145,19 +145,22 @@ TEST_CASE("refusal: nothing later of a refused stream is taken, of the next ever
     CHECK(refusals() == 1);
     CHECK(wires.get(a, "fine") == "-");
     wires.say(stranger, Records{.stream = 3, .records = {fine}});
-    wires.say(stranger, Close{.stream = 3, .complete = true, .closes = {{peer, fine.meta.stamp.hlc}}});
+    wires.say(stranger,
+              Heartbeat{.stream = 3, .complete = true, .watermarks = {{peer, fine.meta.stamp.hlc}}});
     CHECK(wires.get(a, "fine") == "-");
     CHECK(closed_at(a, peer).is_zero());
     CHECK(refusals() == 1);
     wires.say(stranger, Records{.stream = 4, .records = {fine}});
-    wires.say(stranger, Close{.stream = 4, .complete = true, .closes = {{peer, fine.meta.stamp.hlc}}});
+    wires.say(stranger,
+              Heartbeat{.stream = 4, .complete = true, .watermarks = {{peer, fine.meta.stamp.hlc}}});
     CHECK(wires.get(a, "fine") == "v");
     CHECK(closed_at(a, peer) == fine.meta.stamp.hlc);
   }
   SECTION("but of a close counts what is admissible by now") {
-    wires.say(stranger, Close{.stream = 3,
-                              .complete = true,
-                              .closes = {{Origin{5}, fine.meta.stamp.hlc}, {peer, ahead.meta.stamp.hlc}}});
+    wires.say(stranger,
+              Heartbeat{.stream = 3,
+                        .complete = true,
+                        .watermarks = {{Origin{5}, fine.meta.stamp.hlc}, {peer, ahead.meta.stamp.hlc}}});
     CHECK(refusals() == 0);
     CHECK(closed_at(a, peer) == Hlc::at(wires.wall(a) + 500ms));
     CHECK(closed_at(a, Origin{5}) == fine.meta.stamp.hlc);
@@ -169,11 +172,12 @@ TEST_CASE("refusal: nothing later of a refused stream is taken, of the next ever
     return;
   }
   SECTION("a floor") {
-    wires.say(stranger, Close{.stream = 3, .complete = true, .floors = {{peer, ahead.meta.stamp.hlc}}});
+    wires.say(stranger,
+              Heartbeat{.stream = 3, .complete = true, .gc_horizons = {{peer, ahead.meta.stamp.hlc}}});
     CHECK(refusals() == 1);
   }
   SECTION("of a stream that is over nothing is taken") {
-    wires.say(stranger, Close{.stream = 5});
+    wires.say(stranger, Heartbeat{.stream = 5});
     wires.say(stranger, Records{.stream = 4, .records = {fine}});
     CHECK(wires.get(a, "fine") == "-");
     CHECK(refusals() == 0);
@@ -203,13 +207,13 @@ TEST_CASE("refusal: a member's stamp too far ahead is not believed, and not pass
 
 TEST_CASE_METHOD(Dialogue, "refusal: the sender holds the record back for as long as the refusal says",
                  "[refusal]") {
-  say(Digest{.ask = Ask::catch_up});
+  say(Digest{.request = Request::catch_up});
   const Stamp written = wires.set(node, "k", "v");
   REQUIRE(told<ReceivedRecords>().size() == 1);
   say(Refused{.stream = 1, .stamp = written, .wait_ms = 3'000});
   wires.run(400ms);
-  REQUIRE(takes_ask(peer, Ask::stopped));
-  say(Digest{.ask = Ask::catch_up});
+  REQUIRE(takes_ask(peer, Request::stopped));
+  say(Digest{.request = Request::catch_up});
   wires.run(2'500ms);
   CHECK(told<ReceivedRecords>().empty());
   wires.run(200ms);
@@ -227,22 +231,23 @@ TEST_CASE_METHOD(Dialogue, "refusal: no part of a close counts while it is more 
 
 TEST_CASE_METHOD(Dialogue, "refusal: a peer whose clock is far ahead closes no other origin", "[refusal]") {
   const Ms ahead = GENERATE(1'000ms, 1'001ms);
-  say(Close{.stream = 1, .complete = true, .closes = {{third, now()}}, .wall = wires.wall(node) + ahead});
+  say(Heartbeat{
+      .stream = 1, .complete = true, .watermarks = {{third, now()}}, .wall = wires.wall(node) + ahead});
   CHECK(closed_at(node, third) == (ahead == 1'000ms ? now() : Hlc{}));
 }
 
 TEST_CASE_METHOD(Dialogue, "refusal: an ingress passes on a close only as far as it counts there",
                  "[refusal]") {
-  say(Digest{.ask = Ask::catch_up});
+  say(Digest{.request = Request::catch_up});
   Hello hello = hello_of(wires, node, Origin{78});
   hello.region = "far";
   auto& far = greet(hello);
   wires.say(far, Digest{.role = Role::ingress});
-  wires.say(far, Digest{.role = Role::ingress, .begins = 1, .asks = 1});
+  wires.say(far, Digest{.role = Role::ingress, .begins = 1, .requests = 1});
   const Hlc counted = GENERATE(true, false) ? now() : Hlc{};
-  wires.say(far, Close{.stream = 1, .complete = true});
-  if (!counted.is_zero()) wires.say(far, Close{.stream = 1, .closes = {{hello.origin, counted}}});
-  wires.say(far, Close{.stream = 1, .closes = {{hello.origin, now(10s)}}});
+  wires.say(far, Heartbeat{.stream = 1, .complete = true});
+  if (!counted.is_zero()) wires.say(far, Heartbeat{.stream = 1, .watermarks = {{hello.origin, counted}}});
+  wires.say(far, Heartbeat{.stream = 1, .watermarks = {{hello.origin, now(10s)}}});
   wires.run(1s);
   CHECK(told_closed(hello.origin) == counted);
 }

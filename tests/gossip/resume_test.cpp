@@ -1,4 +1,4 @@
-#include "gossip/mark.hpp"
+#include "gossip/replication/resume_token.hpp"
 #include "tests/gossip/dialogue.hpp"
 #include "tests/support/catch.hpp"
 
@@ -54,8 +54,8 @@ std::string key_in(const Wires::Node& node, std::uint64_t shard, const std::stri
   }
 }
 
-Mark mark_of(Origin life, std::size_t shards, std::uint64_t head = 1) {
-  return make_mark(life, {.heads = std::vector(shards, head)});
+ResumeToken mark_of(Origin incarnation, std::size_t shards, std::uint64_t head = 1) {
+  return make_resume_token(incarnation, {.heads = std::vector(shards, head)});
 }
 
 /// `b` was cut off from `a` when `a` got all there is to catch up on.
@@ -75,18 +75,19 @@ TEST_CASE("mark: it is read by the life that made it, and nonsense by nobody", "
   const Visited visited{.heads = {5, 0, std::uint64_t{1} << 55},
                         .last = Visited::Last::slots,
                         .next = geolru::crdt::KeyHash{7}};
-  const Mark mark = make_mark(Origin{1}, visited);
-  CHECK(read_mark(mark, Origin{1}) == visited);
-  CHECK(read_mark(mark, Origin{2}) == Visited{});
-  for (std::size_t cut = 1; cut < mark.size(); ++cut) {
-    const Mark part(mark.begin(), mark.end() - static_cast<std::ptrdiff_t>(cut));
-    CHECK(read_mark(part, Origin{1}).heads.size() == (cut == 7 ? 2 : cut == 14 ? 1 : 0));
+  const ResumeToken resume_token = make_resume_token(Origin{1}, visited);
+  CHECK(read_resume_token(resume_token, Origin{1}) == visited);
+  CHECK(read_resume_token(resume_token, Origin{2}) == Visited{});
+  for (std::size_t cut = 1; cut < resume_token.size(); ++cut) {
+    const ResumeToken part(resume_token.begin(), resume_token.end() - static_cast<std::ptrdiff_t>(cut));
+    CHECK(read_resume_token(part, Origin{1}).heads.size() == (cut == 7 ? 2 : cut == 14 ? 1 : 0));
   }
-  Mark nonsense = mark;
+  ResumeToken nonsense = resume_token;
   nonsense[16] = std::byte{3};
-  CHECK(read_mark(nonsense, Origin{1}) == Visited{});
-  CHECK(make_mark(Origin{1}, {}).empty());
-  CHECK(read_mark(mark_of(Origin{1}, limits::shards_max), Origin{1}).heads.size() == limits::shards_max);
+  CHECK(read_resume_token(nonsense, Origin{1}) == Visited{});
+  CHECK(make_resume_token(Origin{1}, {}).empty());
+  CHECK(read_resume_token(mark_of(Origin{1}, limits::shards_max), Origin{1}).heads.size() ==
+        limits::shards_max);
 }
 
 TEST_CASE("catch-up: one that loses its link goes on where it had got to", "[stream]") {
@@ -227,8 +228,9 @@ TEST_CASE("catch-up: where one is to go on, no offer is asked for", "[stream]") 
   auto& lost = wires.stranger(node);
   wires.say(lost, hello_of(wires, node, origin));
   wires.say(lost, Digest{.role = Role::member, .begins = 1});
-  wires.say(lost,
-            Records{.stream = 1, .records = {*theirs.peek(theirs.hash("k"))}, .mark = mark_of(origin, 32)});
+  wires.say(
+      lost,
+      Records{.stream = 1, .records = {*theirs.peek(theirs.hash("k"))}, .resume_token = mark_of(origin, 32)});
   REQUIRE(wires.get(node, "k") == "v");
   wires.act(node, [&](Engine& engine, Now now) { engine.disconnected(now, lost.link, "lost"); });
   // It is linked again, and has yet to say that it streams.
@@ -237,11 +239,11 @@ TEST_CASE("catch-up: where one is to go on, no offer is asked for", "[stream]") 
   peer.heard.clear();
   wires.run(9s);
   CHECK(heard(peer, [](const Received& said) { return std::holds_alternative<Digest>(said); }));
-  CHECK_FALSE(takes_ask(peer, Ask::offer));
+  CHECK_FALSE(takes_ask(peer, Request::push));
   // A peer that does not say so in time is asked for one.
-  wires.say(peer, Close{});
+  wires.say(peer, Heartbeat{});
   wires.run(3s);
-  CHECK(takes_ask(peer, Ask::offer));
+  CHECK(takes_ask(peer, Request::push));
 }
 
 TEST_CASE("catch-up: its last records tell no mark, since its end is behind them", "[stream]") {
@@ -256,24 +258,27 @@ TEST_CASE("catch-up: its last records tell no mark, since its end is behind them
     std::vector<bool> has_mark;
     for (const Frame& frame : stranger.heard) {
       const Received said = decoded(frame);
-      if (const auto* some = std::get_if<ReceivedRecords>(&said)) has_mark.push_back(!some->mark.empty());
+      if (const auto* some = std::get_if<ReceivedRecords>(&said))
+        has_mark.push_back(!some->resume_token.empty());
     }
     return has_mark;
   };
-  CHECK(marks_after({.ask = Ask::catch_up, .role = Role::member}) == std::vector{false});
+  CHECK(marks_after({.request = Request::catch_up, .role = Role::member}) == std::vector{false});
   for (int i = 0; i < 3; ++i) wires.set(a, "v" + std::to_string(i), std::string(40'000, 'x'));
-  CHECK(marks_after({.ask = Ask::catch_up, .role = Role::member}) == std::vector{true, false});
+  CHECK(marks_after({.request = Request::catch_up, .role = Role::member}) == std::vector{true, false});
 }
 
 TEST_CASE("catch-up: marks that nobody made are harmless", "[stream]") {
   Wires wires;
   auto& a = wires.add(sharded());
   wires.set(a, "k", "v");
-  for (const Mark& mark : {Mark(3, std::byte{1}), Mark(limits::mark_bytes_max, std::byte{255}),
-                           mark_of(Origin{99}, 32), mark_of(a.origin(), 40, ~std::uint64_t{0})}) {
+  for (const ResumeToken& resume_token :
+       {ResumeToken(3, std::byte{1}), ResumeToken(limits::resume_token_bytes_max, std::byte{255}),
+        mark_of(Origin{99}, 32), mark_of(a.origin(), 40, ~std::uint64_t{0})}) {
     auto& stranger = wires.stranger(a);
     wires.say(stranger, hello_of(wires, a));
-    wires.say(stranger, Digest{.ask = Ask::catch_up, .role = Role::member, .mark = mark});
+    wires.say(stranger,
+              Digest{.request = Request::catch_up, .role = Role::member, .resume_token = resume_token});
     CHECK(heard(stranger, [](const Received& said) {
       const auto* records = std::get_if<ReceivedRecords>(&said);
       return records != nullptr && records->records.size() == 1;
@@ -290,7 +295,7 @@ TEST_CASE("resync: one that loses its link goes on where it had got to", "[resyn
   Behind t{setup};
   fill_all(t.wires, t.a);
   for (int i = 0; i < 400; ++i) t.wires.erase(t.a, "gone " + std::to_string(i));
-  REQUIRE_FALSE(t.a.store->floors().empty());
+  REQUIRE_FALSE(t.a.store->gc_horizons().empty());
   for (int cut = 0; cut < 3; ++cut) snap_after_some(t.wires, t.a, t.b);
   REQUIRE(t.wires.run_until([&] { return holds_all(t.wires, t.b) && streams(t.a, t.b); }, 20s));
   CHECK(t.a.stats().resyncs == 4);
@@ -367,7 +372,7 @@ TEST_CASE(
   // So many more in its shard that the link is lost in the midst of them.
   for (int i = 0; i < 100; ++i) t.wires.set(t.a, key_in(t.a, 1, "v", i), std::string(40'000, 'x'));
   for (int i = 0; i < 400; ++i) t.wires.erase(t.a, "gone " + std::to_string(i));
-  REQUIRE_FALSE(t.a.store->floors().empty());
+  REQUIRE_FALSE(t.a.store->gc_horizons().empty());
   snap_after_some(t.wires, t.a, t.b);
   REQUIRE(t.wires.get(t.b, erased) == "old");
   t.wires.cut(t.a, t.b);
@@ -418,21 +423,21 @@ TEST_CASE("resync: it ends on a slow link, however many deletions are forgotten 
 TEST_CASE_METHOD(Dialogue, "catch-up: a stop that was sent before the last ask arrived stops nothing",
                  "[stream]") {
   say(Digest{.role = Role::member});
-  REQUIRE(takes_ask(peer, Ask::catch_up));
-  say(Digest{.ask = Ask::stopped, .role = Role::member, .asks = 0});
-  CHECK_FALSE(takes_ask(peer, Ask::catch_up));
-  say(Digest{.ask = Ask::stopped, .role = Role::member, .asks = 1});
-  CHECK(takes_ask(peer, Ask::catch_up));
+  REQUIRE(takes_ask(peer, Request::catch_up));
+  say(Digest{.request = Request::stopped, .role = Role::member, .requests = 0});
+  CHECK_FALSE(takes_ask(peer, Request::catch_up));
+  say(Digest{.request = Request::stopped, .role = Role::member, .requests = 1});
+  CHECK(takes_ask(peer, Request::catch_up));
 }
 
 TEST_CASE_METHOD(Dialogue, "catch-up: the mark does not move past a record that was refused", "[stream]") {
   geolru::crdt::Store store = store_of(theirs);
-  const auto records = [&](Ms ahead, const Mark& mark) {
+  const auto records = [&](Ms ahead, const ResumeToken& resume_token) {
     store.set("k", "v", hour, wires.wall(node) + ahead);
-    return Records{.stream = 1, .records = {*store.peek(store.hash("k"))}, .mark = mark};
+    return Records{.stream = 1, .records = {*store.peek(store.hash("k"))}, .resume_token = resume_token};
   };
   say(Digest{.role = Role::member});
-  say(Digest{.role = Role::member, .begins = 1, .asks = 1});
+  say(Digest{.role = Role::member, .begins = 1, .requests = 1});
   say(records(0s, mark_of(theirs, 1)));
   say(records(1s, mark_of(theirs, 2)));
   REQUIRE(told<Refused>().size() == 1);
@@ -441,7 +446,8 @@ TEST_CASE_METHOD(Dialogue, "catch-up: the mark does not move past a record that 
   wires.say(again, Digest{.role = Role::member});
   CHECK(heard(again, [](const Received& said) {
     const auto* digest = std::get_if<Digest>(&said);
-    return digest != nullptr && digest->ask == Ask::catch_up && digest->mark != mark_of(theirs, 2);
+    return digest != nullptr && digest->request == Request::catch_up &&
+           digest->resume_token != mark_of(theirs, 2);
   }));
 }
 
@@ -466,7 +472,7 @@ TEST_CASE("catch-up: no mark is told while a record before it is held back", "[s
   for (const Wires::Arrival& arrival : t.wires.arrivals) {
     const Received said = decoded(arrival.frame);
     if (const auto* some = std::get_if<ReceivedRecords>(&said))
-      REQUIRE(read_mark(some->mark, t.a.origin()).heads.size() <= 21);
+      REQUIRE(read_resume_token(some->resume_token, t.a.origin()).heads.size() <= 21);
   }
 }
 
@@ -475,10 +481,10 @@ TEST_CASE("catch-up: one that goes on leaves out what the peer has closed meanwh
   const auto closed = t.wires.set(t.node, key_in(t.node, 30), "v");
   t.wires.set(t.node, key_in(t.node, 31), "v");
   const auto early = t.node.stats().records_out;
-  t.say(Digest{.closed = {{closed.origin, closed.hlc}},
-               .ask = Ask::catch_up,
+  t.say(Digest{.watermarks = {{closed.origin, closed.hlc}},
+               .request = Request::catch_up,
                .role = Role::member,
-               .mark = mark_of(closed.origin, 2)});
+               .resume_token = mark_of(closed.origin, 2)});
   CHECK(t.node.stats().catch_ups_resumed == 1);
   CHECK(t.node.stats().records_out - early == 1);
 }

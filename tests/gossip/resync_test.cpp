@@ -1,4 +1,4 @@
-#include "gossip/mark.hpp"
+#include "gossip/replication/resume_token.hpp"
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
 
@@ -71,7 +71,7 @@ TEST_CASE("resync: who comes back late serves nothing that was overwritten and f
   wires.set(x, "pushes out", "v");
   wires.set(x, "what only y has", "v");
   REQUIRE_FALSE(held(x, "only y has it").block);
-  REQUIRE_FALSE(x.store->floors().empty());
+  REQUIRE_FALSE(x.store->gc_horizons().empty());
   wires.run(2s);
   CHECK(wires.get(y, "erased") == "v1");  // cut off, and so free to
   wires.heal();
@@ -87,8 +87,8 @@ TEST_CASE("resync: who comes back late serves nothing that was overwritten and f
   CHECK(wires.get(y, "same 2") == "v1");
   CHECK(wires.get(y, "only y has it") == "-");
   CHECK_FALSE(held(y, "only y has it").meta.stamp.hlc.is_zero());  // a stub
-  for (const auto& [origin, floor] : x.store->floors()) {
-    CHECK(geolru::crdt::find_stamp(y.store->floors(), origin) >= floor);
+  for (const auto& [origin, gc_horizon] : x.store->gc_horizons()) {
+    CHECK(geolru::crdt::find_stamp(y.store->gc_horizons(), origin) >= gc_horizon);
   }
   CHECK(streams(x, y));
   wires.set(x, "k", "v");
@@ -115,7 +115,7 @@ TEST_CASE("resync: there is none while another peer remembers", "[resync]") {
   erasures.erase(x, "k");
   wires.run(2s);
   x.store->sweep(1'000, wires.wall(x));
-  REQUIRE_FALSE(x.store->floors().empty());
+  REQUIRE_FALSE(x.store->gc_horizons().empty());
   wires.heal();
   erasures.run(10s, {&x, &clean, &y});
   CHECK(erasures.known_to(y));
@@ -129,14 +129,14 @@ TEST_CASE("resync: a node that holds nothing does so at once, and gets all there
   for (int i = 0; i < 50; ++i) wires.set(x, "k" + std::to_string(i), "v");
   wires.set(x, "erased", "v");
   wires.erase(x, "erased");
-  REQUIRE_FALSE(x.store->floors().empty());
+  REQUIRE_FALSE(x.store->gc_horizons().empty());
   auto& y = wires.add(joining({&x}));
   wires.run(1s);
   CHECK(streams(x, y));
   for (int i = 0; i < 50; ++i) REQUIRE(wires.get(y, "k" + std::to_string(i)) == "v");
   CHECK(y.stats().values_in == 50);
   CHECK(x.stats().resyncs == 1);
-  CHECK(y.store->floors() == x.store->floors());
+  CHECK(y.store->gc_horizons() == x.store->gc_horizons());
 }
 
 // Swarm seeds 13534, 35083, 43504, 45330 and 1083188413: the rest of the walk came as stubs.
@@ -171,15 +171,16 @@ TEST_CASE("resync: a node is behind no floor of its own writes, though it has ye
   wires.set(node, "k", "v");
   const auto own_floor = [&] { return Stamps{{node.origin(), wires.erase(node, "gone").hlc}}; };
   SECTION("it asks for none") {
-    wires.say(stranger, Digest{.floors = own_floor(), .role = Role::member});
-    CHECK(takes_ask(stranger, Ask::catch_up));
+    wires.say(stranger, Digest{.gc_horizons = own_floor(), .role = Role::member});
+    CHECK(takes_ask(stranger, Request::catch_up));
   }
   SECTION("the end of one drops nothing for it") {
-    wires.say(stranger, Digest{.floors = {{peer, Hlc::at(wires.wall(node) - 1s)}}, .role = Role::member});
-    REQUIRE(takes_ask(stranger, Ask::resync));
-    wires.say(stranger, Digest{.role = Role::member, .begins = 1, .asks = 1});
-    wires.say(stranger, Close{.stream = 1, .complete = true, .resync = true, .floors = own_floor()});
-    REQUIRE(node.store->floors().size() == 2);
+    wires.say(stranger,
+              Digest{.gc_horizons = {{peer, Hlc::at(wires.wall(node) - 1s)}}, .role = Role::member});
+    REQUIRE(takes_ask(stranger, Request::resync));
+    wires.say(stranger, Digest{.role = Role::member, .begins = 1, .requests = 1});
+    wires.say(stranger, Heartbeat{.stream = 1, .complete = true, .resync = true, .gc_horizons = own_floor()});
+    REQUIRE(node.store->gc_horizons().size() == 2);
     CHECK(wires.get(node, "k") == "v");
   }
 }
@@ -294,14 +295,14 @@ TEST_CASE("resync: closes of one that is not under way are not believed", "[resy
   auto& stranger = wires.stranger(a);
   wires.say(stranger, hello_of(wires, a));
   const Hlc now = a.store->clock().tick(wires.wall(a));
-  const Close close{.stream = 1,
-                    .complete = true,
-                    .resync = true,
-                    .closes = {{Origin{77}, now}},
-                    .floors = {{Origin{77}, now}}};
+  const Heartbeat close{.stream = 1,
+                        .complete = true,
+                        .resync = true,
+                        .watermarks = {{Origin{77}, now}},
+                        .gc_horizons = {{Origin{77}, now}}};
   wires.say(stranger, close);
   CHECK(closed_at(a, Origin{77}).is_zero());
-  CHECK(a.store->floors().empty());
+  CHECK(a.store->gc_horizons().empty());
   CHECK(wires.get(a, "held") == "v");
   CHECK_FALSE(stranger.hung_up);
 }
@@ -326,7 +327,7 @@ TEST_CASE("resync: a value that the sender may hold for lack of news is stored w
   CHECK(wires.get(a, "before") == "-");
   CHECK(wires.get(a, "after") == "v");
   // Once it has closed what was forgotten here, it holds nothing that was overwritten by that.
-  wires.say(stranger, Digest{.closed = {{a.origin(), erased}}});
+  wires.say(stranger, Digest{.watermarks = {{a.origin(), erased}}});
   wires.say(stranger, Records{.stream = 1, .records = {in_the_know}});
   CHECK(wires.get(a, "in the know") == "v");
   // But what it held back since is as it was before that.
@@ -407,18 +408,21 @@ TEST_CASE("resync: one whose end was refused is asked for again after a pause, w
     const Origin peer{77};
     wires.say(stranger, hello_of(wires, node, peer));
     wires.say(stranger,
-              Digest{.floors = {{peer, Hlc::at(wires.wall(node) - Ms{1'000})}}, .role = Role::member});
+              Digest{.gc_horizons = {{peer, Hlc::at(wires.wall(node) - Ms{1'000})}}, .role = Role::member});
     std::uint32_t asks = 0;
     for (const SteadyMs end = wires.steady + 1s; wires.steady < end; wires.run(1ms)) {
-      if (!takes_ask(stranger, Ask::resync)) continue;
+      if (!takes_ask(stranger, Request::resync)) continue;
       ++asks;
-      wires.say(stranger, Digest{.role = Role::member, .begins = asks, .asks = asks});
+      wires.say(stranger, Digest{.role = Role::member, .begins = asks, .requests = asks});
       if (has_mark)
-        wires.say(stranger, Records{.stream = asks, .resync = true, .mark = make_mark(peer, {.heads = {1}})});
+        wires.say(
+            stranger,
+            Records{.stream = asks, .resync = true, .resume_token = make_resume_token(peer, {.heads = {1}})});
       const Hlc ahead = Hlc::at(wires.wall(node) + Ms{10'000});
-      wires.say(stranger, Close{.stream = asks, .complete = true, .resync = true, .floors = {{peer, ahead}}});
+      wires.say(stranger,
+                Heartbeat{.stream = asks, .complete = true, .resync = true, .gc_horizons = {{peer, ahead}}});
       wires.run(60ms);  // Stops that follow each other more closely have a pause of their own.
-      wires.say(stranger, Digest{.ask = Ask::stopped, .role = Role::member, .asks = asks});
+      wires.say(stranger, Digest{.request = Request::stopped, .role = Role::member, .requests = asks});
     }
     INFO("with a mark: " << has_mark);
     CHECK(node.stats().refused_stamps == asks);
@@ -434,16 +438,16 @@ TEST_CASE("resync: one that leaves the node behind is followed by the next after
   auto& stranger = wires.stranger(node);
   const Origin peer{77};
   wires.say(stranger, hello_of(wires, node, peer));
-  const auto rise = [&] { wires.say(stranger, Digest{.floors = {{peer, Hlc::at(wires.wall(node))}}}); };
+  const auto rise = [&] { wires.say(stranger, Digest{.gc_horizons = {{peer, Hlc::at(wires.wall(node))}}}); };
   rise();
   std::uint32_t asks = 0;
   for (int ms = 0; ms < 7'000; ++ms) {
     wires.run(1ms);
-    if (!takes_ask(stranger, Ask::resync)) continue;
+    if (!takes_ask(stranger, Request::resync)) continue;
     ++asks;
-    wires.say(stranger, Digest{.begins = asks, .asks = asks});
+    wires.say(stranger, Digest{.begins = asks, .requests = asks});
     rise();
-    wires.say(stranger, Close{.stream = asks, .complete = true, .resync = true});
+    wires.say(stranger, Heartbeat{.stream = asks, .complete = true, .resync = true});
   }
   CHECK(asks >= 4u);
   CHECK(asks <= 20u);

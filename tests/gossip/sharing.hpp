@@ -28,12 +28,12 @@ struct Region {
 
   /// The nodes by rank for a key: the keeper first.
   std::vector<Wires::Node*> ranked(std::string_view key) {
-    std::vector<crdt::Keepers::Member> all;
+    std::vector<crdt::Owners::Member> all;
     for (const Wires::Node* node : nodes)
       all.push_back({node->origin(), node->store->options().capacity_bytes});
-    const crdt::Keepers keepers{all, nodes.front()->origin(), 1};
+    const crdt::Owners owners{all, nodes.front()->origin(), 1};
     std::vector<Wires::Node*> order;
-    for (const Origin origin : keepers.ranked(nodes.front()->store->hash(key), nodes.size()))
+    for (const Origin origin : owners.ranked(nodes.front()->store->hash(key), nodes.size()))
       order.push_back(
           *std::ranges::find(nodes, origin, [](const Wires::Node* node) { return node->origin(); }));
     return order;

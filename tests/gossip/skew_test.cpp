@@ -1,4 +1,4 @@
-#include "gossip/skew.hpp"
+#include "gossip/core/skew.hpp"
 
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
@@ -38,7 +38,7 @@ struct ToldClocks {
     links.push_back(&wires.stranger(node));
     wires.say(*links.back(), hello_of(wires, node, peer));
   }
-  void say(const Close& close) {
+  void say(const Heartbeat& close) {
     for (Wires::Stranger* each : links) wires.say(*each, close);
   }
   /// All peers' clocks are so far ahead, by an answer to what the node said that long ago.
@@ -141,7 +141,7 @@ TEST_CASE("skew: an answer that was held for longer than it took tells no round 
       const auto ping = static_cast<std::uint64_t>(wires.steady.time_since_epoch().count());
       wires.run(1s);
       wires.say(stranger,
-                Close{.wall = wires.wall(node) + ahead, .ping = 1, .pong = ping, .held_ms = held_ms});
+                Heartbeat{.wall = wires.wall(node) + ahead, .ping = 1, .pong = ping, .held_ms = held_ms});
     };
     answer(0ms, 990);
     CHECK(node.engine->peers_clock(wires.now(node)).low == Offset{0ms, 10ms});
@@ -308,11 +308,11 @@ TEST_CASE("skew: an outlier sends no stamp of its own that is later than its las
     if (const auto* members = std::get_if<Members>(&message)) {
       for (const Member& member : members->members) CHECK_FALSE(is_late(member.origin, member.stamp));
     }
-    if (const auto* close = std::get_if<Close>(&message)) {
-      for (const auto& [origin, stamp] : close->closes) CHECK_FALSE(is_late(origin, stamp));
+    if (const auto* close = std::get_if<Heartbeat>(&message)) {
+      for (const auto& [origin, stamp] : close->watermarks) CHECK_FALSE(is_late(origin, stamp));
     }
     if (const auto* digest = std::get_if<Digest>(&message)) {
-      for (const auto& [origin, stamp] : digest->closed) CHECK_FALSE(is_late(origin, stamp));
+      for (const auto& [origin, stamp] : digest->watermarks) CHECK_FALSE(is_late(origin, stamp));
     }
     CHECK_FALSE(std::holds_alternative<ReceivedRecords>(message));
   }
@@ -458,17 +458,18 @@ TEST_CASE("skew: who asks one that is silent is told that it has stopped", "[ske
   const Stamp written = trio.wires.set(trio.off, "own", "v");
   auto& stranger = trio.wires.stranger(trio.off);
   trio.wires.say(stranger, hello_of(trio.wires, trio.off));
-  for (const Ask ask : {Ask::catch_up, Ask::resync, Ask::offer}) {
+  for (const Request ask : {Request::catch_up, Request::resync, Request::push}) {
     stranger.heard.clear();
-    trio.wires.say(stranger, Digest{.ask = ask, .resync_up_to = Hlc::at(trio.wires.wall(trio.a))});
+    trio.wires.say(stranger, Digest{.request = ask, .resync_up_to = Hlc::at(trio.wires.wall(trio.a))});
     trio.wires.run(10ms);
     CHECK(heard(stranger, [](const Received& message) {
             const auto* digest = std::get_if<Digest>(&message);
-            return digest != nullptr && digest->ask == Ask::stopped && digest->silent;
-          }) == (ask != Ask::offer));
+            return digest != nullptr && digest->request == Request::stopped && digest->quarantined;
+          }) == (ask != Request::push));
     CHECK_FALSE(heard(stranger, [](const Received& message) {
-      const auto* close = std::get_if<Close>(&message);
-      return std::holds_alternative<ReceivedRecords>(message) || (close != nullptr && !close->closes.empty());
+      const auto* close = std::get_if<Heartbeat>(&message);
+      return std::holds_alternative<ReceivedRecords>(message) ||
+             (close != nullptr && !close->watermarks.empty());
     }));
   }
   trio.wires.say(stranger, Fetch{{{trio.off.store->hash("own"), {written.hlc, written.origin}}}});

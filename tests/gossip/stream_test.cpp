@@ -1,4 +1,4 @@
-#include "gossip/random.hpp"
+#include "gossip/core/random.hpp"
 #include "tests/gossip/helpers.hpp"
 #include "tests/support/catch.hpp"
 
@@ -100,7 +100,7 @@ TEST_CASE("stream: a peer that speaks but reads nothing is given up after a whil
   wires.say(stranger, hello_of(wires, a));
   const auto speak_for = [&](Ms span) {
     for (const SteadyMs end = wires.steady + span; wires.steady < end; wires.run(1s))
-      wires.say(stranger, Close{});
+      wires.say(stranger, Heartbeat{});
   };
   speak_for(29s);
   CHECK_FALSE(stranger.hung_up);
@@ -162,7 +162,7 @@ TEST_CASE("stream: an origin is closed only after everything it wrote before was
   wires.stall(a, b, false);
   wires.run(5s);
   std::map<geolru::crdt::KeyHash, Hlc> sent;
-  std::size_t closes = 0;
+  std::size_t watermarks = 0;
   for (const auto& arrival : wires.arrivals) {
     if (arrival.from != a.index) continue;
     const Received message = decoded(arrival.frame);
@@ -172,16 +172,16 @@ TEST_CASE("stream: an origin is closed only after everything it wrote before was
         known = std::max(known, record.meta.stamp.hlc);
       }
     }
-    const auto* close = std::get_if<Close>(&message);
-    const Hlc closed = close == nullptr ? Hlc{} : geolru::crdt::find_stamp(close->closes, a.origin());
+    const auto* close = std::get_if<Heartbeat>(&message);
+    const Hlc closed = close == nullptr ? Hlc{} : geolru::crdt::find_stamp(close->watermarks, a.origin());
     if (closed.is_zero()) continue;
-    ++closes;
+    ++watermarks;
     for (const auto& [stamp, key] : writes) {
       if (stamp.hlc > closed) break;
       REQUIRE(sent[a.store->hash(key)] >= stamp.hlc);
     }
   }
-  CHECK(closes > 20);
+  CHECK(watermarks > 20);
   for (int i = 0; i < 30; ++i) {
     const std::string key = "k" + std::to_string(i);
     REQUIRE(wires.get(b, key) == wires.get(a, key));
@@ -253,7 +253,7 @@ TEST_CASE("stream: nothing but closes, digests and audits moves when all agree",
   for (const auto& arrival : wires.arrivals) {
     const Received message = decoded(arrival.frame);
     const auto* audit = std::get_if<Audit>(&message);
-    REQUIRE((std::holds_alternative<Close>(message) || std::holds_alternative<Digest>(message) ||
+    REQUIRE((std::holds_alternative<Heartbeat>(message) || std::holds_alternative<Digest>(message) ||
              (audit != nullptr && !audit->again)));
   }
   CHECK(wires.arrivals.size() > 100);
@@ -286,13 +286,13 @@ TEST_CASE(
     const WallMs theirs = wires.wall(a) + (is_far ? 1'001ms : 999ms);  // two drifts and something
     SECTION("by the time it says it is") {
       wires.say(stranger,
-                Close{.stream = 1, .complete = true, .closes = {{Origin{78}, now}}, .wall = theirs});
+                Heartbeat{.stream = 1, .complete = true, .watermarks = {{Origin{78}, now}}, .wall = theirs});
     }
     SECTION("by its own close") {
-      wires.say(stranger, Close{.stream = 1,
-                                .complete = true,
-                                .closes = {{Origin{77}, Hlc::at(theirs)}, {Origin{78}, now}},
-                                .wall = wires.wall(a)});
+      wires.say(stranger, Heartbeat{.stream = 1,
+                                    .complete = true,
+                                    .watermarks = {{Origin{77}, Hlc::at(theirs)}, {Origin{78}, now}},
+                                    .wall = wires.wall(a)});
     }
     CHECK(closed_at(a, Origin{78}).is_zero() == is_far);
     CHECK_FALSE(stranger.hung_up);

@@ -287,17 +287,17 @@ TEST_CASE("topology: a resync whose end waits for the peer's clock ends also whe
   wires.say(stranger, hello);
   wires.run(1s);
   const auto written = wires.set(node, "k", "v");
-  wires.say(stranger, Digest{.ask = Ask::resync, .resync_up_to = written.hlc});
+  wires.say(stranger, Digest{.request = Request::resync, .resync_up_to = written.hlc});
   wires.run(10ms);
   const auto has_ended = [](const Received& message) {
-    const auto* close = std::get_if<Close>(&message);
+    const auto* close = std::get_if<Heartbeat>(&message);
     return close != nullptr && close->complete && close->resync;
   };
   REQUIRE(node.stats().records_held_back > 0);
   REQUIRE_FALSE(heard(stranger, has_ended));
   auto& other = wires.add(joining({&node}, in_region("far")));
   settle_to(wires, node, other);
-  wires.say(stranger, Close{.wall = wires.wall(node)});
+  wires.say(stranger, Heartbeat{.wall = wires.wall(node)});
   wires.run(1s);
   CHECK(heard(stranger, [](const Received& message) {
     const auto* records = std::get_if<ReceivedRecords>(&message);
@@ -319,11 +319,11 @@ TEST_CASE("topology: a peer that is not streamed to can refuse what a catch-up b
   wires.say(stranger, hello);
   wires.run(1s);
   stranger.heard.clear();
-  wires.say(stranger, Digest{.ask = Ask::resync, .resync_up_to = written.hlc});
+  wires.say(stranger, Digest{.request = Request::resync, .resync_up_to = written.hlc});
   wires.run(10ms);
   std::uint32_t stream = 0;
   REQUIRE(heard(stranger, [&](const Received& message) {
-    const auto* close = std::get_if<Close>(&message);
+    const auto* close = std::get_if<Heartbeat>(&message);
     if (close == nullptr || !close->complete) return false;
     stream = close->stream;
     return true;
@@ -332,6 +332,6 @@ TEST_CASE("topology: a peer that is not streamed to can refuse what a catch-up b
   wires.run(1s);
   CHECK(heard(stranger, [](const Received& message) {
     const auto* digest = std::get_if<Digest>(&message);
-    return digest != nullptr && digest->ask == Ask::stopped && digest->role == Role::none;
+    return digest != nullptr && digest->request == Request::stopped && digest->role == Role::none;
   }));
 }

@@ -8,7 +8,7 @@ namespace crdt = geolru::crdt;
 
 namespace {
 
-constexpr std::size_t piece = limits::piece_bytes_max;
+constexpr std::size_t chunk = limits::chunk_bytes_max;
 
 /// Different at every place, so that no piece can stand for another.
 std::string large_value(std::size_t bytes, char salt = 'a') {
@@ -46,11 +46,11 @@ struct Source {
   void tell(const Stamp& stamp, const std::string& key, const std::string& value) {
     wires.say(peer, Records{.stream = 1, .records = {record(stamp, key, value)}});
   }
-  [[nodiscard]] std::vector<PieceAsk> asks() const {
-    std::vector<PieceAsk> asks;
+  [[nodiscard]] std::vector<ChunkRequest> asks() const {
+    std::vector<ChunkRequest> asks;
     for (const Frame& frame : peer.heard) {
       const Received message = decoded(frame);
-      if (const auto* ask = std::get_if<PieceAsk>(&message)) asks.push_back(*ask);
+      if (const auto* ask = std::get_if<ChunkRequest>(&message)) asks.push_back(*ask);
     }
     return asks;
   }
@@ -59,15 +59,15 @@ struct Source {
     const crdt::Outgoing held = record(stamp, key, value);
     std::size_t given = 0;
     for (auto all = asks(); answered_ < all.size() && given < most; all = asks(), ++given) {
-      const PieceAsk ask = all[answered_++];
-      Piece answer{.wanted = ask.wanted, .offset = ask.offset};
+      const ChunkRequest ask = all[answered_++];
+      Chunk answer{.wanted = ask.wanted, .offset = ask.offset};
       if (ask.begins) answer.content_hash = crdt::hash_content(held.block->content());
       answer.block = held.block;
       wires.say(peer, answer);
     }
     return given;
   }
-  void hang_up() {
+  void disconnect() {
     wires.act(node, [&](Engine& engine, Now at) { engine.disconnected(at, peer.link, "gone"); });
   }
 
@@ -89,8 +89,8 @@ TEST_CASE("large: a value comes in pieces, and its register before it", "[large]
   REQUIRE(wires.run_until([&] { return wires.get(b, "small") == "v"; }, 1s));
   CHECK(b.store->peek(b.store->hash("k"))->meta.stamp == written);
   REQUIRE(wires.run_until([&] { return evenly(wires, b, "k") == value; }, 2s));
-  for (const auto& arrival : wires.arrivals) CHECK(arrival.frame->size() < piece + 1'000);
-  CHECK(b.stats().pieces_in == 16);
+  for (const auto& arrival : wires.arrivals) CHECK(arrival.frame->size() < chunk + 1'000);
+  CHECK(b.stats().chunks_in == 16);
   CHECK(b.stats().large_values_in == 1);
   // It is what a peer streams to others that they have not.
   CHECK(b.store->explain("k", wires.wall(b)).provenance == crdt::Provenance::streamed);
@@ -106,12 +106,12 @@ TEST_CASE("large: pieces go on at the offset with whoever else holds that versio
   REQUIRE(first.asks().size() == 1);
   CHECK(first.asks().front().begins);
   CHECK(first.give(stamp, "k", value, 3) == 3);
-  first.hang_up();
+  first.disconnect();
   CHECK(evenly(wires, node, "k") == "-");
 
   Source second{wires, node, 71};
   REQUIRE(wires.run_until([&] { return !second.asks().empty(); }, 1s));
-  CHECK(second.asks().front().offset == 3 * piece);
+  CHECK(second.asks().front().offset == 3 * chunk);
   CHECK(second.asks().front().begins);
   CHECK(second.give(stamp, "k", value, 100) == 5);
   CHECK(evenly(wires, node, "k") == value);
@@ -126,12 +126,12 @@ TEST_CASE("large: pieces of two contents under one version are not put together"
   const Stamp stamp = first.stamp();
   first.tell(stamp, "k", value);
   first.give(stamp, "k", value, 3);
-  first.hang_up();
+  first.disconnect();
   Source second{wires, node, 71};
   wires.run(1s);
   second.give(stamp, "k", other, 100);
   CHECK(evenly(wires, node, "k") == other);
-  CHECK(second.asks().front().offset == 3 * piece);
+  CHECK(second.asks().front().offset == 3 * chunk);
   CHECK(second.asks()[1].offset == 0);
 }
 
@@ -154,15 +154,15 @@ TEST_CASE("large: pieces of exactly the version asked for are given", "[large]")
   Source peer{wires, node, 70};
   const auto given = [&](crdt::Version version) {
     peer.peer.heard.clear();
-    wires.say(peer.peer, PieceAsk{{node.store->hash("k"), version}, 0, true});
+    wires.say(peer.peer, ChunkRequest{{node.store->hash("k"), version}, 0, true});
     std::size_t bytes = 0;
     for (const Frame& frame : peer.peer.heard) {
       const Received message = decoded(frame);
-      if (const auto* part = std::get_if<ReceivedPiece>(&message)) bytes += part->bytes.size();
+      if (const auto* part = std::get_if<ReceivedChunk>(&message)) bytes += part->bytes.size();
     }
     return bytes;
   };
-  CHECK(given({written.hlc, written.origin}) == piece);
+  CHECK(given({written.hlc, written.origin}) == chunk);
   CHECK(given({Hlc{written.hlc.raw - 1}, written.origin}) == 0);
   CHECK(given({written.hlc, Origin{5}}) == 0);
 }
@@ -190,7 +190,7 @@ TEST_CASE("large: a peer that does not hold it is asked once, and the next one t
   const Stamp stamp = first.stamp();
   first.tell(stamp, "k", value);
   REQUIRE(first.asks().size() == 1);
-  wires.say(first.peer, Piece{.wanted = first.asks().front().wanted});
+  wires.say(first.peer, Chunk{.wanted = first.asks().front().wanted});
   wires.run(1s);
   CHECK(first.asks().size() == 1);
   second.give(stamp, "k", value, 100);
@@ -208,12 +208,12 @@ TEST_CASE("large: what nobody asked for is ignored, and one that mutes is given 
   const KeyVersion wanted = mute.asks().front().wanted;
   const crdt::Outgoing held = other.record(stamp, "k", value);
   for (std::uint32_t at = 0; at < 5; ++at)
-    wires.say(other.peer, Piece{wanted, at * static_cast<std::uint32_t>(piece), 1, held.block});
-  CHECK(node.stats().pieces_in == 0);
+    wires.say(other.peer, Chunk{wanted, at * static_cast<std::uint32_t>(chunk), 1, held.block});
+  CHECK(node.stats().chunks_in == 0);
   for (int second = 0; second < 32; ++second) {
     wires.run(1s);
-    wires.say(mute.peer, Close{});
-    wires.say(other.peer, Close{});
+    wires.say(mute.peer, Heartbeat{});
+    wires.say(other.peer, Heartbeat{});
   }
   other.give(stamp, "k", value, 100);
   CHECK(evenly(wires, node, "k") == value);
@@ -252,7 +252,7 @@ TEST_CASE("large: room that one leaves goes to another peer's at once, each in i
   for (bool gives = true; gives;) {
     gives = false;
     for (std::size_t i = 0; i < sources.size(); ++i) {
-      const std::vector<PieceAsk> asks = sources[i]->asks();
+      const std::vector<ChunkRequest> asks = sources[i]->asks();
       const int number = !asks.empty() && asks.back().wanted.hash == node.store->hash(key(i, 1)) ? 1 : 0;
       if (sources[i]->give(stamp, key(i, number), value, 100) == 0) continue;
       order += std::to_string(i);
@@ -368,8 +368,9 @@ TEST_CASE("large: a peer that asks for pieces and reads nothing costs no more th
   Source peer{wires, node, 70};
   peer.peer.reads = false;
   const KeyVersion wanted{node.store->hash("k"), {written.hlc, written.origin}};
-  for (std::uint32_t i = 0; i < 100'000; ++i) wires.say(peer.peer, PieceAsk{wanted, i % 60 * 65'536, true});
-  CHECK(node.engine->links().front().unsent < 4 * piece);
+  for (std::uint32_t i = 0; i < 100'000; ++i)
+    wires.say(peer.peer, ChunkRequest{wanted, i % 60 * 65'536, true});
+  CHECK(node.engine->links().front().unsent < 4 * chunk);
 }
 
 TEST_CASE("large: pieces that came are not given up for a value of which none came", "[large]") {
@@ -395,7 +396,7 @@ TEST_CASE("large: pieces that came are not given up for a value of which none ca
           !source.asks().empty() && source.asks().back().wanted.hash == node.store->hash("k1");
       given += source.give(is_one ? *one : *other, is_one ? "k1" : "k2", value, 1);
     }
-    source.hang_up();
+    source.disconnect();
   }
   CHECK((evenly(wires, node, "k1") == value));
   CHECK((evenly(wires, node, "k2") == value));
@@ -415,7 +416,7 @@ TEST_CASE("large: an ingress tells its neighbours once the value is there, which
   far.tell(stamp, "k", value);
   wires.run(100ms);
   REQUIRE(neighbour.store->peek(neighbour.store->hash("k")));
-  far.hang_up();
+  far.disconnect();
   Source other{wires, ingress, 71};  // Its stream is not relayed.
   other.tell(stamp, "k", value);
   other.give(stamp, "k", value, 100);

@@ -1,4 +1,4 @@
-#include "gossip/wall_time.hpp"
+#include "gossip/core/wall_time.hpp"
 
 #include "tests/support/catch.hpp"
 

@@ -29,7 +29,7 @@ Wires::Stranger& reader(Wires& wires, Wires::Node& node, std::uint64_t number) {
   Hello hello = unpaced_hello_of(wires, node, Origin{number});
   hello.name = "reader" + std::to_string(number);
   wires.say(peer, hello);
-  wires.say(peer, Digest{.ask = Ask::catch_up});
+  wires.say(peer, Digest{.request = Request::catch_up});
   return peer;
 }
 
@@ -69,11 +69,11 @@ std::vector<std::pair<const char*, Message>> wishes(const Wires& wires, Wires::N
     nothing.wanted.push_back({hash, {Hlc{1}, Origin{1}}});
   }
   const geolru::crdt::AuditRange range{.up_to = Hlc::at(wires.wall(node)), .part_bits = 2};
-  return {{"report", Digest{.ask = Ask::report}},
-          {"catch-up", Digest{.ask = Ask::catch_up}},
-          {"offer", Digest{.ask = Ask::offer}},
-          {"stopped", Digest{.ask = Ask::stopped, .role = Role::member}},
-          {"close", Close{.answer = true}},
+  return {{"report", Digest{.request = Request::report}},
+          {"catch-up", Digest{.request = Request::catch_up}},
+          {"offer", Digest{.request = Request::push}},
+          {"stopped", Digest{.request = Request::stopped, .role = Role::member}},
+          {"close", Heartbeat{.answer = true}},
           {"fetch", fetch},
           {"fetch of nothing", nothing},
           {"fetch whole", Fetch{.wanted = fetch.wanted, .whole = true}},
@@ -105,7 +105,7 @@ TEST_CASE("window: a peer that asks for ever and reads nothing costs a bound, an
     if (std::string_view{name} == "report")
       CHECK(heard(peer, [](const Received& message) { return std::holds_alternative<Digest>(message); }));
     if (std::string_view{name} == "close")
-      CHECK(heard(peer, [](const Received& message) { return std::holds_alternative<Close>(message); }));
+      CHECK(heard(peer, [](const Received& message) { return std::holds_alternative<Heartbeat>(message); }));
     wires.act(node, [&](Engine& engine, Now at) { engine.disconnected(at, peer.link, "gone"); });
   }
 }
@@ -118,19 +118,19 @@ TEST_CASE("window: what found no room is said once, when there is some", "[windo
   REQUIRE(unsent(node, peer.link) >= limits::link_window_bytes);
   peer.heard.clear();
   for (int i = 0; i < 10; ++i) {
-    wires.say(peer, Digest{.ask = Ask::report});
-    wires.say(peer, Close{.answer = true});
+    wires.say(peer, Digest{.request = Request::report});
+    wires.say(peer, Heartbeat{.answer = true});
   }
   CHECK(peer.heard.empty());
   read(wires, peer);
   std::size_t digests = 0;
-  std::size_t closes = 0;
+  std::size_t watermarks = 0;
   for (const Frame& frame : peer.heard) {
     digests += std::holds_alternative<Digest>(decoded(frame));
-    closes += std::holds_alternative<Close>(decoded(frame));
+    watermarks += std::holds_alternative<Heartbeat>(decoded(frame));
   }
   CHECK(digests == 1);
-  CHECK(closes == 1);
+  CHECK(watermarks == 1);
 }
 
 TEST_CASE("window: a hundred slow links hold no more than a bound together, take turns, and get everything",
@@ -172,7 +172,8 @@ TEST_CASE("window: a ping is not answered before a refusal that it came after", 
   Wires::Node& node = wires.add(roomy());
   const std::vector<Wires::Stranger*> peers = large_values_for(wires, node, 200);
   Wires::Stranger& last = *peers.back();
-  while (unsent(node, last.link) < limits::link_control_bytes) wires.say(last, Digest{.ask = Ask::report});
+  while (unsent(node, last.link) < limits::link_control_bytes)
+    wires.say(last, Digest{.request = Request::report});
   geolru::crdt::Store theirs = store_of(Origin{first_reader + peers.size() - 1});
   theirs.set("ahead", "v", hour, wires.wall(node) + 600ms);
   wires.say(last, Records{.stream = 1, .records = {*theirs.peek(theirs.hash("ahead"))}});
@@ -184,23 +185,23 @@ TEST_CASE("window: a ping is not answered before a refusal that it came after", 
   for (std::size_t i = 0; i < peers.size() / 2; ++i)
     wires.act(node, [&](Engine& engine, Now at) { engine.disconnected(at, peers[i]->link, "gone"); });
   constexpr std::uint64_t ping = 5;
-  wires.say(last, Close{.answer = true, .ping = ping});
+  wires.say(last, Heartbeat{.answer = true, .ping = ping});
   bool is_refused = false;
   bool is_answered = false;
   const auto hear = [&] {
     for (const Frame& frame : std::exchange(last.heard, {})) {
       const Received message = decoded(frame);
       is_refused = is_refused || is_refusal(message);
-      const auto* close = std::get_if<Close>(&message);
+      const auto* close = std::get_if<Heartbeat>(&message);
       if (close == nullptr || close->pong != ping) continue;
       CHECK(is_refused);
       is_answered = true;
     }
   };
-  REQUIRE(heard(last, [](const Received& message) { return std::holds_alternative<Close>(message); }));
+  REQUIRE(heard(last, [](const Received& message) { return std::holds_alternative<Heartbeat>(message); }));
   hear();
   for (int i = 0; i < 30; ++i) read(wires, last);
-  wires.say(last, Close{.answer = true, .ping = ping});
+  wires.say(last, Heartbeat{.answer = true, .ping = ping});
   hear();
   CHECK(is_answered);
 }

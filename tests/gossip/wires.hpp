@@ -271,7 +271,7 @@ class Wires {
     while (auto output = node.engine->poll()) {
       if (auto* send = std::get_if<Send>(&*output)) on_send(node, *send);
       if (auto* dial = std::get_if<Dial>(&*output)) on_dial(node, *dial);
-      if (auto* hangup = std::get_if<Hangup>(&*output)) on_hangup(node, *hangup);
+      if (auto* hangup = std::get_if<Disconnect>(&*output)) on_hangup(node, *hangup);
       if (auto* log = std::get_if<Log>(&*output)) node.logs.push_back(*log);
       if (auto* ended = std::get_if<FetchEnded>(&*output)) node.fetched.push_back(*ended);
       if (auto* claimed = std::get_if<Claimed>(&*output)) node.claimed.push_back(*claimed);
@@ -331,7 +331,7 @@ class Wires {
     schedule(id, side);
   }
 
-  void on_hangup(Node& node, const Hangup& hangup) {
+  void on_hangup(Node& node, const Disconnect& hangup) {
     if (Stranger* stranger = find_stranger(node, hangup.link)) {
       stranger->hung_up = true;
       return;

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/replica.hpp"
+#include "gossip/replication/replica.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/failing_allocations.hpp"
@@ -162,18 +162,18 @@ TEST_CASE("bad_alloc: a node ends, and another goes on, though no thread got mem
 
 TEST_CASE("bad_alloc: a replica that failed to copy the floors copies them at the next call", "[memory]") {
   crdt::Store store{{.shards = 1}, crdt::Origin{7}};
-  gossip::Knowledge knowledge;
+  gossip::Watermarks watermarks;
   const gossip::Membership membership{500ms};
   gossip::Links links;
   gossip::EngineStats stats;
   gossip::Outbox outbox{stats};
-  gossip::OriginRoom room{store, knowledge, membership, links};
+  gossip::OriginEvictor room{store, watermarks, membership, links};
   const gossip::ClockWatch clock_watch{500ms, links, outbox};
-  gossip::Replica replica{store, knowledge, room, clock_watch};
+  gossip::Replica replica{store, watermarks, room, clock_watch};
 
-  store.adopt_floors({{crdt::Origin{1}, store.clock().tick(crdt::WallMs{1'000h})}});
-  REQUIRE(throws_when_failing(0, [&] { return replica.floors().size(); }));
-  CHECK(replica.floors().size() == 1);
+  store.adopt_gc_horizons({{crdt::Origin{1}, store.clock().tick(crdt::WallMs{1'000h})}});
+  REQUIRE(throws_when_failing(0, [&] { return replica.gc_horizons().size(); }));
+  CHECK(replica.gc_horizons().size() == 1);
 }
 
 }  // namespace

@@ -223,13 +223,13 @@ TEST_CASE("load many: a loader may load other keys, but none of its own", "[lib]
 
 TEST_CASE("load many: the limit holds for all loaders of others together", "[lib]") {
   Cache cache;
-  std::latch begun{1}, go_on{1};
+  std::latch begun{1}, resume{1};
   const std::vector<std::string> names = numbers(100);
   const Keys keys{names.begin(), names.end()};
   std::thread slow{[&] {
     static_cast<void>(cache.get_or_load_many(keys, [&](std::span<const std::string_view> missed) {
       begun.count_down();
-      go_on.wait();
+      resume.wait();
       return echo(missed);
     }));
   }};
@@ -239,7 +239,7 @@ TEST_CASE("load many: the limit holds for all loaders of others together", "[lib
   const auto values = cache.get_or_load_many(keys, echo, {.wait_at_most = 50ms});
   CHECK(std::chrono::steady_clock::now() - began < 4s);  // 5 s if each waited for so long
   CHECK(std::ranges::none_of(values, [](const auto& value) { return value.has_value(); }));
-  go_on.count_down();
+  resume.count_down();
   slow.join();
 }
 

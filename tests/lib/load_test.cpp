@@ -147,13 +147,13 @@ TEST_CASE("load: however many ask, the loader runs once and all get what it retu
 
 TEST_CASE("load: an exception reaches every caller, and the next one tries again", "[lib]") {
   Cache cache;
-  std::latch begun{1}, go_on{1};
+  std::latch begun{1}, resume{1};
   std::atomic<int> caught{0};
   const auto ask = [&] {
     try {
       (void)cache.get_or_load("k", [&](auto) -> Loaded {
         begun.count_down();
-        go_on.wait();
+        resume.wait();
         throw std::runtime_error{"the source is down"};
       });
     } catch (const std::runtime_error& error) {
@@ -164,7 +164,7 @@ TEST_CASE("load: an exception reaches every caller, and the next one tries again
   for (int i = 0; i < 4; ++i) all.emplace_back(ask);
   begun.wait();
   REQUIRE(eventually([&] { return cache.stats().loads_shared == 3; }));
-  go_on.count_down();
+  resume.count_down();
   for (std::thread& thread : all) thread.join();
   CHECK(caught == 4);
   CHECK(cache.stats().loads_failed == 1);
@@ -334,11 +334,11 @@ TEST_CASE("load: a caller that does not wait any longer is given what is held", 
   Cache cache;
   TypedCache<bool> typed{cache};  // to which the bytes that are held are none
   cache.set("k", "held");
-  std::latch begun{1}, go_on{1};
+  std::latch begun{1}, resume{1};
   std::thread loads{[&] {
     (void)typed.get_or_load("k", [&](auto) -> std::optional<bool> {
       begun.count_down();
-      go_on.wait();
+      resume.wait();
       return true;
     });
   }};
@@ -347,7 +347,7 @@ TEST_CASE("load: a caller that does not wait any longer is given what is held", 
   CHECK(text(cache.get_or_load("k", [](auto) { return "never called"; }, {.wait_at_most = 0ms})) == "held");
   // Its own loader would wait for itself, but for the limit.
   CHECK_FALSE(typed.get_or_load("k", [](auto) { return false; }, {.wait_at_most = 1ms}));
-  go_on.count_down();
+  resume.count_down();
   loads.join();
   CHECK(typed.get("k") == true);
 }
@@ -405,10 +405,10 @@ TEST_CASE("load: a resync or a new incarnation detaches a running load", "[lib][
   Background load{cache, loader};
   crdt::Store& store = Inspector::store(cache);
   if (GENERATE(true, false)) {
-    store.set_pending_floor(crdt::Hlc::at(Inspector::clock(cache).now()));
+    store.set_pending_gc_horizon(crdt::Hlc::at(Inspector::clock(cache).now()));
   } else {
     cache.close();
-    store.begin_life(crdt::Origin{4711});
+    store.new_incarnation(crdt::Origin{4711});
   }
   CHECK(text(cache.get_or_load("k", [](auto) { return "fresh"; }, {.wait_at_most = 0ms})) == "fresh");
   loader.let_go();

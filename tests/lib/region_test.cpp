@@ -46,7 +46,7 @@ class Region {
     bool is = false;
     Inspector::loop(cache).ask([&](gossip::Engine& engine, gossip::Now) {
       const auto links = engine.links();
-      is = engine.keepers().size() == count && links.size() == count - 1 &&
+      is = engine.owners().size() == count && links.size() == count - 1 &&
            std::ranges::all_of(links, [](const auto& link) { return link.live_in && link.live_out; });
     });
     return is;
@@ -280,14 +280,14 @@ TEST_CASE("region: a loader slower than load_wait holds nobody up longer than th
 TEST_CASE("region: a caller waits for others no longer than load_wait in total, also where one is silent",
           "[lib][net]") {
   Region region{2, {.fetch_timeout = 3s, .load_wait = 200ms}};
-  std::atomic<bool> is_silent{false}, may_go_on{false};
+  std::atomic<bool> is_stalled{false}, may_go_on{false};
   std::thread silent{[&] {
     Inspector::loop(*region.nodes()[0]).ask([&](gossip::Engine&, gossip::Now) {
-      is_silent = true;
+      is_stalled = true;
       while (!may_go_on) std::this_thread::sleep_for(1ms);
     });
   }};
-  const bool falls_silent = eventually([&] { return is_silent.load(); });
+  const bool falls_silent = eventually([&] { return is_stalled.load(); });
   std::vector<std::chrono::milliseconds> waited;
   // Of some of these the silent node is the keeper, of the others it is the next in rank.
   for (const char* key : {"a", "b", "c", "d", "e", "f"}) {

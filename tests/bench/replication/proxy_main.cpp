@@ -50,12 +50,12 @@ void send_at_once(int socket) {
 
 /// One direction of one connection.
 struct Flow {
-  struct Piece {
+  struct Chunk {
     std::int64_t due;
     std::string bytes;
   };
   int from, to;
-  std::deque<Piece> held{};
+  std::deque<Chunk> held{};
   bool ended = false;
   bool blocked = false;
 };

@@ -1,4 +1,4 @@
-#include "crdt/eviction/keepers.hpp"
+#include "crdt/eviction/owners.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -15,17 +15,17 @@ constexpr std::uint64_t keys = 40'000;
 
 KeyHash hash_of(std::uint64_t key) { return KeyHash{key * 0x9e3779b97f4a7c15 + 1}; }
 
-std::vector<Keepers::Member> members(std::uint64_t count, std::uint64_t weight = 1) {
-  std::vector<Keepers::Member> all;
+std::vector<Owners::Member> members(std::uint64_t count, std::uint64_t weight = 1) {
+  std::vector<Owners::Member> all;
   for (std::uint64_t i = 1; i <= count; ++i) all.push_back({Origin{i * 0x1234567}, weight});
   return all;
 }
 
 /// The first keeper of each key.
-std::vector<Origin> first_keepers(const std::vector<Keepers::Member>& all) {
-  const Keepers keepers{all, all.front().origin, 1};
+std::vector<Origin> first_keepers(const std::vector<Owners::Member>& all) {
+  const Owners owners{all, all.front().origin, 1};
   std::vector<Origin> first;
-  for (std::uint64_t key = 0; key < keys; ++key) first.push_back(keepers.ranked(hash_of(key), 1).front());
+  for (std::uint64_t key = 0; key < keys; ++key) first.push_back(owners.ranked(hash_of(key), 1).front());
   return first;
 }
 
@@ -36,8 +36,8 @@ TEST_CASE("keepers: members agree on who keeps a key, and as many keep it as the
     for (std::size_t i = 0; i < all.size(); i += 2) all[i].weight = weight;
     for (const std::size_t copies : {1, 2, 3}) {
       INFO(weight << " times the weight, " << copies << " copies");
-      std::map<Origin, Keepers> views;
-      for (const auto& [origin, its] : all) views.emplace(origin, Keepers{all, origin, copies});
+      std::map<Origin, Owners> views;
+      for (const auto& [origin, its] : all) views.emplace(origin, Owners{all, origin, copies});
       for (std::uint64_t key = 0; key < 4'000; ++key) {
         const auto ranked = views.begin()->second.ranked(hash_of(key), copies);
         REQUIRE(ranked.size() == copies);
@@ -64,7 +64,7 @@ TEST_CASE("keepers: one that joins or goes moves its share and no other", "[stor
   const auto eight = members(8);
   const auto before = first_keepers(seven);
   const auto after = first_keepers(eight);
-  const Keepers with_it{eight, eight.front().origin, 1};
+  const Owners with_it{eight, eight.front().origin, 1};
   std::uint64_t moved = 0;
   for (std::uint64_t key = 0; key < keys; ++key) {
     if (before[key] == after[key]) continue;
@@ -81,15 +81,15 @@ struct Sharing {
   static constexpr Origin self{7}, other{8};
 
   Store store{{.capacity_entries = 10, .shards = 1}, self};
-  Keepers keepers{{{self, 1}, {other, 1}}, self, 1};
+  Owners owners{{{self, 1}, {other, 1}}, self, 1};
   int count = 0;
 
-  Sharing() { store.share_keys(std::make_shared<const Keepers>(keepers)); }
+  Sharing() { store.share_keys(std::make_shared<const Owners>(owners)); }
   /// The next key that this member keeps, or does not keep.
   std::string key(bool is_kept) {
     for (;; ++count) {
       const std::string name = "k" + std::to_string(count);
-      if (keepers.keeps(store.hash(name)) == is_kept) return ++count, name;
+      if (owners.keeps(store.hash(name)) == is_kept) return ++count, name;
     }
   }
   std::vector<std::string> some(int number, bool are_kept) {

@@ -90,18 +90,18 @@ TEST_CASE("codec: the largest messages fit", "[wire]") {
                                          std::string(limits::key_bytes_max, 'k'),
                                          std::string(limits::whole_value_bytes_max, 'v')));
   CHECK((round_trip(large) == text(large)));  // not expanded: it is long
-  const Piece last = samples::piece(limits::key_bytes_max, limits::value_bytes_max,
+  const Chunk last = samples::chunk(limits::key_bytes_max, limits::value_bytes_max,
                                     static_cast<std::uint32_t>(limits::value_bytes_max));
   CHECK((round_trip(last) == text(last)));
-  const Piece first = samples::piece(7, 300'000, 0);
+  const Chunk first = samples::chunk(7, 300'000, 0);
   CHECK((round_trip(first) == text(first)));
 
   Digest digest;
-  Close close;
+  Heartbeat close;
   for (std::size_t i = 1; i <= limits::digest_rows_max; ++i) {
     digest.known.push_back(Hlc{i % 2 == 0 ? i : ~i});
-    digest.floors.emplace_back(origin(i), Hlc{~i});
-    for (Stamps* stamps : {&digest.closed, &close.closes, &close.floors, &close.acknowledged})
+    digest.gc_horizons.emplace_back(origin(i), Hlc{~i});
+    for (Stamps* stamps : {&digest.watermarks, &close.watermarks, &close.gc_horizons, &close.acknowledged})
       stamps->emplace_back(origin(i), Hlc{i});
   }
   CHECK((round_trip(digest) == text(digest)));

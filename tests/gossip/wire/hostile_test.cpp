@@ -226,7 +226,7 @@ TEST_CASE("hostile: a message of a kind yet unknown is skipped, as it may be a n
 }
 
 TEST_CASE("hostile: a field yet unknown is skipped", "[wire]") {
-  const Message message = PieceAsk{
+  const Message message = ChunkRequest{
       .wanted = {crdt::KeyHash{5}, {samples::hlc(7), samples::origin(6)}}, .offset = 8, .begins = true};
   Words words = words_of(message);
   // The same struct, which has no pointers, once more behind all others, with a word more.
@@ -265,8 +265,8 @@ TEST_CASE("hostile: nobody is not an origin", "[wire]") {
   hello.origin = Origin::none;
   CHECK(reason(hello) == "an origin of 0");
   CHECK(reason(Members{{Member{.region = "eu"}}}) == "an origin of 0");
-  CHECK(reason(Digest{.closed = {{Origin::none, Hlc{1}}}}) == "stamps that make no sense");
-  CHECK(reason(Close{.closes = {{Origin::none, Hlc{1}}}}) == "stamps that make no sense");
+  CHECK(reason(Digest{.watermarks = {{Origin::none, Hlc{1}}}}) == "stamps that make no sense");
+  CHECK(reason(Heartbeat{.watermarks = {{Origin::none, Hlc{1}}}}) == "stamps that make no sense");
   CHECK(reason(Refused{}) == "an origin of 0");
   Records records = samples::plain_records(2);
   for (auto& record : records.records) record.meta.stamp.origin = Origin::none;
@@ -320,16 +320,16 @@ TEST_CASE("hostile: texts, counts and times beyond their bounds are rejected", "
   Stamps stamps;
   for (std::size_t i = 0; i <= limits::digest_rows_max; ++i)
     stamps.emplace_back(samples::origin(i + 1), Hlc{});
-  CHECK(reason(Digest{.closed = stamps}) == "stamps that make no sense");
-  CHECK(reason(Digest{.floors = stamps}) == "stamps that make no sense");
-  CHECK(reason(Close{.closes = stamps}) == "stamps that make no sense");
-  CHECK(reason(Close{.floors = stamps}) == "stamps that make no sense");
-  CHECK(reason(Close{.acknowledged = stamps}) == "stamps that make no sense");
+  CHECK(reason(Digest{.watermarks = stamps}) == "stamps that make no sense");
+  CHECK(reason(Digest{.gc_horizons = stamps}) == "stamps that make no sense");
+  CHECK(reason(Heartbeat{.watermarks = stamps}) == "stamps that make no sense");
+  CHECK(reason(Heartbeat{.gc_horizons = stamps}) == "stamps that make no sense");
+  CHECK(reason(Heartbeat{.acknowledged = stamps}) == "stamps that make no sense");
 
   Hello hello = samples::hello();
   hello.max_drift = limits::drift_max + Ms{1};
   CHECK(reason(hello) == "a drift out of bounds");
-  CHECK(reason(Digest{.ask = static_cast<Ask>(6)}) == "an unknown wish");
+  CHECK(reason(Digest{.request = static_cast<Request>(6)}) == "an unknown wish");
   CHECK(reason(Digest{.role = static_cast<Role>(3)}) == "an unknown role");
 }
 
@@ -337,7 +337,7 @@ TEST_CASE("hostile: stamps of a close ascend by origin", "[wire]") {
   const Stamps twice{{samples::origin(2), Hlc{1}}, {samples::origin(2), Hlc{2}}};
   const Stamps back{{samples::origin(2), Hlc{1}}, {samples::origin(1), Hlc{2}}};
   for (const Stamps& stamps : {twice, back})
-    CHECK(reason(Close{.floors = stamps}) == "stamps that make no sense");
+    CHECK(reason(Heartbeat{.gc_horizons = stamps}) == "stamps that make no sense");
 }
 
 TEST_CASE("hostile: a record breaks no rule of registers", "[wire]") {
@@ -399,8 +399,8 @@ TEST_CASE("hostile: columns that contradict each other are rejected", "[wire]") 
 }
 
 TEST_CASE("hostile: a message may not point to the same bytes again and again", "[wire]") {
-  Close close{.floors = {}};
-  for (std::size_t i = 1; i <= 1000; ++i) close.closes.emplace_back(samples::origin(i), Hlc{i});
+  Heartbeat close{.gc_horizons = {}};
+  for (std::size_t i = 1; i <= 1000; ++i) close.watermarks.emplace_back(samples::origin(i), Hlc{i});
   const auto twice = [](Pointers& in) { in.alias(1, 0); };
   CHECK_THAT(reason_with(close, twice), Catch::Matchers::ContainsSubstring("Cap'n Proto"));
 }
@@ -438,7 +438,7 @@ TEST_CASE("hostile: a thousand members of no bytes are rejected", "[wire]") {
 
 TEST_CASE("hostile: a wall time that would overflow is rejected", "[wire]") {
   for (const Message& message :
-       {Message{samples::hello()}, Message{Close{.wall = WallMs{Ms{1'700'000'000'000}}}}}) {
+       {Message{samples::hello()}, Message{Heartbeat{.wall = WallMs{Ms{1'700'000'000'000}}}}}) {
     Words words = words_of(message);
     std::size_t found = 0;
     for (std::uint64_t& word : words) {

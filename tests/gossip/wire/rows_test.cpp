@@ -2,7 +2,7 @@
 #include "gossip/wire/rows.hpp"
 
 #include "crdt/limits.hpp"
-#include "gossip/random.hpp"
+#include "gossip/core/random.hpp"
 #include "tests/support/catch.hpp"
 
 using namespace geolru::gossip;

@@ -95,7 +95,7 @@ inline Records large_records() {
   return records;
 }
 
-inline Piece piece(std::size_t key_bytes, std::size_t value_bytes, std::uint32_t offset) {
+inline Chunk chunk(std::size_t key_bytes, std::size_t value_bytes, std::uint32_t offset) {
   return {
       .wanted = {crdt::KeyHash{9}, {hlc(9), origin(9)}},
       .offset = offset,
@@ -108,7 +108,7 @@ inline Records confirming_records() {
   Records records{.stream = 5, .resync = true, .late = true};
   records.records = {stub({hlc(3), origin(20)}, 0xdeed), stub({hlc(4), origin(20)}, 0xfeed)};
   records.records.front().is_held = true;
-  records.mark = Mark(crdt::limits::mark_bytes_max, std::byte{7});
+  records.resume_token = ResumeToken(crdt::limits::resume_token_bytes_max, std::byte{7});
   return records;
 }
 
@@ -139,7 +139,7 @@ inline std::vector<Message> all() {
       Digest{{hlc(1), {}, hlc(0)},
              {{origin(2), hlc(4)}, {origin(9), hlc(std::uint64_t{7} << 40)}},
              {{origin(1), {}}, {origin(9), hlc(1)}},
-             Ask::resync,
+             Request::resync,
              hlc(5),
              0xabcdef,
              Role::ingress,
@@ -150,28 +150,28 @@ inline std::vector<Message> all() {
              3},
       Digest{.known = {Hlc{1}, Hlc{~std::uint64_t{0}}}},
       Digest{},
-      Digest{.ask = Ask::report},
+      Digest{.request = Request::report},
       plain_records(5),
       plain_records(1),
       mixed_records(),
       large_records(),
-      PieceAsk{.wanted = {crdt::KeyHash{8}, {hlc(8), origin(8)}}, .offset = 65'536, .begins = true},
-      PieceAsk{.wanted = {crdt::KeyHash{8}, {hlc(8), origin(8)}}},
-      piece(7, 262'145, 262'144),  // the last, of 8 bytes
-      Piece{.wanted = {crdt::KeyHash{8}, {hlc(8), origin(8)}}, .offset = 3},
+      ChunkRequest{.wanted = {crdt::KeyHash{8}, {hlc(8), origin(8)}}, .offset = 65'536, .begins = true},
+      ChunkRequest{.wanted = {crdt::KeyHash{8}, {hlc(8), origin(8)}}},
+      chunk(7, 262'145, 262'144),  // the last, of 8 bytes
+      Chunk{.wanted = {crdt::KeyHash{8}, {hlc(8), origin(8)}}, .offset = 3},
       confirming_records(),
       Records{},
-      Close{.stream = 8,
-            .complete = true,
-            .closes = {{origin(1), hlc(1)}, {origin(2), hlc(2)}},
-            .floors = {{origin(1), hlc(0)}},
-            .acknowledged = {{origin(3), hlc(3)}},
-            .answer = true,
-            .wall = WallMs{Ms{1'700'000'000'001}},
-            .ping = 11,
-            .pong = 12,
-            .held_ms = 13},
-      Close{.resync = true},
+      Heartbeat{.stream = 8,
+                .complete = true,
+                .watermarks = {{origin(1), hlc(1)}, {origin(2), hlc(2)}},
+                .gc_horizons = {{origin(1), hlc(0)}},
+                .acknowledged = {{origin(3), hlc(3)}},
+                .answer = true,
+                .wall = WallMs{Ms{1'700'000'000'001}},
+                .ping = 11,
+                .pong = 12,
+                .held_ms = 13},
+      Heartbeat{.resync = true},
       Refused{.stream = 5, .stamp = {hlc(77), origin(6)}, .wait_ms = 88},
       Records{.early = true, .records = plain_records(2).records},
       Records{.stream = 2, .wants_receipt = true, .records = plain_records(1).records},
@@ -231,7 +231,7 @@ inline Message resend(const Received& received) {
                          .early = message.early,
                          .wants_receipt = message.wants_receipt,
                          .records = resend(message.records),
-                         .mark = message.mark};
+                         .resume_token = message.resume_token};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedFetched>) {
           return Fetched{
               .missing = message.missing, .records = resend(message.records), .whole = message.whole};
@@ -252,16 +252,16 @@ inline Message resend(const Received& received) {
                        .round_ticket = message.round_ticket,
                        .lease = message.lease,
                        .result = message.copy_result()};
-        } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedPiece>) {
-          Piece piece{
+        } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedChunk>) {
+          Chunk chunk{
               .wanted = message.wanted, .offset = message.offset, .content_hash = message.content_hash};
-          if (message.bytes.empty()) return piece;
+          if (message.bytes.empty()) return chunk;
           std::string content(std::size_t{message.key_bytes} + message.value_bytes, '.');
           content.replace(message.offset, message.bytes.size(), message.bytes);
           const std::string_view view = content;
-          piece.block = crdt::BlockRef{
+          chunk.block = crdt::BlockRef{
               crdt::Block::make(view.substr(0, message.key_bytes), view.substr(message.key_bytes))};
-          return piece;
+          return chunk;
         } else {
           return message;
         }
@@ -300,22 +300,22 @@ class Text {
     }
   }
   void add(const Digest& m) {
-    line("digest", static_cast<int>(m.ask), m.resync_up_to.raw, m.members_hash, static_cast<int>(m.role),
-         m.silent, m.begins, m.goes_on, m.asks);
-    add(m.mark);
+    line("digest", static_cast<int>(m.request), m.resync_up_to.raw, m.members_hash, static_cast<int>(m.role),
+         m.quarantined, m.begins, m.resumes, m.requests);
+    add(m.resume_token);
     for (const Hlc known : m.known) line(known.raw);
-    for (const Stamps* stamps : {&m.closed, &m.floors}) {
+    for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons}) {
       for (const auto& [origin, stamp] : *stamps) line(n(origin), stamp.raw);
       line("end");
     }
   }
   void add(const Records& m) {
     line("records", m.stream, m.resync, m.late, m.early, m.wants_receipt);
-    add(m.mark);
+    add(m.resume_token);
     add(m.records);
   }
-  void add(const Mark& mark) {
-    for (const std::byte byte : mark) out_ << static_cast<int>(byte) << ' ';
+  void add(const ResumeToken& resume_token) {
+    for (const std::byte byte : resume_token) out_ << static_cast<int>(byte) << ' ';
     line("mark");
   }
   void add(const std::vector<crdt::Outgoing>& records) {
@@ -330,9 +330,9 @@ class Text {
       }
     }
   }
-  void add(const Close& m) {
+  void add(const Heartbeat& m) {
     line("close", m.stream, m.complete, m.resync, m.answer, n(m.wall), m.ping, m.pong, m.held_ms);
-    for (const Stamps* stamps : {&m.closes, &m.floors, &m.acknowledged}) {
+    for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
       for (const auto& [origin, stamp] : *stamps) line(n(origin), stamp.raw);
       line("end");
     }
@@ -357,16 +357,16 @@ class Text {
   void add(const KeyVersion& wanted) {
     line(static_cast<std::uint64_t>(wanted.hash), wanted.version.as_of.raw, n(wanted.version.origin));
   }
-  void add(const PieceAsk& m) {
+  void add(const ChunkRequest& m) {
     line("piece ask", m.offset, m.begins);
     add(m.wanted);
   }
-  void add(const Piece& m) {
+  void add(const Chunk& m) {
     line("piece", m.offset);
     add(m.wanted);
     if (!m.block) return;
     line(m.content_hash, m.block->key().size(), m.block->value().size());
-    line(m.block->content().substr(m.offset, crdt::limits::piece_bytes_max));
+    line(m.block->content().substr(m.offset, crdt::limits::chunk_bytes_max));
   }
   void add(const crdt::AuditRange& range, const crdt::Parts& parts) {
     line(range.above.raw, range.up_to.raw, range.slice_bits, range.slice, range.part_bits);

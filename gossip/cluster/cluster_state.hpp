@@ -1,0 +1,35 @@
+// gossip/cluster/cluster_state.hpp – the components that know the other nodes, in the order of their construction. Serialised by the
+// engine.
+#pragma once
+
+#include "gossip/cluster/freshness.hpp"
+#include "gossip/cluster/origin_evictor.hpp"
+#include "gossip/cluster/ownership.hpp"
+#include "gossip/cluster/roster.hpp"
+#include "gossip/cluster/topology.hpp"
+
+namespace geolru::gossip {
+
+struct ClusterState {
+  ClusterState(Context& context, Now now)
+      : dialer{context.options.seeds, context.random.next()},
+        membership{context.store.options().max_drift},
+        clock_watch{context},
+        origin_evictor{context, watermarks, membership},
+        ownership{context, membership},
+        topology{context, now, watermarks, membership, clock_watch},
+        roster{context, watermarks, membership, dialer, clock_watch},
+        freshness{context, watermarks, membership} {}
+
+  Dialer dialer;
+  Membership membership;
+  Watermarks watermarks;
+  ClockWatch clock_watch;
+  OriginEvictor origin_evictor;
+  Ownership ownership;
+  Topology topology;
+  Roster roster;
+  Freshness freshness;
+};
+
+}  // namespace geolru::gossip

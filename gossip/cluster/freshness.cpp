@@ -1,0 +1,114 @@
+// gossip/cluster/freshness.cpp – see freshness.hpp.
+#include "gossip/cluster/freshness.hpp"
+
+#include <algorithm>
+
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+
+std::optional<Ms> Freshness::lag_of(Now now, Origin origin) const {
+  const Hlc closed = watermarks_.of(origin);
+  if (closed.is_zero()) return std::nullopt;
+  return std::max(store_.clock().now(now.wall) - closed.ms(), Ms{0});
+}
+
+Ms Freshness::quiet_for(Now now, Origin origin) const {
+  if (origin == store_.self()) return Ms{0};
+  const Ms unheard = watermarks_.stalled_for(origin, now.steady);
+  const Link* link = links_.with(origin);
+  return link == nullptr ? unheard : std::min(unheard, now.steady - link->activity.heard_at());
+}
+
+Freshness::Holders Freshness::address_holders() const {
+  Holders holders;
+  for (const auto& [origin, member] : membership_.all()) {
+    if (member.address.empty()) continue;
+    const Member*& holder = holders[member.address];
+    if (holder == nullptr || holder->began < member.began) holder = &member;
+  }
+  return holders;
+}
+
+/// A member has ended if it has left, or if a newer process holds its address. Nodes behind one balancer or in separate
+/// networks may share an address, so a member that was heard of after the newer one started still counts.
+bool Freshness::has_ended(const Member& member, const Holders& holders) const {
+  if (member.left) return true;
+  const auto holder = holders.find(member.address);
+  if (holder == holders.end() || holder->second->began <= member.began) return false;
+  return watermarks_.of(member.origin).ms() <= holder->second->began + store_.options().max_drift;
+}
+
+std::vector<const Member*> Freshness::running_members() const {
+  const Holders holders = address_holders();
+  std::vector<const Member*> running;
+  for (const auto& [origin, member] : membership_.all()) {
+    if (origin != store_.self() && !has_ended(member, holders)) running.push_back(&member);
+  }
+  return running;
+}
+
+std::map<std::string, RegionStaleness> Freshness::staleness(Now now) const {
+  std::vector<const Member*> members = running_members();
+  const Holders holders = lost_.empty() ? Holders{} : address_holders();
+  for (const Member& member : lost_) {
+    if (membership_.find(member.origin) == nullptr && !has_ended(member, holders)) members.push_back(&member);
+  }
+  struct Lags {
+    std::optional<Ms> least, most_reachable;
+    Ms most{};
+  };
+  std::map<std::string_view, Lags> regions;
+  for (const Member* member : members) {
+    if (member->region == options_.region) continue;
+    Lags& lags = regions[member->region];
+    const std::optional<Ms> lag = lag_of(now, member->origin);
+    // Without a watermark, anything that the member has written since it started may be missing.
+    lags.most = std::max(lags.most, lag.value_or(store_.clock().now(now.wall) - member->began));
+    if (!lag) continue;
+    lags.least = std::min(lags.least.value_or(*lag), *lag);
+    if (watermarks_.stalled_for(member->origin, now.steady) < timing::unreachable_after)
+      lags.most_reachable = std::max(lags.most_reachable.value_or(*lag), *lag);
+  }
+  std::map<std::string, RegionStaleness> staleness;
+  for (const auto& [region, lags] : regions) {
+    if (lags.least)
+      staleness[std::string{region}] = {.age = lags.most_reachable.value_or(*lags.least),
+                                        .age_of_all = lags.most};
+  }
+  return staleness;
+}
+
+bool Freshness::is_caught_up(Now now) const {
+  const Ms allowed = timing::lag_worth_pushing + store_.options().max_drift;
+  const auto is_behind = [&](Origin origin, WallMs reachable) {
+    return reachable - watermarks_.of(origin).ms() > allowed;
+  };
+  for (const auto& [origin, link] : links_.established()) {
+    if (link->progress.is_quarantined() || now.steady - link->activity.heard_at() >= timing::suspect_after)
+      continue;
+    if (is_behind(origin, store_.clock().now(now.wall))) return false;
+    // The writes of other members can be reached as far as this peer has them.
+    for (const auto& [other, member] : membership_.all()) {
+      if (other != store_.self() && is_behind(other, link->progress.watermarks().find(other).ms()))
+        return false;
+    }
+  }
+  return true;
+}
+
+void Freshness::on_members_lost(Now now, std::vector<Member> lost) {
+  std::erase_if(lost_, [&](const Member& member) { return membership_.find(member.origin) != nullptr; });
+  lost_.insert(lost_.end(), std::make_move_iterator(lost.begin()), std::make_move_iterator(lost.end()));
+  if (lost_.empty()) return;
+  const Holders holders = address_holders();
+  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
+  std::erase_if(lost_, [&](const Member& member) {
+    return member.region == options_.region || watermarks_.of(member.origin).ms() < horizon ||
+           has_ended(member, holders);
+  });
+  // The members that were lost first have the greatest lags, so they stay.
+  if (lost_.size() > crdt::limits::members_max) lost_.resize(crdt::limits::members_max);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,53 @@
+// gossip/cluster/origin_evictor.cpp – see origin_room.hpp.
+#include "gossip/cluster/origin_evictor.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+namespace limits = crdt::limits;
+
+crdt::RetentionPriority OriginEvictor::priority_of(Now now, Origin origin) const {
+  const bool is_linked = links_.with(origin) != nullptr;
+  if (origin == store_.self() || origin == Origin::others || is_linked) return crdt::RetentionPriority::kept;
+  const Member* member = membership_.find(origin);
+  if (member != nullptr && !member->left && !looks_gone(now, *member)) return crdt::RetentionPriority::kept;
+  return member != nullptr || watermarks_.was_member(origin) ? crdt::RetentionPriority::gone
+                                                             : crdt::RetentionPriority::stranger;
+}
+
+bool OriginEvictor::looks_gone(Now now, const Member& member) const {
+  const WallMs recent = store_.clock().now(now.wall) - timing::unreachable_after;
+  if (member.stamp.ms() > recent || watermarks_.of(member.origin).ms() > recent) return false;
+  return std::ranges::none_of(links_.established(), [&](const auto& entry) {
+    return entry.second->progress.watermarks().find(member.origin).ms() > recent;
+  });
+}
+
+void OriginEvictor::evict_for_watermark(Now now, Origin origin) {
+  if (!watermarks_.is_full() || !watermarks_.of(origin).is_zero()) return;
+  watermarks_.drop(limits::origins_dropped_at_once, [&](Origin each) { return priority_of(now, each); });
+}
+
+void OriginEvictor::evict_for_numbers(Now now) {
+  Origins& origins = links_.origins();
+  if (!origins.is_full()) return;
+  std::vector<crdt::Droppable<Origins::Number>> rows;
+  for (const auto& [origin, number] : origins.by_origin())
+    rows.push_back({priority_of(now, origin), watermarks_.of(origin), number});
+  std::vector<bool> goes(origins.end()), stays(origins.end(), true);
+  for (const Origins::Number number : crdt::least_of(std::move(rows), limits::origins_dropped_at_once)) {
+    goes[number] = true;
+    stays[number] = false;
+  }
+  for (Link& link : links_) link.progress.forget(goes);
+  origins.keep_only(stays);
+}
+
+bool OriginEvictor::evict_from_store(Now now) {
+  return store_.evict_origins([&](Origin each) { return priority_of(now, each); });
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,77 @@
+// gossip/cluster/own_host.cpp – see own_host.hpp.
+#include "gossip/cluster/own_host.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "gossip/core/address.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+constexpr std::size_t answered_seeds_max = 64;
+
+/// Returns the host without brackets, or an empty string if `address` has none.
+std::string bare_host_of(const Address& address) {
+  return parse_host_port(address).value_or(HostPort{}).host;
+}
+
+}  // namespace
+
+void OwnHost::on_seed_answered(const Address& seed) {
+  if (std::ranges::find(answered_seeds_, seed) != answered_seeds_.end()) return;
+  answered_seeds_.push_back(seed);
+  if (answered_seeds_.size() > answered_seeds_max) answered_seeds_.pop_front();
+}
+
+bool OwnHost::is_through_balancer(const Link& link) const {
+  if (link.session.is_dialled()) {
+    const Member* peer = membership_.find(link.peer().origin);
+    const Address& address = peer != nullptr ? peer->address : link.peer().address;
+    return address != link.session.remote() && address != link.session.dialled().as;
+  }
+  // On an accepted link, `seen_as` is the address that the peer dialled. A proxy often connects from that same host.
+  return host_of(link.session.remote()) == host_of(link.peer().seen_as) ||
+         std::ranges::find(answered_seeds_, link.peer().seen_as) != answered_seeds_.end();
+}
+
+OwnHost::Candidate OwnHost::candidate_of(const Link& link) const {
+  const auto at = [](const Address& address, Evidence evidence) {
+    return Candidate{bare_host_of(address), evidence, is_loopback(address)};
+  };
+  const Address& seen = link.peer().seen_as;
+  const std::string local = bare_host_of(link.session.local());
+  if (!local.empty() && local == bare_host_of(seen))
+    return at(seen, link.session.is_dialled() ? Evidence::dialled_confirmed : Evidence::accepted_confirmed);
+  const bool is_direct = !is_through_balancer(link);
+  if (is_direct && link.session.is_dialled()) return at(seen, Evidence::dialled_translated);
+  if (is_confirmed_ && local == host_) return at(link.session.local(), Evidence::accepted_confirmed);
+  return is_direct ? at(seen, Evidence::accepted_translated) : at(link.session.local(), Evidence::socket);
+}
+
+bool OwnHost::review() {
+  // Any host that other machines can dial beats a loopback address.
+  std::pair best{false, Evidence::socket};
+  std::map<std::string, std::size_t> votes;
+  for (const auto& [origin, link] : links_.established()) {
+    const Candidate candidate = candidate_of(*link);
+    const std::pair rank{!candidate.is_loopback, candidate.evidence};
+    if (candidate.host.empty() || rank < best) continue;
+    if (rank > best) votes.clear();
+    best = rank;
+    ++votes[candidate.host];
+  }
+  if (votes.empty()) return false;
+  const bool agrees =
+      best.second == Evidence::accepted_confirmed || best.second == Evidence::dialled_confirmed;
+  if (votes.contains(host_)) {
+    is_confirmed_ = is_confirmed_ || agrees;
+    return false;
+  }
+  host_ = std::ranges::max_element(votes, {}, &decltype(votes)::value_type::second)->first;
+  is_confirmed_ = agrees;
+  return true;
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,209 @@
+// gossip/cluster/roster.cpp – see roster.hpp.
+#include "gossip/cluster/roster.hpp"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "crdt/text.hpp"
+#include "gossip/cluster/ownership.hpp"
+#include "gossip/core/address.hpp"
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+namespace limits = crdt::limits;
+
+namespace {
+
+/// Members that there may be beyond limits::members_max until the next round of gossip.
+constexpr std::size_t members_over_max = limits::members_max / 16;
+
+}  // namespace
+
+void Roster::on_members(Now now, const Link& link, const Members& members) {
+  bool has_peer_changed = false;
+  for (const Member& member : members.members) {
+    if (!store_.clock().admit(member.stamp, now.wall)) {
+      ++stats_.refused_stamps;
+      continue;
+    }
+    if (member.origin == store_.self() || is_taken_here(now, member)) continue;
+    const bool is_new = membership_.find(member.origin) == nullptr;
+    if (!membership_.merge(member, store_.clock().now(now.wall))) continue;
+    if (is_new && !member.left) warn_of_similar_region(now, member);
+    has_peer_changed = has_peer_changed || links_.with(member.origin) != nullptr;
+    // A loopback address leads to the teller's machine from there, and to this one from here.
+    if (!is_loopback(member.address) || is_loopback(link.session.remote())) learn_targets(now, member);
+    // A new member tells its own neighbours and one node of each other region, which tells its own.
+    if (members.are_news && !link.is_near()) news_.insert(member.origin);
+  }
+  // A peer's address tells whether the link to that peer passes through a balancer.
+  if (has_peer_changed) learn_own_host(now);
+  // The rest goes with the next round of gossip: to find who goes costs a look at all, which a short message may not.
+  if (membership_.size() > limits::members_max + members_over_max) bound_members(now);
+}
+
+/// Regions are compared byte by byte, so a slip in one node's configuration silently splits a region in two.
+void Roster::warn_of_similar_region(Now now, const Member& member) {
+  if (member.region == options_.region || !text::looks_alike(member.region, options_.region)) return;
+  outbox_.log(now, Severity::warning, Topic::similar_region, member.region, "member ", Quoted{member.name},
+              " is in region ", Quoted{member.region}, " and this node is in ", Quoted{options_.region},
+              ". The names differ only by case or spaces, but count as two regions; if one region is meant, "
+              "spell it the same on every node");
+}
+
+/// An earlier life at this node's address and under its name, with a later stamp: this node claims its place again. Not at
+/// once each time, as it may be another node that says the same of itself.
+bool Roster::is_taken_here(Now now, const Member& member) {
+  const Member* own = membership_.find(store_.self());
+  const bool is_here = own != nullptr && !own->left && !own->address.empty() &&
+                       own->address == member.address && own->name == member.name;
+  if (!is_here || member.stamp < own->stamp) return false;
+  if (reclaims_ == 1)
+    outbox_.log(now, Severity::warning, Topic::own_address, own->address,
+                "another node is a member under this node's address and name, ", own->address);
+  const SteadyMs due = wrote_self_ + timing::reclaim_wait * (1 << std::min(reclaims_, 6u));
+  if (due < next_self_) {
+    next_self_ = due;
+    ++reclaims_;
+  }
+  return true;
+}
+
+std::vector<Member> Roster::forget_members(Now now) {
+  std::vector<Member> lost;
+  for (Member& gone : membership_.expire(store_.clock().now(now.wall))) {
+    if (gone.origin == store_.self()) next_self_ = now.steady;
+    if (gone.left || gone.origin == store_.self()) continue;
+    dialer_.note_lost(now.steady, gone.address);
+    lost.push_back(std::move(gone));
+  }
+  bound_members(now);
+  return lost;
+}
+
+void Roster::bound_members(Now now) {
+  const WallMs recent = store_.clock().now(now.wall) - timing::unreachable_after;
+  const std::size_t dropped = membership_.shrink(limits::members_max, store_.self(), recent,
+                                                 [&](Origin origin) { return watermarks_.of(origin); });
+  if (dropped == 0) return;
+  outbox_.log(now, Severity::warning, Topic::members_full, std::string_view{}, "too many members: ", dropped,
+              " are forgotten, those that left and those that were silent longest first");
+}
+
+void Roster::send_members(Now now, Link& link) {
+  if (members_sent_at_[link] && now.steady - *members_sent_at_[link] < options_.gossip_interval) return;
+  const bool is_long = membership_.size() > members_short;
+  if (is_long && now.steady < next_long_list_) return;
+  if (!outbox_.can_send(link, Priority::control)) {
+    Outbox::defer(link).members = true;
+    return;
+  }
+  members_sent_at_[link] = now.steady;
+  if (is_long) next_long_list_ = now.steady + timing::long_list_wait;
+  const auto all = membership_.list();
+  for (std::span<const Member> rest{all}; !rest.empty();) {
+    const auto some = rest.first(std::min(rest.size(), crdt::limits::members_per_frame));
+    rest = rest.subspan(some.size());
+    outbox_.send(link, Members{.members = {some.begin(), some.end()}});
+  }
+}
+
+void Roster::learn_targets(Now now, const Member& member) {
+  if (member.address.empty() || member.left) return;
+  // A newer life at the same address: the older one is not there any more.
+  for (const Origin origin : {store_.self(), dialer_.expected_at(member.address)}) {
+    const Member* other = origin == member.origin ? nullptr : membership_.find(origin);
+    if (other != nullptr && other->address == member.address && other->stamp > member.stamp && !other->left)
+      return;
+  }
+  dialer_.learn(now.steady, member.address, member.origin, member.origin < store_.self());
+}
+
+void Roster::spread_news() {
+  std::vector<Member> changed;
+  for (const Origin origin : std::exchange(news_, {})) {
+    if (const Member* member = membership_.find(origin)) changed.push_back(*member);
+  }
+  if (changed.empty()) return;
+  tell_news({.members = std::move(changed), .are_news = true},
+            [](const Link& link) { return link.is_near(); });
+}
+
+void Roster::announce(const Member& own) {
+  tell_news({.members = {own}, .are_news = true}, [](const Link&) { return true; });
+}
+
+/// Encoded once for all. Whoever has no room for them is told of all members when it has.
+void Roster::tell_news(const Members& members, const std::function<bool(const Link&)>& wants) {
+  Frame frame;
+  for (Link& link : links_) {
+    if (!link.is_established() || !wants(link)) continue;
+    if (!outbox_.can_send(link, Priority::control)) {
+      Outbox::defer(link).members = true;
+      continue;
+    }
+    if (!frame) frame = outbox_.encode_once(members);
+    outbox_.send(link, frame);
+  }
+}
+
+void Roster::note_answer(Now now, const Link& link) {
+  if (!dialer_.seed_of(link.id).empty()) own_host_.on_seed_answered(link.session.remote());
+  if (!met_afar_ && !is_loopback(link.session.remote())) {
+    met_afar_ = true;
+    if (is_loopback(options_.advertise)) write_self(now, false);
+  }
+  learn_own_host(now);
+}
+
+void Roster::learn_own_host(Now now) {
+  if (!options_.advertise.starts_with(':')) return;
+  const std::string before = own_host_.get();
+  if (!own_host_.review()) return;
+  if (!before.empty()) {
+    outbox_.log(now, Severity::info, Topic::own_address, std::string_view{}, "this node is seen at ",
+                own_host_.get(), ", no longer at ", before);
+  }
+  const Member* own = membership_.find(store_.self());
+  write_self(now, own != nullptr && own->left);
+}
+
+std::string Roster::own_address() const {
+  std::string address = options_.advertise;
+  if (address.starts_with(':')) {
+    const auto port = parse_host_port(address);
+    address = own_host_.get().empty() || !port ? std::string{} : to_address(own_host_.get(), port->port);
+  }
+  return met_afar_ && is_loopback(address) ? std::string{} : address;
+}
+
+void Roster::new_incarnation(Now now) {
+  began_ = now.wall;
+  write_self(now, false);
+}
+
+void Roster::review_self(Now now) {
+  if (now.steady >= next_self_ || membership_.find(store_.self()) == nullptr) write_self(now, false);
+}
+
+void Roster::write_self(Now now, bool left) {
+  // An outlier sends no stamp of its own, and a membership row has one.
+  if (clock_watch_.is_wrong()) return;
+  const Member own{.origin = store_.self(),
+                   .stamp = store_.clock().tick(now.wall),
+                   .lifetime = timing::member_lifetime,
+                   .left = left,
+                   .began = began_,
+                   .region = options_.region,
+                   .name = options_.name,
+                   .address = own_address(),
+                   .capacity = capacity_of(store_.options())};
+  if (now.steady >= wrote_self_ + timing::member_rewrite) reclaims_ = 0;
+  wrote_self_ = now.steady;
+  next_self_ = now.steady + timing::member_rewrite;
+  if (membership_.merge(own, store_.clock().now(now.wall))) announce(own);
+  bound_members(now);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,109 @@
+// gossip/cluster/watermarks.cpp – see knowledge.hpp.
+#include "gossip/cluster/watermarks.hpp"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "crdt/limits.hpp"
+
+namespace geolru::gossip {
+
+bool Watermarks::advance(Origin origin, Hlc to, SteadyMs now, Ms quiet) {
+  const auto it = std::ranges::lower_bound(stamps_, origin, {}, &Stamps::value_type::first);
+  const auto row = rows_.begin() + (it - stamps_.begin());
+  if (it != stamps_.end() && it->first == origin) {
+    if (to <= it->second) return false;
+    it->second = to;
+    row->moved_at = now;
+    row->revision = ++revision_;
+    return true;
+  }
+  if (is_full()) return false;
+  known_.reset();
+  rows_.insert(row, {now - std::max(quiet, Ms{0}), ++revision_});
+  stamps_.insert(it, {origin, to});
+  return true;
+}
+
+void Watermarks::advance(Origin origin, Hlc to, const Admissible& admissible, SteadyMs now, Ms quiet) {
+  if (to > admissible.counts && !is_full()) learn_stamp(ahead_, origin, to);
+  if (to <= admissible.trusted) advance(origin, std::min(to, admissible.counts), now, quiet);
+}
+
+void Watermarks::count_up_to(const Admissible& admissible, SteadyMs now) {
+  for (const auto& [origin, to] : ahead_) {
+    if (to <= admissible.trusted) advance(origin, std::min(to, admissible.counts), now);
+  }
+  std::erase_if(ahead_, [&](const auto& row) { return row.second <= admissible.counts; });
+}
+
+std::shared_ptr<const KnownOrigins> Watermarks::known() {
+  if (!known_) {
+    KnownOrigins known;
+    known.origins.reserve(stamps_.size());
+    for (const auto& [origin, stamp] : stamps_) known.origins.push_back(origin);
+    known.hash = XXH3_64bits(known.origins.data(), known.origins.size() * sizeof(Origin));
+    known_ = std::make_shared<const KnownOrigins>(std::move(known));
+  }
+  return known_;
+}
+
+std::optional<std::size_t> Watermarks::place_of(Origin origin) const {
+  const auto it = std::ranges::lower_bound(stamps_, origin, {}, &Stamps::value_type::first);
+  if (it == stamps_.end() || it->first != origin) return std::nullopt;
+  return static_cast<std::size_t>(it - stamps_.begin());
+}
+
+Ms Watermarks::stalled_for(Origin origin, SteadyMs now) const {
+  const auto place = place_of(origin);
+  return place ? now - rows_[*place].moved_at : Ms::max();
+}
+
+template <typename Stays>
+void Watermarks::keep_rows(Stays stays) {
+  std::size_t kept = 0;
+  for (std::size_t i = 0; i < stamps_.size(); ++i) {
+    if (!stays(i)) continue;
+    stamps_[kept] = stamps_[i];
+    rows_[kept++] = rows_[i];
+  }
+  if (kept < stamps_.size()) {
+    known_.reset();
+    std::erase_if(ahead_, [&](const auto& row) {
+      const auto left = std::span{stamps_}.first(kept);
+      return !std::ranges::binary_search(left, row.first, {}, &Stamps::value_type::first);
+    });
+  }
+  stamps_.resize(kept);
+  rows_.resize(kept);
+}
+
+bool Watermarks::is_full() const { return stamps_.size() >= crdt::limits::digest_rows_max; }
+
+void Watermarks::note_member(Origin origin) {
+  if (const auto place = place_of(origin)) rows_[*place].was_member = true;
+}
+
+bool Watermarks::was_member(Origin origin) const {
+  const auto place = place_of(origin);
+  return place && rows_[*place].was_member;
+}
+
+void Watermarks::drop(std::size_t count, const crdt::PriorityOf& priority_of) {
+  std::vector<crdt::Droppable<std::size_t>> rows;
+  for (std::size_t i = 0; i < stamps_.size(); ++i)
+    rows.push_back({priority_of(stamps_[i].first), stamps_[i].second, i});
+  std::vector<bool> goes(stamps_.size());
+  for (const std::size_t i : crdt::least_of(std::move(rows), count)) goes[i] = true;
+  keep_rows([&](std::size_t i) { return !goes[i]; });
+}
+
+void Watermarks::forget_before(WallMs horizon) {
+  keep_rows([&](std::size_t i) { return stamps_[i].second.ms() >= horizon; });
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,50 @@
+// gossip/link/context.hpp – the objects that nearly every component of the engine needs. Serialised by the engine.
+#pragma once
+
+#include "crdt/store/store.hpp"
+#include "gossip/core/random.hpp"
+#include "gossip/core/timers.hpp"
+#include "gossip/link/outbox.hpp"
+
+namespace geolru::gossip {
+
+struct Context {
+  Context(EngineOptions engine_options, crdt::Store& engine_store)
+      : options{std::move(engine_options)}, store{engine_store}, random{options.seed} {}
+
+  const EngineOptions options;
+  crdt::Store& store;
+  Random random;
+  EngineStats stats;
+  Timers timers;
+  Links links;
+  Outbox outbox{stats};
+};
+
+/// Gives a component of the engine access to the context, which outlives it.
+class Component {
+ public:
+  Component(const Component&) = delete;
+  Component& operator=(const Component&) = delete;
+
+ protected:
+  explicit Component(Context& context)
+      : options_{context.options},
+        store_{context.store},
+        random_{context.random},
+        stats_{context.stats},
+        timers_{context.timers},
+        links_{context.links},
+        outbox_{context.outbox} {}
+  ~Component() = default;
+
+  const EngineOptions& options_;
+  crdt::Store& store_;
+  Random& random_;
+  EngineStats& stats_;
+  Timers& timers_;
+  Links& links_;
+  Outbox& outbox_;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,53 @@
+// gossip/link/link.hpp – one connection to one peer. Serialised by the engine.
+// A link holds only the state that several components read. State of one component lies there, in a PerLink.
+#pragma once
+
+#include <utility>
+
+#include "gossip/link/link_clock.hpp"
+#include "gossip/link/session.hpp"
+#include "gossip/link/streams.hpp"
+#include "gossip/link/traffic.hpp"
+
+namespace geolru::gossip {
+
+struct Link {
+  using Out = LinkStreams::Out;
+  using In = LinkStreams::In;
+
+  Link(LinkId its_id, std::size_t its_slot, LinkSession its_session, Origins& origins)
+      : id{its_id},
+        slot{its_slot},
+        session{std::move(its_session)},
+        activity{session.opened_at()},
+        progress{origins} {}
+
+  [[nodiscard]] bool is_established() const { return session.phase() == LinkSession::Phase::established; }
+  [[nodiscard]] const Hello& peer() const { return session.peer(); }
+  [[nodiscard]] bool is_near() const { return session.is_near(); }
+  [[nodiscard]] bool speaks_receipts() const { return peer().version >= protocol_version_of_receipts; }
+  /// Returns true if this node relays the peer's writes inside the region. Such a peer is in another region, or is a
+  /// neighbour that cannot be dialled.
+  [[nodiscard]] bool relays() const {
+    return roles.peer_role() == Role::ingress && (!is_near() || peer().address.empty());
+  }
+  /// Returns true for a neighbour whose writes this node relays. They must not be sent back to it.
+  [[nodiscard]] bool relays_neighbour() const { return is_near() && relays(); }
+  /// Returns the time from which the peer counts as a stuck ingress, unless it is heard from.
+  [[nodiscard]] SteadyMs receipt_overdue_at() const {
+    return receipts.overdue_at(activity.heard_at(), clock.round_trip());
+  }
+
+  const LinkId id;
+  const std::size_t slot;  ///< Index into each PerLink. A later link reuses it.
+  LinkSession session;
+  LinkRoles roles;
+  LinkStreams streams;
+  LinkActivity activity;
+  ReceiptWatch receipts;
+  SendWindow window;
+  LinkClock clock;
+  PeerProgress progress;
+};
+
+}  // namespace geolru::gossip

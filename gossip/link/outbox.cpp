@@ -1,0 +1,113 @@
+// gossip/link/outbox.cpp – windows of links, and lines of the log about them. Serialised.
+#include "gossip/link/outbox.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "crdt/limits.hpp"
+#include "gossip/core/address.hpp"
+
+namespace geolru::gossip {
+namespace limits = crdt::limits;
+
+std::optional<Output> Outbox::poll() {
+  if (outputs_.empty()) return std::nullopt;
+  Output output = std::move(outputs_.front());
+  outputs_.pop_front();
+  return output;
+}
+
+Frame Outbox::encode_once(const Message& message) {
+  ++stats_.encodings;
+  return encode(message);
+}
+
+void Outbox::send(Link& link, Frame frame) {
+  const std::size_t bytes = frame->size();
+  outputs_.emplace_back(Send{link.id, std::move(frame)});
+  link.window.unsent_ += bytes;
+  unsent_ += bytes;
+  link.activity.on_frame_sent(bytes);
+  stats_.bytes_out += bytes;
+  ++stats_.frames_out;
+}
+
+bool Outbox::can_send(Link& link, Priority what) {
+  const std::size_t left = limits::links_unsent_bytes_max - std::min(unsent_, limits::links_unsent_bytes_max);
+  const std::size_t least = what == Priority::control ? limits::link_control_bytes : 0;
+  const std::size_t window =
+      std::max(std::min(left / limits::links_unsent_share, limits::link_window_bytes), least);
+  if (link.window.unsent_ < window) return true;
+  link.window.is_blocked_ = true;
+  const bool is_for_others = link.window.unsent_ < limits::link_window_bytes;
+  if (is_for_others && !std::exchange(link.window.has_turn_, true)) turns_.push_back(link.id);
+  return false;
+}
+
+void Outbox::taken(Link& link, std::size_t bytes) {
+  const std::size_t taken = std::min(link.window.unsent_, bytes);
+  link.window.unsent_ -= taken;
+  unsent_ -= taken;
+}
+
+std::string_view Outbox::check(const Links& links) const {
+  std::size_t unsent = 0;
+  for (const Link& link : links) {
+    unsent += link.window.unsent_;
+    if (link.window.has_turn_ && std::ranges::find(turns_, link.id) == turns_.end())
+      return "a link that has a turn waits for it";
+  }
+  return unsent == unsent_ ? std::string_view{}
+                           : "what all links have yet to send is the sum of what each has";
+}
+
+void Outbox::give_turns(const Links& links, const std::function<void(Link&)>& resume) {
+  for (std::size_t left = turns_.size(); left > 0 && unsent_ < limits::links_unsent_bytes_max; --left) {
+    Link* const link = links.find(turns_.front());
+    turns_.pop_front();
+    if (link == nullptr) continue;
+    link->window.has_turn_ = false;
+    resume(*link);
+  }
+}
+
+Deferred Outbox::take_deferred(Link& link) {
+  link.window.is_blocked_ = false;
+  if (!link.window.deferred_.any() || !can_send(link, Priority::control)) return {};
+  return std::exchange(link.window.deferred_, {});
+}
+
+Words name_of(const Link& link) {
+  return link.peer().name.empty() ? Words{link.session.remote()}
+                                  : Words{Quoted{link.peer().name}, " (", link.session.remote(), ")"};
+}
+
+std::uint64_t values_in(std::span<const crdt::Outgoing> records) {
+  const auto has_value = [](const crdt::Outgoing& record) { return static_cast<bool>(record.block); };
+  return static_cast<std::uint64_t>(std::ranges::count_if(records, has_value));
+}
+
+/// The same when the peer connects again, though it comes from another port each time.
+std::string Outbox::subject_of(const Link& link) {
+  const auto parsed = link.session.is_dialled() ? std::nullopt : parse_host_port(link.session.remote());
+  return link.peer().name + '\0' + (parsed ? parsed->host : link.session.remote());
+}
+
+void Outbox::log_words(Now now, Severity severity, Topic topic, std::string_view subject,
+                       const Words& words) {
+  std::vector<Log> lines;
+  log_book_.add(now.steady, severity, topic, subject, words, lines);
+  add_lines(lines);
+}
+
+void Outbox::review_log(Now now, bool ends) {
+  std::vector<Log> lines;
+  log_book_.review(now.steady, ends, lines);
+  add_lines(lines);
+}
+
+void Outbox::add_lines(std::vector<Log>& lines) {
+  for (Log& line : lines) outputs_.emplace_back(std::move(line));
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,69 @@
+// gossip/link/session.hpp – who is at the other end of a link, and how far the handshake has come. Serialised by the engine.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "gossip/core/types.hpp"
+
+namespace geolru::gossip {
+
+/// Changed by Connector and Sessions.
+class LinkSession {
+ public:
+  enum class Phase : std::uint8_t { connecting, greeting, established };
+
+  /// Describes a connection that this node opens.
+  struct Dialled {
+    Address as;                      ///< The seed or member address, which may be a name.
+    Origin expected = Origin::none;  ///< The member that is expected to answer, if any.
+    bool presumed_dead = false;      ///< Nothing has been heard of that member for a long time.
+  };
+
+  /// Starts the session of an accepted connection.
+  LinkSession(SteadyMs now, Address remote)
+      : phase_{Phase::greeting}, remote_{std::move(remote)}, opened_at_{now} {}
+  /// Starts the session of a connection that is being dialled.
+  LinkSession(SteadyMs now, Address remote, Dialled dialled)
+      : is_dialled_{true}, remote_{std::move(remote)}, dialled_{std::move(dialled)}, opened_at_{now} {}
+
+  void on_connected() { phase_ = Phase::greeting; }
+  /// Called with the stamp of this node's membership row in its hello, or zero if the hello had none.
+  void on_hello_sent(Hlc member_stamp) { hello_member_stamp_ = member_stamp; }
+  void on_hello(const Hello& hello, bool is_near) {
+    peer_ = hello;
+    is_near_ = is_near;
+  }
+  void set_local(Address local) { local_ = std::move(local); }
+  void set_congestion(std::string algorithm) { congestion_ = std::move(algorithm); }
+
+  [[nodiscard]] Phase phase() const { return phase_; }
+  /// Returns the peer's hello. It is empty until one has arrived.
+  [[nodiscard]] const Hello& peer() const { return peer_; }
+  /// Returns true if the peer is in this node's region.
+  [[nodiscard]] bool is_near() const { return is_near_; }
+  [[nodiscard]] bool is_dialled() const { return is_dialled_; }
+  [[nodiscard]] const Dialled& dialled() const { return dialled_; }
+  [[nodiscard]] const Address& remote() const { return remote_; }
+  /// Returns this end of the socket. It is empty unless the driver has reported it.
+  [[nodiscard]] const Address& local() const { return local_; }
+  /// Returns the name of the TCP congestion control, as the driver has reported it.
+  [[nodiscard]] const std::string& congestion() const { return congestion_; }
+  [[nodiscard]] SteadyMs opened_at() const { return opened_at_; }
+  [[nodiscard]] Hlc hello_member_stamp() const { return hello_member_stamp_; }
+
+ private:
+  friend class Links;  // It establishes a link, and indexes it by its peer in the same step.
+
+  Phase phase_ = Phase::connecting;
+  bool is_dialled_ = false;
+  bool is_near_ = false;
+  Hello peer_;
+  Address remote_, local_;
+  Dialled dialled_;
+  std::string congestion_;
+  SteadyMs opened_at_;
+  Hlc hello_member_stamp_;
+};
+
+}  // namespace geolru::gossip

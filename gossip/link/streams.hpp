@@ -1,0 +1,108 @@
+// gossip/link/streams.hpp – the replication state of a link that several components read: the peer's progress, the roles of both
+// sides, and the state of the two streams. Serialised by the engine.
+#pragma once
+
+#include <algorithm>
+#include <vector>
+
+#include "gossip/core/stamps.hpp"
+#include "gossip/link/origins.hpp"
+
+namespace geolru::gossip {
+
+/// What the peer has reported about its replica, in digests and heartbeats.
+class PeerProgress {
+ public:
+  explicit PeerProgress(Origins& origins) : watermarks_{origins} {}
+
+  void on_digest(const Digest& digest) {
+    watermarks_.learn(digest.watermarks);
+    learn_stamps(gc_horizons_, digest.gc_horizons);
+  }
+  void on_watermarks(const Stamps& reported) { watermarks_.learn(reported); }
+  /// Called with the watermarks of a heartbeat of the live stream.
+  void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
+  void set_quarantined(bool is_quarantined) { is_quarantined_ = is_quarantined; }
+  /// Drops the rows that are older than `horizon`.
+  void forget_before(WallMs horizon) {
+    std::erase_if(gc_horizons_, [&](const auto& row) { return row.second.ms() < horizon; });
+    watermarks_.forget_before(horizon);
+  }
+  /// Drops the watermarks of the origins whose numbers are set.
+  void forget(const std::vector<bool>& numbers) { watermarks_.forget(numbers); }
+
+  [[nodiscard]] const StampColumn& watermarks() const { return watermarks_; }
+  [[nodiscard]] const Stamps& gc_horizons() const { return gc_horizons_; }
+  /// Returns the watermarks of the last heartbeat, which name the origins that the peer streams or relays here.
+  [[nodiscard]] const Stamps& streamed() const { return streamed_; }
+  /// Returns true if the peer streams to nobody, because its clock is wrong.
+  [[nodiscard]] bool is_quarantined() const { return is_quarantined_; }
+
+ private:
+  StampColumn watermarks_;
+  Stamps gc_horizons_, streamed_;
+  bool is_quarantined_ = false;
+};
+
+/// The part that each side plays in the other's topology.
+class LinkRoles {
+ public:
+  void set_role(Role role) { role_ = role; }
+  void set_peer_role(Role role) { peer_role_ = role; }
+  void set_full(bool is_full) { is_full_ = is_full; }
+
+  /// Returns what the peer is to this node. This node streams to the peer unless that is Role::none.
+  [[nodiscard]] Role role() const { return role_; }
+  /// Returns what this node is to the peer.
+  [[nodiscard]] Role peer_role() const { return peer_role_; }
+  /// Returns true if the peer is taken to be full whenever this node is, and so gets only the loads of keys that it owns.
+  [[nodiscard]] bool is_full() const { return is_full_; }
+
+ private:
+  Role role_ = Role::none, peer_role_ = Role::none;
+  bool is_full_ = false;
+};
+
+/// The state of the stream to the peer and of the stream from it. Each catch-up begins a stream with a higher number.
+class LinkStreams {
+ public:
+  enum class Out : std::uint8_t { idle, scanning, live };
+  enum class In : std::uint8_t { unrequested, requested, live };
+
+  // Sender changes the outbound state.
+  void become_idle() { out_ = Out::idle; }
+  void become_scanning() { out_ = Out::scanning; }
+  void become_live() { out_ = Out::live; }
+
+  // CatchUpClient and Receiver change the inbound state.
+  void on_requested(bool is_relayed) {
+    in_ = In::requested;
+    is_relay_requested_ = is_relayed;
+  }
+  void on_caught_up() { in_ = In::live; }
+  void on_inbound_ended() { in_ = In::unrequested; }
+  /// Called when a digest announces a stream, and with 0 when the peer has stopped it.
+  void on_announced(std::uint32_t stream) { announced_stream_ = stream; }
+  /// Called for each message that belongs to a stream.
+  void on_message(std::uint32_t stream) { in_stream_ = stream; }
+  void on_peer_watermark(Hlc watermark) { peer_watermark_ = std::max(peer_watermark_, watermark); }
+
+  [[nodiscard]] Out out() const { return out_; }
+  [[nodiscard]] In in() const { return in_; }
+  /// Returns the stream of the last records or heartbeat that were accepted.
+  [[nodiscard]] std::uint32_t in_stream() const { return in_stream_; }
+  [[nodiscard]] std::uint32_t announced_stream() const { return announced_stream_; }
+  /// Returns true if this node was the peer's ingress when it last requested a catch-up.
+  [[nodiscard]] bool is_relay_requested() const { return is_relay_requested_; }
+  /// Returns the watermark of the peer's own writes, as far as its stream has delivered them.
+  [[nodiscard]] Hlc peer_watermark() const { return peer_watermark_; }
+
+ private:
+  Out out_ = Out::idle;
+  In in_ = In::unrequested;
+  bool is_relay_requested_ = false;
+  std::uint32_t in_stream_ = 0, announced_stream_ = 0;
+  Hlc peer_watermark_;
+};
+
+}  // namespace geolru::gossip

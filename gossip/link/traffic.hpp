@@ -1,0 +1,123 @@
+// gossip/link/traffic.hpp – what has moved on a link and when, and what waits for space in its send window. Serialised by the engine.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+
+/// Records the times and byte counts from which timeouts and liveness are derived.
+class LinkActivity {
+ public:
+  explicit LinkActivity(SteadyMs now) : heard_at_{now}, framed_at_{now}, taken_at_{now} {}
+
+  /// Called when bytes arrive, whether or not they complete a frame.
+  void on_bytes(SteadyMs now) {
+    heard_at_ = now;
+    value_requested_at_.reset();
+  }
+  void on_frame(SteadyMs now, std::size_t bytes) {
+    on_bytes(now);
+    framed_at_ = now;
+    bytes_in_ += bytes;
+  }
+  void on_frame_sent(std::size_t bytes) { bytes_out_ += bytes; }
+  /// Called when the network has taken bytes, or has none left to take.
+  void on_taken(SteadyMs now) { taken_at_ = now; }
+  /// Called while either side has a use for the link.
+  void on_needed(SteadyMs now) { needed_at_ = now; }
+  /// Called when the peer is asked for a value or a lease.
+  void on_value_requested(SteadyMs now) { value_requested_at_ = value_requested_at_.value_or(now); }
+  /// Called when the peer is told of a large value, or asks for a chunk. More requests for chunks are likely.
+  void on_chunks_expected(SteadyMs now) { serves_chunks_until_ = now + timing::chunk_request_wait; }
+
+  /// Returns true if the peer was asked for a value `timeout` ago or earlier, and has sent nothing since. Such a peer is
+  /// not asked again until it is heard from, because every fetch would wait for it.
+  [[nodiscard]] bool is_unresponsive(SteadyMs now, Ms timeout) const {
+    return value_requested_at_ && now - *value_requested_at_ >= timeout;
+  }
+  [[nodiscard]] bool is_serving_chunks(SteadyMs now) const { return now < serves_chunks_until_; }
+  [[nodiscard]] SteadyMs heard_at() const { return heard_at_; }
+  [[nodiscard]] SteadyMs framed_at() const { return framed_at_; }
+  [[nodiscard]] SteadyMs taken_at() const { return taken_at_; }
+  [[nodiscard]] SteadyMs needed_at() const { return needed_at_; }
+  [[nodiscard]] std::uint64_t bytes_in() const { return bytes_in_; }
+  [[nodiscard]] std::uint64_t bytes_out() const { return bytes_out_; }
+
+ private:
+  SteadyMs heard_at_, framed_at_, taken_at_;
+  SteadyMs needed_at_{}, serves_chunks_until_{};
+  std::optional<SteadyMs> value_requested_at_;  // Time of the first request since the peer's last bytes.
+  std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
+};
+
+/// Detects an ingress that has stopped reading. An ingress sends a receipt in every round in which records arrived.
+class ReceiptWatch {
+ public:
+  /// Called when records were sent, and the link has then carried `bytes_out` in total.
+  void on_records_sent(SteadyMs now, std::uint64_t bytes_out) {
+    if (!waiting_since_) waiting_since_ = now;
+    awaited_bytes_ = bytes_out;
+  }
+  void on_receipt(std::uint64_t bytes) {
+    if (bytes >= awaited_bytes_) waiting_since_.reset();
+  }
+  /// Returns the time from which the peer counts as stuck, given when its last bytes arrived.
+  [[nodiscard]] SteadyMs overdue_at(SteadyMs heard_at, Ms round_trip) const {
+    if (!waiting_since_) return SteadyMs::max();
+    return std::max(*waiting_since_, heard_at) + round_trip * 3 / 2 + timing::receipt_wait;
+  }
+
+ private:
+  std::optional<SteadyMs> waiting_since_;
+  std::uint64_t awaited_bytes_ = 0;
+};
+
+/// Messages deferred because the send window was full. Each is sent once, built from the state at send time.
+struct Deferred {
+  /// A catch-up that has yet to begin.
+  struct CatchUp {
+    Hlc resync_up_to;
+    bool is_push = false;
+    ResumeToken from;
+  };
+
+  bool heartbeat = false;  ///< A heartbeat with acknowledgements.
+  bool receipt = false;
+  bool members = false;  ///< The full list of members.
+  bool stopped = false;  ///< The digest that reports a stopped stream.
+  bool request = false;  ///< The digest that requests a catch-up or a resync.
+  bool report = false;   ///< The digest that requests the peer's digest.
+  bool digest = false;   ///< A digest without a request.
+  std::optional<Refused> refused;
+  std::vector<crdt::KeyHash> ended_leases;  ///< At most limits::claims_max.
+  std::optional<CatchUp> catch_up;
+
+  [[nodiscard]] bool any() const {
+    return heartbeat || receipt || members || stopped || request || report || digest || refused || catch_up ||
+           !ended_leases.empty();
+  }
+};
+
+/// The flow-control state of a link. Only Outbox changes it.
+class SendWindow {
+ public:
+  /// Returns the bytes that were handed to the transport and that the network has not taken yet.
+  [[nodiscard]] std::size_t unsent() const { return unsent_; }
+  /// Returns true if a component has more to send, and waits for space.
+  [[nodiscard]] bool is_blocked() const { return is_blocked_; }
+  [[nodiscard]] const Deferred& deferred() const { return deferred_; }
+
+ private:
+  friend class Outbox;
+
+  std::size_t unsent_ = 0;
+  bool is_blocked_ = false;
+  bool has_turn_ = false;  // The link is queued for space that other links hold.
+  Deferred deferred_;
+};
+
+}  // namespace geolru::gossip

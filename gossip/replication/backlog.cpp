@@ -1,0 +1,200 @@
+// gossip/replication/backlog.cpp – see backlog.hpp.
+#include "gossip/replication/backlog.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// A peer that was cut off is taken to have the writes of all origins up to this long before its last acknowledgement.
+constexpr Ms acknowledgement_margin = timing::unreachable_after;
+/// While peers keep pulling large values, an evicted one is held for one to two times this long after its key was sent.
+constexpr Ms large_value_hold{2'000};
+
+}  // namespace
+
+Backlog::Backlog(Context& context, Now now, const Watermarks& watermarks, const Membership& membership,
+                 Digests& digests, const Sender& sender)
+    : Component{context},
+      watermarks_{watermarks},
+      membership_{membership},
+      digests_{digests},
+      sender_{sender},
+      streamed_(store_.shard_count()),
+      earlier_(store_.shard_count()) {
+  if (!options_.seeds.empty()) unlinked_since_ = now.steady;
+}
+
+bool Backlog::awaits_first_link(Now now, Ms patience) const {
+  return unlinked_since_ && now.steady - *unlinked_since_ < patience;
+}
+
+// -- Stubs -------------------------------------------------------------------------------------------
+
+void Backlog::note_members() {
+  for (auto& [origin, neighbour] : neighbours_) neighbour.is_member = neighbour.is_linked = false;
+  for (auto& [name, region] : regions_) region.is_member = region.is_linked = false;
+  const Member* own = membership_.find(store_.self());
+  const bool is_dialable = own == nullptr || !own->address.empty();
+  std::set<std::string_view> left;
+  for (const auto& [origin, member] : membership_.all()) {
+    if (origin == store_.self()) continue;
+    const bool is_near = member.region == options_.region;
+    // Two nodes that cannot be dialled never link. The nodes that relay between them wait instead.
+    if (member.left || (!is_dialable && member.address.empty())) {
+      neighbours_.erase(origin);
+      if (!is_near) left.insert(member.region);
+      continue;
+    }
+    Awaited& awaited = is_near ? neighbours_[origin] : regions_[member.region];
+    if (awaited.acknowledged.is_zero())
+      awaited.acknowledged = std::max(Hlc::at(member.began), watermarks_.of(origin));
+    if (is_near) awaited.address = member.address;
+    awaited.is_member = true;
+  }
+  std::erase_if(regions_, [&](const auto& row) { return !row.second.is_member && left.contains(row.first); });
+}
+
+void Backlog::note_links() {
+  for (const auto& [origin, link] : links_.established()) {
+    Awaited* awaited = nullptr;
+    if (const auto neighbour = neighbours_.find(origin); neighbour != neighbours_.end()) {
+      awaited = &neighbour->second;
+    } else if (const auto region = regions_.find(link->peer().region); region != regions_.end()) {
+      awaited = &region->second;
+    }
+    if (awaited == nullptr) continue;
+    const Hlc acknowledged = link->progress.watermarks().find(store_.self());
+    const bool is_first = !std::exchange(awaited->is_linked, true);
+    if (!acknowledged.is_zero() && (is_first || acknowledged > awaited->acknowledged))
+      awaited->acknowledged = acknowledged;
+  }
+}
+
+void Backlog::forget_ended(Now now) {
+  std::set<std::string_view> taken;
+  if (const Member* own = membership_.find(store_.self())) taken.insert(own->address);
+  std::size_t linked = 1;
+  for (const auto& [origin, neighbour] : neighbours_) linked += neighbour.is_linked ? 1 : 0;
+  if (linked <= neighbours_.size()) {
+    for (const auto& [origin, link] : links_.established()) {
+      if (const Member* member = membership_.find(origin)) taken.insert(member->address);
+    }
+  }
+  std::erase_if(neighbours_, [&](const auto& row) {
+    const Awaited& neighbour = row.second;
+    return !neighbour.is_linked && !neighbour.address.empty() && taken.contains(neighbour.address);
+  });
+  const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
+  const auto forget_expired = [&](auto& rows, bool all) {
+    all = all || rows.size() > crdt::limits::members_max;
+    std::erase_if(rows, [&](const auto& row) {
+      const Awaited& each = row.second;
+      return !each.is_member && !each.is_linked && (all || each.acknowledged.ms() < horizon);
+    });
+  };
+  forget_expired(neighbours_, 2 * linked > neighbours_.size() + 1);
+  forget_expired(regions_, false);
+}
+
+/// Returns the stamp up to which all peers without a link have every write, or nullopt if there is no such peer.
+std::optional<Hlc> Backlog::acknowledged_by_absent(Now now) const {
+  if (awaits_first_link(now, timing::member_lifetime)) return Hlc{};
+  std::optional<Hlc> least;
+  const auto include = [&](const Awaited& each) {
+    const Hlc safe = Hlc::at(each.acknowledged.ms() - acknowledgement_margin);
+    if (!each.is_linked) least = std::min(least.value_or(safe), safe);
+  };
+  for (const auto& [origin, neighbour] : neighbours_) include(neighbour);
+  for (const auto& [name, region] : regions_) include(region);
+  return least;
+}
+
+/// Streams only acknowledge the origins that they carry, and gossip reports the others slowly. So a peer is asked for a
+/// digest if it is not known to have the writes up to `needed`.
+Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
+  const auto& links = links_.established();
+  Stamps all = watermarks_.all();
+  if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
+  std::vector<bool> is_asked(links.size());
+  for (auto& [origin, stamp] : all) {
+    // Most origins are lives that ended long ago, and all peers have their writes.
+    if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
+    const Hlc closed = watermarks_.of(origin);
+    if (by_absent) stamp = std::min({stamp, closed, *by_absent});
+    for (std::size_t i = 0; i < links.size(); ++i) {
+      const auto& [peer, link] = links[i];
+      // A peer has its own writes, and no value that a write from before its start has replaced.
+      const Hlc implied = peer == origin ? closed : std::min(closed, Hlc::at(link->peer().began));
+      const Hlc theirs = std::max(link->progress.watermarks().find(origin), implied);
+      stamp = std::min(stamp, theirs);
+      if (theirs < std::min(closed, needed)) is_asked[i] = true;
+    }
+  }
+  for (std::size_t i = 0; i < links.size(); ++i) {
+    if (is_asked[i] && digests_.has_heard(*links[i].second))
+      digests_.send_note(*links[i].second, Request::report);
+  }
+  return all;
+}
+
+void Backlog::review_acknowledged(Now now) {
+  using Level = crdt::StubPressure::Level;
+  if (!links_.established().empty()) unlinked_since_.reset();
+  note_members();
+  note_links();
+  forget_ended(now);
+  const std::optional<Hlc> by_absent = acknowledged_by_absent(now);
+  const crdt::StubPressure pressure = store_.stub_pressure();
+  const bool is_due =
+      pressure.level == Level::waiting ||
+      (pressure.level == Level::high && now.steady - acknowledged_at_ >= timing::store_update_interval);
+  if (!by_absent && links_.established().empty()) {
+    acknowledged_.reset();
+  } else if (is_due) {
+    // Half of the stubs' time span should be acknowledged before the store wants to forget any of them.
+    const WallMs oldest = pressure.horizon.ms();
+    const Hlc needed = Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2);
+    acknowledged_ = std::make_shared<const Stamps>(acknowledged_by_all(by_absent, needed));
+    acknowledged_at_ = now.steady;
+  } else if (!acknowledged_) {
+    // The table costs a look at each origin for each link. An empty or old one only makes the store keep more.
+    acknowledged_ = std::make_shared<const Stamps>();
+  }
+  store_.keep_unacknowledged(acknowledged_);
+}
+
+// -- Values ------------------------------------------------------------------------------------------
+
+void Backlog::review_streamed(Now now) {
+  // A peer that is catching up is not at any place in the rings. It may need every value that was unsent when it began.
+  bool is_held_up = links_.established().empty() && awaits_first_link(now, options_.connect_timeout);
+  bool serves_chunks = false;
+  std::vector<const Link*> live;
+  for (const auto& [origin, link] : links_.established()) {
+    if (link->roles.role() == Role::none) continue;
+    serves_chunks = serves_chunks || link->activity.is_serving_chunks(now.steady);
+    if (link->streams.out() == Link::Out::live) {
+      live.push_back(link);
+    } else {
+      is_held_up = true;
+    }
+  }
+  const bool is_overdue = now.steady - earlier_at_ >= large_value_hold;
+  for (std::size_t shard = 0; shard < streamed_.size(); ++shard) {
+    crdt::Streamed& streamed = streamed_[shard];
+    streamed.next = is_held_up ? std::min(streamed.next, store_.head(shard)) : crdt::Streamed::everything;
+    for (const Link* link : live) streamed.next = std::min(streamed.next, sender_.cursor(*link).next[shard]);
+    if (is_overdue) streamed.next_large = std::max(streamed.next_large, earlier_[shard]);
+    streamed.next_large = serves_chunks ? std::min(streamed.next_large, streamed.next) : streamed.next;
+    if (is_overdue) earlier_[shard] = std::min(streamed.next, store_.head(shard));
+  }
+  if (is_overdue) earlier_at_ = now.steady;
+  store_.keep_unsent(streamed_);
+}
+
+}  // namespace geolru::gossip

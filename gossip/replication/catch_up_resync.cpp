@@ -1,0 +1,153 @@
+// gossip/replication/catch_up_resync.cpp – what a node does that is behind a peer's floors: it drops what that peer does not confirm, and
+// takes the floors over. Serialised.
+//
+//   ask: resync up to here, from this mark    the peer's values and stubs, "held" for values that this node may hold
+//   each mark: what came until then counts    its end: the floors that rose over what it had yet to send
+//
+// A resync outlives its link. Its end takes over all of these floors, and closes those of its first beginning only: of
+// what was forgotten since, this node may hold what the peer had confirmed before.
+#include <algorithm>
+#include <utility>
+
+#include "gossip/core/timing.hpp"
+#include "gossip/replication/catch_up_client.hpp"
+
+namespace geolru::gossip {
+namespace limits = crdt::limits;
+
+void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
+  for (const auto& [origin, gc_horizon] : link.progress.gc_horizons()) {
+    if (!store_.clock().admit(gc_horizon, now.wall)) return;  // too far ahead: later
+  }
+  resync_ = Resync{.peer = link.peer().origin,
+                   .peer_name = link.peer().name,
+                   .peer_region = link.peer().region,
+                   .begun_at = now.steady,
+                   .with = link.id,
+                   .up_to = std::max(behind, settled(now)),
+                   .confirming = store_.begin_confirming()};
+  replica_.expect_gc_horizons(link.progress.gc_horizons());
+  store_.set_pending_gc_horizon(behind);
+  requests_[link].current.reset();
+  cut_off_.erase(link.peer().origin);
+  outbox_.log(now, Severity::info, Topic::resync, link, "resync with ", name_of(link),
+              ": writes may have been missed and forgotten there");
+  request(now, link, Request::resync);
+}
+
+/// This link is with the peer whose link was lost during the resync.
+bool CatchUpClient::awaits_resync_with(const Link& link) const {
+  return resync_ && resync_->with == LinkId{} && !resync_->ending && resync_->peer == link.peer().origin;
+}
+
+/// With room above what is behind, since the other's floors may rise while it sends; but stubs that young are kept. What it
+/// confirms in vain costs a few bytes each.
+Hlc CatchUpClient::settled(Now now) const {
+  return Hlc::at(store_.clock().now(now.wall) - store_.options().stub_age_min);
+}
+
+void CatchUpClient::resume_resync(Now now, Link& link) {
+  resync_->with = link.id;
+  resync_->up_to = std::max(resync_->up_to, settled(now));
+  // Slots that were confirmed since the mark come again, unless it was overwritten and forgotten meanwhile.
+  resync_->confirming = store_.begin_confirming();
+  replica_.expect_gc_horizons(link.progress.gc_horizons());
+  outbox_.log(now, Severity::info, Topic::resync, link, "go on with the resync with ", name_of(link));
+  request(now, link, Request::resync);
+}
+
+/// All up to a mark has come.
+void CatchUpClient::confirm_up_to_token() {
+  resync_->gets_on = true;
+  crdt::ConfirmingRanges& confirmed = resync_->confirmed;
+  const auto before = static_cast<std::uint32_t>(resync_->confirming) - 1;
+  if (!confirmed.empty() && static_cast<std::uint32_t>(confirmed.back().second) == before) {
+    confirmed.back().second = resync_->confirming;
+  } else {
+    confirmed.emplace_back(resync_->confirming, resync_->confirming);
+  }
+  resync_->confirming = store_.begin_confirming();
+}
+
+/// The peer begins anew: what it had confirmed may have been overwritten, and forgotten, before that.
+void CatchUpClient::forget_confirmed() {
+  if (resync_->ending) return;
+  resync_->confirmed.clear();
+  resync_->confirming = store_.begin_confirming();
+}
+
+/// The link is lost, or the peer has stopped: the same peer is asked to go on from the mark, once it can be.
+void CatchUpClient::suspend_resync(Now now) {
+  if (resync_->ending) return;  // all has come
+  if (resync_->confirmed.empty() || resync_->confirmed.size() >= limits::resync_parts_max)
+    return abandon_resync();
+  resync_->with = LinkId{};
+  if (std::exchange(resync_->gets_on, false)) resync_->lost_at = now.steady;
+}
+
+void CatchUpClient::review_suspended_resync(Now now) {
+  if (!resync_ || resync_->with != LinkId{} || resync_->ending) return;
+  // A resync that has taken long is worth a longer wait.
+  const Ms patience =
+      std::clamp((resync_->lost_at - resync_->begun_at) / 10, timing::resync_kept, timing::resync_kept_most);
+  if (now.steady - resync_->lost_at >= patience) abandon_resync();
+}
+
+void CatchUpClient::begin_ending(Now now, CatchUp promised, std::uint32_t stream) {
+  confirm_up_to_token();
+  Resync::Ending ending{.stream = stream,
+                        .watermarks = std::move(promised.watermarks),
+                        .gc_horizons = std::move(promised.gc_horizons)};
+  ending.doubt = replica_.behind(ending.gc_horizons);
+  learn_stamps(ending.watermarks, std::move(promised.first_gc_horizons));
+  replica_.expect_gc_horizons(ending.gc_horizons);
+  store_.set_pending_gc_horizon(ending.doubt);
+  resync_->ending = std::move(ending);
+  timers_.now(Timer::resync);
+  drop_some_unconfirmed(now);
+}
+
+void CatchUpClient::drop_some_unconfirmed(Now now) {
+  GEOLRU_CHECK(resync_ && resync_->ending);
+  Resync::Ending& ending = *resync_->ending;
+  const std::uint64_t before = ending.dropped;
+  const bool is_through = store_.drop_unconfirmed(ending.doubt, resync_->confirmed, ending.at,
+                                                  limits::slots_per_turn_max, &ending.dropped);
+  stats_.values_dropped_by_resync += ending.dropped - before;
+  if (!is_through) return;
+  if (ending.dropped != 0) log_dropped(now, ending.dropped);
+  Link* link = links_.find(resync_->with);
+  const Resync::Ending ended = std::move(ending);
+  resynced_at_ = now.steady;
+  ever_caught_up_ = true;
+  store_.adopt_gc_horizons(ended.gc_horizons);
+  abandon_resync();
+  // One that leaves this node behind the same peer would be as much in vain the next time.
+  if (link != nullptr)
+    requests_[*link].not_before =
+        now.steady +
+        timing::stopped_wait * (1 << std::min(requests_[*link].resyncs++, timing::resync_doublings_max));
+  if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
+  replica_.advance_watermarks(now, ended.watermarks);
+  if (link != nullptr && link->streams.in_stream() == ended.stream &&
+      link->streams.in() == Link::In::requested)
+    complete_catch_up(now, *link, link->streams.is_relay_requested());
+}
+
+void CatchUpClient::log_dropped(Now now, std::uint64_t values) {
+  outbox_.log(now, Severity::warning, Topic::values_dropped, resync_->peer_name, "dropped ", values,
+              " values in a resync with ", Quoted{resync_->peer_name}, " in ", Quoted{resync_->peer_region},
+              ": that node forgot writes before this node had them, so the values may be stale. Expect more "
+              "misses. If this recurs, check the links of that node or raise its capacity_bytes");
+}
+
+void CatchUpClient::abandon_resync() {
+  if (!resync_) return;
+  resync_.reset();
+  timers_.stop(Timer::resync);
+  replica_.forget_expected_gc_horizons();
+  store_.set_pending_gc_horizon({});
+  store_.end_confirming();
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,216 @@
+// gossip/replication/receiver.cpp – see receiver.hpp.
+#include "gossip/replication/receiver.hpp"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <utility>
+
+namespace geolru::gossip {
+namespace {
+
+/// So many records are prepared for before the first of them is merged.
+constexpr std::size_t records_at_once = 16;
+
+}  // namespace
+
+Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
+  catch_up_client_.hasten();
+  if (link.roles.peer_role() != digest.role) {
+    link.roles.set_peer_role(digest.role);
+    catch_up_client_.on_role_changed(now, link);
+  }
+  if (link.progress.is_quarantined() != digest.quarantined) cluster_.topology.schedule_review();
+  link.progress.set_quarantined(digest.quarantined);
+  cluster_.origin_evictor.evict_for_numbers(now);
+  if (!digests_.on_digest(link, digest))
+    return ProtocolError{&EngineStats::rejected_out_of_turn,
+                         "its digest is of origins that it did not greet with"};
+  if (digest.begins != 0) catch_up_client_.on_begin(link, digest);
+  if (digest.request != Request::report) sender_.on_report(now, link);
+  if (digest.members_hash != cluster_.membership.hash()) cluster_.roster.send_members(now, link);
+  switch (digest.request) {
+    case Request::nothing:
+      break;
+    case Request::push:
+      sender_.consider_push(now, link);
+      break;
+    case Request::catch_up:
+      sender_.on_catch_up_request(now, link, {}, digest.resume_token);
+      break;
+    case Request::resync:
+      sender_.on_catch_up_request(now, link, digest.resync_up_to, digest.resume_token);
+      break;
+    case Request::stopped:
+      catch_up_client_.on_stopped(now, link, digest);
+      break;
+    case Request::report:
+      digests_.send(now, link, Request::nothing);
+      break;
+  }
+  return Ok{};
+}
+
+bool Receiver::skips(const Link& link, std::uint32_t stream) const {
+  return stream < link.streams.in_stream() || streams_[link].refused == stream;
+}
+
+void Receiver::refuse(Now now, Link& link, std::uint32_t stream, const Stamp& stamp) {
+  ++stats_.refused_stamps;
+  streams_[link].refused = stream;
+  const Ms ahead = stamp.hlc.ms() - now.wall;
+  const Ms wait = std::clamp(ahead - store_.clock().drift_max(), Ms{1}, Ms{0xffffffff});
+  if (ahead > store_.clock().drift_max()) {
+    outbox_.log(now, Severity::warning, Topic::stamp_refused, link, "refuse a stamp of ", name_of(link),
+                " that is ", ahead, " ahead of this node's clock");
+  } else {
+    outbox_.log(now, Severity::warning, Topic::stamp_refused, link, "refuse a write of ", stamp.origin,
+                " from ", name_of(link), ": too many nodes have written here to tell one more apart");
+  }
+  send_refused(link, {.stream = stream, .stamp = stamp, .wait_ms = static_cast<std::uint32_t>(wait.count())});
+}
+
+void Receiver::send_refused(Link& link, const Refused& refused) {
+  if (outbox_.can_send(link, Priority::control)) return outbox_.send(link, refused);
+  Outbox::defer(link).refused = refused;  // a stream that was refused before has ended
+}
+
+void Receiver::refuse_record(Now now, Link& link, const ReceivedRecords& received, const crdt::Meta& meta) {
+  refusals_.note({.hash = meta.hash, .version = meta.version(), .from = link.peer().name});
+  store_.void_loads(meta);
+  // Early changes belong to no stream. The stream brings them again, and is refused then.
+  if (!received.early) refuse(now, link, link.streams.in_stream(), meta.stamp);
+}
+
+void Receiver::send_receipt(Link& link) {
+  streams_[link].receipt_due = false;
+  if (outbox_.can_send(link, Priority::control)) return outbox_.send(link, Receipt{link.activity.bytes_in()});
+  Outbox::defer(link).receipt = true;
+}
+
+void Receiver::on_tick() {
+  for (const auto& [origin, link] : links_.established()) {
+    const bool may_relay = link->speaks_receipts() && (!link->is_near() || link->peer().address.empty());
+    if (may_relay && (streams_[*link].receipt_due || link->activity.heard_at() > link->activity.framed_at()))
+      send_receipt(*link);
+  }
+}
+
+Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& received) {
+  streams_[link].receipt_due = true;
+  if (received.wants_receipt) send_receipt(link);
+  if (!received.early) {
+    const std::uint32_t stream = received.stream != 0 ? received.stream : link.streams.announced_stream();
+    if (skips(link, stream)) return Ok{};
+    link.streams.on_message(stream);
+    catch_up_client_.on_records(now, link);
+  }
+  const bool is_live = received.early || link.streams.in() == Link::In::live;
+  crdt::ApplyRules rules = replica_.rules_for(link, received.late);
+  if (received.resync && catch_up_client_.resyncs_with(link)) rules.confirms = catch_up_client_.confirming();
+  const crdt::Provenance in_bulk = received.resync ? crdt::Provenance::resynced : crdt::Provenance::caught_up;
+  if (rules.relay) sender_.schedule_relay();
+  for (std::size_t i = 0; i < received.records.size(); ++i) {
+    if (i % records_at_once == 0) prefetch(std::span{received.records}.subspan(i));
+    const crdt::Incoming& record = received.records[i];
+    ++stats_.records_in;
+    if (record.has_value || record.large_bytes != 0) ++stats_.values_in;
+    const Stamp& stamp = record.meta.stamp;
+    const bool is_its_own = stamp.origin == link.peer().origin;
+    rules.provenance = !is_live     ? in_bulk
+                       : is_its_own ? crdt::Provenance::streamed
+                                    : crdt::Provenance::relayed;
+    rules.is_from_afar = is_live && !(is_its_own && link.is_near());
+    const auto admitted = store_.clock().admit(stamp.hlc, now.wall);
+    const crdt::Applied applied =
+        admitted ? replica_.take(now, link, record, *admitted, rules, received.late) : crdt::Applied::refused;
+    if (admitted && record.large_bytes != 0)
+      transfers_.await_value(now, link, record, {.is_relayed = rules.relay});
+    if (applied == crdt::Applied::refused) {
+      refuse_record(now, link, received, record.meta);
+      return Ok{};
+    }
+    const bool is_news = applied == crdt::Applied::stored || applied == crdt::Applied::stubbed;
+    if (is_news && stamp.origin == store_.self() &&
+        stamp.hlc > crdt::find_stamp(replica_.gc_horizons(), store_.self()))
+      return OriginConflict{};
+    count(applied);
+  }
+  if (!received.early) catch_up_client_.note_resume_token(link, received);
+  return Ok{};
+}
+
+/// Prefetches the store's memory for the first of `records`, so that their cache misses overlap.
+void Receiver::prefetch(std::span<const crdt::Incoming> records) {
+  std::array<crdt::KeyHash, records_at_once> hashes;
+  const std::size_t size = std::min(records.size(), hashes.size());
+  for (std::size_t i = 0; i < size; ++i) hashes[i] = records[i].meta.hash;
+  store_.prepare_writes(std::span{hashes}.first(size));
+}
+
+void Receiver::count(crdt::Applied applied) {
+  stats_.records_stored += applied == crdt::Applied::stored;
+  stats_.records_stubbed += applied == crdt::Applied::stubbed;
+  stats_.records_unchanged += applied == crdt::Applied::unchanged;
+  stats_.records_forgettable += applied == crdt::Applied::forgettable;
+}
+
+void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) {
+  cluster_.origin_evictor.evict_for_numbers(now);
+  link.streams.on_message(heartbeat.stream);
+  if (!heartbeat.complete && heartbeat.stream != streams_[link].live) return;
+  std::optional<CatchUp> promised =
+      heartbeat.complete ? catch_up_client_.catch_up_of(link, heartbeat.stream) : std::nullopt;
+  // Its closes are only true for a node that has dropped what the resync did not confirm.
+  if (heartbeat.resync && (!promised || !promised->resync || !catch_up_client_.resyncs_with(link))) {
+    if (promised) catch_up_client_.discard_catch_up(link);
+    return;
+  }
+  if (heartbeat.resync) learn_stamps(promised->gc_horizons, heartbeat.gc_horizons);
+  for (const auto& [origin, gc_horizon] : heartbeat.resync ? promised->gc_horizons : heartbeat.gc_horizons) {
+    if (!store_.clock().admit(gc_horizon, now.wall))
+      return refuse(now, link, heartbeat.stream, {gc_horizon, origin});
+  }
+  Stamps watermarks = promised ? promised->watermarks : Stamps{};
+  learn_stamps(watermarks, heartbeat.watermarks);
+  // By so late a clock the sender may have forgotten what others wrote and what lives here.
+  const Hlc theirs = std::max(Hlc::at(heartbeat.wall), crdt::find_stamp(watermarks, link.peer().origin));
+  if (theirs > replica_.admissible_at(now).trusted)
+    std::erase_if(watermarks, [&](const auto& row) { return row.first != link.peer().origin; });
+  if (heartbeat.complete) catch_up_client_.on_end_accepted(link);
+  link.progress.on_watermarks(watermarks);
+  link.streams.on_peer_watermark(crdt::find_stamp(watermarks, link.peer().origin));
+  streams_[link].live = heartbeat.stream;
+  if (!heartbeat.complete && !heartbeat.watermarks.empty()) link.progress.on_streamed(heartbeat.watermarks);
+  if (heartbeat.resync) {
+    promised->watermarks = std::move(watermarks);
+    return catch_up_client_.begin_ending(now, std::move(*promised), heartbeat.stream);
+  }
+  if (catch_up_client_.ends_resync_with(link))
+    return catch_up_client_.advance_at_end(watermarks);  // once the rest is done
+  // This node relays from here on what it relays; noted before it knows what the catch-up closes.
+  if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);
+  replica_.advance_watermarks(now, watermarks);
+  if (heartbeat.complete) catch_up_client_.complete_catch_up(now, link, promised && promised->relayed);
+}
+
+void Receiver::on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat) {
+  ++heartbeats_;
+  if (crdt::find_stamp(heartbeat.acknowledged, store_.self()) >
+      link.progress.watermarks().find(store_.self()))
+    sender_.on_ack(link);
+  link.progress.on_watermarks(heartbeat.acknowledged);
+  if (const auto sent_at = link.clock.on_heartbeat(now.steady, heartbeat))
+    sender_.on_pong(now, link, *sent_at);
+  // The peer's clock may have been put right.
+  sender_.await_held(now, link);
+  if (!skips(link, heartbeat.stream)) take_watermarks(now, link, heartbeat);
+  if (heartbeat.answer) send_acknowledgements(now, link);
+}
+
+void Receiver::send_acknowledgements(Now now, Link& link) {
+  if (outbox_.can_send(link, Priority::control)) return sender_.send_heartbeat(now, link, Heartbeat{});
+  Outbox::defer(link).heartbeat = true;
+}
+
+}  // namespace geolru::gossip

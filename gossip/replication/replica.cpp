@@ -1,0 +1,129 @@
+// gossip/replication/replica.cpp – merges records of peers by the receiver rule, and believes their closes. Serialised.
+#include "gossip/replication/replica.hpp"
+
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+
+const Stamps& Replica::gc_horizons() {
+  if (const std::uint64_t revision = store_.gc_horizons_revision(); revision != gc_horizons_revision_) {
+    gc_horizons_ = store_.gc_horizons();  // first, as it may throw
+    gc_horizons_revision_ = revision;
+  }
+  return gc_horizons_;
+}
+
+bool Replica::is_stalled(Now now, Origin origin) const {
+  return origin != store_.self() && watermarks_.stalled_for(origin, now.steady) >= timing::suspect_after;
+}
+
+Hlc Replica::unsafe_for(const Link& link, bool is_late) {
+  const auto unsafe_by = [&](const Stamps& gc_horizons) {
+    return is_late ? unsafe_up_to(gc_horizons, Stamps{})
+                   : unsafe_up_to(gc_horizons, link.progress.watermarks());
+  };
+  if (expected_gc_horizons_.empty()) return unsafe_by(gc_horizons());
+  Stamps all = gc_horizons();
+  for (const auto& [origin, gc_horizon] : expected_gc_horizons_) crdt::raise_stamp(all, origin, gc_horizon);
+  return unsafe_by(all);
+}
+
+crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
+  crdt::ApplyRules rules{.unsafe_up_to = unsafe_for(link, is_late), .relay = link.relays()};
+  rules.gc_horizons_revision = gc_horizons_revision_;
+  return rules;
+}
+
+crdt::Applied Replica::take(Now now, const Link& link, const crdt::Incoming& record,
+                            crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late) {
+  crdt::Applied applied = store_.apply(record, admitted, rules, now.wall);
+  while (applied == crdt::Applied::outdated ||
+         (applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now))) {
+    const crdt::ApplyRules fresh = rules_for(link, is_late);
+    rules.unsafe_up_to = fresh.unsafe_up_to;
+    rules.gc_horizons_revision = fresh.gc_horizons_revision;
+    applied = store_.apply(record, admitted, rules, now.wall);
+  }
+  return applied;
+}
+
+bool Replica::take_news(Now now, const Link& link, const crdt::Incoming& record, bool is_late) {
+  const auto admitted = store_.clock().admit(record.meta.stamp.hlc, now.wall);
+  if (!admitted) return false;
+  crdt::ApplyRules rules = rules_for(link, is_late);
+  rules.relay = false;  // its stream brings it once more, and has it passed on
+  rules.provenance = crdt::Provenance::fetched;
+  rules.is_missed = true;
+  return take(now, link, record, *admitted, rules, is_late) == crdt::Applied::stored;
+}
+
+bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Revival how) {
+  // The stub's stamp was admitted; the value comes with the same version, and nothing but the value is taken.
+  crdt::Applied applied = crdt::Applied::outdated;
+  while (applied == crdt::Applied::outdated) {
+    crdt::ApplyRules rules = rules_for(link, how.is_late);
+    rules.relay = how.relays;
+    rules.is_missed = how.is_missed;
+    applied = store_.revive(record, rules, now.wall);
+  }
+  return applied == crdt::Applied::stored;
+}
+
+std::optional<crdt::Outgoing> Replica::show(crdt::KeyHash hash) const {
+  if (is_quarantined()) return std::nullopt;
+  return store_.show(hash);
+}
+
+std::optional<crdt::Outgoing> Replica::give(Now now, crdt::KeyHash hash) const {
+  if (is_quarantined()) return std::nullopt;
+  return store_.give(hash, now.wall);
+}
+
+void Replica::advance_own_to(Now now, Hlc at) {
+  if (!is_quarantined()) watermarks_.advance(store_.self(), at, now.steady);
+}
+
+void Replica::advance_own_to_last_write(Now now) {
+  watermarks_.advance(store_.self(), store_.newest(store_.self()), now.steady);
+}
+
+void Replica::keep_uncovered(Now now) {
+  if (now.steady - store_updated_at_ < timing::store_update_interval) return;
+  store_updated_at_ = now.steady;
+  const auto closed = std::make_shared<Stamps>(watermarks_.all());
+  crdt::raise_stamp(*closed, store_.self(), Hlc{~std::uint64_t{0}});  // this node lacks no write of its own
+  store_.keep_uncovered(closed);
+}
+
+void Replica::advance_watermarks(Now now, const Stamps& watermarks) {
+  const Ms retention = store_.options().retention() + timing::rows_linger;
+  const WallMs horizon = store_.clock().now(now.wall) - retention;
+  const auto admissible = admissible_at(now);
+  for (const auto& [origin, stamp] : watermarks) {
+    if (origin == store_.self() || stamp.ms() < horizon) continue;
+    static_cast<void>(store_.clock().admit(std::min(stamp, admissible.counts), now.wall));
+    origin_evictor_.evict_for_watermark(now, origin);
+    watermarks_.advance(origin, stamp, admissible, now.steady, quiet_since(now, stamp));
+  }
+}
+
+/// For how long an origin that closed up to there has been silent. Whoever closed last so long ago is not alive because
+/// this node hears of it only now.
+Ms Replica::quiet_since(Now now, Hlc closed) const {
+  const Ms in_time = store_.options().max_drift + timing::remote_heartbeat_idle;
+  return store_.clock().now(now.wall) - closed.ms() - in_time;
+}
+
+Watermarks::Admissible Replica::admissible_at(Now now) const {
+  const Ms drift = store_.clock().drift_max();
+  return {.counts = Hlc::at(now.wall + drift), .trusted = Hlc::end_of(now.wall + 2 * drift)};
+}
+
+void Replica::apply_early_watermarks(Now now) {
+  if (!watermarks_.has_early_watermarks()) return;
+  const auto admissible = admissible_at(now);
+  static_cast<void>(store_.clock().admit(admissible.counts, now.wall));
+  watermarks_.count_up_to(admissible, now.steady);
+}
+
+}  // namespace geolru::gossip

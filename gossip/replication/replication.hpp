@@ -1,0 +1,37 @@
+// gossip/replication/replication.hpp – the components that keep the replicas equal, in the order of their construction. Serialised by
+// the engine.
+#pragma once
+
+#include "gossip/replication/auditor.hpp"
+#include "gossip/replication/backlog.hpp"
+#include "gossip/replication/receiver.hpp"
+#include "gossip/replication/watermark_requests.hpp"
+
+namespace geolru::gossip {
+
+struct Replication {
+  /// `on_transfer_over` is called with the key of each large value that has arrived, or that no peer can supply.
+  Replication(Context& context, Now now, ClusterState& cluster,
+              std::function<void(crdt::KeyHash)> on_transfer_over)
+      : replica{context, cluster.watermarks, cluster.origin_evictor, cluster.clock_watch},
+        digests{context, replica, cluster.watermarks, cluster.membership, cluster.clock_watch},
+        sender{context, digests, replica, cluster.watermarks, cluster.clock_watch, cluster.ownership},
+        backlog{context, now, cluster.watermarks, cluster.membership, digests, sender},
+        catch_up_client{context, digests, replica, cluster.watermarks, sender},
+        transfers{context, replica, std::move(on_transfer_over)},
+        receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
+        auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
+        watermark_requests{context, sender} {}
+
+  Replica replica;
+  Digests digests;
+  Sender sender;
+  Backlog backlog;
+  CatchUpClient catch_up_client;
+  Transfers transfers;
+  Receiver receiver;
+  Auditor auditor;
+  WatermarkRequests watermark_requests;
+};
+
+}  // namespace geolru::gossip

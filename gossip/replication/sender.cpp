@@ -1,0 +1,324 @@
+// gossip/replication/sender.cpp – streams changes as they are made, and holds back what a peer's clock would refuse. Serialised.
+#include "gossip/replication/sender.hpp"
+
+#include <algorithm>
+#include <numeric>
+#include <span>
+#include <utility>
+
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+namespace limits = crdt::limits;
+
+namespace {
+
+bool has_large(std::span<const crdt::Outgoing> records) {
+  return std::ranges::any_of(records,
+                             [](const auto& one) { return one.block && crdt::is_large(*one.block); });
+}
+
+}  // namespace
+
+void Sender::end_stream(Link& link) {
+  abandon_scan(link);
+  link.streams.become_idle();
+  streams_[link].held.clear();
+  streams_[link].pending.reset();
+  if (pushes_[link].pushed_at == SteadyMs::max()) pushes_[link].pushed_at.reset();
+  if (pushes_[link].orphans.ended_at == SteadyMs::max()) pushes_[link].orphans = {};
+  streams_[link].pass_watermarks.reset();
+  heartbeats_[link].round_due = false;
+}
+
+void Sender::end_live(Link& link) {
+  if (!streams_[link].pending || !streams_[link].pending->heartbeat.complete) return end_stream(link);
+  link.streams.become_idle();
+  streams_[link].pass_watermarks.reset();
+  heartbeats_[link].round_due = false;
+}
+
+void Sender::stop_stream(Now now, Link& link) {
+  end_stream(link);
+  ++streams_[link].id;
+  send_stopped(now, link);
+}
+
+void Sender::send_stopped(Now now, Link& link) {
+  if (!outbox_.can_send(link, Priority::control)) return Digests::defer(link, Request::stopped);
+  Digest digest = digests_.without_rows(link, Request::stopped);
+  digest.requests = streams_[link].requests;
+  digests_.complete(now, link, digest);
+}
+
+void Sender::on_refused(Now now, Link& link, const Refused& refused) {
+  // Also where it is of an offer whose answer is under way: that comes after this.
+  pushes_[link].pushed.clear();
+  pushes_[link].orphans = {};
+  // It may be the end of a catch-up that is refused: then nothing is streamed any more.
+  if (refused.stream != streams_[link].id) return;
+  ++stats_.refused_by_peers;
+  const WallMs admits = refused.stamp.hlc.ms() - Ms{refused.wait_ms};
+  outbox_.log(now, Severity::warning, Topic::stamp_refused_by, link, name_of(link),
+              " refuses a stamp that is ", refused.stamp.hlc.ms() - admits, " too far ahead of its clock");
+  // From now on what lies too far ahead of that clock is held back here until its time comes there.
+  link.clock.on_refused(now.steady, admits - store_.clock().drift_max());
+  end_stream(link);
+  const unsigned doublings = std::min(streams_[link].refusals++, timing::refusal_doublings_max);
+  streams_[link].resume_at = now.steady + timing::refusal_wait * (1 << doublings);
+}
+
+void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
+  link.receipts.on_receipt(receipt.bytes);
+  scans_[link].window.on_receipt(now.steady, receipt.bytes);
+  if (link.streams.out() == Link::Out::scanning) pump(now, link);
+}
+
+void Sender::on_tick(Now now, Link& link) {
+  if (streams_[link].resume_at && now.steady >= *streams_[link].resume_at) {
+    streams_[link].resume_at.reset();
+    stop_stream(now, link);  // The peer then requests a catch-up with a fresh digest.
+  } else if (heartbeats_[link].report_requested_at &&
+             now.steady - *heartbeats_[link].report_requested_at >= timing::report_wait) {
+    heartbeats_[link]
+        .report_requested_at.reset();  // The answer is lost or slow, so the next round goes by what is known.
+  }
+}
+
+bool Sender::is_draining(const Link& link) const {
+  return link.streams.out() == Link::Out::scanning || heartbeats_[link].round_due ||
+         streams_[link].pass_watermarks || streams_[link].pending;
+}
+
+bool Sender::relay_if_due(Now now) {
+  if (!std::exchange(is_relay_due_, false)) return false;
+  pump_all(now);
+  return true;
+}
+
+void Sender::forget(Now now, Link& link) {
+  abandon_scan(link);
+  keep_orphans(now, link);
+}
+
+void Sender::pump(Now now, Link& link) {
+  if (!link.is_established()) return;
+  if (!streams_[link].held.empty() || streams_[link].pending) release_held(now, link);
+  if (streams_[link].sends_early) pump_early(now, link);
+  if (link.streams.out() == Link::Out::scanning) pump_scan(now, link);
+  if (link.streams.out() == Link::Out::live) pump_live(now, link);
+}
+
+void Sender::pump_all(Now now) {
+  scan_looks_ = 0;
+  const std::uint64_t dirty = store_.take_dirty();  // A write after this asks for a new wake-up.
+  heads_.resize(store_.shard_count());
+  for (std::size_t shard = 0; shard < heads_.size(); ++shard)
+    heads_[shard] = store_.head(shard, (dirty >> shard & 1) != 0);
+  const std::uint64_t changes = std::accumulate(heads_.begin(), heads_.end(), std::uint64_t{0});
+  changes_found_ = changes - std::exchange(pumped_changes_, changes);
+  if (changes_found_ == 0 && !std::exchange(pump_due_, false)) return;
+  pump_due_ = false;
+  pumps_all_ = true;
+  for (Link& link : links_) pump(now, link);
+  pumps_all_ = false;
+  batches_.clear();
+}
+
+/// The highest stamp that the peer admits when it is sent now, as far as its clock is known; nullopt: it is not.
+std::optional<Hlc> Sender::admitted_by(Now now, const Link& link) const {
+  const auto theirs = link.clock.peer().estimate(now.steady);
+  if (!theirs) return std::nullopt;
+  return Hlc::end_of(*theirs + store_.clock().drift_max() - timing::rounding);
+}
+
+/// Takes out the records that the peer would refuse as yet.
+void Sender::hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records) {
+  const auto admitted = admitted_by(now, link);
+  if (!admitted) return;
+  const auto is_admitted = [&](const crdt::Outgoing& record) { return record.meta.stamp.hlc <= *admitted; };
+  const auto ahead = std::stable_partition(records.begin(), records.end(), is_admitted);
+  for (auto record = ahead; record != records.end(); ++record) {
+    streams_[link].held.add(std::move(*record));
+    ++stats_.records_held_back;
+  }
+  records.erase(ahead, records.end());
+  await_held(now, link);
+}
+
+void Sender::await_held(Now now, const Link& link) {
+  const auto admitted = admitted_by(now, link);
+  if (!admitted || streams_[link].held.empty() || link.window.is_blocked()) return;
+  timers_.schedule_by(Timer::pump,
+                      now.steady + std::max(streams_[link].held.first().ms() - admitted->ms(), Ms{1}));
+}
+
+/// Sends the records whose time has come, and the close that waited for them.
+void Sender::release_held(Now now, Link& link) {
+  const auto admitted = admitted_by(now, link);
+  std::vector<crdt::Outgoing> records;
+  while (admitted && outbox_.can_send(link, Priority::data)) {
+    streams_[link].held.take(*admitted, limits::records_frame_bytes_target, records);
+    if (records.empty()) break;
+    const bool resyncing = link.streams.out() == Link::Out::scanning
+                               ? !scans_[link].resync_up_to.is_zero()
+                               : streams_[link].pending && streams_[link].pending->heartbeat.resync;
+    send_records(now, link, records, {.resync = resyncing, .late = true});
+  }
+  await_held(now, link);
+  if (!streams_[link].pending || !streams_[link].held.none_before(streams_[link].pending->turn)) return;
+  if (!outbox_.can_send(link, Priority::control)) return;
+  Heartbeat heartbeat = std::move(std::exchange(streams_[link].pending, std::nullopt)->heartbeat);
+  if (heartbeat.complete) {
+    // The answer to another close of the same millisecond would look the same.
+    pushes_[link].orphans.ended_at = now.steady + (link.clock.last_ping_at() == now.steady ? Ms{1} : Ms{0});
+    if (heartbeat.answer) note_push(now, link);
+    send_heartbeat(now, link, std::move(heartbeat));
+  } else {
+    send_round_heartbeat(now, link, std::move(heartbeat.watermarks));
+  }
+}
+
+void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, RecordsHeader header) {
+  hold_back(now, link, records);
+  if (records.empty()) return;
+  // A mark says that all was sent up to there; and it says so once.
+  if (!streams_[link].held.empty() || header.resume_token == scans_[link].sent_token)
+    header.resume_token.clear();
+  if (!header.resume_token.empty()) scans_[link].sent_token = header.resume_token;
+  if (link.streams.out() == Link::Out::scanning && scans_[link].is_push)
+    stats_.values_out_by_anti_entropy += values_in(records);
+  Message message{Records{.stream = streams_[link].id,
+                          .resync = header.resync,
+                          .late = header.late,
+                          .wants_receipt = header.is_paced,
+                          .records = std::move(records),
+                          .resume_token = std::move(header.resume_token)}};
+  const Frame frame = outbox_.encode_once(message);
+  records = std::move(std::get<Records>(message).records);
+  if (header.is_paced)
+    scans_[link].window.on_sent(now.steady, link.activity.bytes_out(),
+                                link.activity.bytes_out() + frame->size());
+  send_frame(now, link, frame, records);
+  records.clear();
+}
+
+/// Sends the encoded form of `records`.
+void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records) {
+  stats_.records_out += records.size();
+  stats_.values_out += values_in(records);
+  if (has_large(records)) link.activity.on_chunks_expected(now.steady);
+  outbox_.send(link, frame);
+  if (link.roles.role() == Role::ingress && link.speaks_receipts())
+    link.receipts.on_records_sent(now.steady, link.activity.bytes_out());
+}
+
+bool Sender::begin_pass(Link& link) {
+  // One close waits at a time: the next round closes what this pass sends as well.
+  const bool watermarks = heartbeats_[link].round_due && !streams_[link].pending;
+  bool has_news = false;
+  for (std::size_t shard = 0; shard < store_.shard_count(); ++shard) {
+    // Links that are pumped together go up to the same place, and what is encoded for one is for all of them.
+    const std::uint64_t head = watermarks   ? round_.heads[shard]
+                               : pumps_all_ ? heads_[shard]
+                                            : store_.head(shard);
+    streams_[link].cursor.end[shard] = std::max(head, streams_[link].cursor.next[shard]);
+    has_news = has_news || !streams_[link].cursor.finished(shard);
+  }
+  if (watermarks) {
+    heartbeats_[link].round_due = false;
+    streams_[link].pass_watermarks = link.is_near() ? round_.watermarks : Stamps{{store_.self(), round_.at}};
+    return true;
+  }
+  return has_news;
+}
+
+bool Sender::drain_pass(Now now, Link& link) {
+  const auto changes = link.is_near() ? crdt::Changes::own_and_relayed : crdt::Changes::own;
+  const bool is_alone = link.relays_neighbour();
+  std::size_t next = 0;
+  for (;;) {
+    if (!outbox_.can_send(link, Priority::data) || !streams_[link].held.has_room()) return false;
+    if (streams_[link].cursor.next == streams_[link].cursor.end)
+      return true;  // A pass of an idle round only closes.
+    Batch* batch = is_alone ? nullptr : find_batch(link, changes, next);
+    std::optional<Batch> own;
+    if (batch == nullptr) {
+      own = drain_batch(link, changes);
+      batch = &*own;
+      if (pumps_all_ && !is_alone && batches_.size() < limits::shared_batches_max)
+        batch = &batches_.emplace_back(*std::move(own));
+    }
+    streams_[link].cursor = batch->to;
+    send_batch(now, link, *batch);
+    if (batch->drained == crdt::Drained::done) return true;
+    if (batch->drained == crdt::Drained::more) continue;
+    ++stats_.streams_lost;
+    stop_stream(now, link);
+    return false;
+  }
+}
+
+/// Links that are alike make the same steps one after another.
+Batch* Sender::find_batch(const Link& link, crdt::Changes which, std::size_t& next) {
+  for (; next < batches_.size(); ++next) {
+    const Batch& batch = batches_[next];
+    if (batch.which == which && batch.from == streams_[link].cursor) return &batches_[next++];
+  }
+  return nullptr;
+}
+
+/// As much as one message takes.
+Batch Sender::drain_batch(Link& link, crdt::Changes which) {
+  Batch batch{.which = which, .from = streams_[link].cursor, .to = streams_[link].cursor};
+  std::vector<crdt::Outgoing>& records = batch.records;
+  std::size_t bytes = limits::records_frame_bytes_target;
+  for (std::size_t shard = 0; shard < store_.shard_count() && batch.drained == crdt::Drained::done; ++shard) {
+    if (!batch.to.finished(shard)) batch.drained = store_.drain(shard, batch.to, which, bytes, records);
+  }
+  if (link.relays_neighbour()) {
+    std::erase_if(records,
+                  [&](const crdt::Outgoing& each) { return each.meta.stamp.origin == link.peer().origin; });
+  }
+  if (batch.drained == crdt::Drained::lost) records.clear();
+  for (const crdt::Outgoing& record : records) batch.newest = std::max(batch.newest, record.meta.stamp.hlc);
+  if (link.is_near() && ownership_.owners() && ownership_.is_full())
+    batch.leave_out_loads(*ownership_.owners());
+  return batch;
+}
+
+/// The message of these records, made for the first link that is sent it.
+const Frame& Sender::frame_of(Frame& frame, std::vector<crdt::Outgoing>& records) {
+  if (frame) return frame;
+  Message message{Records{.records = std::move(records)}};
+  frame = outbox_.encode_once(message);
+  records = std::move(std::get<Records>(message).records);
+  return frame;
+}
+
+void Sender::send_batch(Now now, Link& link, Batch& batch) {
+  if (batch.records.empty()) return;
+  if (const auto admitted = admitted_by(now, link); admitted && batch.newest > *admitted) {
+    std::vector<crdt::Outgoing> records = batch.records;
+    return send_records(now, link, records, {});
+  }
+  const bool is_whole = batch.for_full.empty() || !link.roles.is_full();
+  if (!is_whole) {
+    // All in one message, since there is room for one.
+    std::vector<crdt::Outgoing> own = batch.for_owner(link.peer().origin);
+    if (!own.empty()) return send_records(now, link, own, {});
+  }
+  std::vector<crdt::Outgoing>& records = is_whole ? batch.records : batch.for_full;
+  send_frame(now, link, frame_of(is_whole ? batch.frame : batch.frame_for_full, records), records);
+}
+
+void Sender::pump_live(Now now, Link& link) {
+  do {
+    if (!drain_pass(now, link)) return;
+    if (streams_[link].pass_watermarks)
+      heartbeat_in_turn(
+          now, link, Heartbeat{.watermarks = *std::exchange(streams_[link].pass_watermarks, std::nullopt)});
+  } while (link.streams.out() == Link::Out::live && begin_pass(link));
+}
+
+}  // namespace geolru::gossip

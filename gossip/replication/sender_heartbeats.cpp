@@ -1,0 +1,148 @@
+// gossip/replication/sender_heartbeats.cpp – tells peers up to where they hold all writes, of this node and of those that it relays. Serialised.
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include "gossip/core/timing.hpp"
+#include "gossip/replication/sender.hpp"
+
+namespace geolru::gossip {
+
+void Sender::begin_round(Now now, bool answer) {
+  // Ticked before the shards are visited: each write stamped before is at or below the heads found.
+  round_.at = store_.clock().tick(now.wall);
+  ownership_.review_room();
+  round_.watermarks = relayed_watermarks();
+  store_.mark_changes(round_.heads);
+  round_.changes = std::accumulate(round_.heads.begin(), round_.heads.end(), std::uint64_t{0});
+  replica_.advance_own_to(now, round_.at);
+  crdt::raise_stamp(round_.watermarks, store_.self(), round_.at);
+  for (Link& link : links_) {
+    review_early(now, link);
+    if (link.streams.out() != Link::Out::live || streams_[link].pending) acknowledge(now, link);
+    if (link.streams.out() != Link::Out::live) continue;
+    const bool has_news = round_.changes != heartbeats_[link].sent_changes;
+    const Ms idle_max = link.is_near() ? timing::near_heartbeat_idle : timing::remote_heartbeat_idle;
+    const bool is_time = now.steady - heartbeats_[link].sent_at >= idle_max;
+    heartbeats_[link].answer_due = heartbeats_[link].answer_due || answer || is_leaving_;
+    if (answer || has_news || is_time || is_leaving_) {
+      heartbeats_[link].round_due = pump_due_ = true;
+      heartbeats_[link].sent_changes = round_.changes;
+    }
+  }
+}
+
+void Sender::request_watermark(const Link& link) {
+  heartbeats_[link].sent_at = SteadyMs{};
+  heartbeats_[link].sent_changes = 0;
+}
+
+/// Tells a peer to which nothing can be closed how far its own stream has come, and what time it is: also where one of the two
+/// fell silent for its clock, where each stands behind the other's floors, and where a close waits for what is held back for
+/// the peer's clock. By a wrong clock it may do so for long, and by what was known of a clock that has been moved since.
+void Sender::acknowledge(Now now, Link& link) {
+  const bool is_idle = link.roles.role() == Role::none && link.roles.peer_role() == Role::none &&
+                       link.streams.in() == Link::In::unrequested && !clock_watch_.is_wrong() &&
+                       !link.progress.is_quarantined();
+  if (!link.is_established() || is_idle) return;
+  const bool has_news = watermarks_.of(link.peer().origin) > heartbeats_[link].acknowledged;
+  if (!has_news && now.steady - link.clock.last_ping_at() < timing::remote_heartbeat_idle) return;
+  if (!outbox_.can_send(link, Priority::control)) return;
+  send_heartbeat(now, link, Heartbeat{});
+}
+
+/// Sends a close, or lets it wait for the records before it that are held back.
+void Sender::heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat) {
+  streams_[link].pending = OutboundStream::Pending{std::move(heartbeat), streams_[link].held.turn()};
+  release_held(now, link);
+}
+
+void Sender::send_round_heartbeat(Now now, Link& link, Stamps watermarks) {
+  if (hold_back_uncovered(link, watermarks)) request_report(now, link);
+  if (!unsafe_beyond(link, crdt::find_stamp(watermarks, store_.self())).is_zero()) {
+    ++stats_.closes_withheld;
+    request_report(now, link);
+    return acknowledge(now, link);
+  }
+  heartbeats_[link].sent_at = now.steady;
+  send_heartbeat(now, link,
+                 Heartbeat{.watermarks = std::move(watermarks),
+                           .answer = std::exchange(heartbeats_[link].answer_due, false)});
+}
+
+void Sender::request_report(Now now, Link& link) {
+  // News of the peer may just be old: it reports, and if it really is behind, it is caught up.
+  if (heartbeats_[link].report_requested_at) return;
+  heartbeats_[link].report_requested_at = now.steady;
+  digests_.send_note(link, Request::report);
+}
+
+/// Up to where the peer may hold what was seen overwritten and forgotten here, once it is told that this node's own
+/// writes are closed up to `own`. These were all sent: had any been forgotten before, the stream would be lost. Of what is
+/// relayed, some may have been forgotten where it came from.
+Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
+  Hlc highest;
+  for (const auto& [origin, gc_horizon] : replica_.gc_horizons()) {
+    const Hlc sent = origin == store_.self() ? own : Hlc{};
+    if (gc_horizon > sent && gc_horizon > link.progress.watermarks().find(origin))
+      highest = std::max(highest, gc_horizon);
+  }
+  return highest;
+}
+
+void Sender::on_report(Now now, Link& link) {
+  if (!heartbeats_[link].report_requested_at) return;
+  heartbeats_[link].report_requested_at.reset();
+  const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();
+  if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
+  // The peer has not asked for this catch-up, so it is an offer: on a slow link a report may be older than the last one.
+  Stamps watermarks = relayed_watermarks();
+  if (link.streams.out() == Link::Out::live && takes_push(link) && hold_back_uncovered(link, watermarks))
+    start_catch_up(now, link, {}, true);
+}
+
+void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
+  heartbeat.stream = streams_[link].id;
+  heartbeats_[link].acknowledged = watermarks_.of(link.peer().origin);
+  for (const auto& [origin, streamed] : link.progress.streamed()) {
+    if (const Hlc known = watermarks_.of(origin); !known.is_zero())
+      heartbeat.acknowledged.emplace_back(origin, known);
+  }
+  if (!heartbeats_[link].acknowledged.is_zero())
+    crdt::raise_stamp(heartbeat.acknowledged, link.peer().origin, heartbeats_[link].acknowledged);
+  // An echo says that all records before the ping were accepted, so it must not overtake a deferred refusal.
+  link.clock.next_ping(now, !link.window.deferred().refused, heartbeat);
+  outbox_.send(link, heartbeat);
+}
+
+void Sender::begin_relaying(const Link& from) {
+  // Writes that this node has closed it may have had from others than this stream, and not passed on.
+  const Origin origin = from.peer().origin;
+  const Hlc start = watermarks_.of(origin);
+  for (Link& link : links_) {
+    if (link.is_established() && link.is_near() && link.progress.watermarks().find(origin) < start)
+      learn_stamp(heartbeats_[link].relayed_from, origin, start);
+  }
+}
+
+Stamps Sender::relayed_watermarks() const {
+  Stamps watermarks;
+  for (const Link& link : links_) {
+    if (link.streams.in() == Link::In::live && link.streams.is_relay_requested())
+      crdt::raise_stamp(watermarks, link.peer().origin,
+                        std::min(link.streams.peer_watermark(), watermarks_.of(link.peer().origin)));
+  }
+  return watermarks;
+}
+
+/// Takes out closes that would pass over what the peer may lack. True if there were any.
+bool Sender::hold_back_uncovered(Link& link, Stamps& watermarks) {
+  std::erase_if(heartbeats_[link].relayed_from,
+                [&](const auto& row) { return link.progress.watermarks().find(row.first) >= row.second; });
+  const auto held = std::erase_if(watermarks, [&](const auto& row) {
+    return !crdt::find_stamp(heartbeats_[link].relayed_from, row.first).is_zero();
+  });
+  return held != 0;
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,65 @@
+// gossip/session/departure.cpp – see departure.hpp.
+#include "gossip/session/departure.hpp"
+
+#include <set>
+#include <string_view>
+
+namespace geolru::gossip {
+
+void Departure::begin(Now now, Ms timeout) {
+  phase_ = Phase::delivering;
+  last_write_ = store_.newest(store_.self());
+  timers_.set(Timer::departure, now.steady + timeout);
+}
+
+void Departure::review(Now now) {
+  if (phase_ != Phase::delivering) return;
+  for (const auto& [origin, link] : links_.established())
+    acknowledged_ = std::max(acknowledged_, acknowledged_by(*link));
+  // A node that has met nobody yet knows only of its seeds.
+  const bool awaits_seed = acknowledged_ < last_write_ && !options_.seeds.empty();
+  if (!last_write_.is_zero() && (!reach_members(now) || awaits_seed)) {
+    if (!timers_.is_due(Timer::departure, now.steady)) return;
+    report_unsent(now);
+  }
+  timers_.stop(Timer::departure);
+  phase_ = Phase::closing;
+}
+
+/// Returns true if every live member has the last write, or an ingress of its region has. Dials the neighbours that
+/// lack it; the topology dials the ingresses.
+bool Departure::reach_members(Now now) {
+  std::set<std::string_view> regions_reached;
+  for (const auto& [origin, link] : links_.established()) {
+    if (link->roles.role() == Role::ingress && acknowledged_by(*link) >= last_write_)
+      regions_reached.insert(link->peer().region);
+  }
+  bool has_reached_all = true;
+  for (const auto& [origin, member] : membership_.all()) {
+    if (origin == store_.self() || member.left || regions_reached.contains(member.region)) continue;
+    const Link* const link = links_.with(origin);
+    if (link != nullptr ? acknowledged_by(*link) >= last_write_
+                        : member.address.empty() || origin_evictor_.looks_gone(now, member))
+      continue;
+    has_reached_all = false;
+    if (link == nullptr && member.region == options_.region && !options_.advertise.empty())
+      dialer_.hurry(now.steady, member.address);
+  }
+  return has_reached_all;
+}
+
+void Departure::report_unsent(Now now) {
+  if (acknowledged_ >= last_write_) return;
+  const Origin self = store_.self();
+  const std::uint64_t unsent = store_.fingerprint({{self, acknowledged_}}, {{self, last_write_}}, 0).slots;
+  if (unsent == 0) return;
+  stats_.writes_unsent_at_close += unsent;
+  outbox_.log(
+      now, Severity::warning, Topic::unsent, std::string_view{}, "closing with ", unsent,
+      " writes that no other node has acknowledged: ",
+      links_.established().empty() ? Words{"no node could be reached"} : Words{"no peer answered in time"},
+      ". Other nodes may go on serving the old values; repeat the invalidations, or call wait() before "
+      "close()");
+}
+
+}  // namespace geolru::gossip

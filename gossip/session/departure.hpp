@@ -1,0 +1,48 @@
+// gossip/session/departure.hpp – decides how long a node that leaves stays to deliver its last writes. Serialised by the engine.
+// While writes are undelivered the node keeps dialling and finishes handshakes, so that a process which starts, erases a
+// key and exits does not lose the erase.
+#pragma once
+
+#include "gossip/cluster/dialer.hpp"
+#include "gossip/cluster/origin_evictor.hpp"
+#include "gossip/link/context.hpp"
+
+namespace geolru::gossip {
+
+class Departure : Component {
+ public:
+  Departure(Context& context, const Membership& membership, const OriginEvictor& origin_evictor,
+            Dialer& dialer)
+      : Component{context}, membership_{membership}, origin_evictor_{origin_evictor}, dialer_{dialer} {}
+
+  /// Starts leaving. The node delivers the writes made so far, and gives up after `timeout`.
+  void begin(Now now, Ms timeout);
+  /// Ends the delivery if it is complete or has timed out. Counts and logs the writes that no peer has acknowledged.
+  void review(Now now);
+  /// Remembers the acknowledgements of a link that is about to be closed.
+  void on_link_closed(const Link& link) { acknowledged_ = std::max(acknowledged_, acknowledged_by(link)); }
+  /// Called when this node takes a new origin, of which nothing is acknowledged yet.
+  void on_new_origin() { acknowledged_ = last_write_ = {}; }
+
+  [[nodiscard]] bool has_begun() const { return phase_ != Phase::member; }
+  /// Returns true once the node opens no more links, and closes each one as soon as it is drained.
+  [[nodiscard]] bool is_closing() const { return phase_ == Phase::closing; }
+
+ private:
+  enum class Phase : std::uint8_t { member, delivering, closing };
+
+  [[nodiscard]] Hlc acknowledged_by(const Link& link) const {
+    return link.progress.watermarks().find(store_.self());
+  }
+  [[nodiscard]] bool reach_members(Now now);
+  void report_unsent(Now now);
+
+  const Membership& membership_;
+  const OriginEvictor& origin_evictor_;
+  Dialer& dialer_;
+  Phase phase_ = Phase::member;
+  Hlc last_write_;    // This node's newest write when it began to leave.
+  Hlc acknowledged_;  // The highest watermark of this node that any peer has acknowledged.
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,175 @@
+// gossip/session/handshake.cpp – who is let in, and what a greeting tells. Serialised.
+#include <algorithm>
+
+#include "gossip/core/address.hpp"
+#include "gossip/session/sessions.hpp"
+
+namespace geolru::gossip {
+
+void Sessions::send_hello(Now now, Link& link) {
+  const crdt::StoreOptions& rules = store_.options();
+  const Member* own = cluster_.membership.find(store_.self());
+  const bool is_lost = options_.advertise.starts_with(':');  // the peer tells at which host it sees this node
+  std::string address = cluster_.roster.own_address();
+  // A loopback address leads to this machine from here, and to the peer's own from there.
+  if (is_loopback(address) && !is_loopback(link.session.remote())) address.clear();
+  const bool is_told = own != nullptr && !own->left && own->address == address;
+  if (address.empty() && is_lost) address = options_.advertise;
+  link.session.on_hello_sent(is_told ? own->stamp : Hlc{});
+  outbox_.send(link, Hello{.cluster = options_.cluster,
+                           .max_ttl = rules.max_ttl,
+                           .max_drift = rules.max_drift,
+                           .origin = store_.self(),
+                           .region = options_.region,
+                           .name = options_.name,
+                           .address = address,
+                           .wall = now.wall,
+                           .seen_as = link.session.remote(),
+                           .member_stamp = link.session.hello_member_stamp(),
+                           .lifetime = is_told ? own->lifetime : Ms{},
+                           .began = cluster_.roster.began(),
+                           .origins_hash = replication_.digests.on_hello_sent(link),
+                           .capacity = capacity_of(store_.options())});
+}
+
+std::optional<Words> Sessions::mismatch(const Hello& hello) const {
+  const crdt::StoreOptions& rules = store_.options();
+  const auto differs = [](const Words& what, const auto& theirs, const auto& ours) {
+    return Words{what, " differs: ", theirs, " there, ", ours, " here"};
+  };
+  const auto versions = [](std::uint32_t lowest, std::uint32_t highest) {
+    return lowest == highest ? Words{highest} : Words{lowest, " to ", highest};
+  };
+  if (hello.version < protocol_version_lowest || hello.version_lowest > protocol_version) {
+    return differs(Words{"protocol version"}, versions(hello.version_lowest, hello.version),
+                   versions(protocol_version_lowest, protocol_version));
+  }
+  if (hello.cluster != options_.cluster)
+    return differs(Words{"cluster"}, Quoted{hello.cluster}, Quoted{options_.cluster});
+  if (hello.max_ttl != rules.max_ttl) return differs(Words{"max_ttl"}, hello.max_ttl, rules.max_ttl);
+  if (hello.max_drift != rules.max_drift)
+    return differs(Words{"max_drift"}, hello.max_drift, rules.max_drift);
+  return std::nullopt;
+}
+
+void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
+  if (link.session.phase() != LinkSession::Phase::greeting)
+    return reject(now, link, {&EngineStats::rejected_out_of_turn, "a second greeting"});
+  link.session.on_hello(hello, hello.region == options_.region);
+  link.clock.on_hello(now.steady, hello.wall);
+  if (const std::optional<Words> reason = mismatch(hello)) {
+    refuse_handshake(now, link, *reason);
+    return;
+  }
+  if (hello.origin == store_.self()) {
+    // Both ends are here. The one that dialled has to learn it, from the other's greeting.
+    if (!link.session.is_dialled()) send_hello(now, link);
+    if (const auto wait = cluster_.dialer.misled(now.steady, link.id)) {
+      outbox_.log(now, Severity::info, Topic::led_to_self, link.session.remote(), link.session.remote(),
+                  " leads to this node itself: it is dialled again in ", *wait, ", when another may answer");
+      connector_.dial_shared(now);
+    }
+    close_link(now, link);
+    return;
+  }
+  if (cluster_.topology.is_cut(hello.region)) {
+    close_link(now, link);
+    return;
+  }
+  if (!link.session.is_dialled()) send_hello(now, link);
+  links_.establish(link);
+  cluster_.roster.note_answer(now, link);
+  connector_.note_answer(now, link);
+  if (settle_duplicate(now, link)) on_established(now, link);
+}
+
+void Sessions::refuse_handshake(Now now, Link& link, const Words& reason) {
+  ++stats_.refused_handshakes;
+  const bool is_of_horizon = reason.text().starts_with("max_");
+  const Words line{
+      "refuse ", name_of(link), ": ", reason,
+      is_of_horizon ? Words{". All nodes need the same value. If a deploy changes it, call clear() after the "
+                            "last old node has stopped: old and new nodes miss each other's invalidations"}
+                    : Words{}};
+  outbox_.log(now, Severity::warning, Topic::node_refused, link, line);
+  health_.on_refusal(now, line);
+  // The other side is to see by itself what differs, and so to tell its own value as the one that is there.
+  if (!link.session.is_dialled()) send_hello(now, link);
+  outbox_.send(link, Goodbye{.reason = reason.text()});
+  close_link(now, link, Ended::refused);
+}
+
+bool Sessions::settle_duplicate(Now now, Link& link) {
+  // There may be several others, where each side dialled by several addresses.
+  std::vector<Link*> others;
+  for (const auto& [origin, each] : links_.established()) {
+    if (origin == link.peer().origin && each != &link) others.push_back(each);
+  }
+  for (Link* other : others) {
+    // Both sides dialled: the link that the smaller origin dialled stays. One side dialled twice: it drops the newer one
+    // itself.
+    const bool is_newer_mine = link.session.is_dialled() && other->session.is_dialled();
+    const bool is_newer_theirs = !link.session.is_dialled() && !other->session.is_dialled();
+    if (is_newer_theirs) continue;
+    const bool stays = !is_newer_mine && link.session.is_dialled() == (store_.self() < link.peer().origin);
+    close_link(now, stays ? *other : link);
+    if (!stays) return false;
+  }
+  return true;
+}
+
+void Sessions::on_established(Now now, Link& link) {
+  ++stats_.links_opened;
+  outbox_.log(now, Severity::info, Topic::connected, link, "connected with ", name_of(link), " in ",
+              Quoted{link.peer().region});
+  if (!std::exchange(ever_linked_, true)) {
+    outbox_.log(now, Severity::info, Topic::joined, link, "joined cluster ", Quoted{options_.cluster}, " by ",
+                name_of(link));
+  }
+  // The peer's digest tells whether it needs to hear of the others, too.
+  const Member* own = cluster_.membership.find(store_.self());
+  if (own != nullptr && own->stamp != link.session.hello_member_stamp())
+    outbox_.send(link, Members{.members = {*own}, .are_news = true});
+  learn_from_hello(now, link);
+  link.activity.on_needed(now.steady);
+  // The first writes of a new node must go to an ingress, or the peer would not pass them on.
+  if (cluster_.topology.rank_small_cluster()) cluster_.topology.choose(now);
+  link.roles.set_role(cluster_.topology.role_of(link));
+  replication_.sender.on_established(now, link);
+  replication_.digests.send(now, link, Request::nothing);
+  cluster_.topology.schedule_review();
+}
+
+/// News that a greeting brings along: the peer's own register, and whether it knows of the same origins.
+void Sessions::learn_from_hello(Now now, Link& link) {
+  const Hello& hello = link.peer();
+  replication_.digests.on_hello(link, hello.origins_hash);
+  if (hello.member_stamp.is_zero()) return;
+  const Member member{.origin = hello.origin,
+                      .stamp = hello.member_stamp,
+                      .lifetime = hello.lifetime,
+                      .began = hello.began,
+                      .region = hello.region,
+                      .name = hello.name,
+                      .address = hello.address.starts_with(':') ? Address{} : hello.address,
+                      .capacity = hello.capacity};
+  cluster_.roster.on_members(now, link, {.members = {member}, .are_news = true});
+}
+
+void Sessions::on_goodbye(Now now, Link& link, const Goodbye& goodbye) {
+  if (goodbye.reason.starts_with(Goodbye::rejected))
+    cluster_.dialer.offended(now.steady, link.id, link.peer().origin);
+  if (link.is_established()) {
+    outbox_.log(now, Severity::info, Topic::peer_disconnected, link, name_of(link),
+                " hangs up: ", Quoted{goodbye.reason});
+    if (goodbye.leaving) replication_.watermark_requests.on_peer_leaving(now, link);
+  } else {
+    ++stats_.refused_handshakes;
+    const Words line{name_of(link), " refuses this node: ", Quoted{goodbye.reason}};
+    outbox_.log(now, Severity::warning, Topic::refused_by, link, line);
+    health_.on_refusal(now, line);
+  }
+  close_link(now, link, link.is_established() ? Ended::normally : Ended::refused);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,90 @@
+// gossip/session/health.cpp – see health.hpp.
+#include "gossip/session/health.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "gossip/core/timing.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// A refused node dials again every 10 s, so a refusal that is older than this has ended.
+constexpr Ms refusal_shown_for{30'000};
+
+template <typename... Parts>
+void add_problem(std::vector<Problem>& problems, const char* code, const Parts&... parts) {
+  problems.push_back({.code = code, .text = Words{parts...}.text()});
+}
+
+}  // namespace
+
+void HealthMonitor::on_streams_changed(Now now) {
+  is_ready_ = is_ready(now);
+  if (is_ready_) return;
+  const bool is_served = std::ranges::any_of(
+      links_.established(), [](const auto& entry) { return entry.second->roles.peer_role() != Role::none; });
+  if (std::exchange(is_served_, is_served)) served_at_ = now.steady;
+}
+
+Health HealthMonitor::report(Now now) const {
+  Health health{.ready = is_ready(now)};
+  health.caught_up = health.ready && freshness_.is_caught_up(now);
+  add_link_problems(now, health.problems);
+  add_clock_problems(health.problems);
+  add_member_problems(now, health.problems);
+  if (!health.caught_up && !links_.established().empty()) {
+    add_problem(
+        health.problems, "catching_up",
+        "this node is still copying writes from its peers; if that lasts, compare the write rate with the "
+        "bandwidth of its links");
+  }
+  return health;
+}
+
+void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) const {
+  const bool is_refused = refusal_ && now.steady - refusal_->at < refusal_shown_for;
+  if (is_refused) add_problem(problems, "refused", refusal_->reason);
+  if (!is_refused && seed_failure_ && links_.established().empty()) {
+    add_problem(problems, "seed_unreachable", *seed_failure_,
+                "; this node has no link, so check that a seed is running and reachable at that address");
+  }
+}
+
+void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
+  if (clock_watch_.is_wrong()) {
+    add_problem(problems, "clock",
+                "this node's clock differs from the median of the cluster by more than half of max_drift, so "
+                "it sends "
+                "no writes; check the time synchronisation of this host");
+  } else if (clock_watch_.clocks_apart() != 0 && !links_.established().empty()) {
+    add_problem(
+        problems, "clock", "the clocks of ", clock_watch_.clocks_apart(),
+        " linked nodes differ from this node's by more than max_drift, so writes arrive late; check the time "
+        "synchronisation of the hosts");
+  }
+}
+
+void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems) const {
+  for (const auto& [region, staleness] : freshness_.staleness(now)) {
+    if (staleness.age < timing::unreachable_after) continue;
+    add_problem(problems, "region_behind", "the writes of region ", Quoted{region}, " from the last ",
+                staleness.age,
+                " are missing here, so values may be stale; check the network to that region and its nodes");
+  }
+  // A node that is not ready has not had the time to hear of everybody.
+  if (!is_ready(now)) return;
+  std::vector<const Member*> unreachable = freshness_.running_members();
+  std::erase_if(unreachable, [&](const Member* member) {
+    const bool is_new = now.wall - member->began < timing::unreachable_after;
+    return is_new || freshness_.quiet_for(now, member->origin) < timing::unreachable_after;
+  });
+  if (unreachable.empty()) return;
+  const Member& first = *unreachable.front();
+  add_problem(problems, "member_unreachable", "nothing is heard of ", Quoted{first.name}, " in ",
+              Quoted{first.region},
+              unreachable.size() > 1 ? Words{" and of ", unreachable.size() - 1, " more members"} : Words{},
+              "; a member that is cut off may write what this node misses, so check whether it has crashed");
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,56 @@
+// gossip/session/health.hpp – decides whether this node is ready to serve, and lists the problems that an operator should see.
+// Serialised by the engine.
+#pragma once
+
+#include <optional>
+
+#include "gossip/cluster/clock_watch.hpp"
+#include "gossip/cluster/freshness.hpp"
+#include "gossip/link/context.hpp"
+
+namespace geolru::gossip {
+
+class HealthMonitor : Component {
+ public:
+  HealthMonitor(Context& context, Now now, const ClockWatch& clock_watch, const Freshness& freshness)
+      : Component{context},
+        clock_watch_{clock_watch},
+        freshness_{freshness},
+        is_ready_{options_.seeds.empty()},
+        served_at_{now.steady} {}
+
+  /// Called when a catch-up or a resync of this node has ended.
+  void on_caught_up() { is_ready_ = true; }
+  /// Called when a peer may have begun or ceased to stream to this node.
+  void on_streams_changed(Now now);
+  /// Called when a seed does not resolve or cannot be connected to.
+  void on_seed_failed(const Words& reason) { seed_failure_ = reason; }
+  /// Called when this node refuses a peer's handshake, or is refused.
+  void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
+
+  /// Returns true after the first catch-up, or after `connect_timeout` in which no peer streamed to this node.
+  [[nodiscard]] bool is_ready(Now now) const {
+    return is_ready_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
+  }
+  [[nodiscard]] Health report(Now now) const;
+
+ private:
+  struct Refusal {
+    SteadyMs at{};
+    Words reason;
+  };
+
+  void add_link_problems(Now now, std::vector<Problem>& problems) const;
+  void add_clock_problems(std::vector<Problem>& problems) const;
+  void add_member_problems(Now now, std::vector<Problem>& problems) const;
+
+  const ClockWatch& clock_watch_;
+  const Freshness& freshness_;
+  bool is_ready_;
+  bool is_served_ = false;  // Some peer streams to this node, or is about to.
+  SteadyMs served_at_;      // When that was last so, or when the node started.
+  std::optional<Words> seed_failure_;
+  std::optional<Refusal> refusal_;
+};
+
+}  // namespace geolru::gossip

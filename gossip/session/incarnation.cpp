@@ -1,0 +1,134 @@
+// gossip/session/incarnation.cpp – see incarnation.hpp.
+#include "gossip/session/incarnation.hpp"
+
+namespace geolru::gossip {
+
+Incarnation::Incarnation(Context& context, Now now, ClusterState& cluster, Replication& replication,
+                         Sessions& sessions)
+    : Component{context}, cluster_{cluster}, replication_{replication}, sessions_{sessions} {
+  replication_.replica.advance_own(now);
+  cluster_.roster.new_incarnation(now);
+  log_start(now);
+}
+
+void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
+  const Origin old = store_.self();
+  if (const Member* member = cluster_.membership.find(old);
+      member != nullptr && !cluster_.clock_watch.is_wrong()) {
+    Member last = *member;
+    last.stamp = store_.clock().tick(now.wall);
+    last.left = true;
+    if (cluster_.membership.merge(last, store_.clock().now(now.wall))) cluster_.roster.announce(last);
+  }
+  for (Link* link : links_.each()) sessions_.disconnect(now, *link, "it begins a new life");
+  replication_.sender.start_over();
+  replication_.catch_up_client.start_over();
+  sessions_.departure().on_new_origin();
+  Origin fresh = Origin::none;
+  while (fresh == Origin::none) fresh = Origin{random_.next()};
+  if (keep == Keep::everything) {
+    store_.new_incarnation(fresh);
+  } else {
+    store_.begin_from_nothing(fresh, now.wall);
+    ++stats_.lives_from_nothing;
+    cluster_.watermarks = Watermarks{};
+    replication_.transfers.clear();
+    replication_.catch_up_client.start_from_nothing();
+  }
+  outbox_.log(now, Severity::warning, Topic::new_incarnation, std::string_view{}, "begin a new life as ",
+              fresh, ": ", why);
+  replication_.replica.advance_own(now);
+  ++stats_.lives;
+  cluster_.roster.new_incarnation(now);
+}
+
+/// In health an admitted stamp lifts the hybrid clock by one drift above the wall time. A clock that runs further ahead,
+/// for whatever reason, stamps writes that win over later writes of others, so all of them go.
+void Incarnation::check_own_clock(Now now) {
+  const Ms ahead = store_.clock().ahead_of(now.wall);
+  if (ahead <= 2 * store_.clock().drift_max()) return;
+  new_incarnation(now, "its hybrid clock is " + std::to_string(ahead.count()) + " ms ahead of its wall time",
+                  Keep::nothing);
+}
+
+void Incarnation::review_clock(Now now) {
+  switch (cluster_.clock_watch.review(now)) {
+    case ClockWatch::Change::none:
+      return;
+    case ClockWatch::Change::found_wrong:
+      return enter_quarantine(now);
+    case ClockWatch::Change::right_again:
+      return end_quarantine(now);
+  }
+}
+
+void Incarnation::enter_quarantine(Now now) {
+  ++stats_.clock_outlier_times;
+  replication_.replica.advance_own_to_last_write(now);
+  for (Link& link : links_) {
+    if (!link.is_established()) continue;
+    link.roles.set_role(Role::none);
+    replication_.sender.stop_stream(now, link);
+  }
+}
+
+/// Writes that a wrong clock stamped ahead have told nobody, and must not win over the writes of others since. A node
+/// that was outvoted by wrong clocks has none, and goes on.
+void Incarnation::end_quarantine(Now now) {
+  cluster_.topology.schedule_review();
+  const Ms ahead = store_.clock().ahead_of(now.wall);
+  if (ahead > store_.clock().drift_max()) {
+    new_incarnation(now,
+                    "the clock is right again, and some writes are stamped " + std::to_string(ahead.count()) +
+                        " ms ahead of it",
+                    Keep::nothing);
+    return;
+  }
+  outbox_.log(now, Severity::warning, Topic::own_clock, std::string_view{},
+              "this node's clock agrees with the others' again: it sends what it held back");
+  cluster_.roster.write_self(now, false);
+}
+
+void Incarnation::on_clock_step(Now now, const ClockStep& step) {
+  log_step(now, step);
+  if (step.fate != ClockStep::Fate::followed) return;
+  ++stats_.clock_steps_followed;
+  check_own_clock(now);
+  // Membership rows expire by the clock, so this node's row may just have expired.
+  cluster_.roster.write_self(now, sessions_.departure().has_begun());
+}
+
+void Incarnation::log_start(Now now) {
+  Words how{" as a local cache"};
+  if (!options_.advertise.empty() || !options_.seeds.empty()) {
+    std::string seeds;
+    for (const std::string& seed : options_.seeds) seeds += (seeds.empty() ? "" : ", ") + seed;
+    how = Words{" in cluster ",
+                Quoted{options_.cluster},
+                ", reached at ",
+                options_.advertise.empty()            ? Words{"no address"}
+                : options_.advertise.starts_with(':') ? Words{options_.advertise, " of its host"}
+                                                      : Words{options_.advertise},
+                ", seeds: ",
+                seeds.empty() ? Words{"none"} : Words{seeds}};
+  }
+  outbox_.log(now, Severity::info, Topic::started, std::string_view{}, "started ", Quoted{options_.name},
+              " of region ", Quoted{options_.region}, how, ", origin ", store_.self());
+}
+
+void Incarnation::log_step(Now now, const ClockStep& step) {
+  const Words clock{"the system's clock was moved by ", step.by};
+  switch (step.fate) {
+    case ClockStep::Fate::followed:
+      return outbox_.log(now, Severity::info, Topic::clock_followed, std::string_view{}, clock,
+                         ", and is followed");
+    case ClockStep::Fate::unsettled:
+      return outbox_.log(now, Severity::warning, Topic::clock_not_followed, "unsettled", clock,
+                         ", and is not followed before it has stayed there for ", WallTime::step_settles);
+    case ClockStep::Fate::peers_contradict:
+      return outbox_.log(now, Severity::warning, Topic::clock_not_followed, "peers", clock,
+                         ", and is not followed: the median of the peers' clocks agrees with this node");
+  }
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,63 @@
+// gossip/session/roles.cpp – acts on the topology: who streams to whom, and which links are not needed any more. Serialised.
+#include "gossip/session/sessions.hpp"
+
+namespace geolru::gossip {
+
+void Sessions::settle(Now now) {
+  // A node that leaves has no time to wait for the next round before it picks its ingresses.
+  if (departure_.has_begun() && cluster_.topology.rank_small_cluster()) cluster_.topology.schedule_review();
+  if (cluster_.topology.take_review(now) && !departure_.is_closing()) review_topology(now);
+  if (!departure_.has_begun()) replication_.catch_up_client.review(now);
+  if (replication_.catch_up_client.ever_caught_up()) health_.on_caught_up();
+  if (replication_.sender.relay_if_due(now)) replication_.backlog.release_streamed(now);
+  replication_.watermark_requests.answer_due(now);
+  if (departure_.has_begun()) finish_leaving(now);
+}
+
+void Sessions::review_topology(Now now) {
+  cluster_.topology.choose(now);
+  const Ingresses& ingresses = cluster_.topology.ingresses();
+  stats_.ingress_failovers = ingresses.failovers();
+  stats_.ingress_hedges = ingresses.hedges();
+  for (const Origin origin : ingresses.chosen()) {
+    if (links_.with(origin) != nullptr) continue;
+    if (const Member* member = cluster_.membership.find(origin))
+      cluster_.dialer.hurry(now.steady, member->address);
+  }
+  for (Link* each : links_.each()) {
+    Link& link = *each;
+    if (!link.is_established()) continue;
+    if (const Role role = cluster_.topology.role_of(link); role != link.roles.role()) {
+      link.roles.set_role(role);
+      if (role == Role::ingress || !link.is_near()) {
+        outbox_.log(now, Severity::debug, Topic::ingress, link, "writes enter ", Quoted{link.peer().region},
+                    role == Role::none ? Words{" no more through "} : Words{" through "}, name_of(link));
+      }
+      // A peer that is not streamed to any more hears of it by others. A catch-up goes on to its end: a resync
+      // waits for that.
+      if (role == Role::none && link.streams.out() == Link::Out::live) replication_.sender.end_live(link);
+      replication_.digests.send_note(link, Request::nothing);
+    }
+    drop_if_unneeded(now, link);
+  }
+  cluster_.ownership.review(now);
+  replication_.backlog.review_streamed(now);
+  cluster_.topology.on_reviewed(now);
+}
+
+void Sessions::drop_if_unneeded(Now now, Link& link) {
+  const bool is_needed =
+      link.roles.role() != Role::none || link.roles.peer_role() != Role::none ||
+      link.streams.out() != Link::Out::idle || replication_.sender.awaits_push_answer(link) ||
+      replication_.catch_up_client.is_receiving(link) || replication_.transfers.is_busy(now, link) ||
+      replication_.catch_up_client.resyncs_with(link) || link.progress.is_quarantined() ||
+      cluster_.clock_watch.is_wrong();
+  if (is_needed) link.activity.on_needed(now.steady);
+  if (now.steady - link.activity.needed_at() < timing::unneeded_max) return;
+  outbox_.log(now, Severity::debug, Topic::hung_up, link, "hang up on ", name_of(link),
+              ": the link is not needed");
+  outbox_.send(link, Goodbye{.reason = "the link is not needed"});
+  close_link(now, link);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,177 @@
+// gossip/session/sessions.cpp – opens and closes links, and resumes them when their send windows have space. Serialised.
+#include "gossip/session/sessions.hpp"
+
+namespace geolru::gossip {
+
+void Sessions::on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
+                           const std::string& problem) {
+  if (addresses.empty()) {
+    const bool is_seed = cluster_.dialer.is_seed(name);
+    outbox_.log(now, is_seed ? Severity::warning : Severity::info, Topic::name_unresolved, name,
+                is_seed ? Words{"seed "} : Words{"member's address "}, name,
+                " does not resolve, will retry: ", problem);
+    if (is_seed) health_.on_seed_failed(Words{"seed ", name, " does not resolve: ", problem});
+  }
+  cluster_.dialer.resolved(now.steady, name, addresses);
+  dial(now);
+}
+
+void Sessions::dial(Now now) {
+  if (!departure_.is_closing()) connector_.dial(now);
+}
+
+void Sessions::on_connected(Now now, Link& link) {
+  if (link.session.phase() != LinkSession::Phase::connecting) return;
+  link.session.on_connected();
+  send_hello(now, link);
+}
+
+LinkId Sessions::on_accepted(Now now, const Address& remote) {
+  const LinkId id = links_.next_id();
+  if (!departure_.is_closing()) {
+    if (const Link* surplus = connector_.surplus_for(remote))
+      disconnect(now, *links_.find(surplus->id), "there are too many connections, and most are of its host");
+    if (const auto stranger = connector_.stranger_for(now, remote)) close_link(now, *links_.find(*stranger));
+    if (links_.size() < crdt::limits::links_max) return links_.add(id, {now.steady, remote}).id;
+    outbox_.log(now, Severity::warning, Topic::turned_away, std::string_view{},
+                "turn away a connection from ", remote, ": there are ", links_.size(), " connections");
+  }
+  outbox_.add(Disconnect{id});
+  return id;
+}
+
+void Sessions::on_disconnected(Now now, Link& link, const std::string& reason) {
+  if (link.is_established()) {
+    outbox_.log(now, Severity::info, Topic::lost, link, "lost ", name_of(link), ": ", reason);
+    ++stats_.links_lost;
+  } else {
+    log_no_connection(now, link, reason);
+  }
+  forget_link(now, link, Ended::normally);
+  settle(now);
+}
+
+void Sessions::log_no_connection(Now now, const Link& link, const std::string& reason) {
+  const std::string seed = cluster_.dialer.seed_of(link.id);
+  if (departure_.is_closing() || seed.empty()) {
+    outbox_.log(now, Severity::debug, Topic::dial_failed, link, "no connection with ", name_of(link), ": ",
+                reason);
+    return;
+  }
+  health_.on_seed_failed(Words{"seed ", seed, " cannot be reached: ", reason});
+  outbox_.log(now, Severity::warning, Topic::seed_unreachable, seed + '\0' + link.session.remote(), "seed ",
+              seed, seed == link.session.remote() ? Words{} : Words{" (", link.session.remote(), ")"},
+              " cannot be reached, will retry: ", reason);
+}
+
+void Sessions::on_sent(Now now, Link& link, std::size_t bytes) {
+  link.activity.on_taken(now.steady);
+  outbox_.taken(link, bytes);
+  if (link.window.is_blocked() || replication_.transfers.has_requests(link)) resume(now, link);
+  outbox_.give_turns(links_, [&](Link& other) { resume(now, other); });
+}
+
+/// Sends the deferred messages, and then whatever else has waited for space. A message that finds no space is deferred again.
+void Sessions::resume(Now now, Link& link) {
+  if (!link.is_established()) return;
+  const Deferred deferred = outbox_.take_deferred(link);
+  if (deferred.refused) replication_.receiver.send_refused(link, *deferred.refused);
+  // A stream that is about to begin again is not reported as stopped.
+  if (deferred.stopped && !deferred.catch_up) replication_.sender.send_stopped(now, link);
+  if (deferred.request) replication_.catch_up_client.request_again(now, link);
+  if (deferred.report) replication_.digests.send_note(link, Request::report);
+  if (deferred.digest) replication_.digests.send(now, link, Request::nothing);
+  if (deferred.receipt) replication_.receiver.send_receipt(link);
+  if (deferred.heartbeat) replication_.receiver.send_acknowledgements(now, link);
+  for (const crdt::KeyHash hash : deferred.ended_leases) leases_.send_deferred_end(now, hash, link);
+  if (deferred.members) cluster_.roster.send_members(now, link);
+  if (const auto& catch_up = deferred.catch_up)
+    replication_.sender.start_catch_up(now, link, catch_up->resync_up_to, catch_up->is_push, catch_up->from);
+  replication_.transfers.send_chunks(now, link);
+  replication_.transfers.resume(now, link);
+  replication_.sender.pump(now, link);
+}
+
+void Sessions::check_timeouts(Now now) {
+  for (Link* each : links_.each()) {
+    Link& link = *each;
+    if (link.window.unsent() == 0) link.activity.on_taken(now.steady);
+    if (!link.is_established()) {
+      if (now.steady - link.session.opened_at() >= options_.connect_timeout)
+        disconnect(now, link, "no handshake in time");
+    } else if (now.steady - link.activity.heard_at() >= timing::link_timeout) {
+      disconnect(now, link, Goodbye::timed_out);
+    } else if (now.steady - link.activity.framed_at() >= timing::frame_max) {
+      reject(now, link, {&EngineStats::rejected_slow, "its message does not end"});
+    } else if (now.steady - link.activity.taken_at() >= timing::unread_max) {
+      disconnect(now, link, "it reads nothing");
+    } else {
+      replication_.sender.on_tick(now, link);
+    }
+  }
+}
+
+void Sessions::disconnect(Now now, Link& link, const std::string& reason) {
+  if (link.is_established()) {
+    outbox_.log(now, Severity::warning, Topic::hung_up, link, "hang up on ", name_of(link), ": ", reason);
+    ++stats_.links_lost;
+    outbox_.send(link, Goodbye{.reason = reason});
+  } else {
+    log_no_connection(now, link, reason);
+  }
+  close_link(now, link);
+}
+
+void Sessions::reject(Now now, Link& link, const ProtocolError& error) {
+  ++stats_.rejected_frames;
+  ++(stats_.*error.counter);
+  cluster_.dialer.offended(now.steady, link.id, link.peer().origin);
+  disconnect(now, link, Goodbye::rejected + error.reason);
+}
+
+void Sessions::close_link(Now now, Link& link, Ended ended) {
+  outbox_.add(Disconnect{link.id});
+  forget_link(now, link, ended);
+}
+
+/// Notifies the components, and destroys the link.
+void Sessions::forget_link(Now now, Link& link, Ended ended) {
+  replication_.sender.forget(now, link);
+  fetcher_.forget(link.id);
+  leases_.forget(link.id);
+  replication_.transfers.forget(link);
+  outbox_.forget(link);
+  replication_.auditor.forget(link.id);
+  replication_.catch_up_client.forget(now, link);
+  cluster_.dialer.ended(now.steady, link.id, ended == Ended::refused);
+  cluster_.topology.failed(link.is_established() ? link.peer().origin : link.session.dialled().expected,
+                           now.steady);
+  departure_.on_link_closed(link);
+  links_.erase(link.id);
+  health_.on_streams_changed(now);
+  cluster_.topology.schedule_review();
+}
+
+void Sessions::leave(Now now, Ms timeout) {
+  departure_.begin(now, timeout * 9 / 10);  // The rest is for the goodbyes.
+  replication_.auditor.stop();
+  leases_.stop_claiming();
+  replication_.sender.leave();
+  cluster_.roster.write_self(now, true);
+  replication_.sender.begin_round(now, false);
+}
+
+void Sessions::finish_leaving(Now now) {
+  departure_.review(now);
+  if (!departure_.is_closing()) return;
+  for (Link* link : links_.each()) {
+    if (link->is_established()) {
+      if (replication_.sender.is_draining(*link) || link->activity.is_serving_chunks(now.steady)) continue;
+      outbox_.send(*link, Goodbye{.reason = "it leaves", .leaving = true});
+    }
+    close_link(now, *link);
+  }
+  if (links_.empty()) outbox_.review_log(now, true);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,91 @@
+// gossip/session/sessions.hpp – the life of links: opening, handshake, roles, flow control, timeouts and closing. Serialised by the
+// engine. The definitions are in sessions.cpp, handshake.cpp and roles.cpp.
+#pragma once
+
+#include <string>
+
+#include "gossip/fetch/fetcher.hpp"
+#include "gossip/replication/replication.hpp"
+#include "gossip/session/connector.hpp"
+#include "gossip/session/departure.hpp"
+#include "gossip/session/health.hpp"
+
+namespace geolru::gossip {
+
+class Sessions : Component {
+ public:
+  Sessions(Context& context, Now now, ClusterState& cluster, Replication& replication, Leases& leases,
+           Fetcher& fetcher)
+      : Component{context},
+        cluster_{cluster},
+        replication_{replication},
+        leases_{leases},
+        fetcher_{fetcher},
+        connector_{
+            context, now, cluster.membership, cluster.dialer, cluster.topology, cluster.origin_evictor},
+        departure_{context, cluster.membership, cluster.origin_evictor, cluster.dialer},
+        health_{context, now, cluster.clock_watch, cluster.freshness} {}
+
+  // Inputs of the driver; see Engine.
+  void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
+                   const std::string& problem);
+  void on_connected(Now now, Link& link);
+  [[nodiscard]] LinkId on_accepted(Now now, const Address& remote);
+  void on_disconnected(Now now, Link& link, const std::string& reason);
+  void on_sent(Now now, Link& link, std::size_t bytes);
+
+  // Messages. Each of these may close the link.
+  void on_hello(Now now, Link& link, const Hello& hello);
+  void on_goodbye(Now now, Link& link, const Goodbye& goodbye);
+
+  /// Opens the links that are due.
+  void dial(Now now);
+  /// Closes the links that have timed out. Called every round.
+  void check_timeouts(Now now);
+  /// Does the work that the last input has made due. Called once that input is fully processed.
+  void settle(Now now);
+
+  /// Tells the peer why, and closes the link.
+  void disconnect(Now now, Link& link, const std::string& reason);
+  /// Closes the link of a peer that has broken the protocol. Both sides back off before they dial again.
+  void reject(Now now, Link& link, const ProtocolError& error);
+
+  /// Begins to leave the cluster; see Engine::leave.
+  void leave(Now now, Ms timeout);
+  /// Once the last writes are delivered, closes each link that has nothing left to send.
+  void finish_leaving(Now now);
+
+  [[nodiscard]] Connector& connector() { return connector_; }
+  [[nodiscard]] Departure& departure() { return departure_; }
+  [[nodiscard]] HealthMonitor& health() { return health_; }
+
+ private:
+  /// Tells how a link ended. After a refusal the peer is dialled only seldom.
+  enum class Ended : std::uint8_t { normally, refused };
+
+  void close_link(Now now, Link& link, Ended ended = Ended::normally);
+  void forget_link(Now now, Link& link, Ended ended);
+  void log_no_connection(Now now, const Link& link, const std::string& reason);
+  void resume(Now now, Link& link);
+
+  void send_hello(Now now, Link& link);
+  [[nodiscard]] std::optional<Words> mismatch(const Hello& hello) const;
+  void refuse_handshake(Now now, Link& link, const Words& reason);
+  [[nodiscard]] bool settle_duplicate(Now now, Link& link);
+  void on_established(Now now, Link& link);
+  void learn_from_hello(Now now, Link& link);
+
+  void review_topology(Now now);
+  void drop_if_unneeded(Now now, Link& link);
+
+  ClusterState& cluster_;
+  Replication& replication_;
+  Leases& leases_;
+  Fetcher& fetcher_;
+  Connector connector_;
+  Departure departure_;
+  HealthMonitor health_;
+  bool ever_linked_ = false;
+};
+
+}  // namespace geolru::gossip
