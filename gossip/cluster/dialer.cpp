@@ -9,10 +9,9 @@
 namespace geolru::gossip {
 namespace {
 
-constexpr Ms backoff_min{100};
-constexpr Ms backoff_max{3'000};
-constexpr Ms gone_backoff_max{60'000};    // for members of whom nothing is heard
-constexpr Ms misled_backoff_max{30'000};  // for addresses that lead to somebody else
+constexpr Backoff dial_retry{Ms{100}, Ms{3'000}};
+constexpr Backoff gone_retry{Ms{100}, Ms{60'000}};    // For members of which nothing is heard.
+constexpr Backoff misled_retry{Ms{100}, Ms{30'000}};  // For addresses that lead to another node.
 constexpr Ms refused_wait{10'000};
 constexpr Ms offence_remembered{300'000};
 constexpr Ms grace{1'000};            // of the side that lets the other dial first
@@ -24,19 +23,14 @@ constexpr Ms lost_kept{3'600'000};
 Dialer::Dialer(const std::vector<std::string>& seeds, std::uint64_t random_seed)
     : random_{random_seed}, names_{seeds} {}
 
-Ms Dialer::backoff(unsigned failures, Ms most) {
-  const Ms full = std::min(backoff_min * (1 << std::min(failures, 10u)), most);
-  return full / 2 + Ms{static_cast<Ms::rep>(random_.below(static_cast<std::uint64_t>(full.count()) / 2 + 1))};
-}
-
 void Dialer::resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses) {
   deadline_.reset();
-  names_.resolved(now, name, addresses, [&](unsigned failures) { return backoff(failures, backoff_max); });
+  names_.resolved(now, name, addresses, random_);
   if (const auto it = targets_.find(name); it != targets_.end() && !is_numeric(name)) {
     Target& target = it->second;
     if (addresses.empty()) {
-      target.rested = now + backoff(target.failures, backoff_max);
-      target.long_rested = now + backoff(target.failures++, gone_backoff_max);
+      target.rested = now + dial_retry.jittered(target.failures, random_);
+      target.long_rested = now + gone_retry.jittered(target.failures++, random_);
       target.next = target.rested;
     } else if (!target.link) {
       target.next = now;
@@ -154,7 +148,7 @@ void Dialer::let_go(SteadyMs next, LinkId link) {
 std::optional<Ms> Dialer::misled(SteadyMs now, LinkId link) {
   Target* target = part(link);
   if (target == nullptr) return std::nullopt;
-  const Ms wait = backoff(target->misled++, misled_backoff_max);
+  const Ms wait = misled_retry.jittered(target->misled++, random_);
   target->next = target->rested = target->long_rested = now + wait;
   expect(target->next);
   return wait;
@@ -167,7 +161,8 @@ void Dialer::offended(SteadyMs now, LinkId link, Origin peer) {
     if (&target != dialled && !is_of_peer) continue;
     if (now - target.offended >= offence_remembered) target.offences = 0;
     target.offended = now;
-    target.next = target.rested = target.long_rested = now + backoff(target.offences++, misled_backoff_max);
+    target.next = target.rested = target.long_rested =
+        now + misled_retry.jittered(target.offences++, random_);
     expect(target.next);
   }
 }
@@ -175,8 +170,9 @@ void Dialer::offended(SteadyMs now, LinkId link, Origin peer) {
 void Dialer::ended(SteadyMs now, LinkId link, bool refused) {
   Target* target = part(link);
   if (target == nullptr) return;
-  target->next = target->rested = now + (refused ? refused_wait : backoff(target->failures, backoff_max));
-  target->long_rested = std::max(target->rested, now + backoff(target->failures++, gone_backoff_max));
+  target->next = target->rested =
+      now + (refused ? refused_wait : dial_retry.jittered(target->failures, random_));
+  target->long_rested = std::max(target->rested, now + gone_retry.jittered(target->failures++, random_));
   expect(target->next);
 }
 

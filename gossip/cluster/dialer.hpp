@@ -93,7 +93,6 @@ class Dialer {
     std::optional<LinkId> link;
   };
 
-  [[nodiscard]] Ms backoff(unsigned failures, Ms most);
   [[nodiscard]] Target* find(LinkId link);
   /// The target of a link has no more to do with it. Null: it has none.
   Target* part(LinkId link);

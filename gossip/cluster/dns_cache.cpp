@@ -16,7 +16,7 @@ constexpr Ms look_up_again{30'000};
 /// An answer that takes longer may never come: some waits of the system's resolver have no limit.
 constexpr Ms answer_max{60'000};
 /// A name that does not resolve is tried again later than an address that does not answer.
-constexpr unsigned failures_more = 2;
+constexpr Backoff lookup_retry{Ms{400}, Ms{3'000}};
 
 }  // namespace
 
@@ -25,11 +25,11 @@ DnsCache::DnsCache(const std::vector<std::string>& seeds) {
 }
 
 void DnsCache::resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses,
-                        const Backoff& backoff) {
+                        Random& random) {
   if (const auto seed = seeds_.find(name); seed != seeds_.end()) {
     Seed& known = seed->second;
     known.failures = addresses.empty() ? known.failures + 1 : 0;
-    known.next = now + (addresses.empty() ? backoff(known.failures + failures_more) : look_up_again);
+    known.next = now + (addresses.empty() ? lookup_retry.jittered(known.failures, random) : look_up_again);
   }
   if (asked_.erase(name) == 0) return;
   const std::size_t count = std::min(addresses.size(), addresses_per_seed_max);

@@ -3,27 +3,23 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "gossip/core/backoff.hpp"
 #include "gossip/core/types.hpp"
 
 namespace geolru::gossip {
 
 class DnsCache {
  public:
-  /// Waits so long after so many failures.
-  using Backoff = std::function<Ms(unsigned failures)>;
-
   explicit DnsCache(const std::vector<std::string>& seeds);
 
   [[nodiscard]] bool is_seed(const std::string& name) const { return seeds_.contains(name); }
   /// An answer; no addresses: it did not resolve.
-  void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses,
-                const Backoff& backoff);
+  void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses, Random& random);
   /// Where to dial for a member of this name: the next address of the last answer. Nothing once all were tried: then the
   /// name waits to be looked up again.
   [[nodiscard]] std::optional<Address> next_place(const std::string& name);

@@ -62,7 +62,7 @@ bool Roster::is_taken_here(Now now, const Member& member) {
   if (reclaims_ == 1)
     outbox_.log(now, Severity::warning, Topic::own_address, own->address,
                 "another node is a member under this node's address and name, ", own->address);
-  const SteadyMs due = wrote_self_ + timing::reclaim_wait * (1 << std::min(reclaims_, 6u));
+  const SteadyMs due = wrote_self_ + timing::reclaim_retry.after(reclaims_);
   if (due < next_self_) {
     next_self_ = due;
     ++reclaims_;

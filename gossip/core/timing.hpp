@@ -3,7 +3,7 @@
 
 #include <cstddef>
 
-#include "gossip/wire/message.hpp"
+#include "gossip/core/backoff.hpp"
 
 namespace geolru::gossip {
 
@@ -35,9 +35,8 @@ inline constexpr Ms lag_worth_pushing{3'000};
 inline constexpr Ms report_wait{1'000};
 inline constexpr Ms stopped_wait{200};  // before a peer is asked again whose catch-up ended as it began
 inline constexpr Ms stops_apart{50};    // the same wait follows a stream that stops so soon after the last
-inline constexpr Ms refusal_wait{100};  // before a refused stream is offered again; each time twice as long
-inline constexpr unsigned refusal_doublings_max = 7;
-inline constexpr unsigned resync_doublings_max = 8;
+inline constexpr Backoff refusal_retry{Ms{100}, Ms{12'800}};  // Pause before a refused stream restarts.
+inline constexpr Backoff resync_retry{Ms{200}, Ms{51'200}};   // Pause between resyncs with the same peer.
 inline constexpr Ms defer_max{5'000};     // for a peer that is not asked, as another sends the same
 inline constexpr Ms cut_off_wait{2'000};  // for a peer whose catch-up was cut off, before others are asked
 inline constexpr Ms resync_kept{10'000}, resync_kept_most{60'000};  // the same for a resync
@@ -50,8 +49,8 @@ inline constexpr Ms rounding{1};             // of two clocks that are read in w
 // Members and their addresses.
 inline constexpr Ms member_lifetime{300'000};  // of a register: then a member that left or died is forgotten
 inline constexpr Ms member_rewrite{100'000};
-inline constexpr Ms reclaim_wait{
-    1'000};  // before a place that an earlier life seems to hold is claimed again, at first
+/// Pause before a node rewrites its member entry, when an earlier incarnation seems to hold its address.
+inline constexpr Backoff reclaim_retry{Ms{1'000}, Ms{64'000}};
 inline constexpr Ms dial_again{1'000};       // an address whose node is linked, or cut off
 inline constexpr Ms gone_dial_again{3'000};  // one whose node seems to be gone, if news of it came meanwhile
 inline constexpr Ms shared_dial_again{60'000};  // a seed that may be a balancer's, though its node is linked

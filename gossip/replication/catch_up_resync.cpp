@@ -124,9 +124,7 @@ void CatchUpClient::drop_some_unconfirmed(Now now) {
   abandon_resync();
   // One that leaves this node behind the same peer would be as much in vain the next time.
   if (link != nullptr)
-    requests_[*link].not_before =
-        now.steady +
-        timing::stopped_wait * (1 << std::min(requests_[*link].resyncs++, timing::resync_doublings_max));
+    requests_[*link].not_before = now.steady + timing::resync_retry.after(requests_[*link].resyncs++);
   if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
   replica_.advance_watermarks(now, ended.watermarks);
   if (link != nullptr && link->streams.in_stream() == ended.stream &&

@@ -64,8 +64,7 @@ void Sender::on_refused(Now now, Link& link, const Refused& refused) {
   // From now on what lies too far ahead of that clock is held back here until its time comes there.
   link.clock.on_refused(now.steady, admits - store_.clock().drift_max());
   end_stream(link);
-  const unsigned doublings = std::min(streams_[link].refusals++, timing::refusal_doublings_max);
-  streams_[link].resume_at = now.steady + timing::refusal_wait * (1 << doublings);
+  streams_[link].resume_at = now.steady + timing::refusal_retry.after(streams_[link].refusals++);
 }
 
 void Sender::on_receipt(Now now, Link& link, const Receipt& receipt) {
