@@ -33,8 +33,10 @@ struct Link {
   }
   /// Returns true for a neighbour whose writes this node relays. They must not be sent back to it.
   [[nodiscard]] bool relays_neighbour() const { return is_near() && relays(); }
-  /// Returns the time from which the peer counts as a stuck ingress, unless it is heard from.
+  /// Returns the time from which the peer counts as a stuck ingress, unless it is heard from. A link that
+  /// is still carrying bytes in either direction is slow, not stuck, and has no such deadline.
   [[nodiscard]] SteadyMs receipt_overdue_at() const {
+    if (window.unsent() != 0 || activity.heard_at() != activity.framed_at()) return SteadyMs::max();
     return receipts.overdue_at(activity.heard_at(), clock.round_trip());
   }
 
