@@ -374,3 +374,22 @@ TEST_CASE("region: a value that no node can hold or share is loaded by each", "[
   CHECK(loader.calls == 3);
   CHECK(total(region, &Counters::loads_not_stored) == 3);
 }
+
+TEST_CASE("region: a burst that is larger than its node is kept by the others", "[lib][net]") {
+  Options options = patient();
+  options.capacity_entries = 200;
+  Region region{4, options};
+  Cache& writer = *region.nodes().front();
+  constexpr int values = 400;
+  for (int i = 0; i < values; ++i) writer.set(std::to_string(i), "v");
+  CHECK(writer.stats().entries <= 200);
+  REQUIRE(eventually([&] {
+    return writer.stats().reserve_bytes == 0 && total(region, &Counters::records_in) >= 3 * values;
+  }));
+  int found = 0;
+  for (int i = 0; i < values; ++i) {
+    const auto is_served = [&](const auto& node) { return node->ttl(std::to_string(i)).has_value(); };
+    found += std::ranges::any_of(region.nodes(), is_served) ? 1 : 0;
+  }
+  CHECK(found >= values * 95 / 100);
+}
