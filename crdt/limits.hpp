@@ -1,4 +1,4 @@
-// crdt/limits.hpp – the bounds that parts of the library share, and how they hang together.
+// crdt/limits.hpp – the limits that parts of the library share, and the relations between them.
 #pragma once
 
 #include <cstddef>
@@ -17,23 +17,26 @@ inline constexpr Ms drift_max{60'000};
 
 // The store.
 inline constexpr std::size_t shards_max = 64;
-/// A shard with at most so many entries is an exact LRU and evicts expired entries first. A larger one samples.
+/// A shard with at most this many entries is an exact LRU and evicts expired entries first. A larger one
+/// samples.
 inline constexpr std::size_t entries_exact = 64;
-/// Origins whose slots one shard can tell apart.
+/// Maximum number of distinct origins in one shard.
 inline constexpr std::size_t origins_per_shard_max = 0xfff0;
-/// Loads whose results were too large to store. `explain` tells of them.
+/// Number of oversize loads that the store remembers for `explain`.
 inline constexpr std::size_t oversize_loads_max = 64;
-/// A full table of origins loses so many rows at once, of those that matter least.
+/// Number of lowest-priority rows that a full table of origins drops at once.
 inline constexpr std::size_t origins_dropped_at_once = 8 * 1024;
-/// Slots looked at in one hold of a shard's lock by walks and audits; and by sweeps, which have most to do with each.
+/// Maximum number of slots examined in one hold of a shard's lock, by scans and audits, and by sweeps. Sweeps
+/// do more work per slot.
 inline constexpr std::size_t slots_per_hold_max = 128;
 inline constexpr std::size_t swept_per_hold_max = 16;
-/// Slots that one turn of the loop visits: for all catch-ups together, for an audit, or at the end of a resync.
+/// Maximum number of slots that one turn of the loop visits: for all catch-ups together, for an audit, or at
+/// the end of a resync.
 inline constexpr std::size_t slots_per_turn_max = 8 * 1024;
-/// Events a shard's change ring holds; a link further behind catches up from its digest instead.
+/// Bounds on the size of a shard's change ring. A link that falls further behind catches up from its digest.
 inline constexpr std::size_t ring_events_min = 64;
 inline constexpr std::size_t ring_events_max = 1 << 16;
-/// Loads under way that one shard keeps track of; the results of further ones are not stored.
+/// Maximum number of running loads that one shard tracks. The results of further loads are not stored.
 inline constexpr std::size_t loads_per_shard_max = 4'096;
 /// Stubs younger than this are not dropped for lack of stub budget.
 inline constexpr Ms stub_age_min{10'000};
@@ -43,13 +46,13 @@ inline constexpr std::size_t reserve_bytes_max = 64 * 1024 * 1024;
 // The wire.
 inline constexpr std::size_t frame_header_bytes = 8;
 inline constexpr std::size_t frame_bytes_max = 12 * 1024 * 1024;
-/// Bound of a message before the handshake.
+/// Maximum size of a frame before the handshake.
 inline constexpr std::size_t hello_frame_bytes_max = 4 * 1024;
 inline constexpr std::size_t records_per_frame_max = 4096;
-/// A frame of records is closed once it holds this much; one value may exceed it.
+/// A frame of records is finished once it holds this many bytes. Its last value may exceed the target.
 inline constexpr std::size_t records_frame_bytes_target = 64 * 1024;
 inline constexpr std::size_t digest_rows_max = 65'536;
-/// A mark names a life and a place in each shard.
+/// A resume token holds the sender's origin and a position for each shard.
 inline constexpr std::size_t resume_token_bytes_max = (1 + shards_max) * sizeof(std::uint64_t);
 inline constexpr std::size_t members_max = 4096;
 inline constexpr std::size_t name_bytes_max = 255;
@@ -61,77 +64,78 @@ inline constexpr std::size_t secret_bytes_min = 16;
 inline constexpr std::size_t secret_bytes_max = 1'024;
 inline constexpr std::size_t allowed_names_max = 256;
 
-// Large values.
-/// A larger value travels apart from its register, in pieces, so that other keys go in between.
+// A larger value is sent in chunks, separately from its record, so that other keys can pass between them.
 inline constexpr std::size_t whole_value_bytes_max = 256 * 1024;
 inline constexpr std::size_t chunk_bytes_max = 64 * 1024;
-/// Pieces that a node asks one peer for before it has had the first of them.
+/// Maximum number of outstanding chunk requests to one peer.
 inline constexpr std::size_t chunks_requested_max = 16;
-/// Values of which a node keeps pieces at the same time, if they take no more than such a part of its capacity; one
-/// alone may be larger. Others wait for their turn.
+/// A node receives at most `transfers_max` large values at a time, and only as many as fit into
+/// 1/`transfers_share` of its capacity. A single value may exceed that share. Further values wait.
 inline constexpr std::size_t transfers_max = 16;
 inline constexpr std::size_t transfers_share = 8;
 inline constexpr std::size_t transfers_waiting_max = 4096;
-/// Large values whose content was hashed for peers, and need not be again.
+/// Number of large values whose content hash is cached for peers.
 inline constexpr std::size_t content_hashes_max = 16;
 
-/// Catch-ups that were cut off and may go on, for each peer one. The oldest goes first.
+/// Maximum number of interrupted catch-ups that can be resumed, one per peer. The oldest is dropped first.
 inline constexpr std::size_t catch_ups_kept_max = 64;
-/// How often a resync may go on before it has to begin anew.
+/// Maximum number of times that a resync may resume before it must start again.
 inline constexpr std::size_t resync_parts_max = 65'536;
 
 // Fetches.
-/// Values that a node fetches at the same time.
+/// Maximum number of concurrent fetches of one node.
 inline constexpr std::size_t fetches_max = 4096;
-/// Peers that are asked for one value, one after another.
+/// Maximum number of peers that one fetch tries.
 inline constexpr std::size_t fetch_asks_max = 8;
 inline constexpr Ms fetch_timeout_max{60'000};
-/// Keys that a node wants to load for its region at the same time, and keys that others want to load by its word.
+/// Maximum number of leases that a node claims at the same time, and of leases that it grants.
 inline constexpr std::size_t claims_max = 4096;
 inline constexpr Ms load_wait_max{60'000};
 
 // Audits.
-/// Slots that one audit compares, about, and as many in each part whose versions are listed when its sums differ.
+/// Approximate number of slots in one audit, and in each of its parts. A part's versions are listed if its
+/// sums differ.
 inline constexpr std::size_t audit_slots_target = 16 * 1024;
 inline constexpr std::size_t audit_part_slots_target = 64;
 
-/// Refused writes that `why` can tell of.
+/// Number of refused writes that are remembered for `why`.
 inline constexpr std::size_t refusals_max = 64;
 
-/// Lines of the log that wait for the application; further ones are counted.
+/// Maximum number of log lines that wait for the application. Further lines are only counted.
 inline constexpr std::size_t log_lines_max = 1'024;
 
 // Links.
-/// Bytes handed to the transport and not yet taken by the network, per link: with so many nothing more is given to it,
-/// answers included.
+/// A link's send window: the bytes that were handed to the transport and not yet taken by the network. While
+/// the window is full, nothing more is sent, not even answers.
 inline constexpr std::size_t link_window_bytes = 1024 * 1024;
-/// Records that wait for a peer's clock to come to them, with their values, per link. A frame more may come on top.
+/// Maximum bytes of records, with their values, that one link holds back until the peer's clock admits them.
+/// One more frame may be added.
 inline constexpr std::size_t held_back_bytes_max = 1024 * 1024;
-/// Bound of what one link holds: its window, and the message that went beyond it.
+/// Maximum unsent bytes of one link: its window, plus the message that exceeded it.
 inline constexpr std::size_t link_unsent_bytes_max = 2 * link_window_bytes;
-/// The same of all links together. While they hold much, each gets no more than a share of what is left (Choudhury and
-/// Hahne 1998), so that there is always some left for others; digests and closes go out all the same, up to
-/// `link_control_bytes` on each.
+/// Maximum unsent bytes of all links together. Near this limit, each link gets at most a share of the
+/// remainder (Choudhury and Hahne 1998), so that some is always left for other links. Digests and heartbeats
+/// are still sent, up to `link_control_bytes` on each link.
 inline constexpr std::size_t links_unsent_bytes_max = 64 * 1024 * 1024;
 inline constexpr std::size_t links_unsent_share = 16;
 inline constexpr std::size_t link_control_bytes = 16 * 1024;
-/// Members in one message; more go in several.
+/// Maximum number of members in one message. Longer lists are split.
 inline constexpr std::size_t members_per_frame = 512;
-/// Messages of one pumping that are kept for links which are where others were.
+/// Maximum number of encoded batches cached during one flush, for reuse by links at the same cursor.
 inline constexpr std::size_t shared_batches_max = 64;
 inline constexpr std::size_t links_max = 2048;
-/// Connections that were accepted and have yet to greet; and so many of one host.
+/// Maximum number of accepted connections that have not sent a hello yet, in total and from one host.
 inline constexpr std::size_t accepted_unspoken_max = 256;
 inline constexpr std::size_t accepted_unspoken_per_host_max = 32;
-/// Connections that are dialled at the same time; and those to members of whom nothing is heard.
+/// Maximum number of concurrent dials, in total and to members that are presumed dead.
 inline constexpr std::size_t dials_max = 512;
 inline constexpr std::size_t dials_presumed_dead_max = 32;
-/// Addresses that are still dialled though their members were forgotten.
+/// Maximum number of addresses that are still dialled after their members were forgotten.
 inline constexpr std::size_t lost_addresses_max = 64;
-/// Names of members that are looked up at the same time.
+/// Maximum number of concurrent DNS look-ups of members' names.
 inline constexpr std::size_t lookups_max = 16;
 inline constexpr std::size_t addresses_per_seed_max = 64;
-/// Addresses of seeds that a node without any peer dials at the same time.
+/// Maximum number of seed addresses that a node without any peer dials at the same time.
 inline constexpr std::size_t strangers_max = 16;
 
 static_assert(frame_bytes_max > value_bytes_max + key_bytes_max + records_frame_bytes_target);

@@ -1,4 +1,5 @@
-// crdt/store/audit.hpp – which slots two nodes compare when they audit each other, and the sums they compare them by. Values.
+// crdt/store/audit.hpp – value types for audits: which slots two nodes compare, and the checksums that they
+// use.
 #pragma once
 
 #include <cstdint>
@@ -9,9 +10,9 @@
 
 namespace geolru::crdt {
 
-/// Order-independent sum, mod 2^128, of a keyed hash of each slot's (key hash, version): equal sums, equal slots.
-/// After Bellare and Micciancio, "A new paradigm for collision-free hashing", 1997 (AdHash); the key is drawn anew
-/// for every comparison, so that nobody can prepare slots whose sums collide.
+/// An order-independent checksum of a set of slots: the sum, mod 2^128, of a keyed hash of each slot's key
+/// hash and version. This is AdHash (Bellare and Micciancio, "A new paradigm for collision-free hashing",
+/// 1997). Every comparison uses a new key, so that nobody can prepare slots whose sums collide.
 struct Fingerprint {
   std::uint64_t high = 0, low = 0;
   std::uint64_t slots = 0;
@@ -20,12 +21,13 @@ struct Fingerprint {
   friend bool operator==(const Fingerprint&, const Fingerprint&) = default;
 };
 
-/// The slots of some keys whose writes both sides should have settled. The keys are those of one of 2^slice_bits
-/// slices, by the first bits of their hash, which all nodes know alike; by the next bits they fall into
-/// 2^part_bits parts, whose sums are compared one by one. Unlike ranges of stamps, all parts hold equally many.
+/// Selects the slots to audit: those on which both nodes should already agree. The first `slice_bits` bits of
+/// the key hash, which is the same on all nodes, select one slice of the keys. The next `part_bits` bits
+/// divide the slice into parts, whose sums are compared separately. Unlike ranges of stamps, such parts are
+/// about equally large.
 struct AuditRange {
-  Hlc above;  ///< Versions as of this or earlier may have been overwritten by writes that are forgotten.
-  Hlc up_to;  ///< Writes stamped later may still be on their way.
+  Hlc above;  ///< Versions at or below this time may have been overwritten by forgotten writes.
+  Hlc up_to;  ///< Writes with a later stamp may still be in flight.
   unsigned slice_bits = 0;
   std::uint32_t slice = 0;
   unsigned part_bits = 0;
@@ -37,7 +39,7 @@ struct AuditRange {
     return top_bits(meta.hash, slice_bits) == slice && meta.as_of > above && meta.stamp.hlc <= up_to;
   }
   [[nodiscard]] std::uint32_t parts() const { return std::uint32_t{1} << part_bits; }
-  /// Of a key hash in the slice.
+  /// Returns the part of a key hash that lies in the slice.
   [[nodiscard]] std::uint32_t part_of(KeyHash hash) const {
     return top_bits(hash, slice_bits + part_bits) & (parts() - 1);
   }
@@ -50,28 +52,28 @@ struct AuditRange {
   }
 };
 
-/// Numbers of parts, ascending.
+/// Part numbers, in ascending order.
 using Parts = std::vector<std::uint16_t>;
 
-/// How far a scan of all slots has come.
+/// The position of an incremental pass over all slots.
 struct ScanPoint {
   std::size_t shard = 0;
   Place from{};
 };
 
-/// The sums of the parts of a range that a scan has come by so far.
+/// The state of an incremental pass that computes the checksum of each part of a range.
 struct AuditSums {
   AuditRange range;
-  std::uint64_t key = 0;  ///< The sums hash with it.
+  std::uint64_t key = 0;  ///< The key of the checksums' hash function.
   std::vector<Fingerprint> of_parts = std::vector<Fingerprint>(range.parts());
   ScanPoint at = {};
 };
 
-/// The registers in some parts of a range that a scan has come by so far, without their values.
+/// The state of an incremental pass that lists the records in some parts of a range, without their values.
 struct AuditList {
   AuditRange range;
   Parts parts;
-  std::size_t most = 0;  ///< No more are listed.
+  std::size_t most = 0;  ///< Maximum number of records to list.
   std::vector<Outgoing> records = {};
   ScanPoint at = {};
 };

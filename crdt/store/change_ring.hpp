@@ -1,7 +1,8 @@
-// crdt/store/change_ring.hpp – a shard's changes in the order they were made, for the links that stream them.
-// Serialised by the shard's lock, but for `head`, which any thread may read.
-// One ring serves all links: each is a cursor, so a write costs the same however many there are, and a slow link costs
-// nothing: the ring overruns it and it catches up from its digest instead.
+// crdt/store/change_ring.hpp – the recent changes of one shard, in order, for the links that stream them.
+// Guarded by the shard's lock, except that any thread may call `head`.
+//
+// Each link is a cursor into the same ring, so the cost of a write does not depend on the number of links. A
+// slow link delays nobody: the ring overruns its cursor, and the peer catches up from its digest instead.
 #pragma once
 
 #include <atomic>
@@ -15,22 +16,22 @@ namespace geolru::crdt {
 
 /// Which links stream a change.
 enum class Streams : std::uint8_t {
-  nobody,   ///< It arrived and is not relayed; walks that go on need to know of it all the same.
-  relays,   ///< It arrived, to be relayed.
-  writers,  ///< It was written here.
+  nobody,   ///< A peer's write that is not relayed. Catch-ups still need the event.
+  relays,   ///< A peer's write that this node relays.
+  writers,  ///< A write of this node.
 };
 
 class ChangeRing {
  public:
   struct Event {
     std::uint64_t place;
-    std::uint64_t ms : 46;  // of the stamp, enough for another 2,000 years
+    std::uint64_t ms : 46;  // The stamp's milliseconds. 46 bits last for another 2,000 years.
     std::uint64_t origin : 16;
     std::uint64_t streams : 2;
 
     [[nodiscard]] Place where() const { return Place{place}; }
     [[nodiscard]] Streams who() const { return Streams{static_cast<std::uint8_t>(streams)}; }
-    /// Not before the stamp.
+    /// Returns an upper bound on the write's stamp: the end of its millisecond.
     [[nodiscard]] Hlc stamped_by() const { return Hlc::end_of(WallMs{Ms{static_cast<std::int64_t>(ms)}}); }
   };
   static_assert(sizeof(Event) == 16);
@@ -38,10 +39,10 @@ class ChangeRing {
   /// `events` is a power of two, or 0 for a ring that keeps nothing.
   explicit ChangeRing(std::size_t events) : events_(events) {}
 
-  /// Whether the next event takes the place of another, which is `oldest()`.
+  /// Returns whether the next event will overwrite `oldest()`.
   [[nodiscard]] bool is_full() const { return head() > events_.size() && !events_.empty(); }
   [[nodiscard]] const Event& oldest() const { return at(head()); }
-  /// Notes a change. Returns the low bits of its number.
+  /// Appends an event. Returns the low 32 bits of its sequence number.
   std::uint32_t push(Place place, Hlc stamp, std::uint16_t origin, Streams who) {
     if (events_.empty()) return 0;
     const std::uint64_t number = head_.load(std::memory_order_relaxed);
@@ -56,7 +57,7 @@ class ChangeRing {
   }
 
   [[nodiscard]] std::uint64_t head() const { return head_.load(std::memory_order_acquire); }
-  /// The first that is still there.
+  /// Returns the sequence number of the oldest event that is still in the ring.
   [[nodiscard]] std::uint64_t tail() const { return head() > events_.size() ? head() - events_.size() : 1; }
   [[nodiscard]] bool overran(std::uint64_t cursor) const { return cursor < tail(); }
   [[nodiscard]] const Event& at(std::uint64_t number) const { return events_[number & (events_.size() - 1)]; }

@@ -1,4 +1,5 @@
-// crdt/store/explanation.hpp – the state of one key: which write won here, how it came, or why it is not served. Values.
+// crdt/store/explanation.hpp – the state of one key: which write won here, how it arrived, and why it is or
+// is not served.
 #pragma once
 
 #include <cstdint>
@@ -10,19 +11,20 @@ namespace geolru::crdt {
 
 struct Explanation {
   enum class State : std::uint8_t {
-    unknown,    ///< No write of the key was heard of, or it is forgotten.
-    served,     ///< It has a value.
-    other_key,  ///< Another key of the same hash has its place.
+    unknown,    ///< No write of the key has arrived, or it was forgotten.
+    served,     ///< The key has a value that may be served.
+    other_key,  ///< The slot holds a different key with the same hash.
     erased,
     cleared,
     expired,
-    absent,  ///< It is a stub; see `absence`.
+    absent,  ///< The key is a stub; see `absence`.
   };
   State state = State::unknown;
   Absence absence = Absence::never_came;
-  Meta meta;  ///< Of the write that won here, unless the state is `unknown`.
+  Meta meta;  ///< The write that won here, unless the state is `unknown`.
   Provenance provenance = Provenance::written;
-  Ms arrived_after{};  ///< Roughly, and by this node's clock: from the write until it, or its value, came.
+  /// Approximate delay from the write until it, or its value, arrived, by this node's clock.
+  Ms arrived_after{};
 };
 
 }  // namespace geolru::crdt

@@ -1,5 +1,5 @@
-// crdt/store/load.hpp – loads under way: how the result of a loader competes with the writes that race it. A Load belongs to
-// one thread at a time; LoadsUnderWay is serialised by its shard's lock.
+// crdt/store/load.hpp – running loads, and how a loader's result competes with concurrent writes. A Load is
+// used by one thread at a time. LoadsUnderWay is guarded by its shard's lock.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +12,14 @@ namespace geolru::crdt {
 
 class Store;
 
-/// The load of one key, from before its loader reads anything until `Store::finish_load` takes it. A load that is destroyed
-/// before is given up. It must not outlive its store.
+/// The load of one key, from before its loader reads anything until `Store::finish_load` consumes it.
+/// Destroying a Load earlier cancels it. A Load must not outlive its store.
 ///
-/// It competes as of a time above the version and the clear that its node held when it began, and above wall time -
-/// `max_drift` - 1 ms. No node within `max_drift` of this one stamps a later write at or below the second. Below the
-/// first it can, if it does not know that version yet: such a load expires within `max_drift` of it, and the next load of
-/// the key does not meet it any more.
+/// The version of a load lies just above two times: the key's version or clear that the node held when the
+/// load began, and wall time - `max_drift` - 1 ms. No node whose clock is within `max_drift` stamps a later
+/// write at or below the second time. A node that has not yet seen the held version can stamp a later write
+/// below the first time, and that write would lose against the load. In that case the loaded entry expires
+/// within `max_drift` of the held version, and the next load of the key is not affected.
 class Load {
  public:
   /// Describes a load for `Store::is_current`. Any thread may keep a copy, also after the load has ended.
@@ -28,7 +29,7 @@ class Load {
     Hlc as_of;
     WallMs ends_by{};  ///< The latest expiry of the loaded entry.
     Origin incarnation = Origin::none;
-    std::uint32_t resync_steps = 0;  ///< The store's count when the load began.
+    std::uint32_t resync_steps = 0;  ///< The store's `resync_steps_` when the load began.
   };
 
   Load(Load&& other) noexcept { *this = std::move(other); }
@@ -41,7 +42,7 @@ class Load {
   }
   ~Load() { give_up(); }
 
-  /// Gives the load up without touching the store, which may be gone.
+  /// Abandons the load without touching the store, which may no longer exist.
   void abandon() { store_ = nullptr; }
 
   [[nodiscard]] KeyHash hash() const { return begun_.hash; }
@@ -54,27 +55,30 @@ class Load {
   Load(Store& store, const Begun& begun) : store_{&store}, begun_{begun} {}
   void give_up();
 
-  Store* store_ = nullptr;  // Null: finished, or moved from.
+  Store* store_ = nullptr;  // Null after the load was finished or moved from.
   Begun begun_;
 };
 
-/// The valid loads under way in one shard. A load is void once another record of its key has come.
+/// The running loads of one shard that are not void. A load becomes void when another record of its key
+/// arrives.
 class LoadsUnderWay {
  public:
-  /// `held` is the version that the load competes above. The ticket that it leaves with; 0: there is no room, and the load
-  /// is void. Throws std::bad_alloc, changing nothing.
+  /// Registers a load. `held` is the key's version when the load begins. Returns the ticket to pass to
+  /// `leave`, or 0 if the shard has too many loads, which makes this one void. If it throws std::bad_alloc,
+  /// nothing has changed.
   [[nodiscard]] std::uint64_t enter(KeyHash hash, Version held);
-  /// False if the load was void.
+  /// Unregisters a load. Returns false if the load was void.
   bool leave(KeyHash hash, std::uint64_t ticket);
   /// Returns whether the load is under way and not void.
   [[nodiscard]] bool contains(KeyHash hash, std::uint64_t ticket) const;
 
-  /// A record of this key has come, whether or not it won: void are the loads that began before it did.
+  /// Called for every record of a key, whether or not it wins. Voids the key's loads, except those that
+  /// already held this version when they began.
   void record_came(KeyHash hash, Version version) {
     if (!good_.empty()) [[unlikely]]
       void_all_but(hash, version);
   }
-  /// The same for every key.
+  /// Voids the loads of all keys.
   void all_keys_came() { good_.clear(); }
 
  private:
@@ -84,7 +88,7 @@ class LoadsUnderWay {
     std::uint64_t ticket = 0;
     Version held;
   };
-  std::unordered_multimap<KeyHash, UnderWay> good_;  // never iterated, but for one key
+  std::unordered_multimap<KeyHash, UnderWay> good_;  // Only the range of one key is ever iterated.
   std::uint64_t last_ticket_ = 0;
 };
 

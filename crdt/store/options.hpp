@@ -1,4 +1,4 @@
-// crdt/store/options.hpp – the settings of a store. Values.
+// crdt/store/options.hpp – the settings of a store.
 #pragma once
 
 #include <optional>
@@ -10,8 +10,8 @@
 namespace geolru::crdt {
 
 struct StoreOptions {
-  std::size_t capacity_bytes = std::size_t{64} << 20;  ///< Everything, stubs and bookkeeping included.
-  std::size_t capacity_entries = 0;                    ///< Live entries; 0: bounded by bytes alone.
+  std::size_t capacity_bytes = std::size_t{64} << 20;  ///< Includes stubs and bookkeeping.
+  std::size_t capacity_entries = 0;                    ///< Maximum number of live entries; 0: no limit.
   Ms max_ttl = std::chrono::hours{24};
   Ms max_drift{500};
   std::uint64_t hash_seed = 0;
@@ -21,14 +21,15 @@ struct StoreOptions {
   std::size_t shards = 0;  ///< A power of two; 0: by capacity.
   std::optional<std::size_t>
       stub_slots;  ///< Stub budget as a number of stubs; unset: an eighth of the bytes.
-  Ms stub_age_min = limits::stub_age_min;  ///< Younger stubs stay, though values have to go for them.
+  /// Younger stubs are kept even if values must be evicted for them.
+  Ms stub_age_min = limits::stub_age_min;
   /// Maximum memory beyond the capacity, for stubs that peers have not acknowledged and values that were not streamed.
   std::size_t reserve_bytes = 0;
   Eviction eviction = Eviction::lru;
   EpochDomain::FenceAll fence_all = nullptr;  ///< Null: each reader fences itself.
 
-  /// How long a slot is remembered after its stamp. After that no node can hold or send an older version that is alive,
-  /// though clocks differ by `max_drift` each way.
+  /// Returns how long a slot is remembered after its stamp. After that time, no node can hold or send an
+  /// older version that is unexpired, even if clocks differ by `max_drift` in each direction.
   [[nodiscard]] Ms retention() const { return max_ttl + 2 * max_drift; }
 };
 

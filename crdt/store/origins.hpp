@@ -1,5 +1,5 @@
-// crdt/store/origins.hpp – numbers the origins whose writes a shard holds. Entries and stubs name an origin by its number.
-// Serialised by the shard's lock.
+// crdt/store/origins.hpp – assigns 16-bit numbers to the origins whose writes a shard holds. Entries and
+// stubs store the number in place of the origin. Guarded by the shard's lock.
 #pragma once
 
 #include <algorithm>
@@ -19,23 +19,26 @@ class Origins {
  public:
   struct alignas(64) Row {
     Origin origin = Origin::none;        ///< None: the number is free.
-    Hlc newest;                          ///< No write of it that came is stamped later.
-    Hlc newest_stub;                     ///< Nor any of its stubs,
-    Hlc oldest_stub{~std::uint64_t{0}};  ///< of which none is stamped earlier than this.
-    Hlc gc_horizon;                      ///< The highest stamp whose stub was dropped for lack of memory.
-    Hlc overrun;                         ///< Nor any change that has left the ring.
-    Hlc kept_above{~std::uint64_t{0}};   ///< Stubs that are stamped later are kept, whatever the threshold.
-    std::uint32_t held = 0;              ///< Entries and stubs.
-    std::uint32_t puts = 0;  ///< Registers that were put here before they were closed; wraps round.
+    Hlc newest;                          ///< The highest stamp received from this origin.
+    Hlc newest_stub;                     ///< Upper bound on the stamps of this origin's stubs.
+    Hlc oldest_stub{~std::uint64_t{0}};  ///< Lower bound on the stamps of this origin's stubs.
+    Hlc gc_horizon;                      ///< The highest stamp whose stub was forgotten for lack of memory.
+    Hlc overrun;  ///< Upper bound on the stamps of the events that have left the change ring.
+    /// Stubs with a later stamp are kept, whatever the shard's threshold.
+    Hlc kept_above{~std::uint64_t{0}};
+    std::uint32_t held = 0;  ///< Number of entries and stubs.
+    /// Number of writes from peers that were stored before a watermark covered them. Wraps around.
+    std::uint32_t puts = 0;
   };
 
   [[nodiscard]] const Row& operator[](std::uint16_t number) const { return rows_[number]; }
   [[nodiscard]] Row& operator[](std::uint16_t number) { return rows_[number]; }
-  /// By number.
+  /// Returns the rows, indexed by origin number.
   [[nodiscard]] std::span<Row> rows() { return rows_; }
   [[nodiscard]] std::span<const Row> rows() const { return rows_; }
 
-  /// The number of an origin, a new one where it has none. Throws std::bad_alloc, changing nothing.
+  /// Returns the number of an origin, and assigns one if necessary. If it throws std::bad_alloc, nothing has
+  /// changed.
   std::uint16_t number_of(Origin origin) {
     if (number_met_ < rows_.size() && rows_[number_met_].origin == origin) return number_met_;
     const auto known = numbers_.find(origin);
@@ -59,27 +62,29 @@ class Origins {
   [[nodiscard]] bool is_full() const {
     return rows_.size() >= limits::origins_per_shard_max && free_.empty();
   }
-  /// Frees the number of an origin of which nothing is held.
+  /// Frees the number of an origin that has no entries or stubs.
   void retire(std::uint16_t number) {
     if (rows_[number].origin == Origin::none) return;
     numbers_.erase(rows_[number].origin);
     rows_[number] = {};
-    free_.push_back(number);  // has room since the number was made
+    free_.push_back(number);  // Cannot throw: `number_of` reserved the capacity.
   }
-  /// The same for an origin that is dropped early: peers may still lack changes of it that were in the ring.
+  /// Like `retire`, for an origin that is dropped before its retention ends. Remembers its overrun stamp,
+  /// because peers may still lack its changes.
   void drop(std::uint16_t number) {
     dropped_overrun_ = std::max(dropped_overrun_, rows_[number].overrun);
     retire(number);
   }
-  /// Changes of dropped origins up to here may have left the ring.
+  /// Returns an upper bound on the stamps of dropped origins' events that have left the ring.
   [[nodiscard]] Hlc dropped_overrun() const { return dropped_overrun_; }
-  /// Its time is over.
+  /// Called when `dropped_overrun()` is past retention.
   void forget_dropped() { dropped_overrun_ = {}; }
 
  private:
   std::vector<Row> rows_;
-  std::uint16_t number_met_ = 0;                       // last; the next write is mostly of the same origin
-  std::unordered_map<Origin, std::uint16_t> numbers_;  // only ever looked up
+  // The last number looked up. Consecutive writes mostly have the same origin.
+  std::uint16_t number_met_ = 0;
+  std::unordered_map<Origin, std::uint16_t> numbers_;  // Never iterated.
   std::vector<std::uint16_t> free_;
   Hlc dropped_overrun_;
 };

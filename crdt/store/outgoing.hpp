@@ -1,4 +1,4 @@
-// crdt/store/outgoing.hpp – a register as the store hands it out, with a reference to its block. Values.
+// crdt/store/outgoing.hpp – a record as the store hands it out, with a reference to its block.
 #pragma once
 
 #include "crdt/limits.hpp"
@@ -7,14 +7,15 @@
 
 namespace geolru::crdt {
 
-/// A register on its way out. An empty block: a stub or a deletion.
+/// A record to be sent or inspected. The block is empty for a stub or a deletion.
 struct Outgoing {
   Meta meta;
   BlockRef block;
-  bool is_held = false;  ///< A stub of a value that is held here: the receiver may hold it, too.
+  /// The sender holds the value but omits it. In a resync, this confirms the receiver's copy.
+  bool is_held = false;
 };
 
-/// Whether a value travels apart from its register, in pieces.
+/// Returns whether a value is sent in chunks, separately from its record.
 [[nodiscard]] inline bool is_large(const Block& block) {
   return block.value().size() > limits::whole_value_bytes_max;
 }

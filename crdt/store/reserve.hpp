@@ -15,7 +15,7 @@ class Reserve {
 
   explicit Reserve(std::size_t limit) : limit_{limit} {}
 
-  /// Returns false, and takes nothing, if there is not enough room.
+  /// Takes `bytes` from the reserve. Returns false, and takes nothing, if they would exceed the limit.
   [[nodiscard]] bool take(std::size_t bytes, For use) {
     std::size_t before = taken();
     while (before + bytes <= limit_for(use)) {

@@ -1,5 +1,5 @@
-// crdt/store/scan.hpp – the words of catching up: which registers a walk visits, and where links are in the changes.
-// Values.
+// crdt/store/scan.hpp – value types for catch-ups and streams: which records a scan selects, how far it has
+// come, and where a link is in the change rings.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +12,9 @@
 
 namespace geolru::crdt {
 
-/// Which registers a walk visits: those above the peer's closed stamp of their origin and, in a resync, all
-/// as of `resync_up_to` or before. Of these the peer holds what it has closed, or newer ones: they travel without values.
+/// Selects the records that a scan sends: those above the peer's watermark for their origin. A resync also
+/// sends every record with a version at or below `resync_up_to`. If the peer's watermark covers such a
+/// record, the peer already has it or a newer one, so it is sent without its value.
 struct ScanFilter {
   Stamps watermarks;
   Hlc resync_up_to;
@@ -21,42 +22,43 @@ struct ScanFilter {
   [[nodiscard]] bool is_resync() const { return !resync_up_to.is_zero(); }
 };
 
-/// How far a walk has got, so that another may go on from there.
+/// The progress of a scan, from which another scan can resume.
 struct Visited {
-  /// Where the walk stands in the last shard that it has entered: at its end, among its slots, or among its changes.
+  /// The scan's state in the last shard that it entered: finished, reading slots, or reading the change ring.
   enum class Last : std::uint8_t { through, slots, changes };
 
-  /// The ring's head when the walk entered the shard, for each in order. Of the last one, if the walk is among its
-  /// changes: the first that is left.
+  /// For each shard that the scan entered, the head of the change ring at that moment. If `last` is
+  /// `changes`, the last element is instead the next event to read.
   std::vector<std::uint64_t> heads;
   Last last = Last::through;
-  KeyHash next{};  ///< Among slots: all at places before that of this hash were visited.
+  KeyHash next{};  ///< If `last` is `slots`: all slots before the place of this hash were visited.
 
   friend bool operator==(const Visited&, const Visited&) = default;
 };
 
-/// The confirmed parts of a resync: ranges from the first to the last, ascending.
+/// The parts of a resync whose confirmations count, as inclusive ranges in ascending order.
 using ConfirmingRanges = std::vector<std::pair<Confirming, Confirming>>;
 
-/// A walk over the whole store, which `Store::walk` takes further. Serialised by its owner.
+/// The state of a scan of the whole store, which `Store::scan` advances. Not thread-safe.
 struct Scan {
-  /// How far it is in one shard.
+  /// The progress of the scan in one shard.
   struct Visit {
     enum class Phase { waiting, changes, slots, done } phase = Phase::waiting;
-    Place next{};                  ///< Slots: all at places before this one were visited.
-    std::uint64_t event = 0;       ///< Changes: all before this one were looked at.
-    std::uint64_t ring_head = 0;   ///< At the beginning.
-    std::vector<Hlc> gc_horizons;  ///< Of the origins by number, when the walk began.
+    Place next{};                 ///< In the phase `slots`: all slots before this place were visited.
+    std::uint64_t event = 0;      ///< In the phase `changes`: the next event to read.
+    std::uint64_t ring_head = 0;  ///< The head of the change ring when the scan entered the shard.
+    /// The GC horizons when the scan began, by origin number. The last element is for the dropped origins.
+    std::vector<Hlc> gc_horizons;
   };
   ScanFilter filter;
-  std::vector<Visit> visits;  ///< By shard.
-  Stamps missed;              ///< The floors that rose before their shard was walked through.
-  /// Slots that the last call looked at, which ends at `limits::slots_per_turn_max` of them.
+  std::vector<Visit> visits;  ///< Indexed by shard.
+  Stamps missed;              ///< The GC horizons that rose before the scan finished their shard.
+  /// Number of slots that the last call examined. A call stops at `limits::slots_per_turn_max`.
   std::size_t looks = 0;
 };
 
-/// Where one link is in the change rings, and how far its current pass goes, per shard.
-/// Empty until a walk ends in it.
+/// For each shard, a link's position in the change ring and the end of its current pass. Empty until
+/// `Store::end_scan` sets it.
 struct RingCursor {
   std::vector<std::uint64_t> next;
   std::vector<std::uint64_t> end;
@@ -64,10 +66,12 @@ struct RingCursor {
   friend bool operator==(const RingCursor&, const RingCursor&) = default;
 };
 
-/// Summarises the writes held of one origin above some stamp. Two equal ones: no write of that origin came in between.
+/// Summarises the writes of one origin that are held above some stamp. If two summaries are equal, no write
+/// of that origin arrived between them.
 struct OrphanSummary {
-  Hlc newest;              ///< Zero: there is none.
-  std::uint64_t puts = 0;  ///< Of its registers, before they were closed.
+  Hlc newest;  ///< The highest stamp, or zero if there are no such writes.
+  /// Number of the origin's writes that were stored before a watermark covered them.
+  std::uint64_t puts = 0;
   [[nodiscard]] bool empty() const { return newest.is_zero(); }
   friend bool operator==(const OrphanSummary&, const OrphanSummary&) = default;
 };
@@ -75,7 +79,7 @@ struct OrphanSummary {
 /// Which change events a link wants.
 enum class Changes : std::uint8_t {
   own,              ///< Local writes.
-  own_and_relayed,  ///< And writes that arrived to be relayed.
+  own_and_relayed,  ///< Local writes, and peers' writes that this node relays.
 };
 
 enum class Drained : std::uint8_t { done, more, lost };

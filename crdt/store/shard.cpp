@@ -1,5 +1,5 @@
-// crdt/store/shard.cpp – changes of entries and stubs. Eviction and expiry are in shard_bounds.cpp, the stub budget in
-// shard_forgetting.cpp, walks and drains in shard_walk.cpp.
+// crdt/store/shard.cpp – changes to entries and stubs. Eviction and expiry are in shard_bounds.cpp, the stub
+// budget in shard_forgetting.cpp, and scans and drains in shard_scan.cpp.
 #include "crdt/store/shard.hpp"
 
 #include <new>
@@ -89,7 +89,8 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
   return ring_.push(place, stamp, origin, who);
 }
 
-/// One step of it; or all of it during a resync, whose confirmations go by the numbers of cells.
+/// Does one step of a rebuild. During a resync it does the whole rebuild, because confirmations are indexed
+/// by cell number.
 [[gnu::noinline]] void Shard::rebuild_index() {
   const std::size_t groups = index_.groups_wanted();
   std::vector<Confirming> confirmed;
@@ -113,11 +114,11 @@ void Shard::shrink_index() noexcept {
   try {
     rebuild_index();
   } catch (const std::bad_alloc&) {
-    // It stays as large as it is, until the next call.
+    // The index keeps its size until the next call.
   }
 }
 
-/// The index has another one.
+/// Resets the state that refers to positions in the index. Called when the index has a new table.
 void Shard::leave_table() {
   policy_->forget();
   hand_ = Hand{index_.groups()};
@@ -138,7 +139,7 @@ void Shard::retire(Block* block) {
   epochs_.retire(block->as_retired(), Kind::block, bytes);
 }
 
-/// For which the table of stubs is prepared.
+/// `spot` must come from `StubTable::prepare` or `prepare_new`.
 void Shard::add_stub(const StubTable::Spot& spot, const Stub& stub) {
   stubs_.put(spot, stub);
   oldest_ = stubs() == 1 ? stub.stamp : std::min(oldest_, stub.stamp);
@@ -195,14 +196,15 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
 void Shard::note_came(const Stub& write, Streams who) {
   Origins::Row& row = origins_[write.origin];
   row.newest = std::max(row.newest, write.stamp);
-  // Of others' writes, as `Store::tail` tells of those that are not closed.
-  if (who != Streams::writers && (!closed_ || write.stamp > find_stamp(*closed_, row.origin))) ++row.puts;
+  // `Store::orphan_summary` uses this count to notice new writes from peers that no watermark covers.
+  if (who != Streams::writers && (!watermarks_ || write.stamp > find_stamp(*watermarks_, row.origin)))
+    ++row.puts;
 }
 
 /// Replaces what is known of the key by this write, without a value.
 [[gnu::noinline]] void Shard::put_stub(const Stub& stub, KeyHash hash, const Known& known, Streams who) {
   const bool is_clear = hash == clear_hash;
-  // An old one is forgotten at once.
+  // A stub below the threshold is forgotten at once.
   const bool joins_stubs = !is_clear && !is_forgotten(stub);
   const StubTable::Spot spot = joins_stubs ? stubs_.prepare(stub) : known.spot;
   // Nothing fails from here on.
@@ -224,7 +226,7 @@ void Shard::note_came(const Stub& write, Streams who) {
   forget_at_once(stub);
 }
 
-/// Replaces what is known of the key by this write, with its value. `before` is how the key was used.
+/// Replaces what is known of the key by this write, with its value. `before` is the key's previous use.
 Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who) {
   Block* const put = block.detach();
   put->set_write(write.as_of, write.stamp, write.ttl_ms, write.origin);
@@ -256,7 +258,7 @@ Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, b
   if (is_missed) write.provenance = Provenance::fetched;
   write.arrived_after = CoarseMs{arrival.at - write.stamp.ms()};
   note_demand(known, is_missed);
-  // Where keys are shared, a copy of a value that another node keeps counts as read only once it is read again.
+  // If keys are shared, a copy of a value that this node does not own counts as read only at its second read.
   const bool counts_as_read = shares_keys() ? keeps(key.hash) : is_missed;
   return put_block(write, known, std::move(block), {.tick = 0, .read = counts_as_read}, arrival.streams);
 }
@@ -287,8 +289,8 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence) {
   } catch (const std::bad_alloc&) {
     is_kept = false;
   }
-  const bool lacks_room = absence != Absence::never_came && absence != Absence::doubtful;
-  if (is_kept && lacks_room) keep_if_unsent(block, stub.place);
+  const bool lacks_space = absence != Absence::never_came && absence != Absence::doubtful;
+  if (is_kept && lacks_space) keep_if_unsent(block, stub.place);
   drop_entry(cell, stub.place);
   if (is_kept) return add_stub(spot, stub);
   forget_at_once(stub);
@@ -300,7 +302,7 @@ void Shard::keep_if_unsent(const Block& block, Place place) {
   unsent_.keep(place, ring_.head() - std::min<std::uint64_t>(back, ring_.head()), block);
 }
 
-/// Of what is not held any more.
+/// Accounts for a stub that is not stored, by raising the GC horizon of its origin.
 void Shard::forget_at_once(const Stub& stub) {
   raise_gc_horizon(origins_[stub.origin], stub.stamp);
   ++stubs_dropped;
@@ -332,7 +334,7 @@ void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
   const std::size_t groups = entries->count;
   dropped_.push_back({std::move(entries), groups, std::exchange(stubs_, StubTable{arena_})});
   forget_confirmed();
-  closed_.reset();
+  watermarks_.reset();
   acknowledged_.reset();
   repay_loan();
   unsent_.clear();

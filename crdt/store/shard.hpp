@@ -1,5 +1,6 @@
-// crdt/store/shard.hpp – one shard of the store: live entries in an index, stubs in their own table, and a ring of the
-// changes of both. Serialised by `mutex`, which the store holds around every call where nothing else is said.
+// crdt/store/shard.hpp – one shard of the store: an index of live entries, a table of stubs, and a ring of
+// the changes to both. A "slot" is a key's entry or stub. The caller must hold `mutex` for every call, unless
+// the method's comment says otherwise.
 #pragma once
 
 #include <algorithm>
@@ -28,19 +29,19 @@
 
 namespace geolru::crdt {
 
-/// Bounds of a shard's share of the stubs.
+/// Limits on the stubs of one shard.
 struct StubBudget {
-  std::size_t bytes = 0;                ///< Over it the oldest stubs of sufficient age go.
-  std::size_t bytes_hard = 0;           ///< Over it the oldest go whatever their age.
-  std::size_t count = ~std::size_t{0};  ///< As for `bytes`.
+  std::size_t bytes = 0;  ///< Above this size, the oldest stubs that have reached `age_min` are forgotten.
+  std::size_t bytes_hard = 0;  ///< Above this size, the oldest stubs are forgotten whatever their age.
+  std::size_t count = ~std::size_t{0};  ///< Like `bytes`, but limits the number of stubs.
   Ms age_min{};
 
-  /// Bytes of a stub, about; and a bound that hardly any exceeds.
+  /// The typical size of a stub, and a size that very few stubs exceed.
   static constexpr std::size_t bytes_typical = 24;
   static constexpr std::size_t bytes_at_most = 36;
-  /// Bytes that stubs of any age may take for good.
+  /// Returns the bytes that stubs may occupy permanently, whatever their age.
   [[nodiscard]] std::size_t kept() const { return std::min(bytes / bytes_typical, count) * bytes_typical; }
-  /// Bytes by which `stubs` stubs that take `used` bytes exceed the budget.
+  /// Returns the bytes by which `stubs` stubs, which occupy `used` bytes, exceed the budget.
   [[nodiscard]] std::size_t excess(std::size_t used, std::size_t stubs) const {
     return std::max(used - std::min(used, bytes), (stubs - std::min(stubs, count)) * bytes_typical);
   }
@@ -51,17 +52,19 @@ struct ShardOptions {
   StubBudget stubs;
   Ms retention{};
   Eviction eviction = Eviction::lru;
-  bool counts_reads = false;  ///< Each read is a tick of its own, for which readers take turns.
+  /// Every read advances the LRU tick. The order is then exact, but readers contend for the counter.
+  bool counts_reads = false;
   std::uint64_t hash_seed = 0;
   Placement placement{0};
 };
 
-/// Result of a look-up under the lock: the cell of an entry, a stub, or neither.
+/// The result of a locked look-up of a key: the cell of its entry, its stub, or neither.
 struct Known {
   Index::Cell cell;
   std::optional<Stub> stub;
-  StubTable::Spot spot{};     ///< Where that is.
-  bool is_forgotten = false;  ///< The stub only waits to be erased: nothing is known.
+  StubTable::Spot spot{};  ///< The position of the stub in the stub table.
+  /// The stub is logically gone and awaits removal, so the key counts as unknown.
+  bool is_forgotten = false;
 
   [[nodiscard]] explicit operator bool() const { return cell || is_stub(); }
   [[nodiscard]] bool is_stub() const { return stub && !is_forgotten; }
@@ -71,30 +74,32 @@ struct Known {
 
 class Shard {
  public:
-  /// Retires blocks to `epochs`, and allocates them in `arena`.
+  /// The shard allocates blocks in `arena`, and retires them to `readers`.
   Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve);
   ~Shard();
   Shard(const Shard&) = delete;
   Shard& operator=(const Shard&) = delete;
 
   AdaptiveMutex mutex;
-  LoadsUnderWay loads;  ///< Of keys of this shard.
+  LoadsUnderWay loads;  ///< The running loads of this shard's keys.
 
   // -- Without the lock, under a guard of the epoch domain ------------------------------------------------
 
   [[nodiscard]] Index::Probe probe_for(Place place) const { return index_.probe_for(place); }
-  /// The time of the last clear: readers miss the entries as of then or before. They ask for it before `probe_for`.
+  /// Returns the time of the last clear. Readers must miss entries whose version is at or below that time,
+  /// and must call this before `probe_for`.
   [[nodiscard]] Hlc cleared_at() const { return Hlc{cleared_at_.load(std::memory_order_acquire)}; }
-  /// The entry of `key` that may be served at `now`, and notes its use. Null: there is none.
+  /// Returns the entry of `key` and records the read. Returns null if no entry may be served at `now`.
   [[nodiscard]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at, Place place,
                                      std::string_view key, WallMs now) {
     const Block* block = Index::look_up(probe, place, key);
-    // A write at the very time of a clear counts as cleared to readers: their origins decide, which only the lock tells.
+    // A write with exactly the time of a clear counts as cleared here. The tie is broken by origin, and
+    // origins can be read only under the lock.
     if (block == nullptr || block->expires() <= now || block->as_of() <= cleared_at) return nullptr;
     note_read(*block);
     return block;
   }
-  /// Notes a use by a reader of this node.
+  /// Records that a local reader used the entry.
   void note_read(const Block& block) {
     const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);
     block.note_use({.tick = tick, .read = true});
@@ -108,7 +113,7 @@ class Shard {
     for (std::size_t line = 0; line < write_lines; ++line)
       __builtin_prefetch(reinterpret_cast<const char*>(&ticks_) + 64 * line, 1);
   }
-  /// Whether there is any stub: a miss may be of a key whose value is elsewhere.
+  /// Returns whether the shard has any stub. If so, a missed key may have a value on another node.
   [[nodiscard]] bool may_have_stubs() const { return has_stubs_.load(std::memory_order_relaxed); }
 
   // -- One key ---------------------------------------------------------------------------------------
@@ -118,135 +123,145 @@ class Shard {
   [[nodiscard]] Version version_of(const Block& block) const {
     return {block.as_of(), origins_[block.origin()].origin};
   }
-  /// Whether it may be served at `now`: live, not expired, not cleared.
+  /// Returns whether the entry may be served at `now`, because it is neither expired nor cleared.
   [[nodiscard]] bool serves(const Block& block, WallMs now) const {
     return block.expires() > now && version_of(block) > cleared_;
   }
-  /// The block that may be served for a key, of which `known` is known; null: there is none.
+  /// Returns the block to serve for `key`, or null. `known` is the result of `find(key)`.
   [[nodiscard]] const Block* served(const Known& known, const LookupKey& key, WallMs now) const {
     const bool is_served = known.cell && serves(*known.block(), now) && known.block()->key() == key.key;
     return is_served ? known.block() : nullptr;
   }
-  /// Whether a stub could be served if it had its value, and could have it.
+  /// Returns whether `known` is a stub whose value could be stored and served if it arrived now.
   [[nodiscard]] bool may_revive(const Known& known, WallMs now) const;
 
-  /// True if a number for this origin exists or can be made.
-  [[nodiscard]] bool has_room_for(Origin origin) const {
+  /// Returns whether the origin has a number in this shard, or can be given one.
+  [[nodiscard]] bool can_add_origin(Origin origin) const {
     return !origins_.is_full() || origins_.find(origin).has_value();
   }
   [[nodiscard]] bool is_full_of_origins() const { return origins_.is_full(); }
-  /// Drops all that is held of so many of the origins that matter least. The highest stamp among it; zero: nothing was.
+  /// Drops all entries and stubs of the `count` origins with the lowest priority. Returns the highest stamp
+  /// or GC horizon of those origins, or zero if nothing was dropped.
   Hlc drop_origins(std::size_t count, const PriorityOf& priority_of);
 
   struct Arrival {
     Provenance provenance = Provenance::written;
     WallMs at{};
-    Absence absence = Absence::never_came;  ///< Without a block: why.
+    Absence absence = Absence::never_came;  ///< Why the value is missing, if the write has no block.
     Streams streams = Streams::nobody;
-    bool is_from_afar = false;  ///< Another region's write, which this node did not ask for.
+    bool is_from_afar = false;  ///< The write comes from another region, and this node did not request it.
   };
-  /// Replaces `known`, the result of `find`, by the register `meta` with its block, or by a stub without one. Throws
-  /// std::bad_alloc, changing nothing. Returns the block, now the shard's.
+  /// Replaces `known`, the result of `find`, with the write `meta`. Stores a stub if `block` is empty.
+  /// Returns the block, which the shard now owns. If it throws std::bad_alloc, nothing has changed.
   Block* put(const Meta& meta, const LookupKey& key, const Known& known, BlockRef block,
              const Arrival& arrival);
-  /// Gives a stub its value.
+  /// Turns a stub into an entry by attaching its value. `is_missed` means that a local reader waits for it.
   Block* revive(const LookupKey& key, const Known& known, BlockRef block, bool is_missed,
                 const Arrival& arrival);
-  /// Says why a stub has no value.
+  /// Records why a stub has no value.
   void note_absence(const Known& known, Absence absence);
-  /// Queues the change of a key of which something is known.
+  /// Appends an event for a known key to the change ring, without changing the key.
   void note_change(const LookupKey& key, const Known& known, Streams who);
-  /// Takes an entry's value away. Cannot fail: without memory for its stub, the floor of its origin rises.
+  /// Turns an entry into a stub. Cannot fail: if the stub cannot be allocated, the GC horizon of the entry's
+  /// origin rises instead.
   void make_stub(const Index::Cell& cell, Absence absence);
 
-  /// When a resync last confirmed the version that an entry holds; 0: never.
+  /// Returns the part of a resync that last confirmed the entry's version, or 0 if none did.
   [[nodiscard]] Confirming confirmed(const Index::Cell& cell) const {
     return index_.number_of(cell) < confirmed_.size() ? confirmed_[index_.number_of(cell)] : Confirming{};
   }
-  /// Lets `confirm` be called. Throws std::bad_alloc.
+  /// Must be called before `confirm`. Throws std::bad_alloc.
   void prepare_confirming() { confirmed_.resize(index_.cells()); }
   void confirm(const Index::Cell& cell, Confirming part) { confirmed_[index_.number_of(cell)] = part; }
   void forget_confirmed() { confirmed_ = std::vector<Confirming>{}; }
 
   // -- Bounds ----------------------------------------------------------------------------------------
 
-  /// Null: no other node of the region shares the keys.
+  /// Sets which nodes of the region own which keys. Null means that no neighbour shares the keys.
   void set_owners(std::shared_ptr<const Owners> owners) {
-    if (owners_ == nullptr) unread_share_ = whole_share;  // until the hand has met some
+    if (owners_ == nullptr) unread_share_ = whole_share;  // The estimate falls as the hand samples entries.
     owners_ = std::move(owners);
   }
-  /// See the store's.
-  void keep_uncovered(std::shared_ptr<const Stamps> closed) { closed_ = std::move(closed); }
+  /// See `Store::keep_uncovered` and `Store::keep_unacknowledged`.
+  void keep_uncovered(std::shared_ptr<const Stamps> watermarks) { watermarks_ = std::move(watermarks); }
   void keep_unacknowledged(std::shared_ptr<const Stamps> stamps) { acknowledged_ = std::move(stamps); }
   [[nodiscard]] StubPressure stub_pressure() const;
   [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
-  /// Whether the value of a key is kept here for others, too.
+  /// Returns whether keys are shared and this node is an owner of the key.
   [[nodiscard]] bool keeps(KeyHash hash) const { return owners_ != nullptr && owners_->keeps(hash); }
-  /// Entries that may be evicted for an arriving value. Where keys are shared, a value that another node keeps evicts none.
+  /// Returns which entries may be evicted for an arriving value. If keys are shared, a value that this node
+  /// does not own evicts nothing.
   [[nodiscard]] MayGo may_go_for(KeyHash arriving) const {
     return owners_ == nullptr ? MayGo::unread : owners_->keeps(arriving) ? MayGo::any : MayGo::none;
   }
-  /// A neighbour is given the value that this node keeps for it: it counts as used.
+  /// Records that the value was served to a peer. That counts as a use, and as a read if this node owns the
+  /// key.
   void note_given(const Block& block, KeyHash hash) {
     const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);
     block.note_use({.tick = tick, .read = block.use().read || keeps(hash)});
   }
   /// Prefetches for the next evictions, so that their cache misses overlap.
   void prepare_evictions() const;
-  /// Turns one entry into a stub: an expired or cleared one, else the policy's choice among the entries that may go. Never
-  /// `spare`. False if there is none.
+  /// Evicts one entry other than `spare`. Prefers an expired or cleared entry; otherwise the policy chooses
+  /// among the entries that `which` allows. Returns false if no entry qualifies.
   bool evict(const Block* spare, MayGo which, WallMs now);
   [[nodiscard]] std::size_t live() const { return index_.size(); }
-  /// Gives memory of the index back where many entries went, and goes on with a rebuild.
+  /// Advances a running rebuild of the index, or starts one to shrink a sparse index.
   void shrink_index() noexcept;
   [[nodiscard]] bool is_sparse() const { return index_.is_sparse(); }
   [[nodiscard]] bool is_rebuilding() const { return index_.is_rebuilding(); }
-  /// A round of compaction has begun.
+  /// Called when a round of compaction begins.
   void start_moving() { groups_to_move_.store(index_.groups(), std::memory_order_relaxed); }
-  /// Also without the lock.
+  /// Returns whether this shard has compaction work left. May be called without the lock.
   [[nodiscard]] bool is_moving() const { return groups_to_move_.load(std::memory_order_relaxed) != 0; }
-  /// An amount of compaction: groups to go over, and bytes to move.
+  /// An amount of compaction work: index groups to examine, and bytes to move.
   struct Effort {
     std::size_t groups;
     std::size_t bytes;
   };
-  /// Moves the blocks that are leaving, or evicts them where there is no room. Stops when either part of `left` is spent, or
-  /// when the lock has been held long enough.
+  /// Moves blocks out of the areas that compaction is emptying, and evicts those that cannot be reallocated.
+  /// Subtracts the work from `left`. Stops when either part of `left` is spent, or at the limit for one hold
+  /// of the lock.
   void move_leaving(Effort& left);
-  /// A call adds so much. Whether it is `each` bytes again since this was so, and the store should look at its memory.
-  [[nodiscard]] bool is_review_due(std::size_t bytes, std::size_t each) {
-    until_review_ += bytes;
-    return until_review_ >= each && std::exchange(until_review_, 0) != 0;
+  /// Counts `bytes` as written. Returns true once per `each` bytes, when the store should check whether to
+  /// compact.
+  [[nodiscard]] bool is_check_due(std::size_t bytes, std::size_t each) {
+    bytes_since_check_ += bytes;
+    return bytes_since_check_ >= each && std::exchange(bytes_since_check_, 0) != 0;
   }
-  /// Drops what is over the budget, in proportion to the stubs that were `added`; more, if young stubs would exceed theirs. The
-  /// highest floor that rose since the last call, zero if none did: to be called before the lock is given up.
+  /// Forgets stubs that exceed the budget. The work is proportional to the number of stubs `added`, unless
+  /// the hard limit is exceeded. Returns the highest GC horizon that rose since the last call, or zero. A
+  /// caller that may have added stubs must call this before it releases the lock.
   Hlc trim_stubs(WallMs now, std::size_t added = 1) {
     const bool is_idle = is_sifted_ && !is_loan_due_ && !has_too_many_stubs() && risen_.is_zero();
     return is_idle ? Hlc{} : trim_too_many(now, added);
   }
-  /// Whether all buckets have lost the stubs that are forgotten.
+  /// Returns whether all forgotten stubs have been removed from their buckets ("sifted").
   [[nodiscard]] bool is_sifted() const { return is_sifted_; }
-  /// Bytes in use at `now` beyond those of an empty shard if all values but that of `spare` went, at most: young
-  /// stubs stay, the others stay within their budget.
+  /// Estimates how many bytes more than an empty shard this shard would use if all entries except `spare`
+  /// were evicted. Stubs that are young at `now` would stay, and older ones would shrink to their budget.
   [[nodiscard]] std::size_t bytes_without_values(const Block* spare, WallMs now) const;
-  /// More than their budget and their loan from the reserve.
+  /// Returns whether the stubs exceed their budget plus their loan from the reserve.
   [[nodiscard]] bool has_too_many_stubs() const {
     return options_.stubs.excess(stubs_.bytes(), stubs()) > loan_;
   }
-  /// Forgets slots past retention and drops expired or cleared values, looking at about so many entries. True when
-  /// it has been all round since the last time it had.
+  /// Examines about `looks` entries. Drops expired and cleared values, and forgets slots that are past
+  /// retention. Returns true when it completes a pass over the shard.
   bool sweep(WallMs now, std::size_t looks);
-  /// For tests: drops the slot of a key and leaves no floor, as only a bug would. False if there is none.
+  /// For tests: drops the slot of a key without raising a GC horizon, as only a bug would. Returns false if
+  /// the key is unknown.
   bool lose(const LookupKey& key);
-  /// Forgets every entry, stub, floor and clear, in a time that does not depend on how many there are: their memory is left
-  /// to `free_dropped`. No walk is under way. Cannot fail, as `prepare_forgetting` has allocated for it.
+  /// Forgets every entry, stub, GC horizon and clear, in a time that is independent of the number of slots.
+  /// `free_dropped` frees their memory later. No scan may be running. `prepared` comes from
+  /// `prepare_forgetting`, which allocates in advance so that this call cannot fail.
   void forget_everything(std::unique_ptr<Index::Table> prepared) noexcept;
   [[nodiscard]] std::unique_ptr<Index::Table> prepare_forgetting();
-  /// Frees some of what was forgotten as a whole: about so many slots. How many it looked at; 0: none are left.
+  /// Frees about `slots` of the slots that `forget_everything` dropped. Returns the number examined, or 0 if
+  /// none are left.
   std::size_t free_dropped(std::size_t slots) noexcept;
-  /// So many slots, about, are yet to be freed.
+  /// Returns the approximate number of slots in tables that are still to be freed.
   [[nodiscard]] std::size_t slots_dropped() const;
-  /// Notes a clear. True if it is later than the ones before.
+  /// Applies a clear. Returns true if it is later than all previous clears.
   bool clear(Version version);
   [[nodiscard]] Version cleared() const { return cleared_; }
 
@@ -257,7 +272,8 @@ class Shard {
   [[nodiscard]] std::size_t reserve_bytes() const { return loan_ + unsent_.bytes(); }
   [[nodiscard]] std::size_t bytes_in_arena() const;
   [[nodiscard]] std::size_t stubs() const { return stubs_.size(); }
-  /// No stub is older but for those that are kept for peers; zero: there is none.
+  /// Returns a lower bound on the stamps of the stubs, or zero if there are none. Stubs that are kept only
+  /// for peers may be older.
   [[nodiscard]] Hlc oldest_stub() const { return stubs() == 0 ? Hlc{} : std::max(oldest_, threshold_); }
   [[nodiscard]] const Origins& origins() const { return origins_; }
   static constexpr std::size_t write_lines = 3;
@@ -266,55 +282,57 @@ class Shard {
 
   [[nodiscard]] const ChangeRing& ring() const { return ring_; }
   [[nodiscard]] UnsentValues& unsent() { return unsent_; }
-  /// Returns the value to send for a slot: `block`, or for a stub its unsent value. Null: there is none that may be served.
+  /// Returns the value to send for a slot: `block`, or the unsent value of a stub. Returns null if there is
+  /// none, or if it is expired or cleared.
   [[nodiscard]] const Block* value_to_send(const Meta& meta, const Block* block, WallMs now) const;
   Drained drain(std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes, WallMs now,
                 std::vector<Outgoing>& out);
 
-  /// One that a scan meets; no cell: a stub.
+  /// An entry or a stub, as a scan sees it. A stub has no cell.
   struct Slot {
     Place place;
     Meta meta;
     Index::Cell cell{};
   };
-  /// Puts the slots from a place on into `slots`: the entries of about `count` cells, and stubs of one bucket. Returns the
-  /// place to go on from; Place{}: that was all.
+  /// Fills `slots` with the next slots, starting at `from`: the entries of about `count` cells, and stubs of
+  /// one bucket. Returns the place at which to resume, or Place{} at the end of the shard.
   Place list_slots(Place from, std::size_t count, std::vector<Slot>& slots) const;
 
-  /// One call of `Store::walk`.
+  /// The state of one call of `Store::scan`.
   struct ScanStep {
     WallMs now;
-    Hlc doubtful;       ///< Values as of this or before are left out.
-    std::size_t bytes;  ///< Room that is left in `out`.
+    Hlc unsafe_up_to;   ///< Values with a version at or below this time are not sent.
+    std::size_t bytes;  ///< Bytes that may still be appended to `out`.
     std::vector<Outgoing>& out;
-    std::vector<Slot> slots{};  ///< Those looked at last.
-    std::size_t looks = 0;      ///< How many were looked at, roughly, since the lock was taken.
+    std::vector<Slot> slots{};  ///< Scratch space for `list_slots`.
+    std::size_t looks = 0;      ///< Approximate number of slots examined since the lock was taken.
   };
-  /// Goes on where another walk, which had `visited` so much, left the shard of this number.
+  /// Returns where a scan starts in this shard, which has the index `number`. `visited` is the progress of
+  /// the interrupted scan that it resumes, if any.
   [[nodiscard]] Scan::Visit begin_visit(const Visited& visited, std::size_t number) const;
-  /// True when this shard has been walked through.
+  /// Advances the scan in this shard. Returns true when the shard is finished.
   bool scan(Scan& scan, Scan::Visit& visit, ScanStep& step);
-  /// Adds the floors that rose since the walk began to those that it missed.
+  /// Ends the visit, and adds to `scan.missed` the GC horizons that rose since the scan began.
   void end_visit(Scan& scan, Scan::Visit& visit) const;
 
   // -- Inspection ------------------------------------------------------------------------------------
 
-  /// Checks every invariant. Names the first that does not hold; empty: all do.
+  /// Checks every invariant. Returns the name of the first that is violated, or an empty string.
   [[nodiscard]] std::string_view check() const;
 
   std::uint64_t evictions = 0, expirations = 0, stubs_dropped = 0, turned_away = 0, scanned = 0;
   std::atomic<std::uint64_t> misses{0};
 
  private:
-  /// Tables of a life that is over. New readers cannot reach them.
+  /// The tables of a previous incarnation, which wait to be freed. New readers cannot reach them.
   struct Dropped {
     std::unique_ptr<Index::Table> entries;
-    std::size_t groups = 0;  // The first so many still have their blocks.
+    std::size_t groups = 0;  // Number of leading groups whose blocks have not been retired yet.
     StubTable stubs;
   };
 
   /// Which stubs may be forgotten; see shard_forgetting.cpp.
-  enum class Forgets : std::uint8_t { acknowledged, closed, any };
+  enum class Forgets : std::uint8_t { acknowledged, covered, any };
   struct StubSample;
 
   /// Reads use the odd ticks, and writes the even ones in between.
@@ -335,7 +353,7 @@ class Shard {
     return stub.stamp <= threshold_ && stub.stamp <= origins_[stub.origin].kept_above;
   }
   [[nodiscard]] Hlc watermark_of(Origin origin) const {
-    return closed_ ? find_stamp(*closed_, origin) : Hlc{~std::uint64_t{0}};
+    return watermarks_ ? find_stamp(*watermarks_, origin) : Hlc{~std::uint64_t{0}};
   }
   [[nodiscard]] Hlc forgettable_up_to(Origin origin, Forgets which) const;
   [[nodiscard]] std::size_t stub_bytes_within_capacity() const {
@@ -364,7 +382,7 @@ class Shard {
   void raise_threshold(Hlc to, Forgets which);
   Hlc trim_too_many(WallMs now, std::size_t added);
   void sift_next(WallMs now);
-  void review_stubs(WallMs now);
+  void reconsider_stubs(WallMs now);
   bool relieve_stubs(WallMs now);
   [[nodiscard]] StubSample sample_stubs(Forgets which, Hlc old) const;
   bool forget_oldest(StubSample& sample, std::size_t share, Forgets which, Hlc at_most);
@@ -382,7 +400,8 @@ class Shard {
   void keep_if_unsent(const Block& block, Place place);
   bool take_dead(const Block* spare, WallMs now);
   std::size_t move(const Index::Cell& cell);
-  /// An entry came, or a clear may have ended some.
+  /// Called when an entry is added, and after a clear. `expires` is the earliest time at which an entry may
+  /// be dead as a result.
   void note_due(WallMs expires) {
     due_ = std::min(due_, expires);
     met_due_ = std::min(met_due_, expires);
@@ -396,7 +415,7 @@ class Shard {
   [[nodiscard]] bool is_last_before(const Known& known, std::uint64_t event, std::uint64_t end,
                                     Filter streams) const;
 
-  // Members that readers look at. They share no cache line with members that writes change.
+  // Members that readers use. They share no cache line with members that writes change.
   alignas(64) std::atomic<std::uint64_t> cleared_at_{0};  // `cleared_` for readers, without its origin.
   std::atomic<bool> has_stubs_{false};
   EpochDomain& epochs_;
@@ -404,45 +423,50 @@ class Shard {
   const ShardOptions options_;
   Index index_;
 
-  // Members that each write looks at, in `write_lines` cache lines.
+  // Members that every write uses, in `write_lines` cache lines.
   alignas(64) std::atomic<std::uint32_t> ticks_{1};
   std::size_t block_bytes_ = 0;
-  std::size_t until_review_ = 0;  // bytes
-  WallMs due_ = WallMs::max();    // No entry is dead before this,
-  WallMs met_due_ =
-      WallMs::max();  // nor one that came or that the hand has met since it was at the first group.
+  std::size_t bytes_since_check_ = 0;  // Bytes written since the last check for compaction.
+  WallMs due_ = WallMs::max();         // No entry is expired or cleared before this time.
+  // The next value of `due_`: the earliest expiry among the entries added or visited in the hand's current
+  // pass.
+  WallMs met_due_ = WallMs::max();
   std::unique_ptr<EvictionPolicy> policy_;
   std::shared_ptr<const Owners> owners_;
   static constexpr std::uint32_t whole_share = 65'536;
-  std::uint32_t unread_share_ = whole_share;  // of the entries that the hand met lately
+  // Moving average of the share of unread entries among those that the hand visits.
+  std::uint32_t unread_share_ = whole_share;
   std::uint32_t protection_ = 0;  // Number of arriving values against which idle entries are protected.
-  std::atomic<std::size_t> groups_to_move_{0};  // in this round of compaction: the first so many
-  std::size_t dropped_bytes_ = 0;               // of `dropped_` but for its blocks
+  // Number of leading groups that this round of compaction has yet to examine.
+  std::atomic<std::size_t> groups_to_move_{0};
+  std::size_t dropped_bytes_ = 0;  // Bytes of the tables in `dropped_`, without their blocks.
   Origins origins_;
   ChangeRing ring_;
-  std::vector<Confirming> confirmed_;  // By the numbers of cells; empty: no resync is under way.
+  std::vector<Confirming> confirmed_;  // Indexed by cell number. Empty unless a resync is running.
 
   Hand hand_{index_.groups()};
-  std::size_t dead_reach_ = 32;  // Groups that are worth going over for a dead entry.
+  std::size_t dead_reach_ = 32;  // Number of groups that an eviction searches for a dead entry.
 
   // Invariant: a key has an entry, or a stub, or neither.
   StubTable stubs_;
-  std::size_t loan_ = 0;                  // Bytes of the reserve that the stubs may use beyond their budget.
-  bool is_loan_due_ = false;              // The next trim checks whether the loan can be repaid.
-  std::uint16_t counter_max_ = 0;         // No stub has a stamp with a higher one.
-  Hlc oldest_;                            // No stub is stamped earlier,
-  Hlc met_oldest_;                        // nor one that came or was kept since the sifting began.
-  std::shared_ptr<const Stamps> closed_;  // null: no stub is kept for being unclosed
+  std::size_t loan_ = 0;           // Bytes of the reserve that the stubs may use beyond their budget.
+  bool is_loan_due_ = false;       // The next trim checks whether the loan can be repaid.
+  std::uint16_t counter_max_ = 0;  // Upper bound on the logical counter of any stub's stamp.
+  Hlc oldest_;                     // Lower bound on the stamps of all stubs.
+  Hlc met_oldest_;  // The next value of `oldest_`: the lowest stamp added or kept since the sifting began.
+  std::shared_ptr<const Stamps> watermarks_;    // This node's watermarks. Null: every stub counts as covered.
   std::shared_ptr<const Stamps> acknowledged_;  // Null: no peer has to acknowledge anything.
-  Hlc threshold_;  // Stubs stamped up to here and up to `kept_above` of their origin are forgotten, and the floors say so.
-  Place sifted_{};             // The buckets before this place have lost those up to the threshold,
-  bool is_sifted_ = true;      // or all have.
-  Hlc risen_;                  // The highest floor that rose since `trim_stubs` told of it.
-  Hlc dropped_gc_horizon_;     // of origins whose number was freed early
-  std::size_t round_ = 0;      // Groups that the hand has swept of this round.
-  std::optional<Stub> clear_;  // the register of the last clear, which is never forgotten before its time
-  std::size_t next_sample_at_ = 0;  // Number of stubs below which another sample is not worth taking.
-  WallMs reviewed_at_{};
+  // A stub is forgotten if its stamp is at or below both this threshold and `kept_above` of its origin. The
+  // GC horizons already account for such stubs.
+  Hlc threshold_;
+  Place sifted_{};             // The buckets before this place contain no forgotten stubs.
+  bool is_sifted_ = true;      // No bucket contains forgotten stubs.
+  Hlc risen_;                  // The highest GC horizon that rose since `trim_stubs` last returned.
+  Hlc dropped_gc_horizon_;     // The shared GC horizon of the origins that `drop_origins` removed.
+  std::size_t round_ = 0;      // Number of groups swept in the current pass.
+  std::optional<Stub> clear_;  // The record of the last clear. It is always kept until its retention ends.
+  std::size_t next_sample_at_ = 0;  // The stubs are not sampled again until there are this many.
+  WallMs reconsidered_at_{};
 
   Reserve& reserve_;
   UnsentValues unsent_{reserve_};

@@ -1,4 +1,4 @@
-// crdt/store/shard_bounds.cpp – how a shard keeps its bounds: the hand that goes over its entries to evict, expire and move
+// crdt/store/shard_bounds.cpp – the hand that passes over a shard's entries to evict, expire and compact
 // them. Stubs are forgotten in shard_forgetting.cpp.
 #include <algorithm>
 #include <utility>
@@ -8,37 +8,41 @@
 namespace geolru::crdt {
 namespace {
 
-/// Entries that the hand meets for one eviction, on average at least.
+/// Minimum average number of entries that the hand samples for one eviction.
 constexpr std::size_t met_per_eviction = 4;
-/// The same where keys are shared. Few entries are on probation, and the hand has to find one for most evictions.
+/// Replaces `met_per_eviction` if keys are shared. Few entries are on probation then, and the hand has to
+/// find one for most evictions.
 constexpr std::size_t met_per_eviction_shared = 8;
-/// Groups that it goes over for a dead entry, while there may be some.
+/// Bounds on the number of groups that an eviction searches for a dead entry, if there may be one.
 constexpr std::size_t dead_reach_min = 1;
 constexpr std::size_t dead_reach_max = 32;
-/// Groups that it goes over where nothing that was read may go.
+/// Maximum number of groups to search if only unread entries may be evicted.
 constexpr std::size_t groups_for_unread = 64;
-/// Beyond this part of the entries, those go first that are neither kept for others nor read here (2Q: Johnson and Shasha,
-/// "2Q: a low overhead high performance buffer management replacement algorithm", 1994): a copy that is read again while
-/// it is among so few is worth its place.
+/// Entries that this node neither owns nor has read are on probation. They are evicted first while they
+/// exceed 1/20 of all entries (Johnson and Shasha, "2Q: a low overhead high performance buffer management
+/// replacement algorithm", 1994). A copy that is read again during so short a stay deserves to be kept.
 constexpr std::uint32_t probation_parts = 20;
-/// The share follows the last so many entries that the hand met, about.
+/// The estimated share of unread entries averages over about 2^9 sampled entries.
 constexpr unsigned share_memory_bits = 9;
 /// An entry that was not used for this long is idle: having been read no longer protects it from new writes.
 constexpr Ms idle_after{1'500};
-/// A write of this node that a neighbour keeps outlasts the entries that have been idle for this many times its age.
+/// A write of this node whose key a neighbour owns outlasts entries that have been idle for this many times
+/// the write's age.
 constexpr int fresh_write_weight = 8;
 /// Each miss of an evicted entry that had been read protects idle entries against this many arriving values.
 constexpr std::uint32_t arrivals_per_regret = 64;
 constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
-/// Where there are many stubs, they may outlive their retention by such a part of it. The sweep rests for as long.
+/// If there are many stubs, they may outlive their retention by 1/256 of it, so that the sweep need not sift
+/// them continuously.
 constexpr int overdue_share = 256;
-/// Compaction prefetches the group that it comes to in so many steps.
+/// Number of groups by which compaction prefetches ahead.
 constexpr std::size_t groups_ahead_of_moves = 12;
 constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 
 }  // namespace
 
-/// Moves on by a group, takes the dead in it away but `spare`, and calls `live(cell)` for the others. How many it took.
+/// Advances the hand by one group. Removes the group's expired and cleared entries, except `spare`, and calls
+/// `live(cell)` for the others. Returns the number removed.
 template <typename Live>
 std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
   std::size_t taken = 0;
@@ -62,7 +66,7 @@ std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
 }
 
 void Shard::move_leaving(Effort& left) {
-  // Blocks of a life that is over would pin their areas.
+  // Free the blocks of a previous incarnation first, because they would pin their areas.
   if (!dropped_.empty()) {
     const std::size_t groups = std::min(left.groups, effort_per_hold.groups);
     free_dropped(groups);  // A slot costs about as much as a look at a group.
@@ -85,7 +89,7 @@ void Shard::move_leaving(Effort& left) {
   left.bytes -= std::min(left.bytes, moved);
 }
 
-/// Bytes it took up.
+/// Reallocates an entry's block, or evicts the entry if that fails. Returns the size of the old block.
 std::size_t Shard::move(const Index::Cell& cell) {
   Block* const from = cell.block();
   const std::size_t bytes = from->footprint();
@@ -100,7 +104,8 @@ std::size_t Shard::move(const Index::Cell& cell) {
   return bytes;
 }
 
-/// Goes on until it has taken something away, but no further than is worth while: so far as it took lately.
+/// Advances the hand until it removes an expired or cleared entry, and returns whether it did. The search
+/// distance doubles after a success and halves after a failure.
 bool Shard::take_dead(const Block* spare, WallMs now) {
   if (now < due_) return false;
   const std::size_t groups = live() <= limits::entries_exact ? index_.groups() : dead_reach_;
@@ -132,8 +137,9 @@ void Shard::note_time(WallMs now) {
   tick_history_.record(count_tick(), now);
 }
 
-/// Called for each value that is stored. If this node needs a value back that it had read and then evicted, its readers are
-/// short of room, and arriving values should not take more of it. The protection wears off with each arrival.
+/// Called for each value that is stored. If this node needs a value again that it had read and then evicted,
+/// its readers are short of capacity, and arriving values should not take more of it. The protection wears
+/// off with each arrival.
 void Shard::note_demand(const Known& known, bool is_needed_here) {
   if (!is_needed_here) {
     protection_ -= protection_ != 0 ? 1 : 0;
@@ -144,7 +150,8 @@ void Shard::note_demand(const Known& known, bool is_needed_here) {
 
 bool Shard::has_many_unread() const { return unread_share_ > whole_share / probation_parts; }
 
-/// Whether the policy's oldest entry goes before an unread one. Null stands for a value that is arriving.
+/// Returns whether the policy's oldest entry should be evicted before `unread`. A null `unread` stands for an
+/// arriving value.
 bool Shard::goes_before(const Block& oldest, const Block* unread, WallMs now) const {
   const auto is_idle_for = [&](Ms span) { return tick_history_.is_older(oldest.use().tick, span, now); };
   if (!is_idle_for(idle_after)) return false;
@@ -155,8 +162,8 @@ bool Shard::goes_before(const Block& oldest, const Block* unread, WallMs now) co
          is_idle_for(std::max(idle_after, fresh_write_weight * (now - unread->stamp().ms())));
 }
 
-/// Arriving values take the room of unread entries, and so does everything where keys are shared and many are unread. But
-/// an idle entry may go in place of an unread one.
+/// Chooses the entry to evict. Arriving values displace unread entries. So do all values if keys are shared
+/// and many entries are unread. In both cases an idle entry may be evicted in place of an unread one.
 Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, WallMs now) {
   if (which == MayGo::any && !(shares_keys() && has_many_unread()))
     return policy_->choose(MayGo::any, spare, sampling);
@@ -200,7 +207,7 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, Wa
 
 bool Shard::sweep(WallMs now, std::size_t looks) {
   note_time(now);
-  review_stubs(now);
+  reconsider_stubs(now);
   if (free_dropped(looks) != 0) return false;
   shrink_index();
   if (round_ == 0) forget_origins_past(now);

@@ -4,9 +4,9 @@
 // steps in order, and forgets the oldest stubs first within each:
 //
 //   1. Forget stubs that all peers have acknowledged. That harms nobody.
-//   2. Borrow room from the store's reserve, and forget nothing.
-//   3. Forget stubs that are closed here. The peers that lack them have to resync.
-//   4. Forget any stubs, if more than half are not closed. If their origin is dead, all nodes have to resync.
+//   2. Borrow memory from the store's reserve, and forget nothing.
+//   3. Forget stubs that this node's watermarks cover. The peers that lack them have to resync.
+//   4. Forget any stubs, if at least half are uncovered. If their origin is dead, all nodes have to resync.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -16,11 +16,11 @@
 namespace geolru::crdt {
 namespace {
 
-/// So few stubs are all looked at whenever there are too many.
+/// Up to this many stubs are sifted completely in one call.
 constexpr std::size_t stubs_few = 64;
-/// So large a part of the stubs is forgotten at once: their buckets are then gone through for more than one of each.
+/// An eighth of the stubs is forgotten at once, so that a pass over the buckets removes many stubs from each.
 constexpr std::size_t forgotten_share = 8;
-/// A sifted bucket loses `forgotten_share` of its rows, which is more than so many.
+/// `trim_stubs` sifts one bucket per this many added stubs. Sifting a bucket removes more stubs than that.
 constexpr std::size_t added_per_bucket_sifted = 4;
 /// A loan covers this fraction more than is needed, so that the stubs are not sampled again for each new one.
 constexpr std::size_t loan_ahead_share = 16;
@@ -31,11 +31,12 @@ constexpr Hlc any_stamp{~std::uint64_t{0}};
 
 }  // namespace
 
-/// The stamps of the stubs in a uniform sample that one step may forget.
+/// The stamps of those stubs in a uniform sample that one step may forget. Places are random, so the first
+/// buckets of the table are a fair sample.
 struct Shard::StubSample {
   std::array<Hlc, StubTable::sample_max> stamps;
-  std::size_t count = 0;       // Of `stamps`.
-  std::size_t sampled = 0;     // All stubs of the sample.
+  std::size_t count = 0;       // Number of elements used in `stamps`.
+  std::size_t sampled = 0;     // Number of stubs in the sample, forgettable or not.
   std::size_t old_others = 0;  // Stubs that the step may not forget, although they are old enough.
 };
 
@@ -43,7 +44,7 @@ Hlc Shard::forgettable_up_to(Origin origin, Forgets which) const {
   if (which == Forgets::any) return any_stamp;
   if (!acknowledged_) return watermark_of(origin);
   const Hlc acknowledged = find_stamp(*acknowledged_, origin);
-  return which == Forgets::closed ? std::max(acknowledged, watermark_of(origin)) : acknowledged;
+  return which == Forgets::covered ? std::max(acknowledged, watermark_of(origin)) : acknowledged;
 }
 
 Shard::StubSample Shard::sample_stubs(Forgets which, Hlc old) const {
@@ -75,7 +76,8 @@ bool Shard::forget_oldest(StubSample& sample, std::size_t share, Forgets which, 
   return true;
 }
 
-/// No stub of that millisecond or before is stamped later. No higher than need be: floors lift clocks.
+/// Returns an upper bound on the stamps of all stubs up to the millisecond `ms`. The bound is kept tight,
+/// because it becomes a GC horizon, and GC horizons advance the clocks of other nodes.
 Hlc Shard::end_of_stubs(WallMs ms) const { return Hlc::at(ms, counter_max_); }
 
 void Shard::raise_gc_horizon(Origins::Row& row, Hlc to) {
@@ -150,7 +152,8 @@ bool Shard::relieve_stubs(WallMs now) {
   StubSample sample = sample_stubs(Forgets::acknowledged, old);
   if (sample.sampled == 0) return false;
 
-  // A pass over all buckets is only worth its cost if it frees a good share. A loan is repaid at once, and also by young stubs.
+  // A pass over all buckets pays off only if it frees a good share of the stubs. A loan is repaid at once,
+  // even by forgetting young stubs.
   const std::size_t to_repay = loan_ != 0 ? budget.excess(stubs_.bytes(), stubs()) : 0;
   const std::size_t share =
       std::max(sample.count / forgotten_share, sample.sampled * to_repay / stubs_.bytes());
@@ -158,7 +161,7 @@ bool Shard::relieve_stubs(WallMs now) {
       forget_oldest(sample, share, Forgets::acknowledged, loan_ != 0 ? any_stamp : old))
     return true;
 
-  // Young stubs stay within the capacity until they press. Old ones must not displace values.
+  // Young stubs use the capacity until they exceed the hard limit. Old stubs must not displace values.
   const std::size_t waiting = old == any_stamp ? sample.sampled : sample.old_others;
   const std::size_t needed =
       presses ? stubs_.bytes() - budget.bytes_hard
@@ -166,8 +169,8 @@ bool Shard::relieve_stubs(WallMs now) {
   if (needed <= loan_) return false;
   if (borrow(needed - loan_)) return true;
 
-  sample = sample_stubs(Forgets::closed, old);
-  const Forgets which = 2 * sample.count > sample.sampled ? Forgets::closed : Forgets::any;
+  sample = sample_stubs(Forgets::covered, old);
+  const Forgets which = 2 * sample.count > sample.sampled ? Forgets::covered : Forgets::any;
   if (which == Forgets::any) sample = sample_stubs(which, old);
   return forget_oldest(sample, sample.count / forgotten_share, which, old);
 }
@@ -193,8 +196,8 @@ bool Shard::relieve_stubs(WallMs now) {
 }
 
 /// Time and acknowledgements may have freed stubs without any write, so the next `trim_stubs` looks at them again.
-void Shard::review_stubs(WallMs now) {
-  if (std::exchange(reviewed_at_, now) == now) return;  // One sweep comes to a shard many times.
+void Shard::reconsider_stubs(WallMs now) {
+  if (std::exchange(reconsidered_at_, now) == now) return;  // One sweep comes to a shard many times.
   next_sample_at_ = 0;
   is_loan_due_ = loan_ != 0;
 }

@@ -1,4 +1,5 @@
-// crdt/store/shard_scan.cpp – how links read a shard: by its change ring when live, by a walk when catching up.
+// crdt/store/shard_scan.cpp – how links read a shard: from its change ring when live, and by a scan when
+// catching up.
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -8,11 +9,12 @@
 namespace geolru::crdt {
 namespace {
 
-/// Bytes of a register on the wire besides its key and value, roughly; keeps frames near their target.
+/// Approximate size of a record on the wire without its key and value. Keeps frames near their target size.
 constexpr std::size_t record_overhead_bytes = 32;
-/// Slots that a walk looks at together. Where its room ends among them, it looks at the others again.
+/// Number of slots that a scan lists at once. If the output fills up midway, the next call lists the rest
+/// again.
 constexpr std::size_t slots_per_step = 64;
-/// Distance ahead of a drain, in events, at which blocks are prefetched. Groups are at twice that.
+/// Number of events by which a drain prefetches blocks ahead. Index groups are prefetched twice as far ahead.
 constexpr std::size_t events_ahead = 4;
 
 void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
@@ -22,10 +24,10 @@ void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
   out.push_back(std::move(record));
 }
 
-/// The places that one call sent last: a key that changes all the time is sent once by each.
+/// Remembers the places that one call sent recently, so that the call sends a frequently changing key once.
 class SentPlaces {
  public:
-  /// False if it is among them.
+  /// Records a place. Returns false if it was already recorded.
   bool add(Place place) {
     Place& at = places_[static_cast<std::uint64_t>(place) / limits::shards_max % places_.size()];
     return std::exchange(at, place) != place;
@@ -39,8 +41,9 @@ bool is_wanted(Streams who, Changes which) {
   return who == Streams::writers || (which == Changes::own_and_relayed && who == Streams::relays);
 }
 
-/// Whether the write of an event may have been forgotten, and `held` be an older version of its key that came afterwards.
-/// An older write of the same origin comes back as a stub below the floor, by the receiver rule.
+/// Returns whether the event's write may have been forgotten, and `held` may be an older version that arrived
+/// afterwards. An older write of the same origin returns as a stub below the GC horizon, because of
+/// `ApplyRules::unsafe_up_to`. Sending the older version would let the next watermark cover the lost write.
 bool may_have_gone_back(const ChangeRing::Event& event, const Origins& origins, const Meta& held,
                         bool is_stub) {
   const Origins::Row& row = origins[static_cast<std::uint16_t>(event.origin)];
@@ -53,7 +56,7 @@ bool may_have_gone_back(const ChangeRing::Event& event, const Origins& origins, 
 
 }  // namespace
 
-/// Whether no later event before `end` is of the same entry and one for which `streams(event)` holds.
+/// Returns false if the entry has a later event before `end` for which `streams(event)` holds.
 template <typename Filter>
 bool Shard::is_last_before(const Known& known, std::uint64_t event, std::uint64_t end, Filter streams) const {
   if (!known.cell) return true;
@@ -79,7 +82,8 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
     const Known known = find(key);
     if (!known) {
       if (is_past_retention(event.stamped_by(), now)) continue;
-      return Drained::lost;  // the peer catches up by its digest, which the floor is told with
+      // The write was forgotten. The peer catches up, and learns the GC horizon from the digest.
+      return Drained::lost;
     }
     const Meta held = meta_of(key, known);
     if (may_have_gone_back(event, origins_, held, known.is_stub())) return Drained::lost;
@@ -102,7 +106,7 @@ Scan::Visit Shard::begin_visit(const Visited& visited, std::size_t number) const
   Scan::Visit visit{.ring_head = ring_.head()};
   for (const Origins::Row& row : origins_.rows()) visit.gc_horizons.push_back(row.gc_horizon);
   visit.gc_horizons.push_back(dropped_gc_horizon_);
-  // No ring was ever beyond its head.
+  // A position beyond the ring's head is invalid, so the shard is scanned from the start.
   if (number >= visited.heads.size() || visited.heads[number] > ring_.head()) return visit;
   const bool is_last = number + 1 == visited.heads.size();
   if (is_last && visited.last == Visited::Last::changes) {
@@ -110,8 +114,9 @@ Scan::Visit Shard::begin_visit(const Visited& visited, std::size_t number) const
     visit.event = visited.heads[number];
     return visit;
   }
-  // The ring tells the changes since the shard was entered. If it has lost some, the stream that begins there is lost, too.
-  // The shard is not visited again: that would leave standing what a resync has confirmed of it.
+  // The ring holds the changes since the earlier scan entered the shard. If the ring has overflowed, the
+  // stream that starts there reports `lost`. The shard is not scanned again, because a resync's earlier
+  // confirmations for it would remain in force.
   visit.ring_head = visited.heads[number];
   visit.phase = Phase::done;
   if (is_last && visited.last == Visited::Last::slots) {
@@ -133,7 +138,8 @@ void Shard::end_visit(Scan& scan, Scan::Visit& visit) const {
   visit.phase = Scan::Visit::Phase::done;
 }
 
-/// Whether everything that the peer lacks is among the changes that are still in the ring.
+/// Returns whether every write that the peer lacks is still in the change ring. A resync always scans the
+/// slots, because it must also confirm the values that the peer holds.
 bool Shard::can_answer_from_ring(const ScanFilter& filter) const {
   if (filter.is_resync() || options_.ring_events == 0) return false;
   if (origins_.dropped_overrun() > find_stamp(filter.watermarks, Origin::others)) return false;
@@ -147,21 +153,21 @@ bool Shard::scan(Scan& scan, Scan::Visit& visit, ScanStep& step) {
   using Phase = Scan::Visit::Phase;
   if (visit.phase == Phase::done) return true;
   if (visit.phase == Phase::waiting) {
-    visit.ring_head = ring_.head();  // Later changes behind the walk are streamed from the ring.
+    visit.ring_head = ring_.head();  // Later changes to slots already scanned are streamed from the ring.
     visit.event = ring_.tail();
     visit.phase = can_answer_from_ring(scan.filter) ? Phase::changes : Phase::slots;
   }
   if (visit.phase == Phase::slots && visit.next == Place{}) ++scanned;
-  const bool is_through = visit.phase == Phase::changes ? scan_changes(scan.filter, visit, step)
-                                                        : scan_slots(scan.filter, visit, step);
+  const bool is_finished = visit.phase == Phase::changes ? scan_changes(scan.filter, visit, step)
+                                                         : scan_slots(scan.filter, visit, step);
   scan.looks += std::exchange(step.looks, 0);
-  if (!is_through) return false;
+  if (!is_finished) return false;
   end_visit(scan, visit);
   return true;
 }
 
 bool Shard::scan_changes(const ScanFilter& filter, Scan::Visit& visit, ScanStep& step) const {
-  if (ring_.overran(visit.event)) {  // it was too slow
+  if (ring_.overran(visit.event)) {  // The scan was too slow for the ring, so it falls back to the slots.
     visit.phase = Scan::Visit::Phase::slots;
     visit.ring_head = ring_.head();
     return false;
@@ -204,9 +210,9 @@ void Shard::emit_scanned(const ScanFilter& filter, const Meta& meta, const Block
   if (is_covered && meta.as_of > filter.resync_up_to) return;
   block = value_to_send(meta, block, step.now);
   const bool is_served = block != nullptr;
-  const bool is_doubtful = meta.as_of <= step.doubtful;
-  Outgoing record{meta, BlockRef::share(is_served && !is_covered && !is_doubtful ? block : nullptr)};
-  record.is_held = is_served && is_covered && !is_doubtful;
+  const bool is_unsafe = meta.as_of <= step.unsafe_up_to;
+  Outgoing record{meta, BlockRef::share(is_served && !is_covered && !is_unsafe ? block : nullptr)};
+  record.is_held = is_served && is_covered && !is_unsafe;
   append(std::move(record), step.bytes, step.out);
 }
 

@@ -1,4 +1,4 @@
-// crdt/store/stats.hpp – the counters and gauges of a store. Values.
+// crdt/store/stats.hpp – the counters and gauges of a store.
 #pragma once
 
 #include <cstddef>
@@ -9,14 +9,15 @@
 namespace geolru::crdt {
 
 struct StoreStats : StoreCounters {
-  std::size_t live = 0, stubs = 0;            ///< Entries with and without a value.
-  std::size_t dropped = 0;                    ///< Slots of tables that are yet to be freed, about.
-  std::size_t bytes = 0, capacity_bytes = 0;  ///< In use, bookkeeping included; and the bound.
+  std::size_t live = 0, stubs = 0;  ///< Entries with and without a value.
+  std::size_t dropped = 0;          ///< Approximate number of slots in tables that are still to be freed.
+  std::size_t bytes = 0, capacity_bytes = 0;  ///< Bytes in use, including bookkeeping, and their limit.
   std::size_t reserve_bytes = 0;              ///< In use beyond the capacity, and not part of `bytes`.
-  /// Held from the system, free memory between blocks and retired blocks included.
+  /// Memory held from the system, including free space between blocks and retired blocks.
   std::size_t resident_bytes = 0;
-  std::size_t pinned_bytes = 0;  ///< Of these, what cannot be given back, since callers hold values there.
-  WallMs horizon{};              ///< Stamp time of the oldest stub; the epoch when there is none.
+  /// The part of `resident_bytes` that cannot be released, because callers hold values there.
+  std::size_t pinned_bytes = 0;
+  WallMs horizon{};  ///< Stamp time of the oldest stub; the epoch when there is none.
 };
 
 }  // namespace geolru::crdt

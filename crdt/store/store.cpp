@@ -1,4 +1,5 @@
-// crdt/store/store.cpp – local operations and upkeep; replication is in store_replication.cpp, bounds are in store_room.cpp.
+// crdt/store/store.cpp – local operations and upkeep. Replication is in store_replication.cpp, and eviction
+// in store_capacity.cpp.
 #include "crdt/store/store.hpp"
 
 #include <algorithm>
@@ -12,19 +13,19 @@
 namespace geolru::crdt {
 namespace {
 
-/// Evicting a few on the same occasion costs no more than such a part of the capacity.
+/// A batch of evictions frees up to 1/4096 of the capacity more than is needed.
 constexpr std::size_t slack_share = 4'096;
 constexpr std::size_t slack_bytes_max = 16 * 1'024;
-/// Parts of the capacity that are written between two looks at the memory.
-constexpr std::size_t review_part = 128;
+/// The store checks whether to compact each time that 1/128 of the capacity has been written.
+constexpr std::size_t check_interval_share = 128;
 
 void free_block(Retired& what, void*) noexcept { Block::of(what).release(); }
 void free_table(Retired& what, void*) noexcept { delete &Index::Table::of(what); }
 
-/// A bucket of stubs with one in it.
+/// Size of a stub bucket that holds one stub.
 constexpr std::size_t stub_bytes_min = 256;
 
-/// One shard per MiB, so that a small cache has one order of use; entries are spread no thinner than 512.
+/// One shard per MiB, so that a small cache has a single LRU order, and at least 512 entries per shard.
 std::size_t shards_for(const StoreOptions& options) {
   std::size_t shards = options.capacity_bytes >> 20;
   if (options.capacity_entries != 0) shards = std::min(shards, options.capacity_entries / 512);
@@ -54,7 +55,7 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
   return budget;
 }
 
-/// In a round of compaction a sweep does as much as a write with this debt, in bytes.
+/// During compaction, sweeping one slot does as much work as a write with this eviction quota, in bytes.
 constexpr std::size_t debt_per_slot_swept = 1'024;
 constexpr std::size_t debt_of_sweep_max = 8 * 1'024 * 1'024;
 
@@ -76,7 +77,7 @@ Store::Store(const StoreOptions& options, Origin self)
       epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
   const std::size_t count = options.shards != 0 ? options.shards : shards_for(options);
   const std::size_t events = ring_events_for(options, count);
-  // A single shard is as full as it may be.
+  // A store with a single shard evicts no more than is needed.
   if (count > 1) {
     slack_ = {.bytes = std::min(options.capacity_bytes / slack_share, slack_bytes_max),
               .entries = std::min(options.capacity_entries / slack_share, evictions_per_hold)};
@@ -93,7 +94,7 @@ Store::Store(const StoreOptions& options, Origin self)
     bytes_empty_ += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
   }
   bytes_ = bytes_empty_;
-  review_bytes_ = options.capacity_bytes / review_part / count;
+  check_interval_bytes_ = options.capacity_bytes / check_interval_share / count;
   const std::size_t stubs_max = count * std::max(shard.stubs.bytes_hard, shard.stubs.kept());
   bytes_sure_ = options.capacity_bytes - std::min(options.capacity_bytes, stubs_max);
 }
@@ -121,8 +122,8 @@ BlockRef Store::get_unused(std::string_view key, WallMs wall) {
   return BlockRef::share(locked.served(clock_.now(wall)));
 }
 
-/// The compiler inlines each call within, but of functions that are marked `noinline`. A write makes some thirty, and a
-/// third of its instructions went into entering and leaving them.
+/// `flatten` inlines every call in this function, except those to `noinline` functions. A write makes about
+/// thirty calls, whose overhead would otherwise be a third of its instructions.
 [[gnu::flatten, gnu::noinline]] Written Store::set(Draft&& draft, Ms ttl, WallMs wall) {
   return write(draft.key, std::move(draft.block), false, ttl, wall);
 }
@@ -166,11 +167,11 @@ void Store::prepare_writes(std::span<const KeyHash> next) const {
 }
 
 BlockRef Store::make_block(const LookupKey& key, std::string_view value, bool is_load) const {
-  if (why_no_room(key, key.key.size() + value.size() + Block::stamp_bytes(is_load))) return {};
+  if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load))) return {};
   return BlockRef{Block::make(*arena_, key.key, value, is_load)};
 }
 
-/// A write that neither deletes nor has a block is of a value that is too large.
+/// If `block` is empty and `deletes` is false, the value was too large, and the write becomes a stub.
 Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall) {
   const std::size_t index = shard_of(key.place);
   Written written;
@@ -194,7 +195,7 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
     written.wake = note_change(index);
     debt = settle(shard, put, MayGo::any);
   }
-  if (owes(debt)) evict_to_fit(index, put, debt);
+  if (has_work(debt)) evict_to_fit(index, put, debt);
   return written;
 }
 
@@ -224,8 +225,8 @@ void Store::note_gc_horizon(Hlc gc_horizon) {
 
 void Store::sweep(std::size_t slots, WallMs wall) {
   const WallMs now = clock_.now(wall);
-  epochs_.reclaim_all();  // also blocks retired by threads that are idle now
-  review_memory();
+  epochs_.reclaim_all();  // Also frees blocks that were retired by threads which are now idle.
+  check_compaction();
   if (arena_->is_compacting()) help_moving(std::min(slots * debt_per_slot_swept, debt_of_sweep_max));
   const Lock upkeep{upkeep_mutex_};
   // A little of each shard in turn, so that writers do not wait long for one.
@@ -246,7 +247,7 @@ void Store::sweep(std::size_t slots, WallMs wall) {
       step = std::max(looks, stubs - std::min(stubs, shard->stubs()));
       if (shard->is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
-    // The stubs of what expired may take more room than that did.
+    // The stubs of expired entries may take more memory than the entries did.
     if (over_capacity()) evict_to_fit(sweep_shard_, nullptr, debt);
     slots -= std::min(slots, step);
     sweep_shard_ = (sweep_shard_ + 1) % shards_.size();

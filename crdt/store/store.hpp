@@ -1,6 +1,7 @@
-// crdt/store/store.hpp – the registers that a node holds, in shards: entries with values, stubs without, floors, and rings
-// of changes to stream. Thread-safe.
-// Reads no clock: callers pass their wall time, and the hybrid clock makes it go forward.
+// crdt/store/store.hpp – the data of one node, in shards: entries with values, stubs without values, GC
+// horizons, and rings of changes to stream. A "slot" is a key's entry or stub. Thread-safe.
+//
+// The store reads no clock. Callers pass their wall time, and the hybrid clock keeps it from going back.
 #pragma once
 
 #include <array>
@@ -37,7 +38,7 @@ class Shard;
 
 class Store {
  public:
-  /// The least useful capacity: an empty store, its rings included, and one small entry.
+  /// Returns the smallest useful capacity: an empty store with its rings, plus one small entry.
   [[nodiscard]] static std::size_t capacity_min(const StoreOptions& options);
 
   Store(const StoreOptions& options, Origin self);
@@ -47,50 +48,55 @@ class Store {
 
   // -- Local operations ------------------------------------------------------------------------------
 
-  /// For `find`: a block that it returns stays valid as long as this guard lives. Be quick.
+  /// Returns the guard that `find` needs. Blocks that `find` returns stay valid while the guard lives. Hold
+  /// it briefly, because it delays the freeing of memory.
   [[nodiscard]] EpochDomain::Guard begin_reading() const { return EpochDomain::Guard{epochs_}; }
   /// A look-up that has begun to prefetch. See store_read.hpp.
   struct Lookup;
   [[nodiscard]] Lookup prepare(const EpochDomain::Guard& reading, std::string_view key) const;
-  /// The value of a key, and notes its use; null if none may be served. Takes no lock.
+  /// Returns the entry of `key` and records the read, or returns null if none may be served. Takes no lock.
   [[nodiscard]] const Block* find(const EpochDomain::Guard& reading, std::string_view key,
                                   const Lookup& wanted, WallMs wall);
-  /// The same, to keep.
+  /// Like `find`, but returns a counted reference that the caller may keep.
   [[nodiscard]] BlockRef get(std::string_view key, WallMs wall);
-  /// The time that `key` has left, or nullopt. Does not touch the LRU order.
+  /// Returns the remaining TTL of `key`, or nullopt on a miss. Does not change the LRU order.
   [[nodiscard]] std::optional<Ms> ttl(std::string_view key, WallMs wall);
 
-  /// Whether a value of such a key can be held at all, if nothing else is.
+  /// Returns whether an entry of this size would fit into an otherwise empty store.
   [[nodiscard]] bool may_fit(std::size_t key_bytes, std::size_t value_bytes) const;
 
-  /// Writes. The TTL is positive and at most max_ttl; sizes are within limits. Throws std::bad_alloc. A value for which
-  /// there would be no room if all others went is not held, and none goes for it: the write is one without a value.
+  /// Writes a value. The TTL must be positive and at most max_ttl, and the sizes within the limits. If the
+  /// value would not fit even after evicting all other values, nothing is evicted and the write is stored as
+  /// a stub. Throws std::bad_alloc.
   Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall) {
     return set(draft(key, value), ttl, wall);
   }
   Written erase(std::string_view key, WallMs wall) { return erase(key, hash(key), wall); }
-  /// A key that is about to be written, and its new block; none: there is no room for it.
+  /// A key that is about to be written, and its new block. The block is empty if the value does not fit.
   struct Draft {
     LookupKey key;
     BlockRef block;
   };
-  /// A `set` in two steps. The first copies the value and prefetches for the second, so the caller reads its clock in between.
+  /// Splits `set` into two steps. `draft` copies the value and prefetches for `set`, and the caller reads its
+  /// clock while the prefetches are in flight.
   [[nodiscard]] Draft draft(std::string_view key, std::string_view value, bool is_load = false) const;
   Written set(Draft&& draft, Ms ttl, WallMs wall);
-  /// The same of keys that `prepare_writes` was given.
+  /// Variants of `set` and `erase` for keys whose hashes were passed to `prepare_writes`.
   Written set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl, WallMs wall);
   Written erase(std::string_view key, KeyHash key_hash, WallMs wall);
   Written clear(WallMs wall);
 
-  /// Begins a load, before its loader reads anything. Throws std::bad_alloc.
+  /// Begins a load. Must be called before the loader reads anything. Throws std::bad_alloc.
   [[nodiscard]] Load begin_load(std::string_view key, WallMs wall);
-  /// Does so unless there is a value to serve, other than `rejected`: then returns that, and notes no use.
+  /// Returns the key's value, without recording a use, if it may be served and differs from `rejected`.
+  /// Otherwise begins a load.
   [[nodiscard]] std::variant<BlockRef, Load> find_or_begin_load(std::string_view key,
                                                                 std::optional<std::string_view> rejected,
                                                                 WallMs wall);
-  /// Stores the result of a load, for `ttl` from now. Stores nothing if the load is void, if its time is over, if a
-  /// write that overwrote it may be forgotten, or if there would be no room for it if all other values went. Such a result
-  /// changes nothing here or elsewhere, but `explain` tells of it. `key` is that of its beginning; otherwise like `set`.
+  /// Stores the result of a load, for `ttl` from now. `key` must be the key that the load began with. Returns
+  /// nullopt and stores nothing if the load is void, if it took too long, if a write that overwrote it may
+  /// have been forgotten, or if the value would not fit even after evicting all other values. A value that
+  /// does not fit changes nothing on any node, but `explain` reports it. Otherwise behaves like `set`.
   std::optional<Loaded> finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
                                     WallMs wall);
 
@@ -98,102 +104,111 @@ class Store {
   /// Only then may a new caller take its result.
   [[nodiscard]] bool is_current(const Load::Begun& load);
 
-  /// A register has come that is not to be stored, since it was refused or is past its retention here: it voids
-  /// loads of its key all the same.
+  /// Voids the running loads of a record's key. Called for a record that arrived but is not stored, because
+  /// it was refused or is past retention.
   void void_loads(const Meta& came);
 
-  /// Prefetches for the keys that are written or applied next, a few at most, so that their cache misses overlap.
+  /// Prefetches for the next few keys to be written or applied, so that their cache misses overlap.
   void prepare_writes(std::span<const KeyHash> next) const;
 
   // -- Replication -----------------------------------------------------------------------------------
 
-  /// Merges a register that arrived. Its stamp was admitted; sizes and TTL were checked by the codec.
+  /// Merges a record from a peer. The clock must have admitted its stamp, and the codec must have checked its
+  /// sizes and TTL.
   Applied apply(const Incoming& incoming, AdmittedHlc admitted, const ApplyRules& rules, WallMs wall);
 
-  /// Which members of the region share its keys from now on; null: none but this node, which keeps every key.
+  /// Sets which members of the region own which keys. Null means that this node owns every key.
   void share_keys(const std::shared_ptr<const Owners>& owners);
   [[nodiscard]] bool shares_keys() const { return shares_keys_.load(std::memory_order_relaxed); }
 
-  /// The version of a stub that might yet be served if it had its value, or of any where nothing is known of the key and
-  /// keys are shared; nullopt: neither is so.
+  /// Returns the version to fetch for a missed key: the version of its stub, if the value could still be
+  /// served. If the key is unknown and keys are shared, returns the zero version, which stands for any.
+  /// Otherwise returns nullopt.
   [[nodiscard]] std::optional<Version> wanted(KeyHash hash, WallMs wall);
-  /// Whether that may be so. It waits for no lock: where the shard is busy just now, it may be.
+  /// Returns whether `wanted` might return a version. Never blocks: returns true if the shard is locked.
   [[nodiscard]] bool may_be_wanted(KeyHash hash, WallMs wall);
-  /// Whether a stub of exactly this version might be served if it had its value, which never came here. (One that was
-  /// evicted is not awaited: it had its time.)
+  /// Returns whether the key is a stub of exactly this version whose value never arrived and could still be
+  /// served. An evicted value is not awaited.
   [[nodiscard]] bool awaits(KeyHash hash, Version version, WallMs wall);
-  /// Gives a stub its value, if it is exactly that version's and not as of the danger or before: `stored`. Where the
-  /// rules say to relay, its key is queued onward then. Where the value can never be held, the stub is `wanted` no more.
+  /// Attaches a value to a stub of exactly the same version, unless that version is at or below
+  /// `rules.unsafe_up_to`. Returns `stored` on success, and then queues the key for relaying if `rules.relay`
+  /// is set. If the value can never fit, the stub is no longer `wanted`.
   Applied revive(const Incoming& incoming, const ApplyRules& rules, WallMs wall);
 
-  /// Starts a walk over the whole store, shard by shard, in the order of places. It goes on from where another has
-  /// `visited` it, and leaves what changed there since to the rings.
+  /// Starts a scan of the whole store, shard by shard, in the order of places. If `visited` is given, resumes
+  /// an interrupted scan, and leaves later changes in the part already scanned to the change rings.
   [[nodiscard]] Scan begin_scan(ScanFilter filter, const Visited& visited = {});
-  /// How far a walk has got with what it has appended.
+  /// Returns the progress of a scan, up to the last record that it appended.
   [[nodiscard]] Visited visited(const Scan& scan) const;
-  /// Appends the next slots, until about `bytes` are gathered. Values as of `doubtful` or before are left out.
-  /// True when the walk is complete.
-  bool scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc doubtful = {});
-  /// Ends a walk, complete or not. Sets `cursor` to the changes since each shard's visit. Returns the
-  /// floors that rose over slots which the walk should have visited and had not.
+  /// Appends the scan's next slots to `out`, up to about `bytes`. Slots with a version at or below
+  /// `unsafe_up_to` are appended without their values. Returns true when the scan is complete.
+  bool scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc unsafe_up_to = {});
+  /// Ends a scan, complete or not. Points `cursor` at the changes made since the scan entered each shard.
+  /// Returns the GC horizons that rose before the scan finished their shard, since it may have missed those
+  /// stubs.
   Stamps end_scan(Scan scan, RingCursor& cursor);
 
-  /// The newest change of every shard, each read under its lock: every write stamped before the call is
-  /// at or below it.
+  /// Fills `heads` with the head of every change ring, each read under its shard's lock. Every write that was
+  /// stamped before the call lies before these heads.
   void mark_changes(std::vector<std::uint64_t>& heads);
-  /// Appends changes between next and end of one shard, each key once, in its newest version. `lost`: the
-  /// ring overran the cursor, or a queued key was dropped for lack of memory: catch up from the digest.
-  /// `bytes` is the room left in `out`, and falls.
+  /// Appends one shard's changes from `cursor.next` to `cursor.end` to `out`, each key in its newest version
+  /// and normally once. `bytes` is the space left in `out`, and is reduced. Returns `lost` if the ring
+  /// overran the cursor or a queued write was forgotten; the peer must then catch up from its digest.
   Drained drain(std::size_t shard, RingCursor& cursor, Changes which, std::size_t& bytes,
                 std::vector<Outgoing>& out);
-  /// The newest change of one shard. A write in flight may be missed, unless the shard `is_dirty`: then its lock is taken.
+  /// Returns the head of one shard's change ring. A concurrent write may be missed, unless `is_dirty` is set,
+  /// which makes the call take the shard's lock.
   [[nodiscard]] std::uint64_t head(std::size_t shard, bool is_dirty = false) const;
-  /// Shards changed since the last call, as bits. The next write after it asks for a wake-up.
+  /// Returns a bit mask of the shards that changed since the last call. The next write requests a wake-up.
   [[nodiscard]] std::uint64_t take_dirty() { return dirty_.exchange(0, std::memory_order_acq_rel); }
 
-  /// floor(o) of every origin whose stubs were dropped here, or that was taken over from a peer.
+  /// Returns the GC horizon of every origin whose stubs were forgotten early, including horizons adopted from
+  /// peers.
   [[nodiscard]] Stamps gc_horizons();
-  /// Rises whenever a floor does; equal values mean equal floors.
+  /// Returns a counter that increases whenever a GC horizon rises, so that callers can cache `gc_horizons()`.
   [[nodiscard]] std::uint64_t gc_horizons_revision() const {
     return gc_horizons_revision_.load(std::memory_order_acquire);
   }
-  /// closed(o) of every origin. Of stubs for which there is no room those go last that are stamped later. Null: there are no
-  /// closes.
-  void keep_uncovered(const std::shared_ptr<const Stamps>& closed);
+  /// Sets this node's watermarks. When stubs must be forgotten, those above their origin's watermark go last.
+  /// Null means that there are no watermarks, and every stub counts as covered.
+  void keep_uncovered(const std::shared_ptr<const Stamps>& watermarks);
   /// Sets, for each origin, the stamp up to which all peers have its writes. Later stubs are forgotten last, and may use the
   /// reserve. Null: there are no peers to wait for.
   void keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged);
   [[nodiscard]] StubPressure stub_pressure();
-  /// Sets how far all links have come in each shard. If a value that was written or relayed later is evicted, it stays in the
-  /// reserve until links have sent it. Until the first call, no value does.
+  /// Sets how far all links have streamed in each shard. If a value that was written or relayed later is
+  /// evicted, it stays in the reserve until the links have sent it. Before the first call, no value is kept.
   void keep_unsent(std::span<const Streamed> streamed);
-  /// Whether the reserve holds such values. Takes no lock.
+  /// Returns whether the reserve holds evicted values that are still to be sent. Takes no lock.
   [[nodiscard]] bool has_unsent_values() const;
-  /// Takes over a peer's floors at the end of a resync.
+  /// Adopts a peer's GC horizons at the end of a resync.
   void adopt_gc_horizons(const Stamps& gc_horizons);
-  /// Where a shard can tell no more origins apart: drops all that it holds of those that matter least and were silent
-  /// longest, which leaves a floor of Origin::others. False if nothing could be dropped.
+  /// In each shard whose table of origins is full, drops all slots of the origins with the lowest priority
+  /// and the oldest last write, and raises the GC horizon of Origin::others to cover them. Returns false if
+  /// nothing could be dropped.
   bool evict_origins(const PriorityOf& priority_of);
-  /// While a resync is pending, loads as of this or before are not stored either. Zero: none.
+  /// Sets the GC horizon that a pending resync will adopt, or zero if none is pending. Loads with a version
+  /// at or below that horizon are not stored.
   void set_pending_gc_horizon(Hlc pending);
 
-  /// A part of a resync that nothing was confirmed in yet.
+  /// Returns a new identifier for one part of a resync. Entries that the part confirms are tagged with it.
   [[nodiscard]] Confirming begin_confirming() {
     return Confirming{confirming_.fetch_add(1, std::memory_order_relaxed) + 1};
   }
-  /// Turns live slots as of `up_to` or before that were not confirmed in any of these parts into stubs, looking at up to
-  /// `slots` slots from `at` on. True when it has been through. Adds the number of values that could still have been
-  /// served to `*dropped`.
+  /// Turns entries into stubs if their version is at or below `up_to` and no part in `confirmed` confirmed
+  /// them. Examines up to `slots` slots, starting at `at`, and advances `at`. Returns true at the end of the
+  /// store. Adds the number of dropped values that could still have been served to `*dropped`.
   [[nodiscard]] bool drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at,
                                       std::size_t slots, std::uint64_t* dropped = nullptr);
   /// Forgets which entries were confirmed, once no resync is under way.
   void end_confirming();
 
-  /// Gives this node a new life: later writes carry `self`.
+  /// Starts a new incarnation: later writes carry the origin `self`.
   void new_incarnation(Origin self);
-  /// The same with nothing kept, and the hybrid clock set to `wall`: like a new process. No walk is under way.
-  /// Writes made at the same time may be forgotten, too. Looks at `slots_per_turn_max` slots at most: memory of the others
-  /// is freed by `sweep`, and by writes that need room. One thread at a time. Throws std::bad_alloc, changing nothing.
+  /// Starts a new incarnation with an empty store and the hybrid clock reset to `wall`, like a new process.
+  /// No scan may be running, and only one thread may call this at a time. Concurrent writes may be forgotten
+  /// too. Frees at most `slots_per_turn_max` slots; `sweep` and writes that need space free the rest. If it
+  /// throws std::bad_alloc, nothing has changed.
   void begin_from_nothing(Origin self, WallMs wall);
   [[nodiscard]] Origin self() const { return Origin{self_.load(std::memory_order_acquire)}; }
 
@@ -211,37 +226,40 @@ class Store {
            std::min(options_.capacity_bytes, bytes_.load(std::memory_order_relaxed));
   }
 
-  /// The origins of which anything is held, in ascending order.
+  /// Returns the origins that have an entry or a stub here, in ascending order.
   [[nodiscard]] std::vector<Origin> origins_held();
-  /// Whether anything of an origin's may be held that is stamped above `above`, and so much as tells one such tail from
-  /// another. Cheap.
+  /// Summarises the writes of `origin` above `above` that may be held here. The summary is empty if there are
+  /// none, and changes when another such write arrives. Cheap.
   [[nodiscard]] OrphanSummary orphan_summary(Origin origin, Hlc above);
-  /// No write of that origin that ever came is stamped later, whether it is still held or not.
+  /// Returns the highest stamp received from `origin`, whether or not that write is still held.
   [[nodiscard]] Hlc newest(Origin origin);
-  /// Over the slots of origins in `up_to` stamped above `above` (by origin) and at most `up_to`.
+  /// Returns the fingerprint of the slots whose stamp is above `above` and at most `up_to`, each looked up by
+  /// the slot's origin.
   [[nodiscard]] Fingerprint fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key);
-  /// Adds what is held in the next `slots` slots or so. True: that was all. A slot that changes meanwhile may be missed or met
-  /// twice.
+  /// Advances an audit by about `slots` slots. Returns true at the end of the store. A slot that changes
+  /// during the audit may be missed or counted twice.
   [[nodiscard]] bool resume(AuditSums& sums, std::size_t slots);
   [[nodiscard]] bool resume(AuditList& list, std::size_t slots);
-  /// Checks every invariant of the store, under the locks of all shards. Names the first that does not hold; empty: all do.
-  /// No other thread may make or release a block meanwhile.
+  /// Checks every invariant, under the locks of all shards. Returns the name of the first that is violated,
+  /// or an empty string. No other thread may allocate or release a block during the call.
   [[nodiscard]] std::string_view check();
-  /// For tests of audits: forgets a slot without a trace, as only a bug would. False if there is none.
+  /// For tests of audits: forgets a slot without a trace, as only a bug would. Returns false if the key is
+  /// unknown.
   bool lose(KeyHash hash);
   /// Calls `visit` for every slot, each shard under its lock: `visit` must be quick and not call back.
   void for_each(const std::function<void(const Outgoing&)>& visit);
-  /// Like get(), but does not note a use: the fetch that brought the value has counted as one.
+  /// Like `get`, but does not record a use, because the fetch that brought the value already counted as one.
   [[nodiscard]] BlockRef get_unused(std::string_view key, WallMs wall);
-  /// The register held for a key's hash, served or not.
+  /// Returns the record held for a key's hash, whether or not it may be served.
   [[nodiscard]] std::optional<Outgoing> peek(KeyHash hash);
-  /// The same for a peer: a stub comes with its value if that is still in the reserve.
+  /// Like `peek`, but a stub comes with its value if that is still in the reserve. For sending to a peer.
   [[nodiscard]] std::optional<Outgoing> show(KeyHash hash);
-  /// The same if it can be served, for a peer that reads it: it counts as used here.
+  /// Like `show`, but returns only a value that may be served, and records a use. For answering a fetch.
   [[nodiscard]] std::optional<Outgoing> give(KeyHash hash, WallMs wall);
-  /// Which write of `key` won here, how it came, and why it is served or not. Does not touch the LRU order.
+  /// Reports which write of `key` won here, how it arrived, and why it is or is not served. Does not change
+  /// the LRU order.
   [[nodiscard]] Explanation explain(std::string_view key, WallMs wall);
-  /// True if this register would be served: live, not expired, not cleared.
+  /// Returns whether the record has a value that is neither expired nor cleared.
   [[nodiscard]] bool serves(const Outgoing& held, WallMs wall);
 
   [[nodiscard]] StoreStats stats();
@@ -258,7 +276,7 @@ class Store {
 
   [[nodiscard]] Lookup prepare(const EpochDomain::Guard& reading, Place place) const;
   [[nodiscard]] LookupKey lookup_key(KeyHash hash, std::string_view key = {}) const;
-  /// The shards share out the lowest bits of places.
+  /// The lowest bits of a place select its shard.
   [[nodiscard]] std::size_t shard_of(Place place) const {
     return static_cast<std::uint64_t>(place) & (shards_.size() - 1);
   }
@@ -266,7 +284,7 @@ class Store {
   [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load) const;
   Written write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall);
   [[nodiscard]] std::size_t bytes_alone(std::size_t bytes) const;
-  [[nodiscard]] std::optional<Absence> why_no_room(const LookupKey& key, std::size_t bytes) const;
+  [[nodiscard]] std::optional<Absence> why_no_space(const LookupKey& key, std::size_t bytes) const;
   [[nodiscard]] std::optional<Absence> why_none_beside_stubs(const LookupKey& key, std::size_t needed) const;
   void note_oversize_load(const Meta& load);
   [[nodiscard]] std::optional<Meta> oversize_load(KeyHash hash, Version after, WallMs now);
@@ -274,9 +292,9 @@ class Store {
   [[nodiscard]] bool is_round_over() const {
     return arena_->is_compacting() && shards_moving_.load(std::memory_order_acquire) == 0;
   }
-  void review_memory();
+  void check_compaction();
   void help_moving(std::size_t bytes);
-  /// The room that an eviction may leave free.
+  /// How far below the capacity a batch of evictions may go, so that not every write has to evict.
   struct Slack {
     std::size_t bytes;
     std::size_t entries;
@@ -288,7 +306,7 @@ class Store {
   [[nodiscard]] bool over_capacity() const {
     return exceeds_capacity(live_.load(std::memory_order_relaxed), bytes_.load(std::memory_order_relaxed));
   }
-  [[nodiscard]] bool owes(const Debt& debt) const;
+  [[nodiscard]] bool has_work(const Debt& debt) const;
   [[nodiscard]] Debt settle(Hold& shard, const Block* written, MayGo which);
   void evict_to_fit(std::size_t preferred, const Block* written, Debt debt);
   void admit(std::size_t shard, const LookupKey& key, const Block* arrived, const Meta& meta, MayGo which,
@@ -309,19 +327,19 @@ class Store {
   // Members that every call reads lie in other cache lines than members that every write changes.
   StoreOptions options_;
   Placement placement_;
-  const Arena::Owned arena_;  // First: blocks of the other members lie in it.
+  const Arena::Owned arena_;  // Declared early, because it must outlive the members whose blocks it holds.
   const std::unique_ptr<Reserve> reserve_;
   std::vector<std::unique_ptr<Shard>> shards_;
-  std::atomic<std::uint64_t> self_;  // as an Origin; written with every shard's lock held in turn
+  std::atomic<std::uint64_t> self_;  // An Origin. See `new_incarnation` for how it changes.
   HybridClock clock_;
   mutable EpochDomain epochs_;
   Slack slack_{};
-  std::size_t review_bytes_ = 0;  // Between two looks at the memory, so many are written to each shard.
-  std::size_t bytes_empty_ = 0;   // An empty store takes so much,
-  std::size_t bytes_sure_ = 0;    // and up to so much there is room beside any stubs.
+  std::size_t check_interval_bytes_ = 0;  // Bytes written to a shard between two checks for compaction.
+  std::size_t bytes_empty_ = 0;           // Size of an empty store.
+  std::size_t bytes_sure_ = 0;            // Bytes of the capacity that stubs can never take.
 
   std::atomic<bool> shares_keys_{false};
-  alignas(64) std::atomic<std::size_t> bytes_{0};  // of all shards
+  alignas(64) std::atomic<std::size_t> bytes_{0};  // Total of all shards.
   std::atomic<std::size_t> live_{0};
   std::atomic<std::size_t> evict_hand_{0};
   std::atomic<std::size_t> move_hand_{0};
@@ -330,22 +348,23 @@ class Store {
   std::atomic<std::uint64_t> too_large_{0};
   alignas(64) std::atomic<std::uint64_t> gc_horizon_max_{0};
   std::atomic<std::uint64_t> pending_gc_horizon_{0};
-  std::atomic<std::uint32_t> resync_steps_{0};  // Counts the changes of `pending_floor_`.
+  std::atomic<std::uint32_t> resync_steps_{0};  // Counts the changes of `pending_gc_horizon_`.
   std::atomic<std::uint64_t> gc_horizons_revision_{0};
   std::atomic<std::uint32_t> confirming_{0};
 
-  std::mutex compaction_mutex_;  // held to begin and to end a round
+  std::mutex compaction_mutex_;  // Held to begin and to end a round of compaction.
 
-  // Keeps a clear and a life from nothing apart: a clear by the old clock would hide the writes by the new one.
-  Mutex clear_mutex_;  // taken before all others
+  // Serialises `clear` with `begin_from_nothing`, since a clear stamped by the old clock would hide the
+  // writes stamped by the new one. Taken before all other locks.
+  Mutex clear_mutex_;
 
   Mutex upkeep_mutex_;
   Stamps adopted_gc_horizons_ GUARDED_BY(upkeep_mutex_);
   std::size_t sweep_shard_ GUARDED_BY(upkeep_mutex_) = 0;
 
-  Mutex oversize_mutex_;  // taken with a shard's lock held, and none within it
+  Mutex oversize_mutex_;  // May be taken under a shard's lock. No other lock is taken under it.
   std::array<Meta, limits::oversize_loads_max> oversize_loads_
-      GUARDED_BY(oversize_mutex_){};  // by hash; the newest takes the place
+      GUARDED_BY(oversize_mutex_){};  // Indexed by key hash. A newer load replaces an older one.
 };
 
 }  // namespace geolru::crdt

@@ -1,4 +1,4 @@
-// crdt/store/store_hold.hpp – holds one shard for the store's own code. Not for users of the store.
+// crdt/store/store_hold.hpp – helpers that lock shards. Internal to the store.
 #pragma once
 
 #include <algorithm>
@@ -9,18 +9,18 @@
 
 namespace geolru::crdt {
 
-/// Evictions in one hold of a shard's lock, at most. Their cache misses overlap.
+/// Maximum number of evictions in one hold of a shard's lock. Batching lets their cache misses overlap.
 inline constexpr std::size_t evictions_per_hold = 32;
 
-/// Eviction quota of one call, in bytes. Over capacity a call frees more than it added, so that all calls together keep the
-/// bound; it does not free for other calls, which free their own share.
+/// The eviction quota of one call, in bytes. While the store is over capacity, each call frees more than it
+/// added, so that all calls together enforce the capacity. No call does the work of other calls.
 struct Store::Debt {
   std::size_t bytes = 0;
-  bool reviews_memory = false;
-  unsigned searches_in_vain = 0;
+  bool checks_compaction = false;
+  unsigned failed_searches = 0;
 };
 
-/// Holds a shard's lock. At its end it publishes the shard's changes, releases the lock, and frees retired blocks.
+/// Holds a shard's lock. The destructor publishes the shard's totals, unlocks, and frees retired blocks.
 class Store::Hold {
  public:
   Hold(Store& store, std::size_t shard)
@@ -39,14 +39,15 @@ class Store::Hold {
   Shard* operator->() const { return &shard_; }
   Shard& operator*() const { return shard_; }
 
-  /// Adds the shard's changes since the last call to the store's totals. The quota for the bytes that it added.
+  /// Adds the shard's changes since the last call to the store's totals. Returns the eviction quota for the
+  /// bytes that were added.
   Debt publish() {
     // Unsigned differences wrap around and back.
     const std::size_t bytes = shard_.bytes() - bytes_;
     const std::size_t live = shard_.live() - live_;
     bytes_ += bytes;
     live_ += live;
-    // Nothing if as much went as came: every thread that writes wants the totals.
+    // All writing threads contend for the totals, so skip the update if nothing changed.
     if (bytes != 0) store_.bytes_.fetch_add(bytes, std::memory_order_relaxed);
     if (live != 0) store_.live_.fetch_add(live, std::memory_order_relaxed);
     return {.bytes = debt_min + (static_cast<std::ptrdiff_t>(bytes) > 0 ? 2 * bytes : 0)};
@@ -59,22 +60,22 @@ class Store::Hold {
   }
 
  private:
-  /// Some entries, so that a store that has come to hold too much gets back to less.
+  /// The minimum quota. It covers a few entries, so that an overfull store shrinks even if calls add nothing.
   static constexpr std::size_t debt_min = 4'096;
 
   Store& store_;
   Shard& shard_;
   std::unique_lock<AdaptiveMutex> lock_;
-  std::size_t bytes_;  // when it last published
+  std::size_t bytes_;  // The shard's totals at the last `publish`.
   std::size_t live_;
 };
 
-/// Whether a call has anything to do for its debt.
-inline bool Store::owes(const Debt& debt) const {
-  return debt.reviews_memory || arena_->is_compacting() || over_capacity();
+/// Returns whether a call must evict or help with compaction after it has released the shard.
+inline bool Store::has_work(const Debt& debt) const {
+  return debt.checks_compaction || arena_->is_compacting() || over_capacity();
 }
 
-/// A key, its shard, whose lock is held as long as this lives, and what the shard knows of the key.
+/// Locks the shard of a key for this object's lifetime, and looks the key up.
 struct Store::LockedKey {
   LockedKey(Store& store, const LookupKey& wanted)
       : key{wanted},
@@ -91,7 +92,8 @@ struct Store::LockedKey {
   [[nodiscard]] const Block* served(WallMs now) const { return shard.served(known, key, now); }
 };
 
-/// Calls `visit(shard, some)` with the next slots, some at a time, under the lock of their shard. True: that was all.
+/// Passes about `slots` slots, starting at `at`, to `visit(shard, some)` in batches, each under its shard's
+/// lock. Returns true at the end of the store.
 template <typename Visit>
 bool Store::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
   std::vector<Shard::Slot> some;
@@ -102,7 +104,7 @@ bool Store::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
     const Place next = shard->list_slots(at.from, step, some);
     slots -= std::min(slots, std::max(step, some.size()));
     visit(*shard, some);
-    at.from = next;  // only now: after an exception the next call meets these slots again
+    at.from = next;  // Advanced last, so that the next call repeats these slots after an exception.
     if (at.from == Place{}) ++at.shard;
   }
   return true;

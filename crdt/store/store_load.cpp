@@ -73,7 +73,7 @@ Load Store::begin_load(const LockedKey& locked, WallMs wall) {
     begun.as_of = load_time_after(clock_.last());
     begun.ends_by = begun.as_of.ms() + options_.max_ttl;
   }
-  clock_.lift(begun.as_of);  // so that later writes of this node, the load included, are stamped above it
+  clock_.lift(begun.as_of);  // Later writes of this node, including the load, must be stamped above it.
   begun.ticket = locked.shard.loads.enter(locked.key.hash, held);
   return {*this, begun};
 }
@@ -100,23 +100,24 @@ void Store::void_loads(const Meta& came) {
   shard.loads.record_came(came.hash, came.version());
 }
 
-/// A write that overwrote a load as of a floor or before may be forgotten. A local cache needs no memory of that: the
-/// write has voided the load.
+/// Returns whether a forgotten write may have overwritten a load with this version, which is so at or below a
+/// GC horizon. In a local cache, such a write has already voided the load.
 bool Store::may_be_overwritten(Hlc load) const {
   if (!options_.replicated) return false;
-  // In this order: the end of a resync raises the one before it takes the other back.
+  // The order of the two reads matters: a resync raises the GC horizon before it clears the pending one.
   const std::uint64_t pending = pending_gc_horizon_.load(std::memory_order_acquire);
   return load.raw <= std::max(pending, gc_horizon_max_.load(std::memory_order_acquire));
 }
 
-/// Not as a register: that would delete the value at nodes with more room.
+/// Remembers an oversize load for `explain`. Storing it as a stub would delete the value on nodes with more
+/// capacity.
 void Store::note_oversize_load(const Meta& load) {
   too_large_.fetch_add(1, std::memory_order_relaxed);
   const Lock lock{oversize_mutex_};
   oversize_loads_[static_cast<std::uint64_t>(load.hash) % oversize_loads_.size()] = load;
 }
 
-/// The last load of a key that was too large, unless something came after it or its time is over.
+/// Returns the key's last oversize load, unless it has expired or its version is at or below `after`.
 std::optional<Meta> Store::oversize_load(KeyHash key_hash, Version after, WallMs now) {
   const Lock lock{oversize_mutex_};
   const Meta& load = oversize_loads_[static_cast<std::uint64_t>(key_hash) % oversize_loads_.size()];
@@ -129,11 +130,11 @@ std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::s
   const Load::Begun& begun = load.begun_;
   auto [wanted, block] = draft(key, value, true);
   if (!block) {
-    const Ms incarnation = std::min(clock_.now(wall) + ttl - begun.as_of.ms(), limits::ttl_max);
+    const Ms lifetime = std::min(clock_.now(wall) + ttl - begun.as_of.ms(), limits::ttl_max);
     note_oversize_load({wanted.hash,
                         {begun.as_of, begun.incarnation},
                         begun.as_of,
-                        static_cast<std::uint32_t>(incarnation.count())});
+                        static_cast<std::uint32_t>(lifetime.count())});
     return std::nullopt;
   }
   const std::size_t index = shard_of(wanted.place);
@@ -159,7 +160,7 @@ std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::s
     written.wake = note_change(index);
     debt = settle(shard, put, MayGo::any);
   }
-  if (owes(debt)) evict_to_fit(index, put, debt);
+  if (has_work(debt)) evict_to_fit(index, put, debt);
   return written;
 }
 

@@ -1,5 +1,7 @@
-// crdt/store/store_read.hpp – the read path, inline in one place for the compiler. Thread-safe.
-// The fewer instructions a look-up takes, the more of the next one the processor begins while this one waits for memory.
+// crdt/store/store_read.hpp – the read path, in a header so that it can be inlined. Thread-safe.
+//
+// The fewer instructions a look-up takes, the further the processor gets into the next look-up while this one
+// waits for memory.
 #pragma once
 
 #include "crdt/store/shard.hpp"
@@ -13,7 +15,7 @@ struct Store::Lookup {
   Hlc cleared_at{};
   Index::Probe probe;
 
-  /// Second prefetch, to be called once the lines that `prepare` asked for have arrived.
+  /// The second prefetch. Call it once the cache lines that `prepare` prefetched have arrived.
   void prepare_block() const { probe.prefetch_block(place, 3 * line_bytes - 1); }
 };
 
@@ -23,7 +25,7 @@ inline Store::Lookup Store::prepare(const EpochDomain::Guard& reading, std::stri
 
 inline Store::Lookup Store::prepare(const EpochDomain::Guard&, Place place) const {
   Shard& shard = *shards_[shard_of(place)];
-  // The clear first: a life that begins from nothing forgets it after the entries.
+  // Read the clear before the index, because `begin_from_nothing` forgets the clear after the entries.
   const Lookup wanted{place, &shard, shard.cleared_at(), shard.probe_for(place)};
   wanted.probe.prefetch_groups();
   return wanted;

@@ -1,4 +1,4 @@
-// crdt/store/store_replication.cpp – the store's side of replication: merging, walks, drains, floors.
+// crdt/store/store_replication.cpp – the store's side of replication: merging, scans, drains and GC horizons.
 #include <algorithm>
 
 #include "crdt/limits.hpp"
@@ -19,18 +19,18 @@ Incoming as_incoming(const Meta& meta, const Block* block) {
   return held;
 }
 
-/// Bytes behind the head of its block, once its value is here.
+/// Returns the bytes that the record's block needs after its header, once the value has arrived.
 std::size_t bytes_of(const Incoming& in) {
   return (in.has_value ? in.key.size() + in.value.size() : in.large_bytes) +
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
 }
 
-/// Every write from before then has expired everywhere.
+/// Removes the GC horizons up to `forgotten`. Every write from before that time has expired on all nodes.
 void drop_gc_horizons_up_to(Stamps& gc_horizons, WallMs forgotten) {
   std::erase_if(gc_horizons, [&](const auto& gc_horizon) { return gc_horizon.second.ms() <= forgotten; });
 }
 
-/// No more than fit a digest: of too many the lowest go into the row of Origin::others.
+/// If the GC horizons do not fit into a digest, merges the lowest ones into the horizon of Origin::others.
 void fold_gc_horizons(Stamps& gc_horizons) {
   if (gc_horizons.size() < limits::digest_rows_max) return;
   std::vector<Hlc> heights;
@@ -47,7 +47,8 @@ void fold_gc_horizons(Stamps& gc_horizons) {
 
 }  // namespace
 
-/// Asked under the lock of the shard: a stub of the very key, dropped just now, has raised a floor.
+/// Must be called under the shard's lock, because a GC horizon may just have risen by forgetting the stub of
+/// the key that is being merged.
 bool Store::is_outdated(const ApplyRules& rules) const {
   return rules.gc_horizons_revision && *rules.gc_horizons_revision != gc_horizons_revision();
 }
@@ -57,17 +58,17 @@ bool Store::is_outdated(const ApplyRules& rules) const {
   const Meta& meta = in.meta;
   const WallMs now = clock_.now(wall);
   if (admitted.get().ms() + options_.retention() <= now) {
-    void_loads(meta);  // by another clock it may be young
+    void_loads(meta);  // By another node's clock, the write may be recent.
     return Applied::forgettable;
   }
   if (in.has_value && hash(in.key) != meta.hash) return Applied::refused;
   const LookupKey key = lookup_key(meta.hash, in.key);
   const std::size_t index = shard_of(key.place);
-  std::optional<Absence> no_room;
-  if (in.has_value || in.large_bytes != 0) no_room = why_no_room(key, bytes_of(in));
-  // Copied before the lock; seldom for nothing.
+  std::optional<Absence> no_space;
+  if (in.has_value || in.large_bytes != 0) no_space = why_no_space(key, bytes_of(in));
+  // The value is copied before the lock is taken. The copy is seldom wasted.
   BlockRef block;
-  if (in.has_value && !no_room && meta.expires() > now && meta.as_of > rules.unsafe_up_to)
+  if (in.has_value && !no_space && meta.expires() > now && meta.as_of > rules.unsafe_up_to)
     block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc)};
   Applied applied = Applied::unchanged;
   const Block* put = nullptr;
@@ -82,18 +83,18 @@ bool Store::is_outdated(const ApplyRules& rules) const {
     const Streams streams = rules.relay ? Streams::relays : Streams::nobody;
     if (rules.confirms != Confirming{}) shard->prepare_confirming();
     if (wins) {
-      if (!shard->has_room_for(meta.stamp.origin)) return Applied::refused;
+      if (!shard->can_add_origin(meta.stamp.origin)) return Applied::refused;
       if (meta.version() <= shard->cleared()) block = {};
-      const bool is_doubtful = meta.as_of <= rules.unsafe_up_to;
+      const bool is_unsafe = meta.as_of <= rules.unsafe_up_to;
       put = shard->put(meta, key, known, std::move(block),
                        {.provenance = rules.provenance,
                         .at = wall,
-                        .absence = no_room.value_or(is_doubtful ? Absence::doubtful : Absence::never_came),
+                        .absence = no_space.value_or(is_unsafe ? Absence::doubtful : Absence::never_came),
                         .streams = streams,
                         .is_from_afar = rules.is_from_afar});
       applied = put != nullptr ? Applied::stored : Applied::stubbed;
-      if (no_room == Absence::turned_away) ++shard->turned_away;
-      if (no_room == Absence::too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
+      if (no_space == Absence::turned_away) ++shard->turned_away;
+      if (no_space == Absence::too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
     } else if (rules.relay) {
       shard->note_change(key, known, streams);
     }
@@ -109,14 +110,14 @@ bool Store::is_outdated(const ApplyRules& rules) const {
       debt = settle(shard, put, may_go);
     }
   }
-  if (meta.hash == clear_hash) spread_clear(meta.version());  // also one that lost: loads have to know
+  if (meta.hash == clear_hash) spread_clear(meta.version());  // Even an outdated clear voids loads.
   if (applied == Applied::unchanged) return applied;
   admit(index, key, put, meta, may_go, debt);
   return applied;
 }
 
-void Store::keep_uncovered(const std::shared_ptr<const Stamps>& closed) {
-  each_shard([&](Shard& shard) { shard.keep_uncovered(closed); });
+void Store::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
+  each_shard([&](Shard& shard) { shard.keep_uncovered(watermarks); });
 }
 
 void Store::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged) {
@@ -177,10 +178,10 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
   const std::size_t index = shard_of(key.place);
   MayGo may_go = MayGo::any;
   if (!in.has_value || hash(in.key) != in.meta.hash) return Applied::unchanged;
-  const auto no_room = why_no_room(key, bytes_of(in));
+  const auto no_space = why_no_space(key, bytes_of(in));
   // Copied before the lock: it may have megabytes.
   const bool is_load = in.meta.as_of != in.meta.stamp.hlc;
-  BlockRef block{no_room ? nullptr : Block::make(*arena_, in.key, in.value, is_load)};
+  BlockRef block{no_space ? nullptr : Block::make(*arena_, in.key, in.value, is_load)};
   const Block* put = nullptr;
   Meta meta;
   Debt debt;
@@ -191,9 +192,9 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
     if (!shard->may_revive(known, now)) return Applied::unchanged;
     meta = shard->meta_of(key, known);
     if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_up_to) return Applied::unchanged;
-    if (no_room == Absence::turned_away) return Applied::unchanged;
-    if (no_room) {
-      shard->note_absence(known, *no_room);
+    if (no_space == Absence::turned_away) return Applied::unchanged;
+    if (no_space) {
+      shard->note_absence(known, *no_space);
     } else {
       if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
         block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load)};
@@ -201,11 +202,11 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
                           {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
       if (rules.relay) note_change(index);
     }
-    if (!rules.is_missed && !no_room) may_go = shard->may_go_for(in.meta.hash);
+    if (!rules.is_missed && !no_space) may_go = shard->may_go_for(in.meta.hash);
     debt = settle(shard, put, may_go);
   }
   admit(index, key, put, meta, may_go, debt);
-  return no_room ? Applied::unchanged : Applied::stored;
+  return no_space ? Applied::unchanged : Applied::stored;
 }
 
 Scan Store::begin_scan(ScanFilter filter, const Visited& visited) {
@@ -231,9 +232,9 @@ Visited Store::visited(const Scan& scan) const {
   return visited;
 }
 
-bool Store::scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc doubtful) {
+bool Store::scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc unsafe_up_to) {
   scan.looks = 0;
-  Shard::ScanStep step{.now = clock_.now(wall), .doubtful = doubtful, .bytes = bytes, .out = out};
+  Shard::ScanStep step{.now = clock_.now(wall), .unsafe_up_to = unsafe_up_to, .bytes = bytes, .out = out};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     for (bool done = false; !done;) {
       if (step.bytes == 0 || scan.looks >= limits::slots_per_turn_max) return false;
@@ -294,7 +295,7 @@ void Store::adopt_gc_horizons(const Stamps& gc_horizons) {
   Hlc highest;
   {
     const Lock upkeep{upkeep_mutex_};
-    Stamps all = adopted_gc_horizons_;  // A failed allocation leaves no floor that was not noted.
+    Stamps all = adopted_gc_horizons_;  // A copy, so that a failed allocation changes no GC horizon.
     drop_gc_horizons_up_to(all, clock_.last().ms() - options_.retention());
     for (const auto& [origin, gc_horizon] : gc_horizons) {
       raise_stamp(all, origin, gc_horizon);
@@ -312,7 +313,8 @@ bool Store::evict_origins(const PriorityOf& priority_of) {
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
     if (!shard->is_full_of_origins()) continue;
-    adopted_gc_horizons_.reserve(adopted_gc_horizons_.size() + 1);  // so that no floor is lost
+    // Allocates first, so that the GC horizon cannot be lost.
+    adopted_gc_horizons_.reserve(adopted_gc_horizons_.size() + 1);
     const Hlc highest = shard->drop_origins(limits::origins_dropped_at_once, priority_of);
     has_dropped = has_dropped || !shard->is_full_of_origins();
     if (!highest.is_zero()) raise_stamp(adopted_gc_horizons_, Origin::others, highest);
@@ -332,7 +334,7 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
     return after != confirmed.begin() && part <= std::prev(after)->second;
   };
   return scan_some(at, slots, [&](Shard& shard, const std::vector<Shard::Slot>& some) {
-    shard.prepare_confirming();  // also where nothing came: it keeps the index from shrinking
+    shard.prepare_confirming();  // Needed even if nothing was confirmed: it keeps the index from shrinking.
     for (const Shard::Slot& slot : some) {
       if (slot.meta.as_of > up_to) continue;
       shard.unsent().discard(slot.place);
@@ -340,13 +342,13 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
       if (dropped != nullptr && shard.serves(*slot.cell.block(), clock_.last().ms())) ++*dropped;
       shard.make_stub(slot.cell, Absence::doubtful);
     }
-    // As many as there may be new ones.
+    // The count is the most stubs that this batch can have added.
     note_gc_horizon(shard.trim_stubs(clock_.last().ms(), limits::slots_per_hold_max));
   });
 }
 
 void Store::new_incarnation(Origin self) {
-  // In every shard's lock once, so that no write of the old life is under way when this returns.
+  // Taking each shard's lock once ensures that no write of the old incarnation is running when this returns.
   self_.store(static_cast<std::uint64_t>(self), std::memory_order_release);
   each_shard([](const Shard&) {});
 }
@@ -357,7 +359,7 @@ void Store::begin_from_nothing(Origin self, WallMs wall) {
   each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
   // Nothing fails from here on.
   clock_.restart(wall);
-  new_incarnation(self);  // and after it no write of the old clock is under way
+  new_incarnation(self);  // After this call, no write stamped by the old clock is running.
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
     shard->forget_everything(std::move(prepared[i]));
@@ -389,15 +391,16 @@ std::vector<Origin> Store::origins_held() {
 }
 
 OrphanSummary Store::orphan_summary(Origin origin, Hlc above) {
-  OrphanSummary tail;
+  OrphanSummary summary;
   each_shard([&](const Shard& shard) {
     const auto number = shard.origins().find(origin);
     if (!number) return;
     const Origins::Row& row = shard.origins()[*number];
-    tail.puts += row.puts;  // of every shard: a sum that could fall as `above` rises might hide a put
-    if (row.held != 0 && row.newest > above) tail.newest = std::max(tail.newest, row.newest);
+    // Counts every shard: a sum that could fall as `above` rises might hide a new write.
+    summary.puts += row.puts;
+    if (row.held != 0 && row.newest > above) summary.newest = std::max(summary.newest, row.newest);
   });
-  return tail.empty() ? OrphanSummary{} : tail;
+  return summary.empty() ? OrphanSummary{} : summary;
 }
 
 Hlc Store::newest(Origin origin) {

@@ -1,4 +1,4 @@
-// crdt/store/stub_pressure.hpp – how close a store is to forgetting stubs. Values.
+// crdt/store/stub_pressure.hpp – how near a store is to forgetting stubs.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,8 @@ struct StubPressure {
     high,     ///< Stubs will have to be forgotten soon.
     waiting,  ///< Stubs exceed their budget, because they are young or not acknowledged.
   };
-  Level level = Level::low;  ///< Of the fullest shard.
-  Hlc horizon;               ///< The stamp from which on every shard still has its stubs.
+  Level level = Level::low;  ///< The level of the fullest shard.
+  Hlc horizon;               ///< Every shard still has its stubs from this stamp on.
 };
 
 }  // namespace geolru::crdt

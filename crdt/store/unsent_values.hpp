@@ -1,7 +1,8 @@
-// crdt/store/unsent_values.hpp – values that a shard evicted before every link had streamed them. Serialised by the shard's
-// lock.
-// Their keys are stubs like any other, so readers miss them and they do not count against the capacity. A link that comes
-// to such a stub sends the value from here.
+// crdt/store/unsent_values.hpp – values that a shard evicted before every link had streamed them. Guarded by
+// the shard's lock.
+//
+// Their keys are ordinary stubs, so readers miss them, and the values do not count against the capacity. A
+// link that reaches such a stub sends the value from here.
 #pragma once
 
 #include <atomic>
@@ -71,8 +72,9 @@ class UnsentValues {
 
   Reserve& reserve_;
   Streamed streamed_;
-  Values values_;                                         // By event, so the oldest comes first.
-  std::unordered_map<Place, Values::iterator> by_place_;  // Invariant: the same values. Never iterated.
+  Values values_;  // By event, so the oldest comes first.
+  // Indexes the elements of `values_`. Never iterated.
+  std::unordered_map<Place, Values::iterator> by_place_;
   std::size_t block_bytes_ = 0;
   std::atomic<bool> is_empty_{true};
 };

@@ -1,5 +1,5 @@
-// crdt/store/write.hpp – the words of writing: the outcome of a local write, and the rules and the outcome of one that
-// arrives. Values.
+// crdt/store/write.hpp – value types for writes: the outcome of a local write, and the rules and outcome of
+// merging a peer's write.
 #pragma once
 
 #include <cstdint>
@@ -11,36 +11,41 @@
 
 namespace geolru::crdt {
 
-/// A local write, and whether the loop has to be woken for it.
+/// The outcome of a local write. `wake` says whether the caller must wake the network thread.
 struct Written {
   Stamp stamp;
   WallMs expires{};
   bool wake = false;
 };
 
-/// A load that was stored, and the entry, if there was room for its value.
+/// The outcome of a load that was stored, with a reference to its entry.
 struct Loaded : Written {
   BlockRef block;
 };
 
 enum class Applied {
-  stored,       ///< It won, with its value if it had one.
-  stubbed,      ///< It won, without its value: expired, doubtful, cleared or too large.
-  unchanged,    ///< The held register is the same or newer.
-  forgettable,  ///< Older than anything is remembered. Nothing done.
-  refused,      ///< A limit of the store. Nothing done.
-  outdated,     ///< Floors have risen since the rules were made: make them anew. Nothing done.
+  stored,  ///< The record won, and its value was stored.
+  /// The record won, but became a stub: its value is missing, expired, unsafe, cleared or does not fit.
+  stubbed,
+  unchanged,    ///< The store already holds the same or a newer record.
+  forgettable,  ///< The record is past retention. Nothing changed.
+  refused,      ///< The table of origins is full, or the key does not match its hash. Nothing changed.
+  outdated,     ///< A GC horizon rose since the rules were computed. Nothing changed; retry with new rules.
 };
 
-/// How an incoming register is to be taken.
+/// Controls how a peer's record is merged.
 struct ApplyRules {
-  Hlc unsafe_up_to;  ///< A value as of this or before is stored as a stub (receiver rule).
-  std::optional<std::uint64_t> gc_horizons_revision;  ///< Of the floors that `danger` was worked out from.
-  bool relay = false;                                 ///< Queue its key onward, even if nothing changed.
-  Confirming confirms{};  ///< An equal live version here counts as confirmed in that part. 0: of none.
+  /// A value with a version at or below this time is stored as a stub, because a forgotten write may have
+  /// overwritten it.
+  Hlc unsafe_up_to;
+  /// The revision from which `unsafe_up_to` was computed.
+  std::optional<std::uint64_t> gc_horizons_revision;
+  bool relay = false;  ///< Queue the key for relaying, even if nothing changed.
+  /// The part of a resync in which the record confirms an entry of the same version; 0: none.
+  Confirming confirms{};
   Provenance provenance = Provenance::streamed;  ///< For `explain`.
-  bool is_from_afar = false;                     ///< Another region's write, which this node did not ask for.
-  bool is_missed = false;  ///< A reader of this node waits for it: it may evict any entry.
+  bool is_from_afar = false;  ///< The write comes from another region, and this node did not request it.
+  bool is_missed = false;     ///< A local reader waits for the value, so it may evict any entry.
 };
 
 }  // namespace geolru::crdt

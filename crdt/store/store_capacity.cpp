@@ -1,4 +1,4 @@
-// crdt/store/store_room.cpp – how a store keeps its capacity: eviction, admission, compaction.
+// crdt/store/store_capacity.cpp – how a store stays within its capacity: eviction, admission and compaction.
 #include <algorithm>
 #include <utility>
 
@@ -9,26 +9,29 @@
 namespace geolru::crdt {
 namespace {
 
-/// For each group of the index that a call goes over in a round of compaction, of what it has to free; and the most that it
-/// moves of it, beside a little. Where much is held it does so many times as much.
+/// During compaction, a call examines one index group per `debt_per_group_moved` bytes of its eviction quota,
+/// and may move `moved_min` bytes plus an eighth of the quota. If memory is tight, the quota is multiplied by
+/// `effort_tight`.
 constexpr std::size_t debt_per_group_moved = 128;
 constexpr std::size_t moved_min = 64 * 1024;
 constexpr std::size_t effort_tight = 16;
-/// Shards are alike: an arrival for which so many searches found no victim is turned away.
-constexpr unsigned searches_in_vain_max = 6;
+/// An arriving value is turned away after this many searches found no victim. Shards are alike, so further
+/// searches would probably fail too.
+constexpr unsigned failed_searches_max = 6;
 
 }  // namespace
 
-/// The whole store's, if nothing else is in it.
+/// Returns the size of a store that holds only one entry of this size.
 std::size_t Store::bytes_alone(std::size_t bytes) const { return bytes_empty_ + Block::footprint(bytes); }
 
 bool Store::may_fit(std::size_t key_bytes, std::size_t value_bytes) const {
   return bytes_alone(key_bytes + value_bytes) <= options_.capacity_bytes;
 }
 
-/// Why a value would not find room if all others went: it never would (too_large), or stubs stay that are too young to go
-/// (turned_away). No shard is held.
-std::optional<Absence> Store::why_no_room(const LookupKey& key, std::size_t bytes) const {
+/// Returns why a value would not fit even if all other values were evicted, or nullopt if it would. The
+/// reason is `too_large` if it can never fit, and `turned_away` if young stubs take the space. The caller
+/// must not hold a shard's lock.
+std::optional<Absence> Store::why_no_space(const LookupKey& key, std::size_t bytes) const {
   const std::size_t needed = bytes_alone(bytes);
   return needed <= bytes_sure_ ? std::nullopt : why_none_beside_stubs(key, needed);
 }
@@ -45,12 +48,13 @@ std::optional<Absence> Store::why_no_room(const LookupKey& key, std::size_t byte
   return needed > options_.capacity_bytes ? std::optional{Absence::turned_away} : std::nullopt;
 }
 
-/// After a write, in its hold: keeps the shard within its bounds, and evicts from it if there is too much of all. What is left
-/// to free once no shard is held.
+/// Called after a write, under the shard's lock. Trims the shard's stubs, and evicts from the shard if the
+/// store is over capacity. Returns the quota that is left to free after the lock is released.
 Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
   note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
   Debt debt = shard.publish();
-  debt.reviews_memory = written != nullptr && shard->is_review_due(written->footprint(), review_bytes_);
+  debt.checks_compaction =
+      written != nullptr && shard->is_check_due(written->footprint(), check_interval_bytes_);
   if (over_capacity()) [[unlikely]]
     evict_from(shard, written, which, debt);
   return debt;
@@ -66,16 +70,17 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
   evict_but(preferred, nullptr, MayGo::any, debt);
 }
 
-/// An entry that arrives from elsewhere displaces nothing that is read here, unless its key is, too: it rather goes
-/// itself, and can be fetched. So a flood of others' writes does not evict the entries that are read here.
+/// Frees space for an entry that arrived from a peer. Unless `which` allows it, the entry displaces nothing
+/// that is read here: it becomes a stub itself, and can be fetched later. So a flood of remote writes does
+/// not evict the entries that local readers use.
 void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived, const Meta& meta,
                   MayGo which, Debt debt) {
-  if (!owes(debt)) return;
+  if (!has_work(debt)) return;
   if (which == MayGo::any) return evict_to_fit(index, arrived, debt);
   if (evict_but(index, arrived, which, debt)) return;
   {
     const Hold shard{*this, index};
-    const Known known = shard->find(key);  // which may be another by now
+    const Known known = shard->find(key);  // Another write may have replaced the entry by now.
     if (known.cell && shard->meta_of(key, known).stamp == meta.stamp && !known.block()->use().read) {
       shard->make_stub(known.cell, Absence::turned_away);
       ++shard->turned_away;
@@ -85,10 +90,11 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   evict_to_fit(index, nullptr, debt);
 }
 
-/// False if nothing is left that may go.
+/// Evicts entries other than `spare` until the store fits or the quota is spent. Returns false if it runs out
+/// of entries that may be evicted.
 [[gnu::noinline]] bool Store::evict_but(std::size_t preferred, const Block* spare, MayGo which, Debt& debt) {
-  if (std::exchange(debt.reviews_memory, false)) [[unlikely]]
-    review_memory();
+  if (std::exchange(debt.checks_compaction, false)) [[unlikely]]
+    check_compaction();
   if (arena_->is_compacting()) [[unlikely]]
     help_moving(debt.bytes * (arena_->is_tight() ? effort_tight : 1));
   // From the shard just written to while it holds its share, then once around them all, one lock at a time.
@@ -96,7 +102,7 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   std::size_t index = preferred;
   while (debt.bytes > 0 && over_capacity()) {
     if (barren > shards_.size()) return false;
-    if (which != MayGo::any && debt.searches_in_vain >= searches_in_vain_max) return false;
+    if (which != MayGo::any && debt.failed_searches >= failed_searches_max) return false;
     std::size_t evicted = 0;
     {
       Hold shard{*this, index};
@@ -109,8 +115,9 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   return true;
 }
 
-/// Evicts from a shard that is held, if there is too much of all, unless it has less than its share: no more than others
-/// would like to wait for. How many it was.
+/// If the store is over capacity, evicts from a locked shard, unless the shard has less than its share of the
+/// entries. Stops after `evictions_per_hold`, so that other threads do not wait long. Returns the number
+/// evicted.
 [[gnu::noinline]] std::size_t Store::evict_from(Hold& shard, const Block* spare, MayGo which, Debt& debt) {
   if (!shard.over_capacity()) return 0;
   const std::size_t share = live_.load(std::memory_order_relaxed) / shards_.size();
@@ -121,7 +128,7 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   shard->prepare_evictions();
   while (evicted < evictions_per_hold && debt.bytes > 0 && shard.over_capacity(slack_)) {
     const std::size_t before = shard->bytes();
-    // Tables of a life that is over go first.
+    // Free the tables of a previous incarnation before evicting anything.
     if (shard->free_dropped(1) == 0 && (shard->live() < enough || !shard->evict(spare, which, now))) break;
     debt.bytes -= std::min(debt.bytes, before - std::min(before, shard->bytes()));
     ++evicted;
@@ -130,12 +137,12 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
     note_gc_horizon(shard->trim_stubs(now, evicted));
     if (shard->is_sparse()) shard->shrink_index();
   } else if (shard->live() >= enough) {
-    ++debt.searches_in_vain;
+    ++debt.failed_searches;
   }
   return evicted;
 }
 
-/// Does a part of a round of compaction. No shard is held.
+/// Does a part of a round of compaction. The caller must not hold a shard's lock.
 void Store::help_moving(std::size_t bytes) {
   Shard::Effort left{.groups = bytes / debt_per_group_moved, .bytes = moved_min + bytes / 8};
   for (std::size_t idle = 0; idle++ < shards_.size() && left.groups != 0 && left.bytes != 0;) {
@@ -150,16 +157,16 @@ void Store::help_moving(std::size_t bytes) {
   }
 }
 
-/// Ends a round of compaction that is over, and begins one where it is worth it. Calls that write, and the upkeep, do its work.
-/// No shard is held.
-void Store::review_memory() {
+/// Ends a finished round of compaction, and begins a new one if enough memory would be released. Writes and
+/// sweeps do the round's work. The caller must not hold a shard's lock.
+void Store::check_compaction() {
   const std::size_t counted = bytes_.load(std::memory_order_relaxed);
   const std::size_t beside = counted - std::min(counted, arena_->allocated_bytes());
   if (!is_round_over() && !arena_->should_compact(beside)) return;
   const std::unique_lock lock{compaction_mutex_, std::try_to_lock};
   if (!lock) return;
   if (is_round_over()) {
-    epochs_.reclaim_all();  // the blocks that were moved away
+    epochs_.reclaim_all();  // Frees the old copies of the moved blocks.
     arena_->end_compaction();
   }
   if (!arena_->should_compact(beside)) return;
