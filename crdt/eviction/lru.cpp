@@ -21,7 +21,7 @@ class Lru : public EvictionPolicy {
     if (!use.read) push(unread_, {cell, block, use.tick}, now);
   }
   Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) override {
-    const std::size_t among = sampling == Sampling::goes_on ? sample_min : 1;
+    const std::size_t among = sampling == Sampling::continues ? sample_min : 1;
     return which == MayGo::any ? any_.take(spare, false, among) : unread_.take(spare, true);
   }
   const Block* peek(MayGo which, const Block* spare) override {

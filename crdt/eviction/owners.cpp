@@ -38,7 +38,7 @@ Owners::Owners(std::vector<Member> members, Origin self, std::size_t copies)
   }
 }
 
-bool Owners::keeps(KeyHash hash) const {
+bool Owners::owns(KeyHash hash) const {
   const std::uint64_t own = draw(hash, own_salt_);
   std::size_t better = 0;
   for (const WeightClass& likes : others_) {

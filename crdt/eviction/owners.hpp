@@ -26,7 +26,7 @@ class Owners {
   Owners(std::vector<Member> members, Origin self, std::size_t copies);
 
   /// Whether `self` is a keeper of the key. About 2 ns for each member.
-  [[nodiscard]] bool keeps(KeyHash hash) const;
+  [[nodiscard]] bool owns(KeyHash hash) const;
   /// The first `count` members by rank: the keepers, then the members that kept the key before or will keep it next.
   [[nodiscard]] std::vector<Origin> ranked(KeyHash hash, std::size_t count) const;
 

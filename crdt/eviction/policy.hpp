@@ -20,7 +20,7 @@ enum class MayGo : std::uint8_t { any, unread, none };
 
 /// Whether a policy may put off its choice for a larger sample. The hand has `ended` once it has met every entry, or is near
 /// the end of its search.
-enum class Sampling : std::uint8_t { goes_on, ended };
+enum class Sampling : std::uint8_t { continues, ended };
 
 class EvictionPolicy {
  public:

@@ -187,7 +187,7 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   // Nothing fails from here on.
   note_came(write, arrival.streams);
   Use before = known.cell ? known.block()->use() : Use{};
-  before.read = before.read || (!arrival.is_from_afar && keeps(meta.hash));
+  before.read = before.read || (!arrival.is_from_afar && owns(meta.hash));
   note_demand(
       known, before.read || arrival.streams == Streams::writers || arrival.provenance == Provenance::fetched);
   return put_block(write, known, std::move(block), before, arrival.streams);
@@ -259,7 +259,7 @@ Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, b
   write.arrived_after = CoarseMs{arrival.at - write.stamp.ms()};
   note_demand(known, is_missed);
   // If keys are shared, a copy of a value that this node does not own counts as read only at its second read.
-  const bool counts_as_read = shares_keys() ? keeps(key.hash) : is_missed;
+  const bool counts_as_read = shares_keys() ? owns(key.hash) : is_missed;
   return put_block(write, known, std::move(block), {.tick = 0, .read = counts_as_read}, arrival.streams);
 }
 

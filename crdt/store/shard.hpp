@@ -188,17 +188,17 @@ class Shard {
   [[nodiscard]] StubPressure stub_pressure() const;
   [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
   /// Returns whether keys are shared and this node is an owner of the key.
-  [[nodiscard]] bool keeps(KeyHash hash) const { return owners_ != nullptr && owners_->keeps(hash); }
+  [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
   /// Returns which entries may be evicted for an arriving value. If keys are shared, a value that this node
   /// does not own evicts nothing.
   [[nodiscard]] MayGo may_go_for(KeyHash arriving) const {
-    return owners_ == nullptr ? MayGo::unread : owners_->keeps(arriving) ? MayGo::any : MayGo::none;
+    return owners_ == nullptr ? MayGo::unread : owners_->owns(arriving) ? MayGo::any : MayGo::none;
   }
   /// Records that the value was served to a peer. That counts as a use, and as a read if this node owns the
   /// key.
   void note_given(const Block& block, KeyHash hash) {
     const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);
-    block.note_use({.tick = tick, .read = block.use().read || keeps(hash)});
+    block.note_use({.tick = tick, .read = block.use().read || owns(hash)});
   }
   /// Prefetches for the next evictions, so that their cache misses overlap.
   void prepare_evictions() const;

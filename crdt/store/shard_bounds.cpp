@@ -155,7 +155,7 @@ bool Shard::has_many_unread() const { return unread_share_ > whole_share / proba
 bool Shard::goes_before(const Block& oldest, const Block* unread, WallMs now) const {
   const auto is_idle_for = [&](Ms span) { return tick_history_.is_older(oldest.use().tick, span, now); };
   if (!is_idle_for(idle_after)) return false;
-  if (unread == nullptr || !shares_keys() || keeps(hash_of(*unread)))
+  if (unread == nullptr || !shares_keys() || owns(hash_of(*unread)))
     return protection_ == 0 || !has_many_unread();
   // The region has another copy of the unread entry, and may have none of the oldest.
   return unread->provenance() == Provenance::written &&
@@ -195,7 +195,7 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, Wa
     for (std::size_t i = 0; i < step; ++i)
       taken += advance_hand(spare, now, [&](const Index::Cell& cell) { meet(cell, tick); });
     if (taken != 0) return true;
-    const Sampling sampling = step >= round || left <= round ? Sampling::ended : Sampling::goes_on;
+    const Sampling sampling = step >= round || left <= round ? Sampling::ended : Sampling::continues;
     if (const Index::Cell cell = choose(which, spare, sampling, now)) {
       make_stub(cell, cell.block()->use().read ? Absence::evicted : Absence::evicted_unread);
       ++evictions;

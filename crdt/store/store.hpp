@@ -150,7 +150,7 @@ class Store {
 
   /// Fills `heads` with the head of every change ring, each read under its shard's lock. Every write that was
   /// stamped before the call lies before these heads.
-  void mark_changes(std::vector<std::uint64_t>& heads);
+  void read_heads(std::vector<std::uint64_t>& heads);
   /// Appends one shard's changes from `cursor.next` to `cursor.end` to `out`, each key in its newest version
   /// and normally once. `bytes` is the space left in `out`, and is reduced. Returns `lost` if the ring
   /// overran the cursor or a queued write was forgotten; the peer must then catch up from its digest.

@@ -257,7 +257,7 @@ Stamps Store::end_scan(Scan scan, RingCursor& cursor) {
   return std::move(scan.missed);
 }
 
-void Store::mark_changes(std::vector<std::uint64_t>& heads) {
+void Store::read_heads(std::vector<std::uint64_t>& heads) {
   heads.clear();
   each_shard([&](const Shard& shard) { heads.push_back(shard.ring().head()); });
 }

@@ -257,7 +257,7 @@ bool Fetcher::look_around(Now now, Link& link, const KeyVersion& wanted) {
   if (!owners || replica_.is_quarantined()) return false;
   if (link.is_near()) {
     const auto known = store_.wanted(wanted.hash, now.wall);
-    if (known && *known != crdt::Version{} && owners->keeps(wanted.hash))
+    if (known && *known != crdt::Version{} && owners->owns(wanted.hash))
       static_cast<void>(begin(now, wanted.hash, Fetching::Reach::region));
     return false;
   }

@@ -13,7 +13,7 @@ void Sender::begin_round(Now now, bool answer) {
   round_.at = store_.clock().tick(now.wall);
   ownership_.review_room();
   round_.watermarks = relayed_watermarks();
-  store_.mark_changes(round_.heads);
+  store_.read_heads(round_.heads);
   round_.changes = std::accumulate(round_.heads.begin(), round_.heads.end(), std::uint64_t{0});
   replica_.advance_own_to(now, round_.at);
   crdt::raise_stamp(round_.watermarks, store_.self(), round_.at);

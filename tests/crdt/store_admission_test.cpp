@@ -118,7 +118,7 @@ TEST_CASE("admission: copies that are read once take a twentieth of a large stor
   for (int i = 0, copies = 0; copies < 5 * entries; ++i) {
     const std::string key = std::to_string(i);
     const bool is_full = std::ssize(kept) >= entries;
-    if (!owners->keeps(store.hash(key))) {
+    if (!owners->owns(store.hash(key))) {
       if (!is_full) continue;
       const Write write = put_of(key, "v", hlc(++copies), east);
       deliver(store, write, at(copies));

@@ -44,7 +44,7 @@ TEST_CASE("drain: a small budget pauses it and loses nothing", "[store]") {
   Store store{one_shard(), self};
   RingCursor cursor = cursor_now(store);
   for (int i = 0; i < 10; ++i) store.set(std::to_string(i), "v", ttl, at(1));
-  store.mark_changes(cursor.end);
+  store.read_heads(cursor.end);
   std::vector<Outgoing> sent;
   std::size_t bytes = 1;
   for (std::size_t calls = 0; store.drain(0, cursor, Changes::own, bytes, sent) == Drained::more; bytes = 1) {

@@ -27,7 +27,7 @@ struct Full {
     Strings found;
     for (int i = 0; found.size() < count; ++i) {
       const std::string key = prefix + std::to_string(i);
-      if (owners.keeps(store.hash(key)) == are_kept_here) found.push_back(key);
+      if (owners.owns(store.hash(key)) == are_kept_here) found.push_back(key);
     }
     return found;
   }

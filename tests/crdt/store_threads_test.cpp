@@ -55,7 +55,7 @@ void stream(Store& store, const std::atomic<bool>& done) {
     RingCursor cursor;
     (void)store.end_scan(std::move(scan), cursor);
     (void)store.take_dirty();
-    store.mark_changes(cursor.end);
+    store.read_heads(cursor.end);
     for (std::size_t shard = 0; shard < store.shard_count(); ++shard) {
       std::size_t bytes = 1 << 20;
       (void)store.drain(shard, cursor, Changes::own_and_relayed, bytes, sent);
@@ -164,7 +164,7 @@ TEST_CASE("threads: who marks the changes after a tick has every write stamped b
     RingCursor cursor;
     cursor.next.assign(store.shard_count(), 1);
     const Hlc tick = store.clock().tick(at(0));
-    store.mark_changes(cursor.end);
+    store.read_heads(cursor.end);
     std::vector<Outgoing> sent;
     for (std::size_t shard = 0; shard < store.shard_count(); ++shard) {
       std::size_t bytes = 1 << 30;

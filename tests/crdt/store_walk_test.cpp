@@ -134,7 +134,7 @@ void scan_through(Stream& s, Scan& scan, std::uint64_t steps_between) {
 
 /// Streams one pass up to a mark, with other things happening in between. False if the stream was lost.
 bool drain_pass(Stream& s, RingCursor& cursor, Changes which) {
-  s.store.mark_changes(cursor.end);
+  s.store.read_heads(cursor.end);
   const auto marked_own = s.own;
   const auto marked_relayed = s.relayed;
   for (std::size_t shard = 0; shard < s.store.shard_count(); ++shard) {
@@ -238,7 +238,7 @@ TEST_CASE("walk: a write behind a paused walk is left to the drain", "[store]") 
   }
   RingCursor cursor;
   REQUIRE(store.end_scan(std::move(scan), cursor).empty());
-  store.mark_changes(cursor.end);
+  store.read_heads(cursor.end);
   std::size_t bytes = 1'000;
   REQUIRE(store.drain(0, cursor, Changes::own, bytes, sent) == Drained::done);
   const bool found =
@@ -305,7 +305,7 @@ TEST_CASE("walk: what an unfinished one has not seen is not skipped by its curso
   for (int i = 0; i < 10; ++i) store.set(std::to_string(i), "v", ttl, at(2));
   RingCursor cursor;
   (void)store.end_scan(std::move(scan), cursor);
-  store.mark_changes(cursor.end);
+  store.read_heads(cursor.end);
   std::vector<Outgoing> sent;
   std::size_t bytes = 10'000;
   for (std::size_t shard = 0; shard < 2; ++shard) {
@@ -341,7 +341,7 @@ TEST_CASE("walk: another goes on where one has left off", "[store]") {
     Store store{{.shards = shards}, self};
     for (int i = 0; i < 100; ++i) (void)store.set(std::to_string(i), "v", ttl, at(1));
     std::vector<std::uint64_t> heads;
-    store.mark_changes(heads);
+    store.read_heads(heads);
     Visited visited;
     std::vector<Outgoing> sent;
     RingCursor cursor;

@@ -129,7 +129,7 @@ inline StoreOptions one_shard() { return {.shards = 1}; }
 inline std::vector<Outgoing> drained(Store& store, RingCursor& cursor, Changes which,
                                      Drained expected = Drained::done) {
   std::vector<Outgoing> out;
-  store.mark_changes(cursor.end);
+  store.read_heads(cursor.end);
   for (std::size_t shard = 0; shard < store.shard_count(); ++shard) {
     std::size_t bytes = 1 << 30;
     if (store.drain(shard, cursor, which, bytes, out) != expected)
@@ -140,7 +140,7 @@ inline std::vector<Outgoing> drained(Store& store, RingCursor& cursor, Changes w
 
 inline RingCursor cursor_now(Store& store) {
   RingCursor cursor;
-  store.mark_changes(cursor.next);
+  store.read_heads(cursor.next);
   return cursor;
 }
 

@@ -280,7 +280,7 @@ TEST_CASE("keeping: another region's writes go before what is written and read i
     std::vector<std::string> written;
     while (std::ssize(written) < keys) {
       const std::string key = "k" + std::to_string(count++);
-      if (!owners.keeps(hash_of(e1, key))) continue;
+      if (!owners.owns(hash_of(e1, key))) continue;
       wires.set(at, key, "v");
       written.push_back(key);
     }

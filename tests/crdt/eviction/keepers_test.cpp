@@ -42,7 +42,7 @@ TEST_CASE("keepers: members agree on who keeps a key, and as many keep it as the
         const auto ranked = views.begin()->second.ranked(hash_of(key), copies);
         REQUIRE(ranked.size() == copies);
         for (const auto& [origin, view] : views)
-          REQUIRE(view.keeps(hash_of(key)) == (std::ranges::find(ranked, origin) != ranked.end()));
+          REQUIRE(view.owns(hash_of(key)) == (std::ranges::find(ranked, origin) != ranked.end()));
       }
     }
   }
@@ -89,7 +89,7 @@ struct Sharing {
   std::string key(bool is_kept) {
     for (;; ++count) {
       const std::string name = "k" + std::to_string(count);
-      if (owners.keeps(store.hash(name)) == is_kept) return ++count, name;
+      if (owners.owns(store.hash(name)) == is_kept) return ++count, name;
     }
   }
   std::vector<std::string> some(int number, bool are_kept) {

@@ -95,9 +95,9 @@ TEST_CASE("lru: a pool whose candidates were all used since waits for a larger s
   met.meet(old, 100);
   for (const Index::Cell& cell : old) cell.block()->note_use({.tick = 100});
   met.meet({in_use}, 100);
-  REQUIRE_FALSE(met.policy->choose(MayGo::any, nullptr, Sampling::goes_on));
+  REQUIRE_FALSE(met.policy->choose(MayGo::any, nullptr, Sampling::continues));
   met.meet(others, 100);
-  REQUIRE(met.policy->choose(MayGo::any, nullptr, Sampling::goes_on) == others.front());
+  REQUIRE(met.policy->choose(MayGo::any, nullptr, Sampling::continues) == others.front());
 }
 
 TEST_CASE("lru: the one that is spared stays a candidate", "[eviction]") {
