@@ -58,7 +58,7 @@ struct Cache::Impl {
     return options.ttl ? checked_ttl(*options.ttl) : default_ttl;
   }
   [[nodiscard]] crdt::Ms checked_ttl(crdt::Ms ttl) const;
-  /// Called after every write. Wakes the loop. After `close` there is none, and writes do the upkeep.
+  /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep.
   WriteToken wrote(const crdt::Written& written) {
     if (written.wake) loop.wake();
     if (closed.load(std::memory_order_relaxed)) [[unlikely]]
@@ -74,7 +74,8 @@ struct Cache::Impl {
   template <typename KeyOf, typename BytesOf, typename Write>
   WriteToken write_many(std::size_t count, KeyOf key_of, BytesOf bytes_of, Write write) {
     WriteToken token;
-    // The loop is woken after each batch, because concurrent writers rely on a wake-up that this call owes.
+    // The loop is woken after each batch. Only one writer is told to wake it, and concurrent writers rely on
+    // that writer.
     for (std::size_t i = 0; i < count;) {
       crdt::Written last;
       bool wake = false;

@@ -106,7 +106,7 @@ Flights::Seat Flights::join(std::string_view key, const Value* rejected, crdt::W
   seat.flight = std::make_shared<Flight>();
   seat.flight->load_ = seat.load->begun();
   seat.leads = true;
-  // An overtaken flight goes on for the callers that it has.
+  // An overtaken flight continues for the callers that have already joined it.
   part.flights.insert_or_assign(std::string{key}, seat.flight);
   return seat;
 }

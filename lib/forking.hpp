@@ -1,6 +1,8 @@
 // lib/forking.hpp – keeps a forked child from using its parent's caches. Thread-safe.
-// The child has one thread. The loops of its parent's caches do not run there, and a lock that another thread held at the
-// fork is never released. So the child closes the descriptors of those caches, and touches nothing else of them.
+//
+// The child has only one thread. The loops of the parent's caches do not run in it, and a lock that another
+// thread held at the fork is never released. So the child closes the descriptors of those caches, and
+// otherwise leaves them untouched.
 #pragma once
 
 namespace geolru {

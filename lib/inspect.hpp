@@ -8,7 +8,7 @@
 
 namespace geolru {
 
-/// Its result lives as long as the cache.
+/// Gives access to the parts of a cache. The returned references are valid as long as the cache exists.
 struct Inspector {
   [[nodiscard]] static crdt::Store& store(Cache& cache);
   [[nodiscard]] static gossip::Loop& loop(Cache& cache);

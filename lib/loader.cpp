@@ -159,7 +159,8 @@ void Loader::run_loader(std::span<Request> requests, const Source& source, crdt:
   }
 }
 
-/// Offers the loader's value to the store. Returns the value whether or not it was stored, or null if there is none.
+/// Tries to store the loader's value. Returns the value whether or not it was stored, or null if there is
+/// none.
 crdt::BlockRef Loader::store_result(Request& request, crdt::Ms ttl) {
   if (request.loaded == nullptr) {
     ++loads_empty_;

@@ -61,8 +61,8 @@ void Loader::fetch(std::span<const Miss> misses, crdt::Ms timeout) {
   while (!rest.empty() && gossip::steady_now() < deadline) rest = fetch_batch(rest, deadline);
 }
 
-/// Asks for all values at once, because the answer to one part could fill the peer's send window and leave the next part
-/// unanswered. Returns the misses that are worth asking for again.
+/// Requests all values at once, because the answer to one part could fill the peer's send window and leave
+/// the next part unanswered. Returns the misses that should be requested again.
 std::vector<Miss> Loader::fetch_batch(std::span<const Miss> misses, gossip::SteadyMs deadline) {
   std::list<decltype(fetches_)::Wait> waits;
   std::vector<crdt::KeyHash> hashes;

@@ -104,7 +104,7 @@ void check_times(const Options& options) {
   if (options.fetch_timeout != Ms::zero())
     check_duration("fetch_timeout", options.fetch_timeout, limits::fetch_timeout_max);
   if (options.load_wait != Ms::zero()) check_duration("load_wait", options.load_wait, limits::load_wait_max);
-  // Among peers the life of a loaded entry counts from `max_drift` before its load.
+  // In a replicated cache, `max_ttl` of a loaded entry counts from `max_drift` before its load.
   if (options.loader && is_replicated(options) && options.max_ttl <= options.max_drift) {
     refuse("Options::max_ttl, " + in_ms(options.max_ttl) + ", is not above Options::max_drift, " +
            in_ms(options.max_drift) +

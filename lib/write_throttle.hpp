@@ -1,7 +1,10 @@
-// lib/write_throttle.hpp – slows writers down while too much memory is on its way into the store or out of it. Thread-safe.
-// The capacity bounds neither values that are being copied, nor replaced ones that a reader may still see. With more busy
-// threads than cores, writers and readers lose their cores halfway, and both kinds pile up. A write then waits for room, but
-// only in proportion to its size, like a delayed write of RocksDB: a reader that never goes on stops nobody.
+// lib/write_throttle.hpp – slows writers down while too much memory is on its way into or out of the store.
+// Thread-safe.
+//
+// The capacity bounds neither values that are being copied, nor replaced values that a reader may still see.
+// With more busy threads than cores, writers and readers are preempted midway, and both kinds pile up. A
+// write then waits for memory, but only in proportion to its size, like a delayed write in RocksDB. So a
+// reader that stalls for ever blocks nobody.
 #pragma once
 
 #include <atomic>
@@ -16,16 +19,18 @@ namespace geolru {
 
 class WriteThrottle {
  public:
-  /// A write waits `delay_per_quantum` at most for each quantum of its bytes. Of smaller ones, one waits for all that make up
-  /// a quantum.
+  /// A write waits at most `delay_per_quantum` for each quantum of its bytes. Among smaller writes, the one
+  /// that completes a quantum waits for all of them.
   static constexpr std::size_t quantum_bytes = 16 * 1024;
   static constexpr std::chrono::milliseconds delay_per_quantum{1};
-  /// Writes from this size on count while they copy. They wait one at a time, in no order.
+  /// Writes of at least this size count against the allowance while they copy. They wait one at a time, in no
+  /// particular order.
   static constexpr std::size_t large_bytes = 128 * 1024;
 
   explicit WriteThrottle(crdt::Store& store);
 
-  /// Lives while a write copies `bytes` into the store. Its constructor may wait, so no lock or guard of the store is held.
+  /// Held while a write copies `bytes` into the store. The constructor may wait, so the caller must hold no
+  /// lock or guard of the store.
   class Permit {
    public:
     Permit(WriteThrottle& throttle, std::size_t bytes) : throttle_{throttle}, bytes_{bytes} {
@@ -52,13 +57,14 @@ class WriteThrottle {
  private:
   void admit_small(std::size_t bytes);
   void admit_large(std::size_t bytes);
-  [[nodiscard]] bool has_room(std::size_t copying) const;
+  [[nodiscard]] bool is_within_allowance(std::size_t copying) const;
   [[nodiscard]] bool try_reserve(std::size_t bytes);
 
   crdt::Store& store_;
   const std::size_t allowance_;                      // bytes beyond the capacity
   alignas(64) std::atomic<std::size_t> copying_{0};  // bytes of the large writes that have a permit
-  std::atomic<std::size_t> small_bytes_{0};          // written without room; wraps round
+  // Bytes of small writes made while over the allowance. Wraps around.
+  std::atomic<std::size_t> small_bytes_{0};
   std::atomic<std::uint64_t> delayed_{0};
   crdt::Mutex queue_;  // Its holder is the large write that polls.
 };

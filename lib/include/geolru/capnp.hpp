@@ -85,8 +85,8 @@ class CapnpMessage {
     }
   }
 
-  /// The root. Valid as long as a copy of this message lives. Neither it nor what it leads to throws, but for
-  /// fields of type AnyPointer, which no schema describes.
+  /// Returns the root, which is valid as long as a copy of this message exists. Reading the root and its
+  /// fields never throws, except for fields of type AnyPointer, which no schema describes.
   [[nodiscard]] typename Schema::Reader reader() const {
     return ::capnp::readMessageUnchecked<Schema>(words_->begin() + header_words);
   }
@@ -98,8 +98,8 @@ class CapnpMessage {
 
  private:
   static constexpr std::size_t header_words = 1;
-  // Measuring and copying go through a message once each. More is the mark of one that points to one thing from
-  // many places and would grow when copied.
+  // Measuring and copying each traverse the message once. A message that needs more traversal points to one
+  // object from many places, and would grow when copied.
   static constexpr std::uint64_t passes = 2;
   static constexpr std::uint64_t slack_words = 64;
 

@@ -9,14 +9,16 @@ namespace geolru {
 
 /// Counters of the values that are held.
 struct StoreCounters {
-  std::uint64_t hits = 0;         ///< Reads that found a value on this node.
-  std::uint64_t misses = 0;       ///< Reads that found none.
-  std::uint64_t evictions = 0;    ///< Values dropped for lack of room.
-  std::uint64_t turned_away = 0;  ///< Values of other nodes without room beside entries that are read here.
-  std::uint64_t too_large = 0;    ///< Values larger than this cache can hold, even without other entries.
+  std::uint64_t hits = 0;       ///< Reads that found a value on this node.
+  std::uint64_t misses = 0;     ///< Reads that found none.
+  std::uint64_t evictions = 0;  ///< Values dropped to stay within the capacity.
+  /// Values from other nodes that were not stored, because they would have displaced entries that are read
+  /// here.
+  std::uint64_t turned_away = 0;
+  std::uint64_t too_large = 0;       ///< Values larger than this cache can hold, even without other entries.
   std::uint64_t writes_delayed = 0;  ///< Writes, or batches of them, that waited for memory.
   std::uint64_t expirations = 0;     ///< Values dropped because they had expired.
-  std::uint64_t stubs_dropped = 0;   ///< Stubs forgotten before their time, for lack of room.
+  std::uint64_t stubs_dropped = 0;   ///< Stubs forgotten early, for lack of memory.
   std::uint64_t shards_walked =
       0;  ///< Shards scanned for catch-ups that reach back further than change rings.
 };
@@ -66,13 +68,13 @@ struct ReplicationCounters {
   std::uint64_t catch_ups = 0;  ///< Catch-ups: a new link sent the writes that the peer lacked.
   std::uint64_t resyncs = 0;    ///< Times a peer that was away too long compared its store with this node's.
   std::uint64_t streams_lost = 0;  ///< Times a peer was too slow for the stream and had to catch up.
-  std::uint64_t closes_withheld =
-      0;  ///< Times a peer was not told that it is up to date, since it might have missed writes.
+  /// Times a peer was sent no watermarks, because it might hold values that forgotten writes replaced.
+  std::uint64_t closes_withheld = 0;
   std::uint64_t links_opened = 0;  ///< Connections whose handshake succeeded.
   std::uint64_t links_lost = 0;    ///< Of these, those that ended.
-  std::uint64_t lives = 1;         ///< 1, and one more each time this node had to take a new identity.
+  std::uint64_t lives = 1;  ///< Incarnations: 1, plus one each time this node had to take a new origin.
   std::uint64_t lives_from_nothing =
-      0;  ///< Of these, those that began with an empty store, after a wrong clock.
+      0;  ///< Incarnations that began with an empty store, after a wrong clock.
   std::uint64_t ingress_failovers =
       0;                             ///< Times writes entered a region through another than the best member.
   std::uint64_t ingress_hedges = 0;  ///< Times a second member was used beside a stuck one.
@@ -80,9 +82,10 @@ struct ReplicationCounters {
   std::uint64_t fetches = 0;              ///< Values that were missed here and asked of other nodes.
   std::uint64_t fetches_found = 0;        ///< Of these, values that were found.
   std::uint64_t values_out_by_fetch = 0;  ///< Values given to nodes that missed them.
-  std::uint64_t rights_given = 0;   ///< Rights to load a key for the region, given to a node that missed it.
-  std::uint64_t rights_waited = 0;  ///< Times this node waited while another node had the right.
-  std::uint64_t rights_timed_out = 0;  ///< Rights, and waits for one, that lasted for `Options::load_wait`.
+  std::uint64_t rights_given = 0;  ///< Leases granted. A lease permits one node to load a key for its region.
+  std::uint64_t rights_waited = 0;  ///< Times this node waited while another node held the lease.
+  /// Leases, and waits for a lease, that lasted for `Options::load_wait`.
+  std::uint64_t rights_timed_out = 0;
 
   std::uint64_t audits = 0;  ///< Comparisons with another node by sums over the writes that both should hold.
   /// Writes that an audit found missing here and brought back. Always 0, unless there is a bug.

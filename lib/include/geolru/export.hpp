@@ -1,4 +1,4 @@
-// geolru/export.hpp – marks what the shared library offers; everything else in it is hidden.
+// geolru/export.hpp – marks the symbols that the shared library exports. All other symbols are hidden.
 #pragma once
 
 #define GEOLRU_API __attribute__((visibility("default")))

@@ -13,7 +13,7 @@ struct Problem {
   ///   - `refused`: a handshake failed for another cluster name, version, `max_ttl`, `max_drift`, secret or certificate.
   ///   - `clock`: this node's clock, or that of a linked node, is wrong.
   ///   - `region_behind`: the writes of another region have been missing for 10 s or more.
-  ///   - `member_unreachable`: a member of any region has been silent for 10 s, and is not known to have ended.
+  ///   - `member_unreachable`: a member of any region has not been heard of for 10 s, and may still run.
   ///   - `catching_up`: the node is linked, and still lacks writes that its peers have.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.

@@ -52,7 +52,7 @@ struct TlsFiles {
   std::vector<std::string> allow = {};
 };
 
-/// Options of a Cache. Its constructor throws if they are invalid, and says how to mend them.
+/// Options of a Cache. The constructor of the Cache throws if they are invalid, and says how to fix them.
 struct Options {
   /// Bound of the bytes of all keys, values and bookkeeping; up to an eighth remembers versions of keys without a value.
   /// Throws if an empty cache with one small entry needs more, and says how much: some hundred bytes. Replaced and evicted
@@ -62,8 +62,8 @@ struct Options {
   /// plus 256 MiB. If that limit is too low, the constructor or a write throws a std::bad_alloc whose message says so.
   std::size_t capacity_bytes = std::size_t{64} << 20;
 
-  /// Bound of the number of entries; 0: bounded by bytes alone. Eviction makes room for a few entries at once, so a full
-  /// cache may hold up to a 4,096th, at most 32, fewer.
+  /// Maximum number of entries; 0: bounded by bytes alone. A few entries are evicted at once, so a full cache
+  /// may hold fewer, by up to a 4,096th and at most 32.
   std::size_t capacity_entries = 0;
 
   /// Default time to live of a write; positive, at most `max_ttl`. Unset: `max_ttl`.
@@ -145,10 +145,10 @@ struct Options {
   /// looks for a secret in the environment variable `GEOLRU_SECRET`, and uses that. `secret_file` counts as `secrets` here.
   bool insecure = false;
 
-  /// Replicas of a value in each region once its nodes are full. The nodes of a region then act as one cache that holds more
-  /// than any one node, and fetch missed values from each other (`fetch_timeout`). More copies leave room for fewer keys,
-  /// and lose fewer when a node dies. 0, or as many as there are nodes: every node keeps every value. Nodes of a region
-  /// should agree; where they do not, values are missed.
+  /// Replicas of a value in each region once its nodes are full. The nodes of a region then act as one cache
+  /// that holds more than any one node, and fetch missed values from each other (`fetch_timeout`). With more
+  /// copies, the region holds fewer keys, and loses fewer when a node dies. 0, or as many as there are nodes:
+  /// every node keeps every value. Nodes of a region should agree; where they do not, values are missed.
   std::size_t copies = 1;
 
   /// Where the nodes of a region share their keys (`copies`), one node runs the loader of a key, and the others take its

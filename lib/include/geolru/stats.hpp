@@ -35,9 +35,10 @@ struct Member {
   /// How far its wall time is ahead of this node's; negative: behind; 0 while unknown. Beyond `Options::max_drift` other
   /// nodes accept the writes of the node that is ahead only later.
   std::chrono::milliseconds clock_offset{};
-  std::size_t held_back = 0;  ///< Writes that wait here, since its clock is too far behind to accept them.
-  std::string origin = {};    ///< Id of its current life: 16 hexadecimal digits, as in logs.
-  std::chrono::system_clock::time_point since{};  ///< When this life began, by the clock of that node.
+  /// Writes that wait here, because the member's clock is too far behind to accept them.
+  std::size_t held_back = 0;
+  std::string origin = {};  ///< Id of the member's current incarnation: 16 hexadecimal digits, as in logs.
+  std::chrono::system_clock::time_point since{};  ///< When that incarnation began, by the member's clock.
   MemberState state = MemberState::alive;
   bool lag_known =
       false;  ///< `lag` is a measurement. False until this node has caught up with the member once.
@@ -57,7 +58,7 @@ struct Staleness {
 
 /// The counters of a cache, and gauges: how things are now.
 struct Stats : Counters {
-  std::string origin = {};  ///< This life of this node: 16 hexadecimal digits, as they appear in logs.
+  std::string origin = {};  ///< Id of this node's current incarnation: 16 hexadecimal digits, as in logs.
 
   std::size_t entries = 0;  ///< Keys whose value is held.
   std::size_t stubs = 0;    ///< Keys of which only the version is held, so that older values cannot return.
@@ -76,9 +77,10 @@ struct Stats : Counters {
   std::size_t members_linked = 0;  ///< Members with a connection to this node.
   /// Median of how far the wall times of linked nodes are ahead of this node's; negative: behind; 0 while unknown.
   std::chrono::milliseconds clock_offset{};
-  /// This node's clock is off by more than `Options::max_drift` / 2 from the median of all. Until it is right, the node
-  /// serves and receives, but sends no write. Then it sends the writes that it held back. If they are stamped more than
-  /// `max_drift` ahead, the node begins anew instead, and they are lost.
+  /// This node is quarantined: its clock is off by more than `Options::max_drift` / 2 from the median of all.
+  /// Until the clock is correct, the node serves and receives, but sends no write. Then it sends the writes
+  /// that it held back. If they are stamped more than `max_drift` ahead, the node restarts empty instead, and
+  /// they are lost.
   bool clock_is_wrong = false;
   /// Linked nodes whose wall times certainly differ from this node's by more than `Options::max_drift`.
   std::size_t clocks_apart = 0;

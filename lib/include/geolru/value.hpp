@@ -25,7 +25,7 @@ class GEOLRU_API Value {
  public:
   /// No bytes.
   Value() noexcept {}  // NOLINT(modernize-use-equals-default): which would clear all of it
-  /// For the library: the bytes that a block holds, which somebody else keeps alive meanwhile.
+  /// For the library's use. `bytes` lie in `block`, which the caller keeps alive during the call.
   Value(const crdt::Block& block, std::string_view bytes) : size_{static_cast<std::uint32_t>(bytes.size())} {
     if (size_ <= copied_max) {
       copy(copied_, bytes.data(), size_);
@@ -86,12 +86,12 @@ class GEOLRU_API Value {
     }
   }
 
-  /// Copies up to `copied_max` bytes in pieces of fixed sizes, which overlap. Of a memcpy of few bytes, but not how
-  /// many, GCC makes a string instruction, which takes long to begin.
+  /// Copies up to `copied_max` bytes with overlapping copies of fixed sizes. GCC compiles a short memcpy of
+  /// variable size into a string instruction, which is slow to start.
   static void copy(char* to, const char* from, std::size_t size) {
-    const auto both_ends = [=](auto piece) {
-      std::memcpy(to, from, piece);
-      std::memcpy(to + size - piece, from + size - piece, piece);
+    const auto both_ends = [=](auto width) {
+      std::memcpy(to, from, width);
+      std::memcpy(to + size - width, from + size - width, width);
     };
     if (size > 64) {
       std::memcpy(to, from, 64);

@@ -18,9 +18,11 @@ struct Why {
     erased,      ///< `erase` won.
     cleared,     ///< It is older than a `clear`.
     evicted,     ///< Evicted for lack of memory. A read fetches it again.
-    turned_away,  ///< It came from another node and found no room beside entries that are read here. A read fetches it.
+    /// The value came from another node, and was not stored because it would have displaced entries that are
+    /// read here. A read fetches it.
+    turned_away,
     without,    ///< The node that sent the write did not hold its value, either. A read fetches it.
-    doubtful,   ///< It may have been overwritten by a write that is no longer remembered.
+    doubtful,   ///< The value may have been overwritten by a write that is no longer remembered.
     collision,  ///< Another key with the same hash was written later.
     /// Larger than this cache can hold, even without other entries. For the result of a loader this is remembered until its
     /// TTL ends, or until some other results were too large.
@@ -43,7 +45,7 @@ struct Why {
   Came came = Came::written;
   std::string writer = {};  ///< `Options::name` of the writer; empty: no longer known.
   std::string region = {};  ///< Region of the writer.
-  std::string origin = {};  ///< Id of the writer's life: 16 hexadecimal digits, as in logs.
+  std::string origin = {};  ///< Id of the writer's incarnation: 16 hexadecimal digits, as in logs.
   /// Time of the write by the writer's hybrid clock; for a load, when its loader returned.
   std::chrono::system_clock::time_point written = {};
   std::chrono::system_clock::time_point expires = {};  ///< When it expires, or would have.
@@ -53,8 +55,8 @@ struct Why {
 
   // ------------------------------------------------------------------------------------------------------
 
-  /// The peer that sent a later write of the key, if this node refused that write for now: it is stamped too far ahead, or
-  /// there is no room for its writer. The peer offers it again.
+  /// The peer that sent a later write of the key, if this node refused that write for now: its stamp is too
+  /// far ahead, or the table of writers is full. The peer will send the write again.
   std::string refused_from = {};
 };
 
