@@ -1,4 +1,4 @@
-// crdt/provenance.hpp – how a register came to this node, and why a stub has no value. Values.
+// crdt/provenance.hpp – how a record came to this node, and why a stub has no value.
 #pragma once
 
 #include <bit>
@@ -8,7 +8,7 @@
 
 namespace geolru::crdt {
 
-/// How a register came to be known here.
+/// How a record came to this node.
 enum class Provenance : std::uint8_t {
   written,    ///< By this node.
   loaded,     ///< The result of a load of this node.
@@ -19,13 +19,13 @@ enum class Provenance : std::uint8_t {
   fetched,    ///< Its value was missed here and asked of a peer.
 };
 
-/// Why a stub has no value, beside what its register says.
+/// Why a stub has no value, apart from deletion and expiry.
 enum class Absence : std::uint8_t {
-  never_came,   ///< The sender of the register had no value, either.
-  evicted,      ///< For lack of memory.
-  turned_away,  ///< It found no room beside the entries that are read here.
-  doubtful,     ///< It may have been overwritten by a write that is no longer remembered.
-  too_large,    ///< The store could never hold it.
+  never_came,   ///< The sender of the record had no value either.
+  evicted,      ///< The value was evicted for lack of memory.
+  turned_away,  ///< The value would have displaced entries that are read here.
+  doubtful,     ///< The value may have been overwritten by a forgotten write.
+  too_large,    ///< The value is larger than the store can ever hold.
   /// Evicted without having been read here. Only the eviction rules tell it from `evicted`.
   evicted_unread,
 };

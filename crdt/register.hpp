@@ -24,27 +24,29 @@ struct Meta {
   KeyHash hash{};
   Stamp stamp;               ///< Its place in its origin's log.
   Hlc as_of;                 ///< The time it competes with. Invariant: as_of <= stamp.hlc; a load's is below.
-  std::uint32_t ttl_ms = 0;  ///< It lives until as_of + ttl.
+  std::uint32_t ttl_ms = 0;  ///< The entry expires at as_of + ttl.
   bool deleted = false;
 
   [[nodiscard]] Version version() const { return {as_of, stamp.origin}; }
   [[nodiscard]] WallMs expires() const { return as_of.ms() + Ms{ttl_ms}; }
 };
 
-/// A part of a resync, counted over the life of a store. A later resync may doubt the same entries again.
+/// Identifies one part of a resync. Numbers are never reused within a store, because a later resync may have
+/// to confirm the same entries again.
 enum class Confirming : std::uint32_t {};
 
-/// A register on its way in: bytes are views that the caller keeps alive. No value: a stub or a deletion.
+/// A record that arrives from a peer. The caller keeps the viewed bytes alive. A record without a value is a
+/// stub or a deletion.
 struct Incoming {
   Meta meta;
   bool has_value = false;
   std::string_view key;
   std::string_view value;
-  std::uint32_t large_bytes = 0;  ///< Of a value that the sender holds and that travels apart; 0: of none.
-  bool is_held = false;           ///< A stub of a value that the sender holds.
+  std::uint32_t large_bytes = 0;  ///< Size of a value that the sender holds and sends in chunks; otherwise 0.
+  bool is_held = false;           ///< The sender holds the value but omits it.
 };
 
-/// Identifies one value, so that pieces of it may come from several senders. Never 0.
+/// Returns a hash that identifies a value, so that its chunks may come from several senders. Never 0.
 [[nodiscard]] std::uint64_t hash_content(std::string_view content);
 
 /// The order merges decide by: version, place in the log, deletion, expiry, then, where both have a value,

@@ -29,7 +29,8 @@ struct Droppable {
   auto operator<=>(const Droppable&) const = default;
 };
 
-/// The `count` rows that matter least, of equal ones those silent longest; fewer, if that many may not be dropped.
+/// Returns the `count` rows with the lowest priority, and among equals those with the oldest `newest`.
+/// Returns fewer if not enough rows may be dropped.
 template <typename Row>
 [[nodiscard]] std::vector<Row> least_of(std::vector<Droppable<Row>> rows, std::size_t count) {
   std::erase_if(rows, [](const Droppable<Row>& row) { return row.priority == RetentionPriority::kept; });

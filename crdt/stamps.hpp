@@ -1,4 +1,4 @@
-// crdt/stamps.hpp – a stamp per origin: what digests, floors and closes are made of. Values.
+// crdt/stamps.hpp – one stamp per origin: the representation of watermarks and GC horizons.
 #pragma once
 
 #include <algorithm>

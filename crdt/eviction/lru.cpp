@@ -33,13 +33,14 @@ class Lru : public EvictionPolicy {
   }
 
  private:
-  /// While the sampling goes on, a victim is the oldest of so many at least. Candidates that were used or evicted since have
-  /// kept others out of the pool, and the oldest of the few that are left may be in use.
+  /// While sampling continues, a victim must be the oldest of at least this many candidates. Candidates that
+  /// were since used or evicted have kept others out of the pool, so the oldest of a few remaining ones may
+  /// be in active use.
   static constexpr std::size_t sample_min = 12;
-  /// Uses longer ago count as made so long ago, or they would seem new when ticks come round.
+  /// Older uses are clamped to this age, or they would seem recent when the ticks wrap around.
   static constexpr std::uint32_t age_max = std::uint32_t{1} << 29;
-  /// Readers go on counting while a shard evicts, and one that was held up sets the count back: a use that seems to be up to
-  /// so many ticks ahead was made just now.
+  /// Readers keep advancing the tick while a shard evicts, and a delayed reader can set it back. So a use
+  /// that seems to be up to this many ticks in the future counts as made just now.
   static constexpr std::uint32_t ahead_max = std::uint32_t{1} << 28;
 
   static std::uint32_t age_of(std::uint32_t tick, std::uint32_t now) {
@@ -47,7 +48,7 @@ class Lru : public EvictionPolicy {
     return age > tick_mask - ahead_max ? 0 : age;
   }
 
-  /// The oldest stay, in the order of their ages.
+  /// Adds a candidate. The pool keeps the oldest candidates, oldest first.
   static void push(Pool& pool, const Candidate& candidate, std::uint32_t now) {
     const auto age = [&](const Candidate& each) { return age_of(each.tick, now); };
     std::size_t at = pool.size();

@@ -1,5 +1,5 @@
-// crdt/eviction/owners.cpp – see keepers.hpp. A member draws a number u of (0, 1) for each key, and ranks by
-// -ln(u) / weight, the lowest first.
+// crdt/eviction/owners.cpp – see owners.hpp. Each member draws a number u in (0, 1) for each key. Members are
+// ranked by -ln(u) / weight, lowest first.
 #include "crdt/eviction/owners.hpp"
 
 #include <algorithm>

@@ -1,8 +1,9 @@
-// crdt/eviction/owners.hpp – which members of a region keep the value of a key for those that do not read it. A value that
-// does not change once it is made: thread-safe.
-// Rendezvous hashing (Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998), weighted by the
-// logarithmic method (Schindelhauer and Schomaker, "Weighted distributed hash tables", 2005): a member that comes or goes
-// moves its own share of the keys and no other.
+// crdt/eviction/owners.hpp – which members of a region own a key, and so hold its value for the other
+// members. Immutable, and therefore thread-safe.
+//
+// Uses rendezvous hashing (Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998),
+// weighted by the logarithmic method (Schindelhauer and Schomaker, "Weighted distributed hash tables", 2005).
+// A member that joins or leaves moves only its own share of the keys.
 #pragma once
 
 #include <cstddef>
@@ -17,17 +18,18 @@ class Owners {
  public:
   struct Member {
     Origin origin{};
-    std::uint64_t weight = 1;  ///< In proportion to which it keeps keys; 0 counts as 1.
+    std::uint64_t weight = 1;  ///< A member owns keys in proportion to its weight. 0 counts as 1.
 
     friend bool operator==(const Member&, const Member&) = default;
   };
 
-  /// `self` is one of `members`; each key is kept by `copies` of them, at least 1.
+  /// `self` must be one of `members`. Each key has `copies` owners, and at least one.
   Owners(std::vector<Member> members, Origin self, std::size_t copies);
 
-  /// Whether `self` is a keeper of the key. About 2 ns for each member.
+  /// Returns whether `self` is an owner of the key. Takes about 2 ns per member.
   [[nodiscard]] bool owns(KeyHash hash) const;
-  /// The first `count` members by rank: the keepers, then the members that kept the key before or will keep it next.
+  /// Returns the first `count` members by rank: the owners, followed by the members that owned the key before
+  /// or would own it next.
   [[nodiscard]] std::vector<Origin> ranked(KeyHash hash, std::size_t count) const;
 
   [[nodiscard]] const std::vector<Member>& members() const { return members_; }

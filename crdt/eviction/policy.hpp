@@ -1,5 +1,5 @@
-// crdt/eviction/policy.hpp – which live entry of a shard goes first. A hand goes over the table and shows a policy what it
-// meets; the policy says which of what it has met is to go. Serialised by the shard's lock.
+// crdt/eviction/policy.hpp – chooses which live entry of a shard to evict. A hand passes over the index and
+// shows entries to the policy, which picks a victim among them. Guarded by the shard's lock.
 #pragma once
 
 #include <cstdint>
@@ -9,17 +9,17 @@
 
 namespace geolru::crdt {
 
-/// Which entry goes first when room is needed.
+/// Which entry is evicted first when the store is full.
 enum class Eviction : std::uint8_t {
-  lru,    ///< The one not used for longest.
-  sieve,  ///< One not read since it was last considered.
+  lru,    ///< The least recently used entry.
+  sieve,  ///< An entry that was not read since it was last considered.
 };
 
-/// Entries that may be evicted to make room. An entry that is kept for other nodes counts as read.
+/// Which entries may be evicted. An entry that this node owns for its region counts as read.
 enum class MayGo : std::uint8_t { any, unread, none };
 
-/// Whether a policy may put off its choice for a larger sample. The hand has `ended` once it has met every entry, or is near
-/// the end of its search.
+/// Whether a policy may defer its choice until the sample is larger. Sampling has `ended` once the hand has
+/// visited every entry, or is near the end of its search.
 enum class Sampling : std::uint8_t { continues, ended };
 
 class EvictionPolicy {
@@ -27,16 +27,17 @@ class EvictionPolicy {
   [[nodiscard]] static std::unique_ptr<EvictionPolicy> make(Eviction eviction);
   virtual ~EvictionPolicy() = default;
 
-  /// How an entry that comes counts as used, at an even tick; `before` is how the one was that it overwrites, or
-  /// whether it counts as read. Reads have odd ticks.
+  /// Returns the initial use of a new entry. `tick` is even, while reads have odd ticks. `before` is the use
+  /// of the overwritten entry, or just says whether the new entry counts as read.
   [[nodiscard]] virtual Use use_of_new(std::uint32_t tick, Use before) const = 0;
-  /// The hand meets an entry.
+  /// Called when the hand visits an entry.
   virtual void meet(const Index::Cell& cell, std::uint32_t tick) = 0;
-  /// The victim among the entries met: one that may go, was not used since, and is not `spare`. None: the hand has to go on.
+  /// Returns a victim among the visited entries: one that `which` allows, that was not used since its visit,
+  /// and that is not `spare`. Returns no cell if the hand must sample further.
   [[nodiscard]] virtual Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) = 0;
   /// Returns the entry that `choose` would take from the present sample, or null.
   [[nodiscard]] virtual const Block* peek(MayGo which, const Block* spare) = 0;
-  /// The table has gone, and with it the cells.
+  /// Drops all candidates. Called when the index has a new table, which invalidates their cells.
   virtual void forget() = 0;
 
   /// Ticks wrap round.

@@ -27,7 +27,8 @@ class Pool {
   [[nodiscard]] bool is_full() const { return size_ == all_.size(); }
   [[nodiscard]] const Candidate& operator[](std::size_t i) const { return all_[i]; }
 
-  /// Adds a candidate unless it is among those of its tick right before `at`. A full pool loses its last one.
+  /// Inserts a candidate at `at`, unless it is already among the candidates with the same tick just before
+  /// that position. A full pool drops its last candidate.
   void insert(std::size_t at, const Candidate& candidate) {
     for (std::size_t i = at; i > 0 && all_[i - 1].tick == candidate.tick; --i) {
       if (all_[i - 1].cell == candidate.cell && all_[i - 1].block == candidate.block) return;

@@ -14,7 +14,7 @@ namespace geolru::crdt {
 
 namespace {
 
-/// Room for the stacks and buffers of a cache's threads.
+/// Address space for the stacks and buffers of a cache's threads.
 constexpr std::size_t bytes_beside_blocks = std::size_t{32} << 20;
 
 std::optional<std::size_t> address_limit() noexcept {

@@ -14,7 +14,7 @@ namespace geolru::crdt {
 
 namespace {
 
-/// Twice as many are asked for, of which those stay that lie right.
+/// Reserves a range that is aligned to its size, by mapping twice as much and unmapping the excess.
 std::byte* reserve(std::size_t bytes) {
   void* const all = mmap(nullptr, 2 * bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (all == MAP_FAILED) throw std::bad_alloc{};
@@ -93,7 +93,7 @@ void AddressRange::close(void* first, std::size_t bytes) const noexcept {
 }
 
 void AddressRange::give_back(void* first, std::size_t bytes) noexcept {
-  // The system itself would round up, and empty the beginning of what lies behind.
+  // The kernel would round the length up, and so erase the start of the following data.
   const std::span<std::byte> pages = whole_pages({static_cast<std::byte*>(first), bytes}, system_page());
   if (!pages.empty()) madvise(pages.data(), pages.size(), MADV_DONTNEED);
 }
@@ -114,7 +114,8 @@ void* map_pages(std::size_t bytes, Pages pages) noexcept {
 }
 
 void unmap_pages(void* memory, std::size_t bytes) noexcept {
-  // The system counts pieces, of which this may make one more: then it takes back the memory alone.
+  // Unmapping may split a mapping, and fails at the kernel's limit on their number. In that case, release
+  // only the memory.
   if (munmap(memory, bytes) != 0) madvise(memory, bytes, MADV_DONTNEED);
 }
 

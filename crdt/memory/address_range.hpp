@@ -48,7 +48,8 @@ class AddressRange {
 
 /// When the system provides pages. At once spares a fault for each.
 enum class Pages : bool { on_demand, at_once };
-/// Pages outside of any range, for something large. Null: the system gives no more, or counts too many pieces.
+/// Maps pages outside of any range, for a large object. Returns null if the system is out of memory or at its
+/// limit on the number of mappings.
 [[nodiscard]] void* map_pages(std::size_t bytes, Pages pages = Pages::at_once) noexcept;
 void unmap_pages(void* memory, std::size_t bytes) noexcept;
 

@@ -125,15 +125,15 @@ void* Arena::allocate_in_slab(SizeClass size_class, Mode mode) noexcept {
   const Lock lock{stripe.mutex};
   Slab* const slab = take_slab(size_class, own, mode.held_max);
   if (slab == nullptr) return nullptr;
-  stripe.roomy[size_class.number()].push(*slab);
+  stripe.partial_slabs[size_class.number()].push(*slab);
   return take_block(stripe, *slab);
 }
 
 void* Arena::take_roomy(Stripe& stripe, SizeClass size_class) noexcept {
-  SlabList& roomy = stripe.roomy[size_class.number()];
-  while (Slab* const slab = roomy.front()) {
+  SlabList& partial_slabs = stripe.partial_slabs[size_class.number()];
+  while (Slab* const slab = partial_slabs.front()) {
     if (!areas_[area_of(*slab)].is_leaving.load(std::memory_order_relaxed)) return take_block(stripe, *slab);
-    roomy.remove(*slab);
+    partial_slabs.remove(*slab);
   }
   return nullptr;
 }
@@ -154,12 +154,12 @@ void* Arena::take_block(Stripe& stripe, Slab& slab) noexcept {
   }
   const auto used = static_cast<std::uint16_t>(slab.used.load(std::memory_order_relaxed) + 1);
   slab.used.store(used, std::memory_order_relaxed);
-  if (!size_class.fits(used + 1U)) stripe.roomy[slab.size_class].remove(slab);
+  if (!size_class.fits(used + 1U)) stripe.partial_slabs[slab.size_class].remove(slab);
   stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) + size_class.bytes(),
                          std::memory_order_relaxed);
   unpoison(memory, size_class.bytes());
   // The next block was last used long ago, and a lock that is taken after the copy waits for all of its lines.
-  if (const Slab* const next = stripe.roomy[slab.size_class].front())
+  if (const Slab* const next = stripe.partial_slabs[slab.size_class].front())
     prefetch(next_block(*next), std::min(size_class.bytes() - 1, prefetched_bytes_max));
   return memory;
 }
@@ -180,32 +180,33 @@ void Arena::free_in_slab(void* memory) noexcept {
                            std::memory_order_relaxed);
     const auto used = static_cast<std::uint16_t>(slab.used.load(std::memory_order_relaxed) - 1);
     slab.used.store(used, std::memory_order_relaxed);
-    SlabList& roomy = stripe.roomy[slab.size_class];
+    SlabList& partial_slabs = stripe.partial_slabs[slab.size_class];
     if (used != 0) {
       const bool is_leaving = areas_[area_of(slab)].is_leaving.load(std::memory_order_relaxed);
-      if (!slab.is_listed && !is_leaving) roomy.push(slab);
+      if (!slab.is_listed && !is_leaving) partial_slabs.push(slab);
       return;
     }
-    if (slab.is_listed) roomy.remove(slab);
+    if (slab.is_listed) partial_slabs.remove(slab);
     give_slab(slab);
   }
   drop_holder();
 }
 
-/// Of the first area that has one, so that those behind become empty. Null: no more may be held, or there is none.
+/// Takes a free slab from the first area that has one, so that later areas become empty. Returns null if that
+/// would exceed `held_max`, or if the system has no memory.
 [[gnu::noinline]] Slab* Arena::take_slab(SizeClass size_class, std::size_t stripe,
                                          std::size_t held_max) noexcept {
   const Lock lock{mutex_};
-  const auto has_room = [&](const Area& area) {
+  const auto has_space = [&](const Area& area) {
     return area.is_held && area.free_slabs != 0 && !area.is_leaving.load(std::memory_order_relaxed);
   };
-  while (first_roomy_ < areas_end_ && !has_room(areas_[first_roomy_])) ++first_roomy_;
-  if (first_roomy_ == areas_end_ && !reopen_area() && !hold_area(held_max)) return nullptr;
-  Area& area = areas_[first_roomy_];
+  while (first_with_space_ < areas_end_ && !has_space(areas_[first_with_space_])) ++first_with_space_;
+  if (first_with_space_ == areas_end_ && !reopen_area() && !hold_area(held_max)) return nullptr;
+  Area& area = areas_[first_with_space_];
   if (area.free_slabs == all_slabs()) --empty_areas_;
   const auto at = static_cast<std::size_t>(std::countr_zero(area.free_slabs));
   area.free_slabs &= area.free_slabs - 1;
-  Slab& slab = slabs_[first_roomy_ * slabs_per_area() + at];
+  Slab& slab = slabs_[first_with_space_ * slabs_per_area() + at];
   slab.free_block = Slab::none;
   slab.carved = 0;
   slab.size_class = static_cast<std::uint8_t>(size_class.number());
@@ -214,7 +215,8 @@ void Arena::free_in_slab(void* memory) noexcept {
   return &slab;
 }
 
-/// A pinned area that is half free is used again before the system is asked for another. It becomes the first with room.
+/// Reuses a pinned area that is at least half free, in preference to asking the system for another. Makes it
+/// the first area with free slabs.
 bool Arena::reopen_area() noexcept {
   if (pinned_bytes() == 0) return false;
   for (std::size_t number = 1; number < areas_end_; ++number) {
@@ -224,13 +226,13 @@ bool Arena::reopen_area() noexcept {
     area.is_pinned = false;
     area.is_leaving.store(false, std::memory_order_relaxed);
     pinned_.fetch_sub(area_bytes(), std::memory_order_relaxed);
-    first_roomy_ = number;
+    first_with_space_ = number;
     return true;
   }
   return false;
 }
 
-/// The first that is not held, which becomes the first with room.
+/// Obtains memory for the first area that has none, and makes it the first area with free slabs.
 bool Arena::hold_area(std::size_t held_max) noexcept {
   std::size_t number = areas_end_;
   for (std::size_t each = 1; given_areas_ != 0 && number == areas_end_; ++each) {
@@ -247,7 +249,7 @@ bool Arena::hold_area(std::size_t held_max) noexcept {
   areas_[number].is_held = true;
   areas_[number].free_slabs = all_slabs();
   ++empty_areas_;
-  first_roomy_ = number;
+  first_with_space_ = number;
   return true;
 }
 
@@ -256,7 +258,7 @@ bool Arena::hold_area(std::size_t held_max) noexcept {
   const std::size_t number = area_of(slab);
   Area& area = areas_[number];
   area.free_slabs |= 1U << (number_of(slab) % slabs_per_area());
-  first_roomy_ = std::min(first_roomy_, number);
+  first_with_space_ = std::min(first_with_space_, number);
   if (area.free_slabs != all_slabs()) return;
   ++empty_areas_;
   if (empty_areas_ > empty_areas_max() || area.is_leaving.load(std::memory_order_relaxed))
@@ -297,12 +299,12 @@ void* Arena::allocate_slot(std::size_t bytes, Mode mode) noexcept {
   std::byte* memory = nullptr;
   {
     const Lock lock{mutex_};
-    SlabList& roomy = roomy_paged_[paged_class];
-    if (roomy.front() == nullptr) add_paged(paged_class);
-    if (Slab* const slab = roomy.front()) {
+    SlabList& partial_slabs = roomy_paged_[paged_class];
+    if (partial_slabs.front() == nullptr) add_paged(paged_class);
+    if (Slab* const slab = partial_slabs.front()) {
       const auto at = static_cast<std::size_t>(std::countr_zero(slab->free_slots));
       slab->free_slots &= slab->free_slots - 1;
-      if (slab->free_slots == 0) roomy.remove(*slab);
+      if (slab->free_slots == 0) partial_slabs.remove(*slab);
       memory = memory_of_paged(*slab) + at * slot_bytes;
     }
   }
@@ -400,9 +402,9 @@ bool Arena::is_consistent() const {
       const Slab& slab = slabs_[number * slabs_per_area() + at];
       const std::size_t used = slab.used.load(std::memory_order_relaxed);
       const bool is_free = (area.free_slabs >> at & 1) != 0;
-      const bool has_room = SizeClass{slab.size_class}.fits(used + 1);
+      const bool has_space = SizeClass{slab.size_class}.fits(used + 1);
       is_sound = is_sound && is_free == (used == 0) && (is_free || used <= slab.carved) &&
-                 (!slab.is_listed || (!is_free && has_room));
+                 (!slab.is_listed || (!is_free && has_space));
     }
   }
   return is_sound && allocated == allocated_bytes() && held == held_bytes();

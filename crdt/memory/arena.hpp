@@ -23,7 +23,8 @@
 
 namespace geolru::crdt {
 
-/// Where a block lies, as the block keeps it: on the heap, mapped by itself, or else log2 of the arena's range.
+/// Where a block lies, as stored in its header: on the heap, in a mapping of its own, or in an arena. Any
+/// other value is the log2 of that arena's range.
 enum class Home : std::uint8_t { heap = 0, mapped = 1 };
 
 class Arena {
@@ -61,12 +62,13 @@ class Arena {
   // -- Compaction: the owner asks whether it is wanted, begins a round, goes over all its blocks, moves or drops those that
   //    are leaving, and ends the round. Serialised by the owner, but for `is_leaving` and `allocate_to_move`. ------------
 
-  /// Whether more is held than the owner's capacity, of which it has used `held_beside` for other things, and more of it is
-  /// room than should be. Asked now and then; after rounds that gained nothing it says so less often.
+  /// Returns whether the arena's memory plus `held_beside`, which the owner uses for other things, exceeds
+  /// the capacity, and too much of the arena's memory is unused. Called periodically. Backs off after rounds
+  /// that gained nothing.
   [[nodiscard]] bool should_compact(std::size_t held_beside);
-  /// Chooses the emptiest areas. Nothing is allocated there any more.
+  /// Begins a round by choosing the emptiest areas. Nothing more is allocated in them.
   void begin_compaction(std::size_t held_beside) noexcept;
-  /// So much is held that moving comes close to not being possible any more.
+  /// Returns whether the held memory is near the limit at which `allocate_to_move` fails.
   [[nodiscard]] bool is_tight() const {
     return held_bytes() > held_to_move_max_.load(std::memory_order_relaxed) / 20 * 19;
   }
@@ -78,10 +80,11 @@ class Arena {
     const std::size_t area = offset >> area_log2_;
     return area < areas_.size() && areas_[area].is_leaving.load(std::memory_order_relaxed);
   }
-  /// Memory to move a block to, like `allocate`. Null: there is none without holding more than should be, and the block is
-  /// rather dropped.
+  /// Like `allocate`, for a block that is being moved. Returns null if the arena would have to hold too much
+  /// memory; the caller should then drop the block.
   [[nodiscard]] void* allocate_to_move(std::size_t bytes, Home& home) noexcept;
-  /// Areas that still have blocks go on leaving, and count as pinned until they are empty or needed again.
+  /// Ends a round. Chosen areas that still have blocks remain leaving, and count as pinned until they are
+  /// empty or needed again.
   void end_compaction() noexcept;
 
   /// Whether all records agree with each other, for `Store::check`. No other thread may use the arena.
@@ -94,8 +97,8 @@ class Arena {
   /// Blocks of threads that share a lock. Each slab belongs to one stripe.
   struct alignas(64) Stripe {
     AdaptiveMutex mutex;  // taken before `mutex_`
-    /// Slabs with room; leaving ones are taken out when they are met.
-    std::array<SlabList, SizeClass::count> roomy GUARDED_BY(mutex);
+    /// Slabs with free blocks, by size class. Slabs of leaving areas are removed lazily.
+    std::array<SlabList, SizeClass::count> partial_slabs GUARDED_BY(mutex);
     std::atomic<std::size_t> allocated{0};  // bytes; written under the mutex
   };
   struct Area {
@@ -115,11 +118,12 @@ class Arena {
   };
   /// Limits of one allocation.
   struct Mode {
-    std::size_t held_max = std::numeric_limits<std::size_t>::max();  // no more is held for it
-    bool any_stripe = false;  // room in any stripe is used before there is a new slab
+    // The allocation fails if the arena would hold more than this.
+    std::size_t held_max = std::numeric_limits<std::size_t>::max();
+    bool any_stripe = false;  // Use a free block of any stripe before taking a new slab.
   };
 
-  /// Empty areas that are kept for the next allocations: up to so many bytes, or one.
+  /// Maximum size of the empty areas that are kept for later allocations. One area is always allowed.
   static constexpr std::size_t empty_bytes_max = 512 * 1024;
   static constexpr std::size_t stripe_share = 64 * 1024 * 1024;  // of the capacity, for each stripe
   static constexpr std::size_t stripes_max = 8;
@@ -205,10 +209,10 @@ class Arena {
 
   AdaptiveMutex
       mutex_;  // also guards areas but for `is_leaving`, and slabs of slots; the last lock to be taken
-  std::size_t areas_end_ GUARDED_BY(mutex_) = 1;    // No area from here on was ever held.
-  std::size_t first_roomy_ GUARDED_BY(mutex_) = 1;  // No area before has a free slab to hand out.
-  std::size_t empty_areas_ GUARDED_BY(mutex_) = 0;  // that are held
-  std::size_t given_areas_ GUARDED_BY(mutex_) = 0;  // that are not held any more
+  std::size_t areas_end_ GUARDED_BY(mutex_) = 1;         // No area from here on was ever held.
+  std::size_t first_with_space_ GUARDED_BY(mutex_) = 1;  // No area before has a free slab to hand out.
+  std::size_t empty_areas_ GUARDED_BY(mutex_) = 0;       // that are held
+  std::size_t given_areas_ GUARDED_BY(mutex_) = 0;       // that are not held any more
   std::array<SlabList, paged_classes> roomy_paged_ GUARDED_BY(mutex_);
   std::size_t paged_end_ GUARDED_BY(mutex_) = 0;  // No slab from here on was ever used.
   SlabList free_paged_ GUARDED_BY(mutex_);
@@ -218,7 +222,7 @@ class Arena {
   std::atomic<std::size_t> held_to_move_max_{0};
   std::size_t excess_before_ = 0;  // the last round
   unsigned futile_rounds_ = 0;     // the last so many, up to a most
-  std::atomic<unsigned> reviews_to_skip_{0};
+  std::atomic<unsigned> checks_to_skip_{0};
   std::atomic<std::size_t> excess_urgent_{0};  // Above it none is skipped.
 };
 

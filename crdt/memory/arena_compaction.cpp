@@ -65,8 +65,8 @@ bool Arena::should_compact(std::size_t held_beside) {
   if (capacity_ < capacity_compacted_min || range_.size() == 0 || is_compacting()) return false;
   if (held_bytes() + held_beside <= capacity_ || excess_bytes() <= excess_max()) return false;
   if (excess_bytes() > excess_urgent_.load(std::memory_order_relaxed)) return true;
-  const unsigned left = reviews_to_skip_.load(std::memory_order_relaxed);
-  if (left != 0) reviews_to_skip_.store(left - 1, std::memory_order_relaxed);
+  const unsigned left = checks_to_skip_.load(std::memory_order_relaxed);
+  if (left != 0) checks_to_skip_.store(left - 1, std::memory_order_relaxed);
   return left == 0;
 }
 
@@ -109,12 +109,12 @@ void Arena::end_compaction() noexcept {
     if (areas_[number].is_pinned) pinned += area_bytes();
   }
   pinned_.store(pinned, std::memory_order_relaxed);
-  // Another round may go on from here. Where one gains nothing, the next has to wait, each time twice as long.
-  // It does not wait while the excess grows.
+  // The next round may start at once if this one gained an area. Otherwise it backs off exponentially, unless
+  // the excess grows.
   excess_urgent_.store(excess_bytes() + capacity_ / excess_part_of_capacity, std::memory_order_relaxed);
   const bool has_gained = excess_bytes() + area_bytes() <= excess_before_;
   futile_rounds_ = has_gained ? 0 : std::min(futile_rounds_ + 1, futile_rounds_max);
-  reviews_to_skip_.store((1U << futile_rounds_) - 1, std::memory_order_relaxed);
+  checks_to_skip_.store((1U << futile_rounds_) - 1, std::memory_order_relaxed);
   is_compacting_.store(false, std::memory_order_release);
 }
 

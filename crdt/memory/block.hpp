@@ -28,11 +28,11 @@ class Block {
   /// Expiry and use end within so many bytes from the beginning.
   static constexpr std::size_t use_bytes = 23;
 
-  /// A block with one reference, which the caller owns. One for the result of a load has room for its stamp. Throws
-  /// std::bad_alloc.
+  /// Returns a new block with one reference, which the caller owns. If `is_load` is set, the block has extra
+  /// space for the stamp. Throws std::bad_alloc.
   [[nodiscard]] static Block* make(Arena& arena, std::string_view key, std::string_view value,
                                    bool is_load = false);
-  /// One that is to be in no cache, on the heap.
+  /// Like the above, for a block that belongs to no cache. Allocates on the heap.
   [[nodiscard]] static Block* make(std::string_view key, std::string_view value, bool is_load = false);
 
   // -- Before it is published ------------------------------------------------------------------------
@@ -76,7 +76,7 @@ class Block {
     return key_size_ == key.size() && are_equal(bytes(), key.data(), key.size());
   }
   [[nodiscard]] std::string_view value() const { return {bytes() + key_size_, value_size_}; }
-  /// Both, as they travel in pieces: the value right behind the key.
+  /// Returns the key followed by the value, which is the form in which they are sent in chunks.
   [[nodiscard]] std::string_view content() const { return {bytes(), std::size_t{key_size_} + value_size_}; }
   [[nodiscard]] Hlc as_of() const { return Hlc{as_of_}; }
   [[nodiscard]] std::uint32_t ttl_ms() const { return ttl_ms_; }
@@ -97,7 +97,7 @@ class Block {
   [[nodiscard]] static constexpr std::size_t footprint(std::size_t bytes) {
     return Arena::footprint(header_bytes + bytes);
   }
-  /// Bytes that a block has behind its value.
+  /// Returns the bytes that a block has after its value.
   [[nodiscard]] static constexpr std::size_t stamp_bytes(bool is_load) { return is_load ? sizeof(Hlc) : 0; }
   /// Whether only the cache refers to the block. A reader may take a reference right after.
   [[nodiscard]] bool is_unshared() const { return refs_.load(std::memory_order_relaxed) == 1; }
@@ -112,8 +112,9 @@ class Block {
   }
 
  private:
-  static constexpr std::size_t header_bytes = 34;  // Behind which the key begins, and the value after it.
-  static constexpr unsigned home_bits = 6;         // log2 of addresses
+  // The key follows the header, and the value follows the key.
+  static constexpr std::size_t header_bytes = 34;
+  static constexpr unsigned home_bits = 6;  // log2 of addresses
 
   Block(std::uint16_t key_size, std::uint32_t value_size, bool is_load, Home home)
       : value_size_{value_size & 0xffffff},
@@ -141,7 +142,7 @@ class Block {
       std::memcpy(&y, b + at, sizeof y);
       return x ^ y;
     };
-    // From both ends, so that the pieces overlap.
+    // Compares words from both ends. They overlap, and so cover every size.
     std::uint64_t differences = difference(0) | difference(size - 8);
     if (size > 16) differences |= difference(8) | difference(size - 16);
     return differences == 0;
@@ -165,7 +166,7 @@ class Block {
   std::uint32_t value_size_ : 24;
   std::uint32_t is_load_ : 1;
   std::uint32_t home_ : home_bits;
-  std::uint16_t key_size_;  // The last member: the padding behind it belongs to the key.
+  std::uint16_t key_size_;  // Must be the last member: the key starts in the padding after it.
 };
 
 /// Shares one block. A moved-from or default reference is empty.

@@ -58,7 +58,7 @@ void EpochDomain::leave_slowly(Entered entry) noexcept {
 void EpochDomain::fence_readers() noexcept {
   if (const FenceAll fence_all = fence_all_.load(std::memory_order_acquire)) {
     if (fence_all()) return;
-    // A sandbox that was closed since, or a process that was restored from a checkpoint.
+    // The call can start to fail if the process enters a sandbox, or is restored from a checkpoint.
     readers_fence_.store(true, std::memory_order_seq_cst);
     static_cast<void>(fence_all());  // for readers that began without a fence
     fence_all_.store(nullptr, std::memory_order_release);

@@ -46,8 +46,9 @@ class EpochDomain {
   EpochDomain(const EpochDomain&) = delete;
   EpochDomain& operator=(const EpochDomain&) = delete;
 
-  /// As long as it lives, no object is freed that its thread could reach since it was made. Be quick: it holds back all
-  /// memory that is retired meanwhile. May be made while another one lives. Ends on the thread that made it.
+  /// While a guard exists, no object that its thread could reach since the guard's construction is freed.
+  /// Hold it briefly, because it delays the freeing of all memory that is retired meanwhile. Guards may nest.
+  /// A guard must be destroyed on the thread that made it.
   class Guard {
    public:
     explicit Guard(EpochDomain& domain) noexcept : domain_{domain}, slot_{domain.own_participant().slot} {

@@ -71,8 +71,8 @@ void Limbo::batch_open(EpochDomain& readers) noexcept {
   append({readers.end_epoch(), first, items, bytes});
 }
 
-/// Where there is no room, the youngest batch takes over the new epoch with the new objects: they wait longer than they
-/// need to, and nothing is lost.
+/// If the list of batches is full, merges the new objects into the youngest batch, which takes the new epoch.
+/// The older objects of that batch then wait longer than necessary, which is safe.
 void Limbo::append(const Batch& batch) noexcept {
   GEOLRU_CHECK(batch_count_ == 0 || batches_[batch_count_ - 1].epoch <= batch.epoch);
   if (batch_count_ < batches_max) {

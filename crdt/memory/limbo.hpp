@@ -31,8 +31,8 @@ class alignas(64) Limbo {
 
   /// Takes an object that new readers cannot reach any more. `alone`: no other thread calls this meanwhile.
   void add(Retired& what, Kind kind, std::size_t bytes, bool alone) noexcept;
-  /// Whether enough was added since the last reclaim() to make a call worth its while; or so much that it should not be
-  /// put off.
+  /// `is_due` returns whether enough was added since the last `reclaim` to justify another call, and
+  /// `is_overdue` whether so much was added that the call should not be deferred.
   [[nodiscard]] bool is_due() const noexcept {
     return added_.since(reclaimed_at_) >= items_due || open_bytes() >= batch_bytes;
   }

@@ -27,7 +27,7 @@ inline constexpr auto class_sizes = [] {
   return all;
 }();
 
-/// The smallest class with room for so many times eight bytes.
+/// Maps a size, in units of eight bytes, to the smallest class that fits it.
 inline constexpr auto class_numbers = [] {
   std::array<std::uint8_t, class_sizes.back() / 8 + 1> all{};
   std::uint8_t number = 0;
@@ -44,7 +44,7 @@ class SizeClass {
   static constexpr std::size_t bytes_max = class_sizes.back();
   static constexpr unsigned count = class_sizes.size();
 
-  /// The smallest with room for `bytes`, at most `bytes_max`.
+  /// Returns the smallest class that fits `bytes`, which must be at most `bytes_max`.
   [[nodiscard]] static constexpr SizeClass of(std::size_t bytes) {
     return SizeClass{class_numbers[(bytes + 7) / 8]};
   }
@@ -53,7 +53,7 @@ class SizeClass {
   [[nodiscard]] constexpr unsigned number() const { return number_; }
   /// A multiple of eight.
   [[nodiscard]] constexpr std::size_t bytes() const { return class_sizes[number_]; }
-  /// Whether a slab has room for so many blocks.
+  /// Returns whether this many blocks fit into a slab.
   [[nodiscard]] constexpr bool fits(std::size_t blocks) const { return blocks * bytes() <= slab_bytes; }
 
  private:

@@ -1,4 +1,5 @@
-// crdt/memory/slab.hpp – the record of a slab: a piece of an arena that holds blocks of one size. Serialised as it says.
+// crdt/memory/slab.hpp – the bookkeeping of a slab, which is a part of an arena that holds blocks of one
+// size. The comments on the fields say which lock guards them.
 #pragma once
 
 #include <atomic>
@@ -13,11 +14,12 @@ struct Slab {
   static constexpr std::uint16_t none = 0xffff;
 
   // Guarded by the lock of the stripe, or of the arena where slots are of whole pages.
-  Slab* next = nullptr;  // in a list of slabs with room
+  Slab* next = nullptr;  // Links the slab into a list of slabs with free blocks.
   Slab* previous = nullptr;
-  std::uint64_t free_slots = 0;  // of whole pages: a bit for each
-  std::uint16_t free_block = 0;  // of less: offset in eight bytes of the block that was freed last
-  std::uint16_t carved = 0;      // so many blocks were ever handed out; those behind are free
+  std::uint64_t free_slots = 0;  // For slots of whole pages: one bit per slot.
+  // For smaller blocks: the offset of the most recently freed block, in units of eight bytes.
+  std::uint16_t free_block = 0;
+  std::uint16_t carved = 0;  // Number of leading blocks that were ever handed out. The rest are free.
   std::atomic<std::uint16_t> used{0};
   bool is_listed = false;
   // Constant while the slab is in use; written under the lock of the arena.

@@ -9,7 +9,7 @@
 namespace geolru::crdt {
 namespace {
 
-/// The register a slot holds, in the form that merges compare.
+/// Returns the record that a slot holds, in the form that merges compare.
 Incoming as_incoming(const Meta& meta, const Block* block) {
   Incoming held{.meta = meta, .has_value = block != nullptr};
   if (block != nullptr) {

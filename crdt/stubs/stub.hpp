@@ -1,4 +1,4 @@
-// crdt/stubs/stub.hpp – the register of a key whose value is not held. Values.
+// crdt/stubs/stub.hpp – the record of a key whose value is not held.
 #pragma once
 
 #include <cstdint>

@@ -25,7 +25,7 @@ std::uint64_t little_endian(std::uint64_t word) {
   return std::endian::native == std::endian::little ? word : __builtin_bswap64(word);
 }
 
-std::size_t with_room(std::size_t rows) { return rows + rows / 16 + 1; }
+std::size_t with_spare_rows(std::size_t rows) { return rows + rows / 16 + 1; }
 
 }  // namespace
 
@@ -33,7 +33,7 @@ StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs, c
     : first_{first} {
   const Layout layout = layout_for(stubs, next);
   row_bytes_ = static_cast<std::uint8_t>((layout.offset.back() + 7) / 8);
-  reallocate(arena, layout, with_room(stubs.size()));
+  reallocate(arena, layout, with_spare_rows(stubs.size()));
   for (const Stub& stub : stubs) put(size_, stub);
 }
 
@@ -128,7 +128,7 @@ void StubBucket::prepare(Arena& arena, const Stub& stub) {
     unpack(stubs);
     *this = StubBucket{arena, first_, stubs, stub};
   }
-  if (size_ == capacity_) reallocate(arena, *head_, with_room(size_));
+  if (size_ == capacity_) reallocate(arena, *head_, with_spare_rows(size_));
 }
 
 void StubBucket::put(std::size_t row, const Stub& stub) {

@@ -20,7 +20,7 @@ class StubBucket {
  public:
   static constexpr std::size_t rows_max = 256;
 
-  /// Holds `stubs`, and has room for `next` as well. Throws std::bad_alloc.
+  /// Creates a bucket that holds `stubs`, and is prepared for `next` as well. Throws std::bad_alloc.
   StubBucket(Arena& arena, Place first, std::span<const Stub> stubs, const Stub& next);
 
   /// The first place of its range.
@@ -37,9 +37,10 @@ class StubBucket {
   /// Appends all stubs to `out`. Throws std::bad_alloc.
   void unpack(std::vector<Stub>& out) const;
 
-  /// Makes room for a stub in any row, also in a new one. Throws std::bad_alloc, changing nothing.
+  /// Ensures that `stub` fits into any row, including a new one. If it throws std::bad_alloc, nothing has
+  /// changed.
   void prepare(Arena& arena, const Stub& stub);
-  /// Writes a stub for which there is room. Row `size()` is a new one.
+  /// Writes a stub that the bucket was prepared for. Row `size()` appends it.
   void put(std::size_t row, const Stub& stub);
   /// The last row takes the place of this one.
   void erase(std::size_t row);

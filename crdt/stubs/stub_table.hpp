@@ -27,10 +27,10 @@ class StubTable {
   /// At a spot that is taken.
   [[nodiscard]] Stub at(const Spot& spot) const { return buckets_[spot.bucket].at(spot.row); }
 
-  /// Makes room for a stub, whether or not there is one at its place. Throws std::bad_alloc, changing no stub. Returns its
-  /// spot, for `put`.
+  /// Allocates what `put` needs for a stub, whether or not its place already has one. Returns the spot to
+  /// pass to `put`. If it throws std::bad_alloc, no stub has changed.
   [[nodiscard]] Spot prepare(const Stub& stub) { return spot_in(prepare_new(stub).bucket, stub.place); }
-  /// The same without a search, for a place that has no stub.
+  /// Like `prepare`, but skips the search. The place must have no stub.
   [[nodiscard]] Spot prepare_new(const Stub& stub);
   /// Adds the stub that the spot was prepared for, or replaces the one there by it.
   void put(const Spot& spot, const Stub& stub) {
@@ -48,7 +48,7 @@ class StubTable {
   [[nodiscard]] std::size_t bytes_in_arena() const { return footprints_; }
   [[nodiscard]] std::size_t bytes() const { return footprints_ + buckets_.capacity() * sizeof(StubBucket); }
 
-  /// The first place behind the bucket of a place; Place{}: that bucket is the last.
+  /// Returns the first place after the bucket that contains `place`, or Place{} if that bucket is the last.
   [[nodiscard]] Place end_of_bucket(Place place) const {
     const std::size_t next = bucket_of(place) + 1;
     return next < buckets_.size() ? buckets_[next].first() : Place{};

@@ -70,7 +70,7 @@ class Index {
   /// Where `look_up` begins.
   class Probe {
    public:
-    /// Prefetches the group, and the next one, where a probe may go on.
+    /// Prefetches the group, and the next group, into which a probe may continue.
     [[gnu::always_inline]] void prefetch_groups() const { prefetch(group_, sizeof(Group)); }
     /// Prefetches the first bytes of the block that is probably found there.
     void prefetch_block(Place place, std::size_t bytes) const {
@@ -142,16 +142,18 @@ class Index {
   }
   /// Whether a rebuild has begun and not ended.
   [[nodiscard]] bool is_rebuilding() const { return next_ != nullptr; }
-  /// Groups of a table that is neither full nor sparse, with room for an entry at each step of its rebuild.
+  /// Returns the number of groups that makes the table neither full nor sparse. Allows for one insertion at
+  /// each step of the rebuild.
   [[nodiscard]] std::size_t groups_wanted() const {
     if (is_sparse()) return size_to_hold() * 2 / group_cells + groups_min + groups() / groups_per_step;
     return is_full() ? groups() + groups() / 4 + 1 : groups();
   }
   static constexpr std::size_t groups_per_step = 2'048;
-  /// Copies the next `step` groups into a table of `wanted` groups; a step over all groups begins anew. Everybody goes on
-  /// using the present table, and changes of copied groups are made in both. `place_of(block)` gives the places;
-  /// `moved(from, to)` hears the numbers of the cells. The last step returns the table before, to be freed when nobody reads
-  /// it any more; others return null. Throws std::bad_alloc, changing nothing.
+  /// Copies the next `step` groups into a new table of `wanted` groups. A step that covers all groups
+  /// restarts the rebuild. Readers and writers keep using the current table, and changes to groups already
+  /// copied are made in both tables. `place_of(block)` returns a block's place, and `moved(from, to)` is
+  /// called with each entry's old and new cell number. The last step returns the old table, which the caller
+  /// frees once nobody reads it. Other steps return null. If it throws std::bad_alloc, nothing has changed.
   template <typename PlaceOf, typename Moved>
   [[nodiscard]] std::unique_ptr<Table> rebuild(std::size_t wanted, std::size_t step, PlaceOf place_of,
                                                Moved moved) {
@@ -210,7 +212,8 @@ class Index {
   [[nodiscard]] std::size_t cells() const { return cells_of(groups()); }
   [[nodiscard]] static std::size_t cells_of(std::size_t groups) { return groups * group_cells; }
   [[nodiscard]] std::size_t groups() const { return table().count; }
-  /// A larger table counts step by step, so that no one write has to make room for all of it.
+  /// Returns the size of the index. The growth of a rebuild is counted step by step, so that no single write
+  /// has to evict for all of it.
   [[nodiscard]] std::size_t bytes() const {
     const std::size_t more =
         next_ && next_->count > groups() ? (next_->count - groups()) * copied_ / groups() : 0;
@@ -244,7 +247,7 @@ class Index {
 
   /// The group where entries at a place belong; the groups are in the order of the places.
   [[nodiscard]] std::size_t home_of(Place place) const { return home(place, groups()); }
-  /// The first place that belongs to a group; of the one behind the last, the first of all.
+  /// Returns the first place that belongs to a group, or Place{} for the group after the last.
   [[nodiscard]] Place begin_of(std::size_t group) const;
   /// Calls `visit(cell)` once for each entry in a range, and for some that lie beside these. Prefetches their keys.
   template <typename Visit>
@@ -287,7 +290,7 @@ class Index {
 
  private:
   static constexpr std::size_t groups_min = 2;
-  static constexpr std::size_t groups_kept = 64;  // are not worth shrinking
+  static constexpr std::size_t groups_kept = 64;  // A table of up to this many groups is never shrunk.
   static constexpr std::size_t prefetched_groups = 4;
   static constexpr std::size_t groups_told_apart =
       1 << 20;  // by the bits in a link and a tag, for most entries

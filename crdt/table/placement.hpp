@@ -20,7 +20,7 @@ struct LookupKey {
   std::string_view key;
 };
 
-/// The places from `from` up to `end`, without that. An end of Place{} lies behind the last place.
+/// The places from `from` up to, but excluding, `end`. An `end` of Place{} means the end of all places.
 struct PlaceRange {
   Place from{};
   Place end{};
