@@ -128,8 +128,8 @@ void Engine::wake(Now now) {
   if (is_due(Timer::round)) s.on_round(now);
   if (is_due(Timer::gossip)) s.on_gossip_round(now);
   if (is_due(Timer::fetches)) s.fetcher.on_tick(now);
-  if (is_due(Timer::claims)) s.leases.review_claimed(now);
-  if (is_due(Timer::leases)) s.leases.review_granted(now);
+  if (is_due(Timer::claims)) s.leases.on_claims_tick(now);
+  if (is_due(Timer::leases)) s.leases.on_leases_tick(now);
   if (now.steady >= s.outbox.log_due()) s.outbox.review_log(now, false);
   if (is_due(Timer::resync)) r.catch_up_client.drop_some_unconfirmed(now);
   if (is_due(Timer::audits)) r.auditor.resume(now);

@@ -138,7 +138,7 @@ std::vector<Engine::LinkView> Engine::links() const {
 }
 
 std::optional<Refusal> Engine::refusal(crdt::KeyHash hash) const {
-  return state_->replication.receiver.refusals().find(hash);
+  return state_->replication.receiver.refusal_of(hash);
 }
 
 std::string_view Engine::check() const {

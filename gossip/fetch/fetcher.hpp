@@ -1,5 +1,5 @@
-// gossip/fetch/fetcher.hpp – gets values that readers miss here from the peers that hold them, and gives peers theirs. Serialised by
-// the engine.
+// gossip/fetch/fetcher.hpp – fetches the values that local readers miss, and answers the fetches of peers.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <map>
@@ -25,74 +25,67 @@ class Fetcher : Component {
         leases_{leases},
         transfers_{transfers} {}
 
-  /// Readers miss the values of these keys: each is answered by a FetchEnded.
+  /// Starts fetching the values of these keys from peers. The end of each fetch is output as a FetchEnded.
   void fetch(Now now, std::span<const crdt::KeyHash> hashes);
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
-  /// A value that travelled apart is here, or is not to be had.
+  /// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
   void end(Now now, crdt::KeyHash hash, bool found);
-  /// Empty, or the invariant that does not hold.
+  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
-    return fetching_.size() <= crdt::limits::fetches_max &&
-                   (fetching_.empty() || timers_.runs(Timer::fetches))
-               ? std::string_view{}
-               : "fetches are bounded, and end";
+    const bool can_end = fetching_.empty() || timers_.runs(Timer::fetches);
+    return fetching_.size() <= crdt::limits::fetches_max && can_end ? "" : "fetches are bounded, and end";
   }
   void on_tick(Now now);
-  /// The link is gone: it answers nothing any more.
+  /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
   void forget(LinkId gone);
-
-  /// A peer asks for values.
   void on_fetch(Now now, Link& link, const Fetch& fetch);
 
  private:
-  /// One value that peers are asked for.
+  /// The state of the fetch of one key.
   struct Fetching {
-    /// Whom it may ask.
     enum class Reach : std::uint8_t { region, everywhere };
-    struct Asked {
+    struct Attempt {
       LinkId link{};
       bool answered = false;
     };
-    /// A peer of another region that asked this node for it.
-    struct Owed {
+    /// A peer in another region that is sent the outcome of this fetch.
+    struct Requester {
       LinkId link{};
       KeyVersion wanted;
     };
 
-    crdt::Version version;  // zero: none is known
+    crdt::Version version;  // The wanted version, or zero if this node knows no version of the key.
     Reach reach = Reach::everywhere;
-    std::vector<LinkId> order;  // whom it is going to ask
-    std::size_t next = 0;       // in `order`; the peers before it were asked or passed over
-    std::vector<Asked> asked;
-    SteadyMs next_ask{};  // then one more is asked beside those that have yet to answer
+    std::vector<LinkId> order;  // The peers to request the value from, best first.
+    std::size_t next = 0;       // Index into `order`. Earlier peers were tried or skipped.
+    std::vector<Attempt> attempts;
+    SteadyMs hedge_at{};  // When the next peer is tried without waiting for the earlier ones.
     SteadyMs give_up_at{};
-    std::vector<Owed> owed;
+    std::vector<Requester> requesters;
 
-    [[nodiscard]] auto find(LinkId link) { return std::ranges::find(asked, link, &Asked::link); }
-    [[nodiscard]] bool is_awaited() const {
-      return !std::ranges::all_of(asked, [](const Asked& one) { return one.answered; });
-    }
+    [[nodiscard]] auto find(LinkId link) { return std::ranges::find(attempts, link, &Attempt::link); }
+    [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
   };
 
   [[nodiscard]] bool begin(Now now, crdt::KeyHash hash, Fetching::Reach reach);
-  [[nodiscard]] std::vector<LinkId> order_of_asking(crdt::KeyHash hash, crdt::Version version,
-                                                    Fetching::Reach reach);
-  [[nodiscard]] std::vector<LinkId> order_by_distance(crdt::Version version) const;
-  [[nodiscard]] Link* next_to_ask(Now now, crdt::KeyHash hash, Fetching& fetching);
-  void ask_next(Now now, crdt::KeyHash hash, Fetching& fetching);
-  void send_asks();
-  [[nodiscard]] Fetching* answered(LinkId link, crdt::KeyHash hash);
+  [[nodiscard]] std::vector<LinkId> rank_sources(crdt::KeyHash hash, crdt::Version version,
+                                                 Fetching::Reach reach);
+  [[nodiscard]] std::vector<LinkId> rank_by_distance(crdt::Version version) const;
+  [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching);
+  void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
+  void send_requests();
+  [[nodiscard]] Fetching* mark_answered(LinkId link, crdt::KeyHash hash);
   void take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching);
-  [[nodiscard]] std::optional<crdt::Outgoing> give(Now now, const KeyVersion& wanted, bool or_newer);
-  [[nodiscard]] std::optional<crdt::Outgoing> register_of(Now now, const KeyVersion& wanted);
-  [[nodiscard]] bool look_around(Now now, Link& link, const KeyVersion& wanted);
+  [[nodiscard]] std::optional<crdt::Outgoing> value_for(Now now, const KeyVersion& wanted, bool or_newer);
+  [[nodiscard]] std::optional<crdt::Outgoing> record_for_audit(Now now, const KeyVersion& wanted);
+  [[nodiscard]] bool fetch_for_peer(Now now, Link& link, const KeyVersion& wanted);
 
   Replica& replica_;
   const Ownership& ownership_;
   const Leases& leases_;
   Transfers& transfers_;
-  std::map<crdt::KeyHash, Fetching> fetching_;      // Invariant: limits::fetches_max at most.
-  std::map<LinkId, std::vector<KeyVersion>> asks_;  // chosen and not yet sent
+  std::map<crdt::KeyHash, Fetching> fetching_;        // Invariant: at most limits::fetches_max.
+  std::map<LinkId, std::vector<KeyVersion>> unsent_;  // Requests that send_requests() will send together.
 };
 
 }  // namespace geolru::gossip

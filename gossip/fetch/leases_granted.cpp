@@ -1,5 +1,4 @@
-// gossip/fetch/leases_granted.cpp – the owner of a key grants its lease to one node of the region at a time, and gives the result of
-// the load to the nodes that wait. Serialised.
+// gossip/fetch/leases_granted.cpp – grants leases on the keys that this node owns, and shares the results.
 #include <algorithm>
 #include <utility>
 
@@ -12,15 +11,15 @@ void Leases::on_claim(Now now, Link& link, const ReceivedClaim& claim) {
   if (!link.is_near()) return;
   switch (claim.kind) {
     case Claim::Kind::ask:
-      return take_ask(now, claim.hash,
-                      {link.id, claim.above, claim.or_same, claim.is_held, claim.ticket,
-                       std::min(claim.round_ticket, claim.ticket)});
+      return take_request(now, claim.hash,
+                          {link.id, claim.above, claim.or_same, claim.is_held, claim.ticket,
+                           std::min(claim.round_ticket, claim.ticket)});
     case Claim::Kind::holds:
       return take_holder(now, claim.hash, link.id);
     case Claim::Kind::ends:
       if (claim.records.empty()) return take_end(now, claim.hash, link.id, claim.lease, claim.copy_result());
-      static_cast<void>(take_given(now, link, claim.records.front(), false));
-      return pass_on(now, link, claim);
+      static_cast<void>(merge_offer(now, link, claim.records.front(), false));
+      return forward_result(now, link, claim);
     default:
       if (!claim.records.empty()) return take_value(now, link, claim);
       return take_answer(now, link.id,
@@ -33,132 +32,131 @@ void Leases::on_claim(Now now, Link& link, const ReceivedClaim& claim) {
   }
 }
 
-void Leases::take_ask(Now now, crdt::KeyHash hash, Lease::Claimant claimant) {
+void Leases::take_request(Now now, crdt::KeyHash hash, Claimant claimant) {
   if (auto held = value_for(now, hash, claimant)) {
-    // The value is not a round's result. If the claimant refuses it, it must not join a round that is running already.
+    // This value is no round's result. A claimant that refuses it must not join a round that already runs.
     claimant.round_ticket = 0;
     if (leases_.contains(hash)) claimant.ticket = 0;
-    return give_value(now, claimant, *std::move(held), false);
+    return offer_value(now, claimant, *std::move(held), false);
   }
-  // This node may hold a lease from an owner that other nodes have lost earlier than it has.
+  // This node may hold a lease from an owner that the claimant has lost, while this node still reaches it.
   const auto own = claiming_.find(hash);
   if (own != claiming_.end() && own->second.has_lease()) take_holder(now, hash, this_node);
   const bool is_new = !leases_.contains(hash);
   Claim granted{.hash = hash, .kind = Claim::Kind::granted, .ticket = claimant.ticket};
   // Beyond the limit every claimant loads, and the lease is not tracked.
   if (is_new && leases_.size() >= limits::claims_max) return answer(now, claimant.who, granted);
-  Lease& held_lease = leases_[hash];
-  if (is_new && !claimant.is_held) return grant(now, hash, held_lease, claimant);
+  Lease& lease = leases_[hash];
+  if (is_new && !claimant.is_held) return grant(now, hash, lease, claimant);
   if (is_new) {
-    // The holder has lost the same owner, and is about to report here.
-    held_lease.holder = nobody;
-    held_lease.until = now.steady + options_.fetch_timeout / 4;
-    held_lease.next_word = held_lease.until;
+    // The claimant lost an owner that had granted the lease. Wait for the holder to report the lease here.
+    lease.holder = nobody;
+    lease.until = now.steady + options_.fetch_timeout / 4;
+    lease.remind_at = lease.until;
   }
-  if (held_lease.holder == claimant.who) {
-    if (claimant.ticket != 0) granted.lease = held_lease.lease;
+  if (lease.holder == claimant.who) {
+    if (claimant.ticket != 0) granted.lease = lease.number;
     return answer(now, claimant.who, granted);
   }
-  const auto waits = held_lease.find(claimant.who);
-  if (waits == held_lease.queue.end()) {
-    held_lease.queue.push_back(claimant);
+  const auto queued = std::ranges::find(lease.queue, claimant.who, &Claimant::who);
+  if (queued == lease.queue.end()) {
+    lease.queue.push_back(claimant);
   } else {
-    claimant.round_ticket = std::max(claimant.round_ticket, waits->round_ticket);
-    *waits = claimant;
+    claimant.round_ticket = std::max(claimant.round_ticket, queued->round_ticket);
+    *queued = claimant;
   }
-  timers_.schedule_by(Timer::leases, std::min(held_lease.until, held_lease.next_word));
+  timers_.schedule_by(Timer::leases, std::min(lease.until, lease.remind_at));
   answer(now, claimant.who, {.hash = hash, .kind = Claim::Kind::queued});
 }
 
 /// Grants the lease, and makes the claims in the queue its round.
-void Leases::grant(Now now, crdt::KeyHash hash, Lease& held_lease, const Lease::Claimant& claimant) {
+void Leases::grant(Now now, crdt::KeyHash hash, Lease& lease, const Claimant& claimant) {
   ++stats_.rights_given;
-  held_lease.holder = claimant.who;
-  held_lease.lease = ++last_lease_;
-  held_lease.until = now.steady + options_.load_wait;
-  held_lease.is_given_up = false;
-  for (Lease::Claimant& each : held_lease.queue) each.round_ticket = each.ticket;
+  lease.holder = claimant.who;
+  lease.number = ++last_lease_;
+  lease.until = now.steady + options_.load_wait;
+  lease.is_abandoned = false;
+  for (Claimant& each : lease.queue) each.round_ticket = each.ticket;
   // Nodes that are waiting already keep their schedule of reminders.
-  if (held_lease.queue.empty()) held_lease.next_word = now.steady + options_.fetch_timeout / 2;
-  timers_.schedule_by(Timer::leases, held_lease.queue.empty() ? held_lease.until : held_lease.next_word);
+  if (lease.queue.empty()) lease.remind_at = now.steady + options_.fetch_timeout / 2;
+  timers_.schedule_by(Timer::leases, lease.queue.empty() ? lease.until : lease.remind_at);
   Claim granted{.hash = hash, .kind = Claim::Kind::granted, .ticket = claimant.ticket};
-  const bool follows_load = std::exchange(held_lease.result, {}).kind != LoadResult::Kind::none;
+  const bool follows_load = std::exchange(lease.result, {}).kind != LoadResult::Kind::none;
   if (claimant.ticket != 0) {
-    granted.lease = held_lease.lease;
+    granted.lease = lease.number;
     if (follows_load) granted.result.kind = LoadResult::Kind::withheld;
   }
   answer(now, claimant.who, std::move(granted));
 }
 
-/// Records that `who` holds a lease from a lost owner. If another node holds the lease here, that lease stays.
+/// Records that `who` holds a lease from a lost owner, unless a holder is already known here.
 void Leases::take_holder(Now now, crdt::KeyHash hash, LinkId who) {
   const auto held = leases_.find(hash);
   if (held != leases_.end() ? held->second.holder != nobody : leases_.size() >= limits::claims_max) return;
-  Lease& held_lease = leases_[hash];
-  held_lease.holder = who;
-  held_lease.lease = 0;
-  held_lease.until = now.steady + options_.load_wait;
-  held_lease.next_word = now.steady + options_.fetch_timeout / 2;
-  timers_.schedule_by(Timer::leases, held_lease.until);
+  Lease& lease = leases_[hash];
+  lease.holder = who;
+  lease.number = 0;
+  lease.until = now.steady + options_.load_wait;
+  lease.remind_at = now.steady + options_.fetch_timeout / 2;
+  timers_.schedule_by(Timer::leases, lease.until);
 }
 
 /// Called when the holder ends its lease, or a node stops waiting.
-void Leases::take_end(Now now, crdt::KeyHash hash, LinkId who, std::uint64_t lease,
+void Leases::take_end(Now now, crdt::KeyHash hash, LinkId who, std::uint64_t number,
                       const LoadResult& result) {
   const auto held = leases_.find(hash);
   if (held == leases_.end()) return;
-  Lease& held_lease = held->second;
-  std::erase_if(held_lease.queue, [&](const Lease::Claimant& each) { return each.who == who; });
-  if (held_lease.holder != who) return;
+  Lease& lease = held->second;
+  std::erase_if(lease.queue, [&](const Claimant& each) { return each.who == who; });
+  if (lease.holder != who) return;
   // A load under another lease may have begun before the claims of this round were made.
-  const bool is_of_round = lease != 0 && lease == held_lease.lease;
-  held_lease.result = is_of_round || !result.is_answer() ? result.for_peers() : LoadResult{};
-  if (held_lease.result.is_answer() || !transfers_.contains(hash)) return pass_lease(now, hash);
-  held_lease.holder = nobody;  // A large value is on its way. Its last chunk ends the lease.
+  const bool is_of_round = number != 0 && number == lease.number;
+  lease.result = is_of_round || !result.is_answer() ? result.for_peers() : LoadResult{};
+  if (lease.result.is_answer() || !transfers_.contains(hash)) return pass_lease(now, hash);
+  lease.holder = nobody;  // A large value is on its way. Its last chunk ends the lease.
 }
 
 void Leases::end_transfer(crdt::KeyHash hash) {
   const auto held = leases_.find(hash);
   if (held == leases_.end() || held->second.holder != nobody) return;
-  held->second.is_given_up = true;
+  held->second.is_abandoned = true;
   timers_.now(Timer::leases);
 }
 
-/// Ends a lease: serves the nodes that can be served, and grants the next lease to the first of the others.
+/// Ends a lease, answers the claimants that its result satisfies, and grants the next lease to another.
 void Leases::pass_lease(Now now, crdt::KeyHash hash) {
   const auto held = leases_.find(hash);
-  Lease& held_lease = held->second;
-  std::erase_if(held_lease.queue,
-                [&](const Lease::Claimant& each) { return serve(now, hash, each, held_lease.result); });
-  if (held_lease.queue.empty()) return static_cast<void>(leases_.erase(held));
-  const Lease::Claimant next = held_lease.queue.front();
-  held_lease.queue.pop_front();
-  grant(now, hash, held_lease, next);
+  Lease& lease = held->second;
+  std::erase_if(lease.queue, [&](const Claimant& each) { return serve(now, hash, each, lease.result); });
+  if (lease.queue.empty()) return static_cast<void>(leases_.erase(held));
+  const Claimant next = lease.queue.front();
+  lease.queue.pop_front();
+  grant(now, hash, lease, next);
 }
 
-/// Gives a waiting node the result of a load, or the value that is stored here. Returns false if it has claims left.
-bool Leases::serve(Now now, crdt::KeyHash hash, const Lease::Claimant& claimant, const LoadResult& result) {
+/// Sends a claimant the load's result or the stored value. Returns false if some of its claims still wait.
+bool Leases::serve(Now now, crdt::KeyHash hash, const Claimant& claimant, const LoadResult& result) {
   auto held = value_for(now, hash, claimant);
   const bool holds_result = held && result.is(*held->block);
   // A failure releases every claim, since the next round would probably fail as well.
   const Ticket up_to = result.kind == LoadResult::Kind::failed ? claimant.ticket : claimant.round_ticket;
-  const bool tells_result =
+  const bool sends_result =
       held ? result.is_answer() && !holds_result : result.kind != LoadResult::Kind::none;
-  if (tells_result && up_to != 0) {
+  if (sends_result && up_to != 0) {
     answer(now, claimant.who,
            {.hash = hash, .kind = Claim::Kind::result, .round_ticket = up_to, .result = result});
     if (up_to >= claimant.ticket) return true;
   }
   if (!held) return false;
-  Lease::Claimant offered = claimant;
+  Claimant offered = claimant;
   if (!holds_result) offered.round_ticket = 0;
-  give_value(now, offered, *std::move(held), false);
+  offer_value(now, offered, *std::move(held), false);
   return true;
 }
 
-/// Forwards the record in the end of a lease to all waiting nodes, whether or not this node stored it. A node that refuses
-/// the record asks again.
-void Leases::pass_on(Now now, const Link& from, const ReceivedClaim& end) {
+/// Forwards the record that a node sent with the end of its lease to all claimants, whether or not this node
+/// stored the record. A claimant that refuses the record repeats its request.
+void Leases::forward_result(Now now, const Link& from, const ReceivedClaim& end) {
   const crdt::KeyHash hash = end.hash;
   const auto held = leases_.find(hash);
   if (held == leases_.end()) return;
@@ -166,26 +164,25 @@ void Leases::pass_on(Now now, const Link& from, const ReceivedClaim& end) {
   const crdt::Outgoing loaded{record.meta, crdt::BlockRef{crdt::Block::make(record.key, record.value)}};
   const bool ends_lease = held->second.holder == from.id;
   const bool is_result = ends_lease && end.result == LoadResult::Kind::value && end.lease != 0 &&
-                         end.lease == held->second.lease;
+                         end.lease == held->second.number;
   const auto waiting = std::exchange(held->second.queue, {});
   if (ends_lease) leases_.erase(held);
-  for (Lease::Claimant each : waiting) {
+  for (Claimant each : waiting) {
     if (each.who == from.id) continue;
     if (each.who == this_node) {
       // The record was merged here already.
       const LoadResult result = is_result ? LoadResult{LoadResult::Kind::value, loaded.block} : LoadResult{};
-      if (!serve(now, hash, each, result)) take_ask(now, hash, each);
+      if (!serve(now, hash, each, result)) take_request(now, hash, each);
       continue;
     }
-    if (!ends_lease) each.ticket = each.round_ticket;  // Its later claims are too late for the running round.
+    if (!ends_lease) each.ticket = each.round_ticket;  // Later claims cannot join the running round.
     if (!is_result) each.round_ticket = 0;
-    give_value(now, each, loaded, true);
+    offer_value(now, each, loaded, true);
   }
 }
 
-/// Returns the value that is stored here, if it wins over what the claimant knows.
-std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash,
-                                                const Lease::Claimant& claimant) {
+/// Returns the value that is stored here, if its version is new enough for the claimant.
+std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash, const Claimant& claimant) {
   auto held = replica_.give(now, hash);
   if (!held) return std::nullopt;
   const crdt::Version version = held->meta.version();
@@ -193,8 +190,8 @@ std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash,
   return held;
 }
 
-/// Offers a value. The tickets of `claimant` go into the message; see Claim for what they promise.
-void Leases::give_value(Now now, const Lease::Claimant& claimant, crdt::Outgoing record, bool is_passed_on) {
+/// Offers a value to a claimant. The message echoes the claimant's tickets, whose meaning Claim describes.
+void Leases::offer_value(Now now, const Claimant& claimant, crdt::Outgoing record, bool is_passed_on) {
   Claim offer{.hash = record.meta.hash,
               .kind = Claim::Kind::value,
               .is_passed_on = is_passed_on,
@@ -217,26 +214,26 @@ void Leases::answer(Now now, LinkId who, Claim message) {
   outbox_.send(*link, message);
 }
 
-void Leases::review_granted(Now now) {
-  std::vector<crdt::KeyHash> over;
+void Leases::on_leases_tick(Now now) {
+  std::vector<crdt::KeyHash> ended;
   timers_.stop(Timer::leases);
-  for (auto& [hash, held_lease] : leases_) {
-    if (held_lease.is_given_up || now.steady >= held_lease.until) {
-      over.push_back(hash);
+  for (auto& [hash, lease] : leases_) {
+    if (lease.is_abandoned || now.steady >= lease.until) {
+      ended.push_back(hash);
       continue;
     }
-    timers_.schedule_by(Timer::leases, held_lease.until);
-    if (held_lease.queue.empty()) continue;
-    if (now.steady >= held_lease.next_word) {
-      held_lease.next_word = now.steady + options_.fetch_timeout / 2;
+    timers_.schedule_by(Timer::leases, lease.until);
+    if (lease.queue.empty()) continue;
+    if (now.steady >= lease.remind_at) {
+      lease.remind_at = now.steady + options_.fetch_timeout / 2;
       const Claim queued{.hash = hash, .kind = Claim::Kind::queued};
-      for (const Lease::Claimant& each : held_lease.queue) answer(now, each.who, queued);
+      for (const Claimant& each : lease.queue) answer(now, each.who, queued);
     }
-    timers_.schedule_by(Timer::leases, held_lease.next_word);
+    timers_.schedule_by(Timer::leases, lease.remind_at);
   }
-  for (const crdt::KeyHash hash : over) {
-    const Lease& held_lease = leases_.at(hash);
-    if (!held_lease.is_given_up && held_lease.holder != nobody) ++stats_.rights_timed_out;
+  for (const crdt::KeyHash hash : ended) {
+    const Lease& lease = leases_.at(hash);
+    if (!lease.is_abandoned && lease.holder != nobody) ++stats_.rights_timed_out;
     pass_lease(now, hash);
   }
 }

@@ -1,12 +1,11 @@
-// gossip/replication/auditor.cpp – one audit, from the sums to the registers that are missing. Serialised.
+// gossip/replication/auditor.cpp – the steps of an audit between nodes a and b:
 //
-//   a: audit, the sums of the parts of a slice    b: those that differ are noted
-//   b: audit again, their sums a while later      a: those that still differ are listed
-//   a: versions, what it holds there              b: lists its own, and names what it lacks
-//   b: fetch, whole                               a: fetched, the registers
+//   a sends Audit, with a checksum for each part of a slice    b notes the parts that differ
+//   b rechecks those parts with its own Audit a round later    a lists the parts that still differ
+//   a sends Versions, the records in those parts               b lists its own; both fetch missing writes
 //
-// Sums may differ for good reasons, since writes go on. A write that one lacks was closed over, which should not happen, or
-// is an orphan: of a member that fell silent before it had closed over it.
+// Concurrent writes can make checksums differ once. A write that is really missing is either covered by a
+// watermark, which indicates a bug, or an orphan: a write that a dead node made after its last heartbeat.
 #include "gossip/replication/auditor.hpp"
 
 #include <algorithm>
@@ -20,22 +19,22 @@ namespace limits = crdt::limits;
 
 namespace {
 
-/// Under way for one link, and for all before this node begins another.
+/// Maximum number of scans for one peer. This node starts no audit while it has this many scans in total.
 constexpr std::ptrdiff_t scans_max = 4;
 
-unsigned bits_for(std::size_t slots, std::size_t slots_each, unsigned most) {
-  return std::min(static_cast<unsigned>(std::bit_width((slots - 1) / slots_each)), most);
+unsigned bits_for(std::size_t slots, std::size_t slots_each, unsigned bits_max) {
+  return std::min(static_cast<unsigned>(std::bit_width((slots - 1) / slots_each)), bits_max);
 }
 
 }  // namespace
 
 void Auditor::begin_round(Now now) {
-  audit_again(now);
-  if (now.steady >= next_) audit(now);
+  recheck_mismatches(now);
+  if (now.steady >= next_audit_at_) audit(now);
 }
 
 void Auditor::stop() {
-  is_over_ = true;
+  is_stopped_ = true;
   scans_.clear();
   timers_.stop(Timer::audits);
 }
@@ -46,9 +45,10 @@ void Auditor::begin(Now now, Scan scan) {
   timers_.now(Timer::audits);
 }
 
-/// Later than every floor that is known of here and there, and than what either may be about to forget; up to what all
-/// that write are closed to, less the time that superseding writes take to get round. Nullopt: nothing is left.
-std::optional<crdt::AuditRange> Auditor::settled_with(Now now, const Link& link) {
+/// Returns the range of stamps in which both nodes should hold the same writes, or nullopt if it is empty. It
+/// starts above both nodes' GC horizons and above the stubs that are about to expire. It ends below the
+/// watermarks of all live origins, with a margin for newer writes to spread.
+std::optional<crdt::AuditRange> Auditor::settled_range(Now now, const Link& link) {
   const WallMs hybrid = store_.clock().now(now.wall);
   const WallMs forgotten =
       hybrid - store_.options().retention() + 2 * store_.options().max_drift + timing::rows_linger;
@@ -56,34 +56,27 @@ std::optional<crdt::AuditRange> Auditor::settled_with(Now now, const Link& link)
   for (const Stamps* known : {&replica_.gc_horizons(), &link.progress.gc_horizons()}) {
     for (const auto& [origin, gc_horizon] : *known) range.above = std::max(range.above, gc_horizon);
   }
-  for (const auto& [origin, closed] : watermarks_.all()) {
-    if (!replica_.is_stalled(now, origin)) range.up_to = std::min(range.up_to, closed);
+  for (const auto& [origin, watermark] : watermarks_.all()) {
+    if (!replica_.is_stalled(now, origin)) range.up_to = std::min(range.up_to, watermark);
   }
   range.up_to = Hlc::at(range.up_to.ms() - timing::audit_settle);
   if (range.up_to <= range.above) return std::nullopt;
   return range;
 }
 
-/// During a catch-up, the writes that are still to come would look like orphans. An audit would fetch them a second time,
-/// without pacing.
-bool Auditor::is_catching_up() const {
-  return std::ranges::any_of(links_.established(),
-                             [&](const auto& entry) { return catch_up_client_.is_receiving(*entry.second); });
-}
-
-/// Whether this node holds all that a peer compares: it has closed it, and forgotten none.
+/// Returns true if this node's watermarks cover `range`, and it has forgotten no write within `range`.
 bool Auditor::may_compare(Now now, const crdt::AuditRange& range) {
   if (store_.clock().now(now.wall) - store_.options().retention() >= range.above.ms()) return false;
-  return std::ranges::none_of(replica_.gc_horizons(),
-                              [&](const auto& row) { return row.second > range.above; }) &&
-         std::ranges::none_of(watermarks_.all(), [&](const auto& row) {
-           return row.second < range.up_to && !replica_.is_stalled(now, row.first);
-         });
+  const auto forgot = [&](const auto& row) { return row.second > range.above; };
+  if (std::ranges::any_of(replica_.gc_horizons(), forgot)) return false;
+  return std::ranges::none_of(watermarks_.all(), [&](const auto& row) {
+    return row.second < range.up_to && !replica_.is_stalled(now, row.first);
+  });
 }
 
 void Auditor::audit(Now now) {
-  next_ = now.steady + timing::audit_rounds * options_.gossip_interval;
-  if (replica_.is_quarantined() || is_over_ || std::ssize(scans_) >= scans_max) return;
+  next_audit_at_ = now.steady + timing::audit_rounds * options_.gossip_interval;
+  if (replica_.is_quarantined() || is_stopped_ || std::ssize(scans_) >= scans_max) return;
   std::vector<LinkId> peers;
   for (const Link& link : links_) {
     if (link.is_established() && !link.progress.is_quarantined() &&
@@ -92,9 +85,9 @@ void Auditor::audit(Now now) {
   }
   if (peers.empty()) return;
   Link& link = *links_.find(peers[random_.below(peers.size())]);
-  auto range = settled_with(now, link);
+  auto range = settled_range(now, link);
   const crdt::StoreStats held = store_.stats();
-  // The register of a clear is neither live nor a stub, and may be all that is held.
+  // The record of a clear counts as neither live nor a stub, and may be all that the store holds.
   const std::size_t slots = held.live + held.stubs + (store_.peek(crdt::clear_hash) ? 1 : 0);
   if (!range || slots == 0) return;
   range->slice_bits = bits_for(slots, limits::audit_slots_target, crdt::AuditRange::slice_bits_max);
@@ -103,27 +96,24 @@ void Auditor::audit(Now now) {
       bits_for(slots >> range->slice_bits, limits::audit_part_slots_target, crdt::AuditRange::part_bits_max);
   crdt::Parts parts(range->parts());
   std::ranges::generate(parts, [next = std::uint16_t{0}]() mutable { return next++; });
-  states_[link].second_look_due = true;
-  begin_audit(now, link, *range, std::move(parts), false);
+  states_[link].recheck_due = true;
+  begin_audit(now, link.id, *range, std::move(parts), false);
 }
 
-void Auditor::begin_audit(Now now, const Link& link, const crdt::AuditRange& range, crdt::Parts parts,
+void Auditor::begin_audit(Now now, LinkId link, const crdt::AuditRange& range, crdt::Parts parts,
                           bool again) {
-  const std::uint64_t key = random_.next();
-  begin(now,
-        {link.id, Summing{.scan = {.range = range, .key = key},
-                          .audit = {.range = range, .key = key, .again = again, .parts = std::move(parts)}}});
+  Audit audit{.range = range, .key = random_.next(), .again = again, .parts = std::move(parts)};
+  begin(now, {link, Summing{.scan = {.range = range, .key = audit.key}, .audit = std::move(audit)}});
 }
 
-/// One scan after another, in the order in which they were begun.
 void Auditor::resume(Now now) {
   GEOLRU_CHECK(!scans_.empty());
   Link* const link = links_.find(scans_.front().link);
-  const auto is_over = [&](auto& job) { return store_.resume(job.scan, limits::slots_per_turn_max); };
-  if (link != nullptr && !std::visit(is_over, scans_.front().job)) return;
+  const auto is_done = [&](auto& job) { return store_.resume(job.scan, limits::slots_per_turn_max); };
+  if (link != nullptr && !std::visit(is_done, scans_.front().job)) return;
   Scan scan = std::move(scans_.front());
   scans_.pop_front();
-  next_ = std::max(next_, now.steady + timing::audit_share * (now.steady - scan.begun));
+  next_audit_at_ = std::max(next_audit_at_, now.steady + timing::audit_share * (now.steady - scan.begun));
   if (scans_.empty()) timers_.stop(Timer::audits);
   if (link == nullptr || replica_.is_quarantined() || !outbox_.can_send(*link, Priority::data)) return;
   std::visit([&](auto& job) { finish(now, *link, job); }, scan.job);
@@ -131,10 +121,10 @@ void Auditor::resume(Now now) {
 
 void Auditor::finish(Now now, Link& link, Summing& summing) {
   Audit& audit = summing.audit;
-  // Slots that were forgotten meanwhile may be missing from the sums.
+  // Discard the checksums if the store forgot a stub in their range during the scan.
   if (!may_compare(now, audit.range)) return;
   const std::vector<crdt::Fingerprint>& sums = summing.scan.of_parts;
-  if (!summing.is_peers) {
+  if (!summing.is_from_peer) {
     for (const std::uint16_t part : audit.parts) audit.sums.push_back(sums[part]);
     ++stats_.audits;
     outbox_.send(link, audit);
@@ -151,7 +141,7 @@ void Auditor::finish(Now now, Link& link, Summing& summing) {
     return;
   }
   stats_.audit_parts_unequal += unequal.size();
-  begin_list(now, link, audit.range, unequal, true);
+  begin_list(now, link.id, audit.range, unequal, true);
 }
 
 void Auditor::finish(Now, Link& link, Listing& listing) {
@@ -164,53 +154,54 @@ void Auditor::finish(Now, Link& link, Listing& listing) {
 
 void Auditor::on_audit(Now now, Link& link, const Audit& audit) {
   if (replica_.is_quarantined() || !outbox_.can_send(link, Priority::data)) return;
-  // Two that audit each other at the same time look again at the same time, too.
-  const bool is_awaited = audit.again && std::exchange(states_[link].second_look_due, false);
-  if (!is_awaited && now.steady < states_[link].next_accepted) return;
-  states_[link].next_accepted = now.steady + timing::audits_apart;
+  AuditState& state = states_[link];
+  // Two nodes that audit each other at once also recheck at once, so an expected recheck is not rate-limited.
+  const bool is_expected = audit.again && std::exchange(state.recheck_due, false);
+  if (!is_expected && now.steady < state.next_accepted) return;
+  state.next_accepted = now.steady + timing::audits_apart;
   if (!may_compare(now, audit.range)) return;
   if (std::ranges::count(scans_, link.id, &Scan::link) >= scans_max) return;
-  begin(now, {link.id,
-              Summing{.scan = {.range = audit.range, .key = audit.key}, .audit = audit, .is_peers = true}});
+  begin(now, {link.id, Summing{{.range = audit.range, .key = audit.key}, audit, /*is_from_peer=*/true}});
 }
 
-/// Parts that differed are looked at once more, by whoever noticed.
-void Auditor::audit_again(Now now) {
-  for (auto& [id, doubt] : std::exchange(mismatches_, {})) {
+/// Sends each peer fresh checksums of the parts that differed in that peer's last audit.
+void Auditor::recheck_mismatches(Now now) {
+  for (auto& [id, mismatch] : std::exchange(mismatches_, {})) {
     Link* link = links_.find(id);
-    auto range = settled_with(now, *link);
+    auto range = settled_range(now, *link);
     if (!range || link->window.unsent() >= limits::link_window_bytes / 2) continue;
-    range->slice_bits = doubt.range.slice_bits;
-    range->slice = doubt.range.slice;
-    range->part_bits = doubt.range.part_bits;
+    range->slice_bits = mismatch.range.slice_bits;
+    range->slice = mismatch.range.slice;
+    range->part_bits = mismatch.range.part_bits;
     states_[*link].versions_due = true;
-    begin_audit(now, *link, *range, std::move(doubt.parts), true);
+    begin_audit(now, id, *range, std::move(mismatch.parts), true);
   }
 }
 
-void Auditor::begin_list(Now now, const Link& link, const crdt::AuditRange& range, const crdt::Parts& parts,
+void Auditor::begin_list(Now now, LinkId link, const crdt::AuditRange& range, const crdt::Parts& parts,
                          bool answer) {
   begin(now,
-        {link.id, Listing{.scan = {.range = range, .parts = parts, .most = limits::records_per_frame_max},
-                          .answer = answer}});
+        {link, Listing{{.range = range, .parts = parts, .most = limits::records_per_frame_max}, answer}});
 }
 
 void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions) {
   if (replica_.is_quarantined() || !outbox_.can_send(link, Priority::data)) return;
   if (versions.answer && std::exchange(states_[link].versions_due, false))
-    begin_list(now, link, versions.range, versions.parts, false);
-  if (is_catching_up()) return;
+    begin_list(now, link.id, versions.range, versions.parts, false);
+  // The writes that a catch-up has yet to bring would look like orphans, and be fetched twice without pacing.
+  const auto sends_catch_up = [&](const auto& entry) { return catch_up_client_.is_receiving(*entry.second); };
+  if (std::ranges::any_of(links_.established(), sends_catch_up)) return;
   Fetch fetch{.whole = true};
   std::uint64_t orphans = 0;
   for (const crdt::Incoming& record : versions.records) {
     const auto& [hlc, origin] = record.meta.stamp;
     const bool is_covered = hlc <= watermarks_.of(origin);
-    // Nobody may ever close the last writes of a member that is gone: only some nodes heard of them.
+    // An uncovered write is still on its way, unless its origin is dead and only some nodes received it.
     if ((!is_covered && !replica_.is_stalled(now, origin)) || !lacks(now, record.meta)) continue;
     orphans += is_covered ? 0 : 1;
     fetch.wanted.push_back({record.meta.hash, record.meta.version()});
   }
-  // A write that was asked for already may be missed once more before it comes.
+  // A second audit may miss the same writes before they arrive, so only one repair runs at a time.
   if (fetch.wanted.empty() || now.steady < states_[link].repairs_until) return;
   states_[link].repairs_until = now.steady + timing::repair_wait;
   stats_.audit_orphans += orphans;
@@ -225,21 +216,20 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
   outbox_.send(link, fetch);
 }
 
-/// Whether this node holds neither a write nor what superseded it, nor can have forgotten that.
+/// Returns true if this node has neither this write nor a newer one, and cannot have forgotten either.
 bool Auditor::lacks(Now now, const crdt::Meta& meta) {
   const auto held = store_.peek(meta.hash);
   if (held && held->meta.version() >= meta.version()) return false;
-  // Looked at after the slot, since a slot that is dropped raises a floor, or is past its retention.
+  // These checks follow the lookup, because a stub that is dropped is either too old or raises a GC horizon.
   if (meta.as_of.ms() + store_.options().retention() <= store_.clock().now(now.wall)) return false;
   return std::ranges::none_of(replica_.gc_horizons(),
                               [&](const auto& row) { return meta.as_of <= row.second; });
 }
 
-/// Takes in what this node had no reason to lack.
 void Auditor::repair(Now now, Link& link, const std::vector<crdt::Incoming>& records) {
   states_[link].repairs_until = {};
   crdt::ApplyRules rules = replica_.rules_for(link);
-  rules.relay = false;  // others hold it, or find out by themselves
+  rules.relay = false;  // Neighbours have these writes, or will find them missing in their own audits.
   rules.provenance = crdt::Provenance::caught_up;
   for (const crdt::Incoming& record : records) {
     const auto admitted = store_.clock().admit(record.meta.stamp.hlc, now.wall);

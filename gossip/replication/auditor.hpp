@@ -1,5 +1,5 @@
-// gossip/replication/auditor.hpp – now and then two nodes compare sums over all that both should hold, so that a difference which no rule
-// explains is found and mended. Serialised by the engine.
+// gossip/replication/auditor.hpp – periodically compares checksums of a slice of the keys with a peer, and
+// fetches the writes that are missing here. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <deque>
@@ -23,80 +23,77 @@ class Auditor : Component {
         watermarks_{watermarks},
         catch_up_client_{catch_up_client},
         transfers_{transfers},
-        next_{now.steady + static_cast<int>(random_.below(timing::audit_rounds)) * options_.gossip_interval},
+        next_audit_at_{now.steady +
+                       static_cast<int>(random_.below(timing::audit_rounds)) * options_.gossip_interval},
         next_slice_{static_cast<std::uint32_t>(random_.next())} {}
 
-  /// A round of gossip: looks once more at parts that differed, and begins an audit if it is time.
+  /// Called every gossip round. Rechecks the parts that differed, and starts an audit if one is due.
   void begin_round(Now now);
-  /// Compares some more slots. There may be millions.
+  /// Advances the oldest scan by a bounded number of slots, since the store may have millions.
   void resume(Now now);
-  /// The link is gone.
   void forget(LinkId gone) { mismatches_.erase(gone); }
-  /// This node leaves: it audits nobody any more.
+  /// Called when this node leaves. Cancels all scans, and starts no further audits.
   void stop();
 
-  /// Empty, or the invariant that does not hold.
+  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
-    return scans_.empty() || timers_.runs(Timer::audits) ? std::string_view{}
-                                                         : "audits that have begun go on";
+    return scans_.empty() || timers_.runs(Timer::audits) ? "" : "audits that have begun go on";
   }
   void on_audit(Now now, Link& link, const Audit& audit);
   void on_versions(Now now, Link& link, const ReceivedVersions& versions);
-  /// The peer gives registers that an audit found missing here.
+  /// Merges the records that this node fetched from a peer because an audit found them missing.
   void repair(Now now, Link& link, const std::vector<crdt::Incoming>& records);
 
  private:
   /// The exchange of audits with one peer.
   struct AuditState {
-    SteadyMs next_accepted{};      // The peer's audits are ignored before this time.
-    SteadyMs repairs_until{};      // Until this time the peer may still answer a request for missing writes.
-    bool second_look_due = false;  // The peer was sent an audit, and may answer with the parts that differ.
-    bool versions_due = false;     // The peer was sent such an answer, and may list its versions.
+    SteadyMs next_accepted{};   // The peer's audits are ignored before this time.
+    SteadyMs repairs_until{};   // Until this time the peer may still answer a request for missing writes.
+    bool recheck_due = false;   // The peer was sent an audit, and may answer with the parts that differ.
+    bool versions_due = false;  // The peer was sent a recheck, and may answer with its versions.
   };
-  /// Parts that differed in a peer's audit.
+  /// The parts of a key range whose checksums differed in a peer's audit.
   struct Mismatch {
     crdt::AuditRange range;
     crdt::Parts parts;
   };
-  /// An audit of this node's, or a peer's that is to be answered.
+  /// A scan that computes checksums, either to send them or to compare them with a peer's.
   struct Summing {
     crdt::AuditSums scan;
     Audit audit;
-    bool is_peers = false;
+    bool is_from_peer = false;
   };
   struct Listing {
     crdt::AuditList scan;
-    bool answer = false;  // The peer is to list its own.
+    bool answer = false;  // Whether the peer should reply with its own list of versions.
   };
-  /// Goes over all slots, some a turn, and is for this link.
+  /// An incremental pass over the whole store, for the audit with one peer.
   struct Scan {
     LinkId link{};
     std::variant<Summing, Listing> job;
     SteadyMs begun{};
   };
 
-  [[nodiscard]] std::optional<crdt::AuditRange> settled_with(Now now, const Link& link);
+  [[nodiscard]] std::optional<crdt::AuditRange> settled_range(Now now, const Link& link);
   [[nodiscard]] bool may_compare(Now now, const crdt::AuditRange& range);
-  [[nodiscard]] bool is_catching_up() const;
   void audit(Now now);
-  void audit_again(Now now);
+  void recheck_mismatches(Now now);
   void begin(Now now, Scan scan);
   void finish(Now now, Link& link, Summing& summing);
   void finish(Now now, Link& link, Listing& listing);
-  void begin_audit(Now now, const Link& link, const crdt::AuditRange& range, crdt::Parts parts, bool again);
-  void begin_list(Now now, const Link& link, const crdt::AuditRange& range, const crdt::Parts& parts,
-                  bool answer);
+  void begin_audit(Now now, LinkId link, const crdt::AuditRange& range, crdt::Parts parts, bool again);
+  void begin_list(Now now, LinkId link, const crdt::AuditRange& range, const crdt::Parts& parts, bool answer);
   [[nodiscard]] bool lacks(Now now, const crdt::Meta& meta);
 
   Replica& replica_;
   const Watermarks& watermarks_;
   const CatchUpClient& catch_up_client_;
   Transfers& transfers_;
-  SteadyMs next_;
+  SteadyMs next_audit_at_;
   std::uint32_t next_slice_;
-  bool is_over_ = false;
-  std::map<LinkId, Mismatch> mismatches_;  // Invariant: of links.
-  std::deque<Scan> scans_;                 // Invariant: Timer::audits is due while there is any.
+  bool is_stopped_ = false;
+  std::map<LinkId, Mismatch> mismatches_;  // Invariant: every key is the id of an open link.
+  std::deque<Scan> scans_;                 // Invariant: Timer::audits is due unless this is empty.
   PerLink<AuditState> states_{links_};
 };
 

@@ -10,9 +10,9 @@
 namespace geolru::gossip {
 namespace {
 
-/// A peer that was cut off is taken to have the writes of all origins up to this long before its last acknowledgement.
+/// A peer without a link is assumed to have all writes made this long before its last acknowledgement.
 constexpr Ms acknowledgement_margin = timing::unreachable_after;
-/// While peers keep pulling large values, an evicted one is held for one to two times this long after its key was sent.
+/// While peers pull chunks, an evicted large value is kept for one to two such periods after its record left.
 constexpr Ms large_value_hold{2'000};
 
 }  // namespace
@@ -25,12 +25,12 @@ Backlog::Backlog(Context& context, Now now, const Watermarks& watermarks, const 
       digests_{digests},
       sender_{sender},
       streamed_(store_.shard_count()),
-      earlier_(store_.shard_count()) {
+      checkpoint_(store_.shard_count()) {
   if (!options_.seeds.empty()) unlinked_since_ = now.steady;
 }
 
-bool Backlog::awaits_first_link(Now now, Ms patience) const {
-  return unlinked_since_ && now.steady - *unlinked_since_ < patience;
+bool Backlog::awaits_first_link(Now now, Ms timeout) const {
+  return unlinked_since_ && now.steady - *unlinked_since_ < timeout;
 }
 
 // -- Stubs -------------------------------------------------------------------------------------------
@@ -44,7 +44,7 @@ void Backlog::note_members() {
   for (const auto& [origin, member] : membership_.all()) {
     if (origin == store_.self()) continue;
     const bool is_near = member.region == options_.region;
-    // Two nodes that cannot be dialled never link. The nodes that relay between them wait instead.
+    // Two nodes that cannot be dialled never link. The nodes that relay between them keep the stubs instead.
     if (member.left || (!is_dialable && member.address.empty())) {
       neighbours_.erase(origin);
       if (!is_near) left.insert(member.region);
@@ -101,7 +101,7 @@ void Backlog::forget_ended(Now now) {
   forget_expired(regions_, false);
 }
 
-/// Returns the stamp up to which all peers without a link have every write, or nullopt if there is no such peer.
+/// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
 std::optional<Hlc> Backlog::acknowledged_by_absent(Now now) const {
   if (awaits_first_link(now, timing::member_lifetime)) return Hlc{};
   std::optional<Hlc> least;
@@ -114,29 +114,29 @@ std::optional<Hlc> Backlog::acknowledged_by_absent(Now now) const {
   return least;
 }
 
-/// Streams only acknowledge the origins that they carry, and gossip reports the others slowly. So a peer is asked for a
-/// digest if it is not known to have the writes up to `needed`.
+/// Returns each origin's lowest watermark among all peers. Requests a digest from every peer not known to
+/// have reached `needed`, because streams acknowledge only the origins that they carry, and gossip is slow.
 Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
   const auto& links = links_.established();
   Stamps all = watermarks_.all();
   if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
-  std::vector<bool> is_asked(links.size());
+  std::vector<bool> needs_report(links.size());
   for (auto& [origin, stamp] : all) {
-    // Most origins are lives that ended long ago, and all peers have their writes.
+    // Most origins are incarnations that ended long ago, and all peers have their writes.
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
-    const Hlc closed = watermarks_.of(origin);
-    if (by_absent) stamp = std::min({stamp, closed, *by_absent});
+    const Hlc watermark = watermarks_.of(origin);
+    if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     for (std::size_t i = 0; i < links.size(); ++i) {
       const auto& [peer, link] = links[i];
-      // A peer has its own writes, and no value that a write from before its start has replaced.
-      const Hlc implied = peer == origin ? closed : std::min(closed, Hlc::at(link->peer().began));
+      // A peer has its own writes, and holds no value that was overwritten before the peer started.
+      const Hlc implied = peer == origin ? watermark : std::min(watermark, Hlc::at(link->peer().began));
       const Hlc theirs = std::max(link->progress.watermarks().find(origin), implied);
       stamp = std::min(stamp, theirs);
-      if (theirs < std::min(closed, needed)) is_asked[i] = true;
+      if (theirs < std::min(watermark, needed)) needs_report[i] = true;
     }
   }
   for (std::size_t i = 0; i < links.size(); ++i) {
-    if (is_asked[i] && digests_.has_heard(*links[i].second))
+    if (needs_report[i] && digests_.has_heard(*links[i].second))
       digests_.send_note(*links[i].second, Request::report);
   }
   return all;
@@ -162,7 +162,7 @@ void Backlog::review_acknowledged(Now now) {
     acknowledged_ = std::make_shared<const Stamps>(acknowledged_by_all(by_absent, needed));
     acknowledged_at_ = now.steady;
   } else if (!acknowledged_) {
-    // The table costs a look at each origin for each link. An empty or old one only makes the store keep more.
+    // Computing the table costs origins × links. An empty or stale table only makes the store keep more.
     acknowledged_ = std::make_shared<const Stamps>();
   }
   store_.keep_unacknowledged(acknowledged_);
@@ -171,8 +171,8 @@ void Backlog::review_acknowledged(Now now) {
 // -- Values ------------------------------------------------------------------------------------------
 
 void Backlog::review_streamed(Now now) {
-  // A peer that is catching up is not at any place in the rings. It may need every value that was unsent when it began.
-  bool is_held_up = links_.established().empty() && awaits_first_link(now, options_.connect_timeout);
+  // A peer that is catching up has no ring cursor, and may need every value that was unsent when it began.
+  bool is_blocked = links_.established().empty() && awaits_first_link(now, options_.connect_timeout);
   bool serves_chunks = false;
   std::vector<const Link*> live;
   for (const auto& [origin, link] : links_.established()) {
@@ -181,19 +181,19 @@ void Backlog::review_streamed(Now now) {
     if (link->streams.out() == Link::Out::live) {
       live.push_back(link);
     } else {
-      is_held_up = true;
+      is_blocked = true;
     }
   }
-  const bool is_overdue = now.steady - earlier_at_ >= large_value_hold;
+  const bool is_overdue = now.steady - checkpoint_at_ >= large_value_hold;
   for (std::size_t shard = 0; shard < streamed_.size(); ++shard) {
     crdt::Streamed& streamed = streamed_[shard];
-    streamed.next = is_held_up ? std::min(streamed.next, store_.head(shard)) : crdt::Streamed::everything;
+    streamed.next = is_blocked ? std::min(streamed.next, store_.head(shard)) : crdt::Streamed::everything;
     for (const Link* link : live) streamed.next = std::min(streamed.next, sender_.cursor(*link).next[shard]);
-    if (is_overdue) streamed.next_large = std::max(streamed.next_large, earlier_[shard]);
+    if (is_overdue) streamed.next_large = std::max(streamed.next_large, checkpoint_[shard]);
     streamed.next_large = serves_chunks ? std::min(streamed.next_large, streamed.next) : streamed.next;
-    if (is_overdue) earlier_[shard] = std::min(streamed.next, store_.head(shard));
+    if (is_overdue) checkpoint_[shard] = std::min(streamed.next, store_.head(shard));
   }
-  if (is_overdue) earlier_at_ = now.steady;
+  if (is_overdue) checkpoint_at_ = now.steady;
   store_.keep_unsent(streamed_);
 }
 

@@ -1,14 +1,13 @@
-// gossip/replication/backlog.hpp – tells the store which writes other nodes do not have yet, so that it keeps them when memory is short.
-// Serialised by the engine.
+// gossip/replication/backlog.hpp – makes the store keep the writes that peers still lack when memory is
+// short. Not thread-safe: the engine serialises all calls.
 //
-// A stub that is forgotten before a peer has it makes that peer drop its older values. The store therefore waits for
-//
-//   - every linked peer, by the closed stamps that the peer has reported;
-//   - every member of this region without a link, until it leaves or a newer process has its address. Once its membership
-//     row has expired, it only counts while this node is not linked with the majority of the region. So a crash does not
-//     tie up the reserve for long, and a minority that returns from a long cut does not empty the majority;
-//   - every other region without a link, until all its members have left, or for as long as its values can live;
-//   - the cluster behind the seeds, until the first link, and at most for the lifetime of a membership row.
+// Forgetting a stub before a peer has it makes that peer drop its older values. So the store waits for:
+//   - every linked peer, according to the watermarks that the peer has reported;
+//   - every neighbour without a link, until it leaves or a newer process has its address. Once its membership
+//     record has expired, it counts only while this node is not linked with most of the region. So a crash
+//     does not tie up the reserve for long, and a returning minority does not empty the majority;
+//   - every other region without a link, until all its members have left or its values have expired;
+//   - the cluster behind the seeds, until the first link, and at most for a membership record's lifetime.
 #pragma once
 
 #include <map>
@@ -28,26 +27,26 @@ class Backlog : Component {
 
   /// Tells the store which stubs all peers have. Called every round.
   void review_acknowledged(Now now);
-  /// Tells the store which changes all links have sent. Called every round, and when links or their roles change.
+  /// Tells the store which changes all links have sent. Called every round, and when links or roles change.
   void review_streamed(Now now);
-  /// Called after links were pumped. Frees the evicted values that they have sent, if there are any.
+  /// Called after links have sent changes. Frees the evicted values that were kept only to be sent.
   void release_streamed(Now now) {
     if (store_.has_unsent_values()) review_streamed(now);
   }
 
  private:
-  /// A neighbour or a region, which is waited for also while there is no link with it.
+  /// A neighbour or a region whose acknowledgements are awaited even while it has no link.
   struct Awaited {
-    Hlc acknowledged;  // How far it had closed this node's writes when it was last linked.
+    Hlc acknowledged;  // The peer's watermark for this node's writes, as of its last link.
     Address address{};
     bool is_linked = false;
-    bool is_member = false;  // It has a membership row.
+    bool is_member = false;  // The neighbour, or a node of the region, has a membership record.
   };
 
   void note_members();
   void note_links();
   void forget_ended(Now now);
-  [[nodiscard]] bool awaits_first_link(Now now, Ms patience) const;
+  [[nodiscard]] bool awaits_first_link(Now now, Ms timeout) const;
   [[nodiscard]] std::optional<Hlc> acknowledged_by_absent(Now now) const;
   [[nodiscard]] Stamps acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed);
 
@@ -59,12 +58,12 @@ class Backlog : Component {
   std::optional<SteadyMs> unlinked_since_;  // Set from the start until the first link, if there are seeds.
   std::map<Origin, Awaited> neighbours_;
   std::map<std::string, Awaited> regions_;
-  std::shared_ptr<const Stamps> acknowledged_;  // As the store was last told.
+  std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().
   SteadyMs acknowledged_at_{};
 
-  std::vector<crdt::Streamed> streamed_;  // By shard, as the store was last told.
-  std::vector<std::uint64_t> earlier_;    // Their `next` at `earlier_at_`.
-  SteadyMs earlier_at_{};
+  std::vector<crdt::Streamed> streamed_;   // The argument of the last Store::keep_unsent(), by shard.
+  std::vector<std::uint64_t> checkpoint_;  // The position sent in each shard as of `checkpoint_at_`.
+  SteadyMs checkpoint_at_{};
 };
 
 }  // namespace geolru::gossip

@@ -1,8 +1,7 @@
-// gossip/replication/batch.hpp – changes drained from the store's rings from one place on, and their message: made once for all links
-// that are there. Serialised by the engine.
+// gossip/replication/batch.hpp – changes drained from the store's rings, and their encoded message, shared by
+// all links at the same cursor. Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include <span>
 #include <vector>
 
 #include "crdt/eviction/owners.hpp"
@@ -16,21 +15,22 @@ struct Batch {
   crdt::RingCursor from, to;
   crdt::Drained drained{};
   std::vector<crdt::Outgoing> records;
-  Hlc newest;   // of their stamps
-  Frame frame;  // of the records, once a link has needed it
+  Hlc newest;   // The highest stamp in `records`.
+  Frame frame;  // `records` encoded, once a link has needed the frame.
 
-  /// The records for peers without room for the keys of others: loads without their values. Empty: there are no loads.
+  /// The records for peers whose stores are full, with loaded values omitted. Empty if there are no loads.
   std::vector<crdt::Outgoing> for_full;
   Frame frame_for_full;
-  struct Kept {
-    std::size_t record = 0;  // whose value is left out
-    Origin owner{};          // who gets it all the same
+  struct Omitted {
+    std::size_t record = 0;  // The index of a record whose value `for_full` omits.
+    Origin owner{};          // An owner of the record's key, which is still sent the value.
   };
-  std::vector<Kept> kept;
+  std::vector<Omitted> omitted;
 
-  /// Makes `for_full`.
+  /// Builds `for_full`. A full peer would turn away a loaded value that it does not own, as no node of the
+  /// region held that key. Values from `set` go to all peers, since any of them may be serving the old value.
   void leave_out_loads(const crdt::Owners& owners);
-  /// `for_full` with the values that this peer keeps; empty: there are none.
+  /// Returns `for_full` with the values that `peer` owns restored, or nothing if `peer` owns none of them.
   [[nodiscard]] std::vector<crdt::Outgoing> for_owner(Origin peer) const;
 };
 

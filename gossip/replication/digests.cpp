@@ -24,32 +24,25 @@ void Digests::send(Now now, Link& link, Request request) {
 }
 
 void Digests::complete(Now now, Link& link, Digest& digest) {
-  // A floor of this node's own may be younger than its last close: told without one that covers it, it
-  // would cast doubt on all that this node sends.
+  // This node's own GC horizon may be above its last watermark, which would make all its records look unsafe.
   replica_.advance_own(now);
-  tell_rows(link, digest);
-  outbox_.send(link, digest);
-}
-
-/// Adds the rows that have risen since the last digest on this link.
-void Digests::tell_rows(Link& link, Digest& digest) {
-  // Origins that both greetings name need no names the first time.
+  DigestState& state = states_[link];
+  // If both hellos hashed the same origins, the first digest lists their watermarks by position.
   std::span<const Origin> unnamed;
-  if (states_[link].hello_origins && !states_[link].has_sent) {
-    unnamed = states_[link].hello_origins->origins;
-    for (const Origin origin : unnamed) digest.known.push_back(watermarks_.of(origin));
-  }
-  watermarks_.for_each_since(states_[link].sent_revision, [&](Origin origin, Hlc closed) {
+  if (state.hello_origins && !state.has_sent) unnamed = state.hello_origins->origins;
+  for (const Origin origin : unnamed) digest.known.push_back(watermarks_.of(origin));
+  watermarks_.for_each_since(state.sent_revision, [&](Origin origin, Hlc watermark) {
     while (!unnamed.empty() && unnamed.front() < origin) unnamed = unnamed.subspan(1);
-    if (unnamed.empty() || unnamed.front() != origin) digest.watermarks.emplace_back(origin, closed);
+    if (unnamed.empty() || unnamed.front() != origin) digest.watermarks.emplace_back(origin, watermark);
   });
-  states_[link].sent_revision = watermarks_.revision();
-  for (const auto& [origin, gc_horizon] : replica_.gc_horizons()) {
-    if (crdt::raise_stamp(states_[link].sent_gc_horizons, origin, gc_horizon))
-      digest.gc_horizons.emplace_back(origin, gc_horizon);
+  state.sent_revision = watermarks_.revision();
+  for (const auto& [origin, stamp] : replica_.gc_horizons()) {
+    if (crdt::raise_stamp(state.sent_gc_horizons, origin, stamp))
+      digest.gc_horizons.emplace_back(origin, stamp);
   }
-  states_[link].has_sent = true;
-  if (states_[link].has_heard) states_[link].hello_origins.reset();
+  state.has_sent = true;
+  if (state.has_heard) state.hello_origins.reset();
+  outbox_.send(link, digest);
 }
 
 std::uint64_t Digests::on_hello_sent(const Link& link) {
@@ -79,23 +72,12 @@ bool Digests::on_digest(Link& link, const Digest& digest) {
 }
 
 void Digests::defer(Link& link, Request request) {
-  switch (request) {
-    case Request::nothing:
-      Outbox::defer(link).digest = true;
-      return;
-    case Request::push:
-      return;  // it is made again soon
-    case Request::catch_up:
-    case Request::resync:
-      Outbox::defer(link).request = true;
-      return;
-    case Request::stopped:
-      Outbox::defer(link).stopped = true;
-      return;
-    case Request::report:
-      Outbox::defer(link).report = true;
-      return;
-  }
+  if (request == Request::push) return;  // A later gossip round invites another push.
+  auto& deferred = Outbox::defer(link);
+  if (request == Request::nothing) deferred.digest = true;
+  if (request == Request::catch_up || request == Request::resync) deferred.request = true;
+  if (request == Request::stopped) deferred.stopped = true;
+  if (request == Request::report) deferred.report = true;
 }
 
 }  // namespace geolru::gossip

@@ -1,5 +1,5 @@
-// gossip/replication/digests.hpp – digests: how far this node has closed and forgotten, told to a peer together with what it is asked for.
-// Serialised by the engine.
+// gossip/replication/digests.hpp – exchanges digests, which carry watermarks, GC horizons and a request.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/cluster/clock_watch.hpp"
@@ -19,23 +19,23 @@ class Digests : Component {
         membership_{membership},
         clock_watch_{clock_watch} {}
 
-  /// Without room on the link the digest is owed.
+  /// Sends a digest, or defers it while the send window is full.
   void send(Now now, Link& link, Request request);
-  /// A digest that is sent for what it says beside its rows, which the peer does not wait for.
+  /// Like send(), but omits the watermarks and GC horizons, for when only the request or the role matters.
   void send_note(Link& link, Request request);
 
   [[nodiscard]] Digest without_rows(const Link& link, Request request) const;
-  /// Adds the rows and sends it. The caller has asked for room.
+  /// Adds the watermarks and GC horizons that rose since the link's last digest, and sends the digest. The
+  /// caller must have checked the send window.
   void complete(Now now, Link& link, Digest& digest);
-  /// A digest that asks for this waits for room.
+  /// Schedules a digest with this request for when the send window has space.
   static void defer(Link& link, Request request);
 
-  /// Called when this node sends its hello. Returns the hash of the origins that it knows, which the hello carries.
+  /// Called when this node sends its hello. Returns the hash of the known origins, which the hello carries.
   [[nodiscard]] std::uint64_t on_hello_sent(const Link& link);
-  /// Called with the peer's hash. If both are equal, the first digests list watermarks without naming their origins.
+  /// Called with the hash in the peer's hello. If the hashes match, the first digests omit the origins' ids.
   void on_hello(const Link& link, std::uint64_t origins_hash);
-  /// Records the rows of the peer's digest in `link.progress`. Returns false if the digest relies on a list of origins
-  /// that the hellos did not agree on.
+  /// Updates `link.progress`. Returns false if the digest omits origins that the hellos did not agree on.
   [[nodiscard]] bool on_digest(Link& link, const Digest& digest);
   [[nodiscard]] bool has_heard(const Link& link) const { return states_[link].has_heard; }
 
@@ -44,12 +44,10 @@ class Digests : Component {
   struct DigestState {
     std::uint64_t sent_revision = 0;
     Stamps sent_gc_horizons;
-    // The origins behind this node's hello. Kept until both first digests have passed, if the peer knows the same ones.
+    // The origins hashed in this node's hello, kept for the first digests if the peer's hash matches.
     std::shared_ptr<const KnownOrigins> hello_origins;
     bool has_sent = false, has_heard = false;
   };
-
-  void tell_rows(Link& link, Digest& digest);
 
   Replica& replica_;
   Watermarks& watermarks_;

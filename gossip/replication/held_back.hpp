@@ -1,6 +1,6 @@
-// gossip/replication/held_back.hpp – records that a peer would refuse, since its clock is behind: kept until their time comes there.
-// Serialised by the engine.
-// A record is kept as it was when its turn came, so that it is sent however often its key is overwritten meanwhile.
+// gossip/replication/held_back.hpp – holds records whose stamps are too far ahead of a peer's clock, until
+// the peer will accept them. Each record is a snapshot, so that constant overwrites cannot starve its key.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ namespace geolru::gossip {
 
 class HeldBack {
  public:
-  /// Orders records by when they were added.
+  /// A sequence number, assigned to records in the order in which they are added.
   using Turn = std::uint64_t;
 
   void add(crdt::Outgoing record) {
@@ -26,7 +26,7 @@ class HeldBack {
     records_.emplace(stamp, Waiting{next_turn_++, std::move(record)});
   }
 
-  /// Moves the records with stamps up to `admitted` out, at most about `bytes` of them.
+  /// Moves records with stamps up to `admitted` to `out`, lowest first, until about `bytes` have been moved.
   void take(Hlc admitted, std::size_t bytes, std::vector<crdt::Outgoing>& out) {
     std::size_t taken = 0;
     while (!records_.empty() && records_.begin()->first <= admitted && taken < bytes) {
@@ -39,24 +39,23 @@ class HeldBack {
     bytes_ -= taken;
   }
 
-  /// Records added from now on come after this turn.
+  /// Returns the sequence number that the next record will get.
   [[nodiscard]] Turn turn() const { return next_turn_; }
-  /// Whether every record added before `turn` was taken.
+  /// Returns true if every record with a sequence number below `turn` has been taken.
   [[nodiscard]] bool none_before(Turn turn) const { return turns_.empty() || *turns_.begin() >= turn; }
 
   [[nodiscard]] bool empty() const { return records_.empty(); }
   [[nodiscard]] std::size_t size() const { return records_.size(); }
-  /// The stamp whose time comes first. There is one.
+  /// Returns the lowest stamp held. Requires !empty().
   [[nodiscard]] Hlc first() const { return records_.begin()->first; }
-  /// Whether one more frame of records may be added; without room the stream waits.
+  /// Returns true if another frame of records may be added. Otherwise the stream must pause.
   [[nodiscard]] bool has_room() const { return bytes_ < crdt::limits::held_back_bytes_max; }
   void clear() { *this = HeldBack{}; }
-  /// Empty, or the invariant that does not hold.
+  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     std::size_t bytes = 0;
-    for (const auto& [stamp, entry] : records_)
-      bytes += turns_.contains(entry.turn) ? size_of(entry.record) : 0;
-    return bytes == bytes_ && turns_.size() == records_.size() ? std::string_view{}
+    for (const auto& [stamp, each] : records_) bytes += turns_.contains(each.turn) ? size_of(each.record) : 0;
+    return bytes == bytes_ && turns_.size() == records_.size() ? ""
                                                                : "records that are held back are counted";
   }
 
@@ -66,13 +65,13 @@ class HeldBack {
     crdt::Outgoing record;
   };
   static std::size_t size_of(const crdt::Outgoing& record) {
-    constexpr std::size_t overhead = 192;  // of the containers' nodes
+    constexpr std::size_t overhead = 192;  // Estimated size of the map and set nodes of one record.
     return overhead + (record.block ? record.block->key().size() + record.block->value().size() : 0);
   }
 
-  std::multimap<Hlc, Waiting> records_;  // by stamp
-  std::set<Turn> turns_;                 // Invariant: those of records_.
-  std::size_t bytes_ = 0;                // Invariant: the sum of size_of() over records_.
+  std::multimap<Hlc, Waiting> records_;
+  std::set<Turn> turns_;   // Invariant: the sequence numbers in records_.
+  std::size_t bytes_ = 0;  // Invariant: the sum of size_of() over records_.
   Turn next_turn_ = 0;
 };
 

@@ -9,8 +9,8 @@
 namespace geolru::gossip {
 namespace {
 
-/// So many records are prepared for before the first of them is merged.
-constexpr std::size_t records_at_once = 16;
+/// Number of records whose memory in the store is prefetched together before they are merged.
+constexpr std::size_t prefetch_batch = 16;
 
 }  // namespace
 
@@ -72,14 +72,21 @@ void Receiver::refuse(Now now, Link& link, std::uint32_t stream, const Stamp& st
 
 void Receiver::send_refused(Link& link, const Refused& refused) {
   if (outbox_.can_send(link, Priority::control)) return outbox_.send(link, refused);
-  Outbox::defer(link).refused = refused;  // a stream that was refused before has ended
+  Outbox::defer(link).refused = refused;  // Replaces any earlier refusal, whose stream has ended.
 }
 
 void Receiver::refuse_record(Now now, Link& link, const ReceivedRecords& received, const crdt::Meta& meta) {
-  refusals_.note({.hash = meta.hash, .version = meta.version(), .from = link.peer().name});
+  std::erase_if(refusals_, [&](const Refusal& each) { return each.hash == meta.hash; });
+  if (refusals_.size() >= crdt::limits::refusals_max) refusals_.pop_front();
+  refusals_.push_back({.hash = meta.hash, .version = meta.version(), .from = link.peer().name});
   store_.void_loads(meta);
-  // Early changes belong to no stream. The stream brings them again, and is refused then.
+  // Early changes belong to no stream. The stream repeats them, and is refused then.
   if (!received.early) refuse(now, link, link.streams.in_stream(), meta.stamp);
+}
+
+std::optional<Refusal> Receiver::refusal_of(crdt::KeyHash hash) const {
+  const auto it = std::ranges::find(refusals_, hash, &Refusal::hash);
+  return it == refusals_.end() ? std::nullopt : std::optional{*it};
 }
 
 void Receiver::send_receipt(Link& link) {
@@ -111,16 +118,16 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
   const crdt::Provenance in_bulk = received.resync ? crdt::Provenance::resynced : crdt::Provenance::caught_up;
   if (rules.relay) sender_.schedule_relay();
   for (std::size_t i = 0; i < received.records.size(); ++i) {
-    if (i % records_at_once == 0) prefetch(std::span{received.records}.subspan(i));
+    if (i % prefetch_batch == 0) prefetch(std::span{received.records}.subspan(i));
     const crdt::Incoming& record = received.records[i];
     ++stats_.records_in;
     if (record.has_value || record.large_bytes != 0) ++stats_.values_in;
     const Stamp& stamp = record.meta.stamp;
-    const bool is_its_own = stamp.origin == link.peer().origin;
-    rules.provenance = !is_live     ? in_bulk
-                       : is_its_own ? crdt::Provenance::streamed
-                                    : crdt::Provenance::relayed;
-    rules.is_from_afar = is_live && !(is_its_own && link.is_near());
+    const bool is_peers_own = stamp.origin == link.peer().origin;
+    rules.provenance = !is_live       ? in_bulk
+                       : is_peers_own ? crdt::Provenance::streamed
+                                      : crdt::Provenance::relayed;
+    rules.is_from_afar = is_live && !(is_peers_own && link.is_near());
     const auto admitted = store_.clock().admit(stamp.hlc, now.wall);
     const crdt::Applied applied =
         admitted ? replica_.take(now, link, record, *admitted, rules, received.late) : crdt::Applied::refused;
@@ -130,8 +137,8 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
       refuse_record(now, link, received, record.meta);
       return Ok{};
     }
-    const bool is_news = applied == crdt::Applied::stored || applied == crdt::Applied::stubbed;
-    if (is_news && stamp.origin == store_.self() &&
+    const bool is_new = applied == crdt::Applied::stored || applied == crdt::Applied::stubbed;
+    if (is_new && stamp.origin == store_.self() &&
         stamp.hlc > crdt::find_stamp(replica_.gc_horizons(), store_.self()))
       return OriginConflict{};
     count(applied);
@@ -140,9 +147,9 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
   return Ok{};
 }
 
-/// Prefetches the store's memory for the first of `records`, so that their cache misses overlap.
+/// Prefetches the store's memory for the next few records, so that their cache misses overlap.
 void Receiver::prefetch(std::span<const crdt::Incoming> records) {
-  std::array<crdt::KeyHash, records_at_once> hashes;
+  std::array<crdt::KeyHash, prefetch_batch> hashes;
   const std::size_t size = std::min(records.size(), hashes.size());
   for (std::size_t i = 0; i < size; ++i) hashes[i] = records[i].meta.hash;
   store_.prepare_writes(std::span{hashes}.first(size));
@@ -161,7 +168,7 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   if (!heartbeat.complete && heartbeat.stream != streams_[link].live) return;
   std::optional<CatchUp> promised =
       heartbeat.complete ? catch_up_client_.catch_up_of(link, heartbeat.stream) : std::nullopt;
-  // Its closes are only true for a node that has dropped what the resync did not confirm.
+  // The watermarks at the end of a resync hold only for a node that drops the unconfirmed values.
   if (heartbeat.resync && (!promised || !promised->resync || !catch_up_client_.resyncs_with(link))) {
     if (promised) catch_up_client_.discard_catch_up(link);
     return;
@@ -173,9 +180,9 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   }
   Stamps watermarks = promised ? promised->watermarks : Stamps{};
   learn_stamps(watermarks, heartbeat.watermarks);
-  // By so late a clock the sender may have forgotten what others wrote and what lives here.
-  const Hlc theirs = std::max(Hlc::at(heartbeat.wall), crdt::find_stamp(watermarks, link.peer().origin));
-  if (theirs > replica_.admissible_at(now).trusted)
+  // A peer whose clock is far ahead may have forgotten other origins' writes that are still live here.
+  const Hlc peer_time = std::max(Hlc::at(heartbeat.wall), crdt::find_stamp(watermarks, link.peer().origin));
+  if (peer_time > replica_.admissible_at(now).trusted)
     std::erase_if(watermarks, [&](const auto& row) { return row.first != link.peer().origin; });
   if (heartbeat.complete) catch_up_client_.on_end_accepted(link);
   link.progress.on_watermarks(watermarks);
@@ -186,9 +193,9 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
     promised->watermarks = std::move(watermarks);
     return catch_up_client_.begin_ending(now, std::move(*promised), heartbeat.stream);
   }
-  if (catch_up_client_.ends_resync_with(link))
-    return catch_up_client_.advance_at_end(watermarks);  // once the rest is done
-  // This node relays from here on what it relays; noted before it knows what the catch-up closes.
+  // While a resync is still dropping unconfirmed values, new watermarks wait for its end.
+  if (catch_up_client_.ends_resync_with(link)) return catch_up_client_.advance_at_end(watermarks);
+  // Record where relaying begins before the catch-up's watermarks are applied.
   if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);
   replica_.advance_watermarks(now, watermarks);
   if (heartbeat.complete) catch_up_client_.complete_catch_up(now, link, promised && promised->relayed);
@@ -196,13 +203,12 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
 
 void Receiver::on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat) {
   ++heartbeats_;
-  if (crdt::find_stamp(heartbeat.acknowledged, store_.self()) >
-      link.progress.watermarks().find(store_.self()))
-    sender_.on_ack(link);
+  const Hlc acknowledged = crdt::find_stamp(heartbeat.acknowledged, store_.self());
+  if (acknowledged > link.progress.watermarks().find(store_.self())) sender_.on_ack(link);
   link.progress.on_watermarks(heartbeat.acknowledged);
   if (const auto sent_at = link.clock.on_heartbeat(now.steady, heartbeat))
     sender_.on_pong(now, link, *sent_at);
-  // The peer's clock may have been put right.
+  // The peer's clock may have been corrected, so held-back records may be due sooner.
   sender_.await_held(now, link);
   if (!skips(link, heartbeat.stream)) take_watermarks(now, link, heartbeat);
   if (heartbeat.answer) send_acknowledgements(now, link);

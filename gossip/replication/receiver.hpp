@@ -1,13 +1,13 @@
-// gossip/replication/receiver.hpp – the inbound half of links: merges the records that arrive, refuses those that must wait, and accepts
-// watermarks. Serialised by the engine. It never closes a link; it returns a verdict on which the engine acts.
+// gossip/replication/receiver.hpp – merges the records and watermarks that peers send. It never closes a
+// link, but returns a verdict on which the engine acts. Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include <deque>
 #include <optional>
 #include <variant>
 
 #include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/catch_up_client.hpp"
-#include "gossip/replication/refusals.hpp"
 #include "gossip/replication/transfers.hpp"
 
 namespace geolru::gossip {
@@ -38,8 +38,7 @@ class Receiver : Component {
   [[nodiscard]] Verdict on_digest(Now now, Link& link, const Digest& digest);
   [[nodiscard]] Verdict on_records(Now now, Link& link, const ReceivedRecords& received);
   void on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat);
-  /// Called every round. Sends a receipt to each peer that may use this node as its ingress, if its records or a part of a
-  /// frame were read.
+  /// Called every round. Sends receipts to peers that may use this node as ingress and have sent it data.
   void on_tick();
 
   // Each of these sends its message, or defers it while the send window is full.
@@ -49,7 +48,8 @@ class Receiver : Component {
 
   /// Returns the number of heartbeats received. Each may have moved a watermark or an acknowledgement.
   [[nodiscard]] std::uint64_t heartbeats() const { return heartbeats_; }
-  [[nodiscard]] const Refusals& refusals() const { return refusals_; }
+  /// Returns the last refused write of a key, if it is still remembered. Explains why a key is missing.
+  [[nodiscard]] std::optional<Refusal> refusal_of(crdt::KeyHash hash) const;
 
  private:
   /// The stream of records from one peer.
@@ -72,7 +72,7 @@ class Receiver : Component {
   Sender& sender_;
   CatchUpClient& catch_up_client_;
   Transfers& transfers_;
-  Refusals refusals_;
+  std::deque<Refusal> refusals_;  // Oldest first. Invariant: one per key, and at most limits::refusals_max.
   std::uint64_t heartbeats_ = 0;
   PerLink<InboundStream> streams_{links_};
 };

@@ -1,4 +1,4 @@
-// gossip/replication/replica.cpp – merges records of peers by the receiver rule, and believes their closes. Serialised.
+// gossip/replication/replica.cpp – see replica.hpp.
 #include "gossip/replication/replica.hpp"
 
 #include "gossip/core/timing.hpp"
@@ -7,7 +7,7 @@ namespace geolru::gossip {
 
 const Stamps& Replica::gc_horizons() {
   if (const std::uint64_t revision = store_.gc_horizons_revision(); revision != gc_horizons_revision_) {
-    gc_horizons_ = store_.gc_horizons();  // first, as it may throw
+    gc_horizons_ = store_.gc_horizons();  // May throw, so the revision is updated afterwards.
     gc_horizons_revision_ = revision;
   }
   return gc_horizons_;
@@ -51,14 +51,14 @@ bool Replica::take_news(Now now, const Link& link, const crdt::Incoming& record,
   const auto admitted = store_.clock().admit(record.meta.stamp.hlc, now.wall);
   if (!admitted) return false;
   crdt::ApplyRules rules = rules_for(link, is_late);
-  rules.relay = false;  // its stream brings it once more, and has it passed on
+  rules.relay = false;  // The writer's stream delivers the record again, and it is relayed then.
   rules.provenance = crdt::Provenance::fetched;
   rules.is_missed = true;
   return take(now, link, record, *admitted, rules, is_late) == crdt::Applied::stored;
 }
 
 bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Revival how) {
-  // The stub's stamp was admitted; the value comes with the same version, and nothing but the value is taken.
+  // The clock need not admit the stamp: it admitted the stub's, and only the value is taken from the record.
   crdt::Applied applied = crdt::Applied::outdated;
   while (applied == crdt::Applied::outdated) {
     crdt::ApplyRules rules = rules_for(link, how.is_late);
@@ -67,16 +67,6 @@ bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Re
     applied = store_.revive(record, rules, now.wall);
   }
   return applied == crdt::Applied::stored;
-}
-
-std::optional<crdt::Outgoing> Replica::show(crdt::KeyHash hash) const {
-  if (is_quarantined()) return std::nullopt;
-  return store_.show(hash);
-}
-
-std::optional<crdt::Outgoing> Replica::give(Now now, crdt::KeyHash hash) const {
-  if (is_quarantined()) return std::nullopt;
-  return store_.give(hash, now.wall);
 }
 
 void Replica::advance_own_to(Now now, Hlc at) {
@@ -90,9 +80,9 @@ void Replica::advance_own_to_last_write(Now now) {
 void Replica::keep_uncovered(Now now) {
   if (now.steady - store_updated_at_ < timing::store_update_interval) return;
   store_updated_at_ = now.steady;
-  const auto closed = std::make_shared<Stamps>(watermarks_.all());
-  crdt::raise_stamp(*closed, store_.self(), Hlc{~std::uint64_t{0}});  // this node lacks no write of its own
-  store_.keep_uncovered(closed);
+  const auto covered = std::make_shared<Stamps>(watermarks_.all());
+  crdt::raise_stamp(*covered, store_.self(), Hlc{~std::uint64_t{0}});  // This node has all its own writes.
+  store_.keep_uncovered(covered);
 }
 
 void Replica::advance_watermarks(Now now, const Stamps& watermarks) {
@@ -103,15 +93,11 @@ void Replica::advance_watermarks(Now now, const Stamps& watermarks) {
     if (origin == store_.self() || stamp.ms() < horizon) continue;
     static_cast<void>(store_.clock().admit(std::min(stamp, admissible.counts), now.wall));
     origin_evictor_.evict_for_watermark(now, origin);
-    watermarks_.advance(origin, stamp, admissible, now.steady, quiet_since(now, stamp));
+    // An origin with an old watermark counts as stalled, even if this node has only just learnt of it.
+    const Ms in_time = store_.options().max_drift + timing::remote_heartbeat_idle;
+    const Ms stalled_for = store_.clock().now(now.wall) - stamp.ms() - in_time;
+    watermarks_.advance(origin, stamp, admissible, now.steady, stalled_for);
   }
-}
-
-/// For how long an origin that closed up to there has been silent. Whoever closed last so long ago is not alive because
-/// this node hears of it only now.
-Ms Replica::quiet_since(Now now, Hlc closed) const {
-  const Ms in_time = store_.options().max_drift + timing::remote_heartbeat_idle;
-  return store_.clock().now(now.wall) - closed.ms() - in_time;
 }
 
 Watermarks::Admissible Replica::admissible_at(Now now) const {

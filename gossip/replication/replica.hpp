@@ -1,5 +1,5 @@
-// gossip/replication/replica.hpp – this node's store as its peers see it: by which rules their records enter it, and what they are given.
-// Serialised by the engine.
+// gossip/replication/replica.hpp – the store as replication sees it: the rules for merging peers' records and
+// watermarks, and for giving records to peers. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <optional>
@@ -22,85 +22,85 @@ class Replica : Component {
         clock_watch_{clock_watch} {}
 
   [[nodiscard]] const Stamps& gc_horizons();
-  /// Some floors may have outlived the writes that they are about.
+  /// Invalidates the cached GC horizons, so that expired horizons are dropped.
   void refresh_gc_horizons() { gc_horizons_revision_ = ~std::uint64_t{0}; }
-  /// Floors that a resync is going to take over are in force at once for the records of others.
+  /// Applies the GC horizons that a running resync will adopt to all incoming records from now on.
   void expect_gc_horizons(const Stamps& gc_horizons) { learn_stamps(expected_gc_horizons_, gc_horizons); }
   void forget_expected_gc_horizons() { expected_gc_horizons_.clear(); }
-  /// The highest of these floors below which this node may lack writes, or zero. It lacks none of its own, though it closes
-  /// them only once a round.
+  /// Returns the highest of these GC horizons that exceeds this node's watermark for its origin, or zero.
+  /// Ignores this node's origin: the node has all its own writes, though its watermark advances once a round.
   [[nodiscard]] Hlc behind(const Stamps& gc_horizons) const {
     return unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
   }
-  /// Nothing was heard of its writes for a while.
+  /// Returns true if another origin's watermark has not advanced for timing::suspect_after.
   [[nodiscard]] bool is_stalled(Now now, Origin origin) const;
 
-  /// Empty, or the invariant that does not hold.
+  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
-    // The engine may still know floors that time has ended.
-    const bool are_known =
-        store_.gc_horizons_revision() != gc_horizons_revision_ ||
-        unsafe_up_to(store_.gc_horizons(), Stamps{}) <= unsafe_up_to(gc_horizons_, Stamps{});
-    return are_known ? std::string_view{} : "the engine knows the store's floors";
+    if (store_.gc_horizons_revision() != gc_horizons_revision_) return {};
+    // The cache may still hold GC horizons that have expired in the store.
+    const bool ok = unsafe_up_to(store_.gc_horizons(), Stamps{}) <= unsafe_up_to(gc_horizons_, Stamps{});
+    return ok ? "" : "the engine knows the store's floors";
   }
 
   // -- Records of peers ------------------------------------------------------------------------------
 
-  /// The receiver rule: up to there the peer may hold what this node saw overwritten and forgot. Of records that were held
-  /// back (`is_late`) it may even when it has closed so far since.
+  /// Returns the stamp up to which the peer may hold values whose overwrites this node has forgotten. For a
+  /// late (held-back or forwarded) record, the peer's watermarks prove nothing, so every GC horizon counts.
   [[nodiscard]] Hlc unsafe_for(const Link& link, bool is_late = false);
   [[nodiscard]] crdt::ApplyRules rules_for(const Link& link, bool is_late = false);
-  /// Merges a register, and makes the rules anew when they have grown old.
+  /// Merges a record. Updates `rules` and retries if the GC horizons have changed or an origin was evicted.
   [[nodiscard]] crdt::Applied take(Now now, const Link& link, const crdt::Incoming& record,
                                    crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late = false);
-  /// Takes a version of which this node has yet to hear by its streams, or which it has forgotten. True if it is here now.
+  /// Merges a fetched record whose version this node does not know. Returns true if its value was stored.
   [[nodiscard]] bool take_news(Now now, const Link& link, const crdt::Incoming& record, bool is_late = false);
-  /// How the value of a stub came.
   struct Revival {
-    bool is_missed = false;  ///< A reader of this node waits for it.
-    bool relays = false;     ///< Its key is queued onward.
-    bool is_late = false;    ///< As for `danger_of`.
+    bool is_missed = false;  ///< A local reader is waiting for the value.
+    bool relays = false;     ///< The value is to be relayed to the neighbours.
+    bool is_late = false;    ///< The record was held back or forwarded; see unsafe_for().
   };
-  /// Gives a stub its value back. True if it is here now.
+  /// Restores the value of a stub with the same version. Returns true if the value was stored.
   [[nodiscard]] bool revive(Now now, const Link& link, const crdt::Incoming& record, Revival how);
 
-  // -- Closes ----------------------------------------------------------------------------------------
+  // -- Watermarks ------------------------------------------------------------------------------------
 
-  /// Every write of this node up to now is in the store, and later ones carry later stamps.
+  /// Advances this node's own watermark to now. All earlier writes are in the store.
   void advance_own(Now now) { advance_own_to(now, store_.clock().tick(now.wall)); }
   void advance_own_to(Now now, Hlc at);
-  /// Up to its last write, as a node falls silent. Peers may have taken that write and forgotten it since: by its floor
-  /// the node would otherwise lack what it wrote itself.
+  /// Called when quarantine begins. Advances this node's own watermark to its last write. Otherwise a peer's
+  /// GC horizon for that write would make this node appear to lack its own write.
   void advance_own_to_last_write(Now now);
-  /// The store is to forget nothing that is not closed, as far as it has room. To be called every round.
+  /// Called every round. Gives the store the watermarks, so that it forgets uncovered stubs last.
   void keep_uncovered(Now now);
-  /// Peers have told that these are closed.
+  /// Raises this node's watermarks to those that a peer has sent, as far as the local clock admits them.
   void advance_watermarks(Now now, const Stamps& watermarks);
-  /// Counts what has become admissible of closes that lay too far ahead.
+  /// Applies watermarks that were too far ahead of the clock, as far as they have become admissible.
   void apply_early_watermarks(Now now);
-  /// A sender keeps what it knows of a write for two drifts longer than the write may live, so that it has forgotten nothing
-  /// that lives here if its clock is no further ahead than that.
+  /// Returns how far ahead of the clock a watermark may be. Stubs outlive values by 2 × max_drift, so a
+  /// sender whose clock is at most that far ahead has forgotten no write that is still live here.
   [[nodiscard]] Watermarks::Admissible admissible_at(Now now) const;
 
   // -- Records for peers -----------------------------------------------------------------------------
 
-  /// The clock is wrong: writes that it stamped go to nobody.
+  /// Returns true while this node's clock is wrong, during which it sends no records.
   [[nodiscard]] bool is_quarantined() const { return clock_watch_.is_wrong(); }
-  /// The register of a key, served or not.
-  [[nodiscard]] std::optional<crdt::Outgoing> show(crdt::KeyHash hash) const;
-  /// The value of a key, if this node serves it: that counts as a use.
-  [[nodiscard]] std::optional<crdt::Outgoing> give(Now now, crdt::KeyHash hash) const;
+  /// Returns the record of a key even if it is a stub or has expired, or nullopt during quarantine.
+  [[nodiscard]] std::optional<crdt::Outgoing> show(crdt::KeyHash hash) const {
+    return is_quarantined() ? std::nullopt : store_.show(hash);
+  }
+  /// Returns the value of a key if this node serves it and is not quarantined. Counts as a use of the entry.
+  [[nodiscard]] std::optional<crdt::Outgoing> give(Now now, crdt::KeyHash hash) const {
+    return is_quarantined() ? std::nullopt : store_.give(hash, now.wall);
+  }
 
  private:
-  [[nodiscard]] Ms quiet_since(Now now, Hlc closed) const;
-
   Watermarks& watermarks_;
   OriginEvictor& origin_evictor_;
   const ClockWatch& clock_watch_;
-  Stamps gc_horizons_;  // Invariant: the store's, as of `floors_revision_`.
+  Stamps gc_horizons_;  // A cache of the store's GC horizons, as of `gc_horizons_revision_`.
   std::uint64_t gc_horizons_revision_ = ~std::uint64_t{0};
   Stamps expected_gc_horizons_;
-  SteadyMs store_updated_at_{};  // to the store
+  SteadyMs store_updated_at_{};  // When the store was last given the watermarks.
 };
 
 }  // namespace geolru::gossip

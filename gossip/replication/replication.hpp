@@ -1,5 +1,5 @@
-// gossip/replication/replication.hpp – the components that keep the replicas equal, in the order of their construction. Serialised by
-// the engine.
+// gossip/replication/replication.hpp – owns the replication components, in the order of their construction.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/replication/auditor.hpp"
@@ -10,7 +10,7 @@
 namespace geolru::gossip {
 
 struct Replication {
-  /// `on_transfer_over` is called with the key of each large value that has arrived, or that no peer can supply.
+  /// `on_transfer_over` is called with the key of each large value whose transfer has completed or failed.
   Replication(Context& context, Now now, ClusterState& cluster,
               std::function<void(crdt::KeyHash)> on_transfer_over)
       : replica{context, cluster.watermarks, cluster.origin_evictor, cluster.clock_watch},

@@ -1,4 +1,4 @@
-// gossip/replication/resume_token.cpp – see mark.hpp. All numbers are little-endian.
+// gossip/replication/resume_token.cpp – see resume_token.hpp. All numbers are little-endian.
 #include "gossip/replication/resume_token.hpp"
 
 #include "crdt/limits.hpp"
@@ -9,8 +9,8 @@ namespace {
 using crdt::Visited;
 using Last = Visited::Last;
 
-constexpr std::size_t incarnation_at = 0, next_at = 8, last_at = 16, heads_at = 17;
-/// No ring comes to have more events than these can tell.
+constexpr std::size_t origin_at = 0, next_at = 8, last_at = 16, heads_at = 17;
+/// Size of an encoded ring head. No change ring ever reaches 2^56 events.
 constexpr std::size_t head_bytes = 7;
 static_assert(heads_at + crdt::limits::shards_max * head_bytes <= crdt::limits::resume_token_bytes_max);
 
@@ -28,26 +28,23 @@ std::uint64_t number_at(const ResumeToken& from, std::size_t place, std::size_t 
 
 ResumeToken make_resume_token(Origin incarnation, const Visited& visited) {
   if (visited.heads.empty()) return {};
-  ResumeToken resume_token;
-  append(resume_token, static_cast<std::uint64_t>(incarnation), next_at - incarnation_at);
-  append(resume_token, static_cast<std::uint64_t>(visited.next), last_at - next_at);
-  append(resume_token, static_cast<std::uint64_t>(visited.last), heads_at - last_at);
-  for (const std::uint64_t head : visited.heads) append(resume_token, head, head_bytes);
-  return resume_token;
+  ResumeToken token;
+  append(token, static_cast<std::uint64_t>(incarnation), next_at - origin_at);
+  append(token, static_cast<std::uint64_t>(visited.next), last_at - next_at);
+  append(token, static_cast<std::uint64_t>(visited.last), heads_at - last_at);
+  for (const std::uint64_t head : visited.heads) append(token, head, head_bytes);
+  return token;
 }
 
-Visited read_resume_token(const ResumeToken& resume_token, Origin incarnation) {
-  if (resume_token.size() <= heads_at || (resume_token.size() - heads_at) % head_bytes != 0) return {};
-  const std::uint64_t last = number_at(resume_token, last_at, heads_at - last_at);
-  if (number_at(resume_token, incarnation_at, next_at - incarnation_at) !=
-      static_cast<std::uint64_t>(incarnation))
-    return {};
-  if (last > static_cast<std::uint64_t>(Last::changes)) return {};
-  Visited visited;
-  visited.last = Last{static_cast<std::uint8_t>(last)};
-  visited.next = crdt::KeyHash{number_at(resume_token, next_at, last_at - next_at)};
-  for (std::size_t at = heads_at; at < resume_token.size(); at += head_bytes)
-    visited.heads.push_back(number_at(resume_token, at, head_bytes));
+Visited read_resume_token(const ResumeToken& token, Origin incarnation) {
+  if (token.size() <= heads_at || (token.size() - heads_at) % head_bytes != 0) return {};
+  const std::uint64_t last = number_at(token, last_at, heads_at - last_at);
+  const Origin sender{number_at(token, origin_at, next_at - origin_at)};
+  if (sender != incarnation || last > static_cast<std::uint64_t>(Last::changes)) return {};
+  const crdt::KeyHash next{number_at(token, next_at, last_at - next_at)};
+  Visited visited{.last = static_cast<Last>(last), .next = next};
+  for (std::size_t at = heads_at; at < token.size(); at += head_bytes)
+    visited.heads.push_back(number_at(token, at, head_bytes));
   return visited;
 }
 

@@ -1,7 +1,7 @@
-// gossip/replication/resume_token.hpp – how a node writes down how far its walk has got, for the receiver to keep and give back. Pure
-// functions.
-// The sender's life and, of each shard up to the last that the walk has entered, the head of its change ring then; and how
-// far it has got in the last. So the sender remembers nothing of the peer.
+// gossip/replication/resume_token.hpp – encodes the position of a catch-up scan, which the receiver returns
+// on a new link, so that the sender keeps no state. A token holds the sender's origin, the head of each
+// shard's change ring when the scan entered that shard, and the position in the last shard. No token is sent
+// while records are held back, since it would cover unsent records, nor with a catch-up's last records.
 #pragma once
 
 #include "crdt/store/scan.hpp"
@@ -11,7 +11,7 @@ namespace geolru::gossip {
 
 [[nodiscard]] ResumeToken make_resume_token(Origin incarnation, const crdt::Visited& visited);
 
-/// Empty if the mark is of another life, of no shard, or makes no sense: a peer may have made it up.
-[[nodiscard]] crdt::Visited read_resume_token(const ResumeToken& resume_token, Origin incarnation);
+/// Returns an empty position if the token is of another incarnation or malformed (peers can forge it).
+[[nodiscard]] crdt::Visited read_resume_token(const ResumeToken& token, Origin incarnation);
 
 }  // namespace geolru::gossip

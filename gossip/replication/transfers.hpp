@@ -1,5 +1,5 @@
-// gossip/replication/transfers.hpp – large values, which travel apart from their registers: gets them in pieces from whoever holds exactly
-// that version, and gives peers theirs. Serialised by the engine.
+// gossip/replication/transfers.hpp – pulls large values in chunks from any peer that holds their version, and
+// serves chunks to peers. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <deque>
@@ -15,21 +15,20 @@ namespace geolru::gossip {
 
 class Transfers : Component {
  public:
-  /// `over` is called whenever nobody gets a value any more: it came, or is not to be had.
-  Transfers(Context& context, Replica& replica, std::function<void(crdt::KeyHash)> over)
-      : Component{context}, replica_{replica}, over_{std::move(over)} {}
+  /// `on_over` is called with the key of each transfer that has completed or been abandoned.
+  Transfers(Context& context, Replica& replica, std::function<void(crdt::KeyHash)> on_over)
+      : Component{context}, replica_{replica}, on_over_{std::move(on_over)} {}
 
   struct Awaited {
-    bool is_missed = false;   ///< Somebody here reads it.
-    bool is_relayed = false;  ///< It is to be queued onward once it is here.
+    bool is_missed = false;   ///< A local reader is waiting for the value.
+    bool is_relayed = false;  ///< The value is to be relayed to the neighbours once it is complete.
   };
-  /// The peer sent a register whose value travels apart.
+  /// Called when a peer sends a record without its large value. Queues a transfer if the value is wanted.
   void await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited);
-  /// When pieces of a value are asked for.
+  /// Whether a value's transfer has no source, is queued at a peer, or is running.
   enum class Turn : std::uint8_t { none, later, now };
-  /// Somebody here reads this value: it goes before those that nobody reads.
+  /// Called when a local reader misses a key. Moves the key's transfer, if any, to the front of its queue.
   Turn note_miss(crdt::KeyHash hash);
-  /// The key's value is on its way, or waits for a peer that gives it.
   [[nodiscard]] bool contains(crdt::KeyHash hash) const { return transfers_.contains(hash); }
 
   struct Ended {
@@ -37,17 +36,17 @@ class Transfers : Component {
     bool is_here = false;
     bool is_relayed = false;
   };
-  /// A piece came. If it was the last of its value, the caller is to call go_on() once it has dealt with that.
+  /// Returns the outcome if the chunk completes a value. The caller must handle it, and then call resume().
   [[nodiscard]] std::optional<Ended> on_chunk(Now now, Link& link, const ReceivedChunk& chunk);
-  /// There may be room on the link to ask for more.
+  /// Requests more chunks and starts queued transfers, as far as the link's windows allow.
   void resume(Now now, Link& link);
-  /// Empty, or the invariant that does not hold.
+  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
-    return transfers_.size() <= crdt::limits::transfers_waiting_max ? std::string_view{}
-                                                                    : "large values on their way are bounded";
+    const bool is_bounded = transfers_.size() <= crdt::limits::transfers_waiting_max;
+    return is_bounded ? "" : "large values on their way are bounded";
   }
   void on_tick(Now now);
-  /// The link is gone: others are asked for the rest.
+  /// Called when a link closes. Its transfers keep their chunks, and continue from other peers.
   void forget(const Link& gone);
   void clear() { transfers_.clear(); }
 
@@ -57,44 +56,40 @@ class Transfers : Component {
   }
   /// Returns true if the peer waits for chunks.
   [[nodiscard]] bool has_requests(const Link& link) const { return !queues_[link].to_answer.empty(); }
-  /// A peer asks for a piece.
-  void on_chunk_request(Now now, Link& link, const ChunkRequest& ask);
-  /// There may be room on the link for pieces that it asked for.
+  void on_chunk_request(Now now, Link& link, const ChunkRequest& request);
+  /// Answers the peer's chunk requests, as far as the send window allows.
   void send_chunks(Now now, Link& link);
 
  private:
   using Map = std::map<crdt::KeyHash, Transfer>;
-  void wait_for_turn(std::deque<crdt::KeyHash>& queue, Map::iterator it);
+  void enqueue(std::deque<crdt::KeyHash>& queue, Map::iterator it);
   void start(Now now, Link& link);
-  void start_lost(Now now, Link& link, bool begun);
-  [[nodiscard]] bool is_over(Now now, Map::iterator it) const;
+  void start_sourceless(Now now, Link& link, bool begun);
+  [[nodiscard]] bool is_obsolete(Now now, Map::iterator it) const;
   [[nodiscard]] bool begin(Now now, Link& link, Map::iterator it);
-  [[nodiscard]] bool has_room_for(std::size_t value_bytes);
+  [[nodiscard]] bool make_space_for(std::size_t value_bytes);
   void request_chunks(Now now, Link& link, Map::iterator it);
-  [[nodiscard]] std::optional<Ended> take_next(Now now, Link& link, Map::iterator it,
-                                               const ReceivedChunk& chunk);
-  [[nodiscard]] bool take(Link& link, Transfer& transfer, const ReceivedChunk& chunk);
-  [[nodiscard]] std::optional<Ended> end(Now now, Link& link, Map::iterator it);
-  void share_room(Now now, LinkId last);
+  [[nodiscard]] bool append(Link& link, Transfer& transfer, const ReceivedChunk& chunk);
+  [[nodiscard]] std::optional<Ended> complete(Now now, Link& link, Map::iterator it);
   void leave_source(Transfer& transfer);
   void give_up_source(const Link& link, Map::iterator it);
   void lose_source(Map::iterator it);
   void drop(Map::iterator it);
 
-  [[nodiscard]] Chunk chunk_of(Now now, const ChunkRequest& ask);
+  [[nodiscard]] Chunk chunk_of(Now now, const ChunkRequest& request);
   [[nodiscard]] std::uint64_t content_hash_of(const KeyVersion& wanted, const crdt::Block& block);
 
   Replica& replica_;
-  const std::function<void(crdt::KeyHash)> over_;
-  Map transfers_;                   // Invariant: limits::transfers_waiting_max at most.
-  std::deque<crdt::KeyHash> lost_;  // transfers of which no peer is known that holds the value
-  bool lacks_room_ = false;         // One waits for others to end.
-  bool has_left_room_ = false;      // One has ended since.
+  const std::function<void(crdt::KeyHash)> on_over_;
+  Map transfers_;                         // Invariant: at most limits::transfers_waiting_max.
+  std::deque<crdt::KeyHash> sourceless_;  // The transfers for which no peer is known to hold the value.
+  bool lacks_space_ = false;              // A transfer could not start because too many are in progress.
+  bool has_freed_space_ = false;          // A transfer has stopped while another was waiting for space.
   struct ContentHash {
     KeyVersion wanted;
     std::uint64_t hash = 0;
   };
-  std::deque<ContentHash> content_hashes_;  // the last that were worked out
+  std::deque<ContentHash> content_hashes_;  // The most recently computed hashes, oldest first.
   PerLink<ChunkQueue> queues_{links_};
 };
 

@@ -32,9 +32,8 @@ void WatermarkRequests::on_request(Now now, Link& link, const WatermarkRequest& 
 }
 
 void WatermarkRequests::forward(Now now, const Link& from, Link& writer, Hlc write) {
-  Forwarded& forwarded =
-      forwarded_.try_emplace(writer.peer().origin, Forwarded{.answered = writer.streams.peer_watermark()})
-          .first->second;
+  const Forwarded fresh{.answered = writer.streams.peer_watermark()};
+  Forwarded& forwarded = forwarded_.try_emplace(writer.peer().origin, fresh).first->second;
   forwarded.waiting.insert(from.id);
   if (write <= forwarded.up_to) return;
   forwarded.up_to = write;
@@ -59,13 +58,13 @@ void WatermarkRequests::answer_due(Now now) {
   for (auto it = forwarded_.begin(); it != forwarded_.end();) {
     Forwarded& forwarded = it->second;
     const Link* const writer = links_.with(it->first);
-    if (writer != nullptr && std::exchange(forwarded.answered, writer->streams.peer_watermark()) !=
-                                 writer->streams.peer_watermark()) {
+    if (writer != nullptr && writer->streams.peer_watermark() != forwarded.answered) {
+      forwarded.answered = writer->streams.peer_watermark();
       for (const LinkId id : forwarded.waiting) {
         if (Link* const neighbour = links_.find(id)) answer(*neighbour);
       }
     }
-    // A token may be invented, and never be covered. So a request also ends after a round trip and a round.
+    // A caller may wait for an invented write that is never covered, so requests also time out.
     const bool is_over = writer == nullptr || writer->streams.peer_watermark() >= forwarded.up_to ||
                          now.steady - forwarded.at >= writer->clock.round_trip() + timing::round_interval;
     it = is_over ? forwarded_.erase(it) : std::next(it);

@@ -1,6 +1,6 @@
-// gossip/replication/watermark_requests.hpp – gets a watermark for a write ahead of the next round, for a caller that waits until
-// this node has applied the write. Serialised by the engine.
-// A request retraces the path of the write: to the writer if it streams here, else through the neighbour that relays it.
+// gossip/replication/watermark_requests.hpp – requests an immediate watermark for a write that a caller waits
+// for. The request goes to the writer if the writer streams to this node, and otherwise through the neighbour
+// that relays the writer's stream. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <map>
@@ -18,18 +18,18 @@ class WatermarkRequests : Component {
   /// Asks for a watermark that covers `write`. A request may be lost with its link, so callers repeat it.
   void request(const Stamp& write);
   void on_request(Now now, Link& link, const WatermarkRequest& request);
-  /// Called before the link of a leaving peer is closed. Passes its last watermark on, since no later round will.
+  /// Called before a leaving peer's link closes. Relays the peer's last watermark, since no later round will.
   void on_peer_leaving(Now now, const Link& link);
-  /// Begins a round if any request can be answered. Called after every input.
+  /// Called after every input. Starts a round of heartbeats if any request can be answered.
   void answer_due(Now now);
 
  private:
   /// The requests that this node forwarded to one writer.
   struct Forwarded {
-    Hlc up_to;                 // The latest write that was asked for.
-    SteadyMs at{};             // When it was asked for.
+    Hlc up_to;                 // The stamp of the latest write that a neighbour waits for.
+    SteadyMs at{};             // When the last request was forwarded.
     Hlc answered;              // The writer's watermark when the neighbours were last answered.
-    std::set<LinkId> waiting;  // The neighbours that asked.
+    std::set<LinkId> waiting;  // The neighbours that sent requests.
   };
 
   void forward(Now now, const Link& from, Link& writer, Hlc write);
@@ -37,7 +37,7 @@ class WatermarkRequests : Component {
   void answer(Link& link);
 
   Sender& sender_;
-  std::map<Origin, Forwarded> forwarded_;  // Invariant: each writer has a link, or lost it during this input.
+  std::map<Origin, Forwarded> forwarded_;  // By writer. Entries of lost links last until answer_due().
   bool is_round_due_ = false;
 };
 
