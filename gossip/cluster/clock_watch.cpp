@@ -1,50 +1,41 @@
-// gossip/cluster/clock_watch.cpp – compares this node's clock with those of its peers. Serialised.
+// gossip/cluster/clock_watch.cpp – see clock_watch.hpp.
 #include "gossip/cluster/clock_watch.hpp"
-
-#include <cstdlib>
 
 #include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 namespace {
 
-/// "1200 ms behind", of a clock that is that much ahead where it is negative.
+/// Formats an offset as "1200 ms behind" or, if it is negative, as "1200 ms ahead of".
 Words behind_by(Ms behind) {
-  return Words{Ms{std::abs(behind.count())}, behind.count() > 0 ? Words{" behind"} : Words{" ahead of"}};
+  return Words{std::chrono::abs(behind), behind > Ms{0} ? Words{" behind"} : Words{" ahead of"}};
 }
 
 }  // namespace
 
-/// The clocks that are known by a round trip: each once, by the newest of its links.
-std::vector<ClockWatch::ClockOfPeer> ClockWatch::clocks_of_peers(Now now) const {
-  std::vector<ClockOfPeer> clocks;
-  clocks.reserve(links_.established().size());
+/// Returns one offset for each peer, from the peer's newest link on which a round trip has been measured.
+ClockWatch::PeerClocks ClockWatch::measure(Now now) const {
+  PeerClocks clocks;
   for (const auto& [origin, link] : links_.established()) {
     const auto offset = link->clock.peer().offset(now.steady, now.wall);
     if (!offset) continue;
-    const bool is_known = !clocks.empty() && clocks.back().link->peer().origin == origin;
-    if (is_known) clocks.pop_back();
-    clocks.push_back({link, *offset});
+    if (!clocks.links.empty() && clocks.links.back()->peer().origin == origin) {
+      clocks.links.pop_back();
+      clocks.offsets.pop_back();
+    }
+    clocks.links.push_back(link);
+    clocks.offsets.push_back(*offset);
   }
   return clocks;
 }
 
-std::vector<Offset> ClockWatch::offsets_of(std::span<const ClockOfPeer> clocks) {
-  std::vector<Offset> others;
-  others.reserve(clocks.size() + 1);  // `median_offset` adds this node's
-  for (const ClockOfPeer& clock : clocks) others.push_back(clock.ahead);
-  return others;
-}
-
-/// An outlier is certainly off by more than half the drift from the median of all: beyond that, the times to which it lifts
-/// other clocks could make honest nodes refuse each other.
-ClockWatch::Change ClockWatch::review(Now now) {
-  const std::vector<ClockOfPeer> others = clocks_of_peers(now);
-  peers_ = peer_median(offsets_of(others));
-  tell_apart(now, others);
-  // To be found wrong takes two others; to be right again, any that are left.
-  const Offset median =
-      is_wrong_ && others.size() == 1 ? others.front().ahead : median_offset(offsets_of(others));
+ClockWatch::Change ClockWatch::on_tick(Now now) {
+  const auto [links, others] = measure(now);
+  peers_ = peer_median(others);
+  clocks_apart_ = 0;
+  for (std::size_t i = 0; i < links.size(); ++i) warn_if_apart(now, *links[i], others[i]);
+  const Offset median = is_wrong_ && others.size() == 1 ? others.front() : median_offset(others);
+  // A clock that is further off could advance other hybrid clocks until healthy nodes refuse each other.
   const Ms limit = drift_max_ / 2;
   const bool is_off = median.least > limit || median.most < -limit;
   if (!is_wrong_) {
@@ -53,36 +44,30 @@ ClockWatch::Change ClockWatch::review(Now now) {
                 behind_by(median.middle()),
                 " the others': it serves and listens, and sends nothing until the clock is right");
     is_wrong_ = true;
-    return Change::found_wrong;
+    return Change::quarantined;
   }
   if (others.empty() || is_off) {
-    right_since_.reset();
+    agrees_since_.reset();
     return Change::none;
   }
-  if (!right_since_) right_since_ = now.steady;
-  if (now.steady - *right_since_ < timing::clock_right_for) return Change::none;
-  right_since_.reset();
+  if (!agrees_since_) agrees_since_ = now.steady;
+  if (now.steady - *agrees_since_ < timing::clock_right_for) return Change::none;
+  agrees_since_.reset();
   is_wrong_ = false;
-  return Change::right_again;
+  return Change::recovered;
 }
 
-/// Two clocks that are certainly apart by more than the drift: the one that is ahead has its writes taken late.
-void ClockWatch::tell_apart(Now now, std::span<const ClockOfPeer> clocks) {
-  clocks_apart_ = 0;
-  for (const auto& [each, ahead] : clocks) {
-    if (ahead.least <= drift_max_ && ahead.most >= -drift_max_) continue;
-    Link& link = *each;
-    ++clocks_apart_;
-    if (warned_at_[link] && now.steady - *warned_at_[link] < timing::apart_told) continue;
-    warned_at_[link] = now.steady;
-    const Ms late = Ms{std::abs(ahead.middle().count())} - drift_max_;
-    const bool is_behind = ahead.middle().count() > 0;
-    outbox_.log(now, Severity::warning, Topic::clocks_apart, link, "the clock of this node is ",
-                behind_by(ahead.middle()), " that of ", name_of(link),
-                is_behind ? Words{": writes from there are taken here some "}
-                          : Words{": writes from here are taken there some "},
-                late, " late");
-  }
+/// Counts and logs a clock offset above `max_drift`, which delays the writes of the node that is ahead.
+void ClockWatch::warn_if_apart(Now now, const Link& link, Offset ahead) {
+  if (ahead.least <= drift_max_ && ahead.most >= -drift_max_) return;
+  ++clocks_apart_;
+  if (warned_at_[link] && now.steady - *warned_at_[link] < timing::apart_told) return;
+  warned_at_[link] = now.steady;
+  outbox_.log(now, Severity::warning, Topic::clocks_apart, link, "the clock of this node is ",
+              behind_by(ahead.middle()), " that of ", name_of(link),
+              ahead.middle() > Ms{0} ? Words{": writes from there are taken here some "}
+                                     : Words{": writes from here are taken there some "},
+              std::chrono::abs(ahead.middle()) - drift_max_, " late");
 }
 
 }  // namespace geolru::gossip

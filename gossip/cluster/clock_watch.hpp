@@ -1,12 +1,10 @@
-// gossip/cluster/clock_watch.hpp – a node whose own clock is the wrong one finds out; two that cannot tell which is wrong say how far
-// they are apart. Serialised by the engine.
+// gossip/cluster/clock_watch.hpp – quarantines this node while its clock disagrees with its peers' clocks.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <optional>
-#include <span>
 #include <vector>
 
-#include "crdt/clock.hpp"
 #include "gossip/core/skew.hpp"
 #include "gossip/link/context.hpp"
 
@@ -16,34 +14,33 @@ class ClockWatch : Component {
  public:
   explicit ClockWatch(Context& context) : Component{context}, drift_max_{store_.options().max_drift} {}
 
-  enum class Change : std::uint8_t { none, found_wrong, right_again };
-  /// Compares this clock with the peers'. To be called every round.
-  Change review(Now now);
+  enum class Change : std::uint8_t { none, quarantined, recovered };
+  /// Called every round. Compares this node's clock with the median of all clocks. Entering quarantine takes
+  /// at least two peers. If only one peer is left, that peer's clock decides whether the quarantine ends.
+  Change on_tick(Now now);
 
-  /// This clock is so far off that nothing is streamed until it is right again.
+  /// Returns true while this node is quarantined, and therefore sends no stamps.
   [[nodiscard]] bool is_wrong() const { return is_wrong_; }
-  /// Linked nodes whose clocks were certainly apart from this one by more than the drift, at the last review.
+  /// Returns the number of peers whose clock offset certainly exceeded `max_drift` in the last round.
   [[nodiscard]] std::size_t clocks_apart() const { return clocks_apart_; }
-  /// The peers' clocks at the last review, and now.
+  /// Returns the median offset of the peers' clocks, as of the last round or as of `now`.
   [[nodiscard]] const PeerMedian& peers() const { return peers_; }
-  [[nodiscard]] PeerMedian peers(Now now) const { return peer_median(offsets_of(clocks_of_peers(now))); }
+  [[nodiscard]] PeerMedian peers(Now now) const { return peer_median(measure(now).offsets); }
 
  private:
-  struct ClockOfPeer {
-    Link* link = nullptr;
-    Offset ahead;  // of this node's
+  struct PeerClocks {
+    std::vector<const Link*> links;
+    std::vector<Offset> offsets;  // How far the peer of each link is ahead of this node.
   };
-  [[nodiscard]] std::vector<ClockOfPeer> clocks_of_peers(Now now) const;
-  [[nodiscard]] static std::vector<Offset> offsets_of(std::span<const ClockOfPeer> clocks);
-  void tell_apart(Now now, std::span<const ClockOfPeer> clocks);
+  [[nodiscard]] PeerClocks measure(Now now) const;
+  void warn_if_apart(Now now, const Link& link, Offset ahead);
 
   const Ms drift_max_;
   PeerMedian peers_;
   std::size_t clocks_apart_ = 0;
   bool is_wrong_ = false;
-  std::optional<SteadyMs> right_since_;  // while it is taken to be wrong
-  PerLink<std::optional<SteadyMs>> warned_at_{
-      links_};  // When the distance to the peer's clock was last logged.
+  std::optional<SteadyMs> agrees_since_;  // Start of the agreement that will end the quarantine.
+  PerLink<std::optional<SteadyMs>> warned_at_{links_};
 };
 
 }  // namespace geolru::gossip

@@ -1,5 +1,5 @@
-// gossip/cluster/cluster_state.hpp – the components that know the other nodes, in the order of their construction. Serialised by the
-// engine.
+// gossip/cluster/cluster_state.hpp – the components that track other nodes, in the order of construction.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/cluster/freshness.hpp"

@@ -1,6 +1,6 @@
-// gossip/cluster/dialer.hpp – whom to connect to, and when again: what seeds resolve to and the addresses of members, which may be
-// names, with exponential back-off and jitter. An address is not an identity: the next time another may answer.
-// Serialised.
+// gossip/cluster/dialer.hpp – schedules dials to seeds and members, with exponential back-off and jitter.
+// A target is an address to dial. It identifies no node, because a different node may answer the next dial.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <map>
@@ -11,8 +11,6 @@
 #include <vector>
 
 #include "gossip/cluster/dns_cache.hpp"
-#include "gossip/core/random.hpp"
-#include "gossip/core/types.hpp"
 
 namespace geolru::gossip {
 
@@ -20,92 +18,83 @@ class Dialer {
  public:
   Dialer(const std::vector<std::string>& seeds, std::uint64_t random_seed);
 
-  // -- News for it
-  /// The addresses of a name, a seed's or a member's; none: it did not resolve.
+  /// Called with the result of a DNS lookup. `addresses` is empty if the name did not resolve.
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses);
-  [[nodiscard]] bool is_seed(const std::string& name) const { return names_.is_seed(name); }
-  /// An address of a member, "host:port". The one of two that is to wait dials a little later.
+  [[nodiscard]] bool is_seed(const std::string& name) const { return dns_.is_seed(name); }
+  /// Adds a member's "host:port" as a target. `waits` delays the first dial, so the member can dial first.
   void learn(SteadyMs now, const std::string& address, Origin origin, bool waits);
-  /// Whom it expects there; Origin::none: nobody.
+  /// Returns the origin that is expected to answer at the address, or Origin::none.
   [[nodiscard]] Origin expected_at(const std::string& address) const;
-  /// A member that was dialled there is none any more, as it was silent for too long: the address is kept for a while, as
-  /// the way back from a partition that outlived the membership. So are the last limits::lost_addresses_max.
+  /// Keeps dialling the address of an expired member for an hour, to heal a partition that outlasts the
+  /// membership records. Only the latest limits::lost_addresses_max such addresses are kept.
   void note_lost(SteadyMs now, const std::string& address);
-  /// Forgets addresses that no seed resolves to, that are not among these, the members', and not kept.
+  /// Drops every target that is not in `members`, unless it has a link, a seed or a note_lost() in effect.
   void keep_only(SteadyMs now, const std::set<std::string>& members);
   void dialled(const std::string& target, LinkId link);
-  /// The link stands, and this is who is there.
+  /// Called when the handshake of a dialled link has succeeded. Resets the target's back-off.
   void succeeded(LinkId link, Origin origin);
-  /// Its target has no more to do with the link, and is due at `next`.
-  void let_go(SteadyMs next, LinkId link);
-  /// The link stands and leads to somebody who was not looked for: to ourselves, say. Its target is put off, longer each
-  /// time, and has no more to do with the link. For how long; nothing if the link was not dialled.
+  /// Detaches a link from its target, so that the target is due again at `next` even if the link stays open.
+  void release(SteadyMs next, LinkId link);
+  /// Called when a dial has reached the wrong node, such as this node itself. Detaches the link from its
+  /// target and backs off. Returns the pause, or nullopt if the link has no target.
   std::optional<Ms> misled(SteadyMs now, LinkId link);
-  /// The protocol was broken on a link with `peer`, whoever dialled. Its addresses are put off, longer each time, and have no
-  /// more to do with the link.
+  /// Called after a protocol error on any link. Detaches the link, and backs off all addresses of `peer`.
   void offended(SteadyMs now, LinkId link, Origin peer);
-  /// The link of a dial is gone. `refused`: we are not wanted there, so try seldom.
+  /// Called when a link has closed. If the handshake was `refused`, the next dial waits much longer.
   void ended(SteadyMs now, LinkId link, bool refused);
-  /// The seed that a link was dialled for; empty: none.
+  /// Returns the seed for which the link was dialled, or an empty string.
   [[nodiscard]] std::string seed_of(LinkId link) const;
-  /// Returns the seed that last resolved to a target.
+  /// Returns the seed name that last resolved to the target's address.
   [[nodiscard]] const std::string& seed_at(const std::string& target) const {
     return targets_.at(target).seed;
   }
-  /// The target of a link that was dialled.
   [[nodiscard]] std::optional<std::string> target_of(LinkId link) const;
 
-  /// Names to look up now.
+  /// Returns the DNS names that the caller must look up now.
   [[nodiscard]] std::vector<std::string> take_resolutions(SteadyMs now);
-  /// A target that is due, and whom we expect there (Origin::none: unknown).
   struct Due {
     std::string target;
-    Origin origin;
+    Origin origin;  ///< The node that is expected to answer, or Origin::none.
     bool is_seed;
-    SteadyMs rests_until;  ///< If its member seems to be gone.
+    SteadyMs rests_until;  ///< End of the longer back-off that applies if the member is presumed dead.
     friend bool operator==(const Due&, const Due&) = default;
   };
   [[nodiscard]] std::vector<Due> due(SteadyMs now) const;
-  /// Where to dial for a target: itself, or an address of its name. Nothing: that is looked up first, and then the target
-  /// is due again.
+  /// Returns a numeric address for the target, or nullopt if the target is postponed until its name resolves.
   [[nodiscard]] std::optional<Address> place_of(SteadyMs now, const std::string& target);
-  /// Puts a target off until then: no link with its node is needed before.
   void postpone(SteadyMs until, const std::string& target);
-  /// A link with the node there is needed now: nothing but the back-off after a failure is waited for.
+  /// Makes the target due at once, or as soon as the back-off after its last failure has ended.
   void hurry(SteadyMs now, const std::string& target);
   [[nodiscard]] SteadyMs deadline() const;
-  /// Empty, or the invariant that does not hold.
+  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const;
 
  private:
   struct Target {
     Origin origin = Origin::none;
-    bool of_member = false;
-    std::string seed;       // the last that resolved to it
-    SteadyMs kept_until{};  // though it is nobody's
-    SteadyMs next{};
-    SteadyMs rested{};       // the back-off is over,
-    SteadyMs long_rested{};  // also that of a member who seems to be gone
+    std::string seed;               // The seed name that last resolved to this address.
+    SteadyMs kept_until{};          // End of the time for which an expired member's address is dialled.
+    SteadyMs next{};                // Time of the next dial.
+    SteadyMs backoff_until{};       // Earliest time to which hurry() may advance the next dial.
+    SteadyMs dead_backoff_until{};  // End of the longer back-off for a member that is presumed dead.
     unsigned failures = 0;
-    unsigned misled = 0;    // times in a row that it led to somebody else
-    unsigned offences = 0;  // and that the protocol was broken there,
-    SteadyMs offended{};    // the last time
+    unsigned misled = 0;    // Number of consecutive dials that reached the wrong node.
+    unsigned offences = 0;  // Number of recent protocol errors.
+    SteadyMs offended_at{};
     std::optional<LinkId> link;
   };
 
-  [[nodiscard]] Target* find(LinkId link);
-  /// The target of a link has no more to do with it. Null: it has none.
-  Target* part(LinkId link);
-  /// Something may be due then that was not before.
-  void expect(SteadyMs due) {
+  /// Ends the association between a link and its target. Returns the target, or null if the link has none.
+  Target* detach(LinkId link);
+  void lower_deadline(SteadyMs due) {
     if (deadline_) deadline_ = std::min(*deadline_, due);
   }
 
   Random random_;
-  DnsCache names_;
-  std::map<std::string, Target> targets_;     // by address; numeric, but for members' that are names
-  std::map<LinkId, std::string> dialled_;     // Invariant: the targets that have a link.
-  mutable std::optional<SteadyMs> deadline_;  // Invariant: at or before whatever is next due, if known.
+  DnsCache dns_;
+  std::map<std::string, Target> targets_;     // Keyed by numeric address, or by a member's DNS name.
+  std::map<LinkId, std::string> dialled_;     // Invariant: lists exactly the targets that have a link.
+  mutable std::optional<SteadyMs> deadline_;  // Caches deadline(). It may be too early, but never too late.
 };
 
 }  // namespace geolru::gossip

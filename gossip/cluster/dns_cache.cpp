@@ -1,4 +1,4 @@
-// gossip/cluster/dns_cache.cpp – see names.hpp.
+// gossip/cluster/dns_cache.cpp – see dns_cache.hpp.
 #include "gossip/cluster/dns_cache.hpp"
 
 #include <algorithm>
@@ -6,16 +6,11 @@
 #include "crdt/limits.hpp"
 
 namespace geolru::gossip {
-
-using crdt::limits::addresses_per_seed_max;
-using crdt::limits::lookups_max;
-
 namespace {
 
-constexpr Ms look_up_again{30'000};
-/// An answer that takes longer may never come: some waits of the system's resolver have no limit.
-constexpr Ms answer_max{60'000};
-/// A name that does not resolve is tried again later than an address that does not answer.
+constexpr Ms seed_refresh{30'000};
+/// A lookup is repeated after this time without an answer, because the system's resolver can block for ever.
+constexpr Ms lookup_expiry{60'000};
 constexpr Backoff lookup_retry{Ms{400}, Ms{3'000}};
 
 }  // namespace
@@ -29,44 +24,44 @@ void DnsCache::resolved(SteadyMs now, const std::string& name, const std::vector
   if (const auto seed = seeds_.find(name); seed != seeds_.end()) {
     Seed& known = seed->second;
     known.failures = addresses.empty() ? known.failures + 1 : 0;
-    known.next = now + (addresses.empty() ? lookup_retry.jittered(known.failures, random) : look_up_again);
+    known.next = now + (addresses.empty() ? lookup_retry.jittered(known.failures, random) : seed_refresh);
   }
-  if (asked_.erase(name) == 0) return;
-  const std::size_t count = std::min(addresses.size(), addresses_per_seed_max);
+  if (in_flight_.erase(name) == 0) return;
+  const std::size_t count = std::min(addresses.size(), crdt::limits::addresses_per_seed_max);
   untried_[name].assign(addresses.begin(), addresses.begin() + static_cast<std::ptrdiff_t>(count));
 }
 
-std::optional<Address> DnsCache::next_place(const std::string& name) {
+std::optional<Address> DnsCache::next_address(const std::string& name) {
   if (const auto it = untried_.find(name); it != untried_.end() && !it->second.empty()) {
     Address next = std::move(it->second.front());
     it->second.pop_front();
     return next;
   }
-  if (!is_sought(name)) waiting_.push_back(name);
+  if (!is_pending(name)) queued_.push_back(name);
   return std::nullopt;
 }
 
-bool DnsCache::is_sought(const std::string& name) const {
-  return asked_.contains(name) || std::ranges::find(waiting_, name) != waiting_.end();
+bool DnsCache::is_pending(const std::string& name) const {
+  return in_flight_.contains(name) || std::ranges::find(queued_, name) != queued_.end();
 }
 
 void DnsCache::forget(const std::string& name) {
   untried_.erase(name);
-  std::erase(waiting_, name);
+  std::erase(queued_, name);
 }
 
 std::vector<std::string> DnsCache::take(SteadyMs now) {
   std::vector<std::string> names;
   for (auto& [name, seed] : seeds_) {
     if (seed.next > now) continue;
-    seed.next = now + answer_max;
+    seed.next = now + lookup_expiry;
     names.push_back(name);
   }
-  std::erase_if(asked_, [&](const auto& asked) { return asked.second <= now; });
-  while (!waiting_.empty() && asked_.size() < lookups_max) {
-    asked_.emplace(waiting_.front(), now + answer_max);
-    names.push_back(std::move(waiting_.front()));
-    waiting_.pop_front();
+  std::erase_if(in_flight_, [&](const auto& lookup) { return lookup.second <= now; });
+  while (!queued_.empty() && in_flight_.size() < crdt::limits::lookups_max) {
+    in_flight_.emplace(queued_.front(), now + lookup_expiry);
+    names.push_back(std::move(queued_.front()));
+    queued_.pop_front();
   }
   return names;
 }
@@ -74,9 +69,9 @@ std::vector<std::string> DnsCache::take(SteadyMs now) {
 SteadyMs DnsCache::deadline() const {
   SteadyMs next = SteadyMs::max();
   for (const auto& [name, seed] : seeds_) next = std::min(next, seed.next);
-  if (waiting_.empty()) return next;
-  if (asked_.size() < lookups_max) return SteadyMs{};
-  for (const auto& [name, until] : asked_) next = std::min(next, until);
+  if (queued_.empty()) return next;
+  if (in_flight_.size() < crdt::limits::lookups_max) return SteadyMs{};
+  for (const auto& [name, until] : in_flight_) next = std::min(next, until);
   return next;
 }
 

@@ -1,5 +1,5 @@
-// gossip/cluster/dns_cache.hpp – names that stand for addresses: the seeds', looked up over and over, and those of members, looked up
-// whenever one is to be dialled. Serialised.
+// gossip/cluster/dns_cache.hpp – schedules DNS lookups: periodically for seeds, and on demand for members.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <deque>
@@ -18,29 +18,28 @@ class DnsCache {
   explicit DnsCache(const std::vector<std::string>& seeds);
 
   [[nodiscard]] bool is_seed(const std::string& name) const { return seeds_.contains(name); }
-  /// An answer; no addresses: it did not resolve.
+  /// Called with the result of a lookup. `addresses` is empty if the name did not resolve.
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses, Random& random);
-  /// Where to dial for a member of this name: the next address of the last answer. Nothing once all were tried: then the
-  /// name waits to be looked up again.
-  [[nodiscard]] std::optional<Address> next_place(const std::string& name);
-  /// A member's name that was looked up, or is about to be, and has yet to be answered.
-  [[nodiscard]] bool is_sought(const std::string& name) const;
+  /// Returns the next untried address of a member's name. If none is left, queues a lookup instead.
+  [[nodiscard]] std::optional<Address> next_address(const std::string& name);
+  /// Returns true if a lookup of the member's name is queued or in flight.
+  [[nodiscard]] bool is_pending(const std::string& name) const;
   void forget(const std::string& name);
 
-  /// Names to look up now: seeds as they are due, and of the others no more than limits::lookups_max at a time. One that is
-  /// not answered within a minute may be looked up again.
+  /// Returns the names to look up now: all seeds that are due, and queued names of members while fewer than
+  /// limits::lookups_max of those are in flight.
   [[nodiscard]] std::vector<std::string> take(SteadyMs now);
   [[nodiscard]] SteadyMs deadline() const;
 
  private:
   struct Seed {
-    SteadyMs next{};  // when it is looked up again, also if no answer comes
+    SteadyMs next{};  // Time of the next lookup.
     unsigned failures = 0;
   };
   std::map<std::string, Seed> seeds_;
-  std::map<std::string, std::deque<Address>> untried_;  // of members' names
-  std::deque<std::string> waiting_;                     // Invariant: each once, none of them in `asked_`.
-  std::map<std::string, SteadyMs> asked_;               // members' names, and when each may be asked again
+  std::map<std::string, std::deque<Address>> untried_;
+  std::deque<std::string> queued_;             // Invariant: has no duplicates, and no name in `in_flight_`.
+  std::map<std::string, SteadyMs> in_flight_;  // Maps a member's name to the time when its lookup expires.
 };
 
 }  // namespace geolru::gossip

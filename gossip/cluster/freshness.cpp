@@ -8,16 +8,16 @@
 namespace geolru::gossip {
 
 std::optional<Ms> Freshness::lag_of(Now now, Origin origin) const {
-  const Hlc closed = watermarks_.of(origin);
-  if (closed.is_zero()) return std::nullopt;
-  return std::max(store_.clock().now(now.wall) - closed.ms(), Ms{0});
+  const Hlc watermark = watermarks_.of(origin);
+  if (watermark.is_zero()) return std::nullopt;
+  return std::max(store_.clock().now(now.wall) - watermark.ms(), Ms{0});
 }
 
 Ms Freshness::quiet_for(Now now, Origin origin) const {
   if (origin == store_.self()) return Ms{0};
-  const Ms unheard = watermarks_.stalled_for(origin, now.steady);
+  const Ms stalled = watermarks_.stalled_for(origin, now.steady);
   const Link* link = links_.with(origin);
-  return link == nullptr ? unheard : std::min(unheard, now.steady - link->activity.heard_at());
+  return link == nullptr ? stalled : std::min(stalled, now.steady - link->activity.heard_at());
 }
 
 Freshness::Holders Freshness::address_holders() const {
@@ -30,8 +30,8 @@ Freshness::Holders Freshness::address_holders() const {
   return holders;
 }
 
-/// A member has ended if it has left, or if a newer process holds its address. Nodes behind one balancer or in separate
-/// networks may share an address, so a member that was heard of after the newer one started still counts.
+/// Returns true if the member has left, or a newer process holds its address. Nodes behind one balancer or in
+/// separate networks may share an address, so a member whose watermark passed the newer start still runs.
 bool Freshness::has_ended(const Member& member, const Holders& holders) const {
   if (member.left) return true;
   const auto holder = holders.find(member.address);
@@ -88,7 +88,7 @@ bool Freshness::is_caught_up(Now now) const {
     if (link->progress.is_quarantined() || now.steady - link->activity.heard_at() >= timing::suspect_after)
       continue;
     if (is_behind(origin, store_.clock().now(now.wall))) return false;
-    // The writes of other members can be reached as far as this peer has them.
+    // This node can obtain other members' writes only up to the peer's watermarks.
     for (const auto& [other, member] : membership_.all()) {
       if (other != store_.self() && is_behind(other, link->progress.watermarks().find(other).ms()))
         return false;
@@ -107,7 +107,7 @@ void Freshness::on_members_lost(Now now, std::vector<Member> lost) {
     return member.region == options_.region || watermarks_.of(member.origin).ms() < horizon ||
            has_ended(member, holders);
   });
-  // The members that were lost first have the greatest lags, so they stay.
+  // Truncation keeps the members that were lost first, because they have the greatest lags.
   if (lost_.size() > crdt::limits::members_max) lost_.resize(crdt::limits::members_max);
 }
 

@@ -1,5 +1,5 @@
-// gossip/cluster/freshness.hpp – measures how far this node is behind the writes of other members, by their watermarks.
-// Serialised by the engine.
+// gossip/cluster/freshness.hpp – measures by watermarks how far this node lags behind other members' writes.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <map>
@@ -20,21 +20,21 @@ class Freshness : Component {
 
   /// Returns the age of an origin's watermark, or nullopt if this node has none.
   [[nodiscard]] std::optional<Ms> lag_of(Now now, Origin origin) const;
-  /// Returns the time since bytes came from the origin, or since its watermark moved.
+  /// Returns the time since the origin last sent bytes or its watermark last advanced, whichever is shorter.
   [[nodiscard]] Ms quiet_for(Now now, Origin origin) const;
-  /// Returns the staleness of each other region of which this node has a watermark.
+  /// Returns the staleness of each other region for which this node has a watermark.
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
-  /// Returns true if this node has all but the last seconds of the writes of every member that it can reach.
+  /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;
-  /// Returns the other members that are not known to have ended. The pointers are valid until the next input.
+  /// Returns the other members, except those known to have stopped. Any engine input invalidates the result.
   [[nodiscard]] std::vector<const Member*> running_members() const;
 
-  /// Called every gossip round with the members whose registers have expired without a goodbye. They may be cut off and
-  /// still writing, so they count until they return, are known to have ended, or all their writes have expired.
+  /// Called every gossip round with the members whose records expired without a goodbye. Such members may be
+  /// partitioned and still writing, so staleness() counts them until they stop or all their writes expire.
   void on_members_lost(Now now, std::vector<Member> lost);
 
  private:
-  /// The member that started last at each address.
+  /// Maps each address to the member that started there most recently.
   using Holders = std::map<std::string_view, const Member*>;
 
   [[nodiscard]] Holders address_holders() const;
@@ -42,7 +42,7 @@ class Freshness : Component {
 
   const Watermarks& watermarks_;
   const Membership& membership_;
-  std::vector<Member> lost_;  // Invariant: limits::members_max at most.
+  std::vector<Member> lost_;  // Expired members of other regions; at most limits::members_max.
 };
 
 }  // namespace geolru::gossip

@@ -2,7 +2,6 @@
 #include "gossip/cluster/ingress.hpp"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "gossip/core/random.hpp"
@@ -20,7 +19,7 @@ std::uint64_t weight(Origin self, Origin member) {
 bool Ingresses::rank(const Membership& membership, Origin self, const std::string& direct) {
   if (membership.hash() == ranked_hash_) return false;
   ranked_hash_ = membership.hash();
-  std::map<Address, const Member*> newest;  // of several lives at one address only the last may be there
+  std::map<Address, const Member*> newest;  // Only the newest incarnation at an address can still be running.
   for (const auto& [origin, member] : membership.all()) {
     if (member.left || member.address.empty() || member.region == direct) continue;
     const Member*& last = newest[member.address];
@@ -33,17 +32,13 @@ bool Ingresses::rank(const Membership& membership, Origin self, const std::strin
     if (const auto it = trials_.find(member->origin); it != trials_.end()) trials.insert(*it);
   }
   trials_ = std::move(trials);
-  for (auto& [region, ranked] : ranking_) {
-    std::vector<std::pair<std::uint64_t, Origin>> weighed;
-    for (const Origin member : ranked) weighed.emplace_back(weight(self, member), member);
-    std::ranges::sort(weighed, std::greater{});
-    std::ranges::transform(weighed, ranked.begin(), [](const auto& entry) { return entry.second; });
-  }
+  const auto by_weight = [&](Origin member) { return std::pair{weight(self, member), member}; };
+  for (auto& [region, ranked] : ranking_) std::ranges::sort(ranked, std::greater{}, by_weight);
   return true;
 }
 
 void Ingresses::failed(Origin member, SteadyMs now) {
-  if (const auto it = trials_.find(member); it != trials_.end()) it->second.rests_until = now + failed_rest;
+  if (const auto it = trials_.find(member); it != trials_.end()) it->second.skipped_until = now + failed_rest;
 }
 
 void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
@@ -54,51 +49,42 @@ void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
   }
   for (auto it = trials_.begin(); it != trials_.end();) {
     it->second.chosen = chosen.contains(it->first);
-    it = it->second.chosen || it->second.rests_until > now ? std::next(it) : trials_.erase(it);
+    it = it->second.chosen || it->second.skipped_until > now ? std::next(it) : trials_.erase(it);
   }
 }
 
 void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked,
                        const std::function<Standing(Origin)>& standing, std::set<Origin>& chosen) {
-  // While all seem gone, as in a partition, each is tried in turn.
-  std::optional<bool> all_gone;
-  const auto are_all_gone = [&] {
-    if (!all_gone) {
-      all_gone =
-          std::ranges::all_of(ranked, [&](Origin member) { return standing(member) == Standing::gone; });
-    }
-    return *all_gone;
-  };
+  // If every member seems gone, as in a partition, the members are tried in turn anyway.
+  const bool are_all_gone =
+      std::ranges::all_of(ranked, [&](Origin member) { return standing(member) == Standing::gone; });
   std::size_t count = 0;
-  bool is_settled = false;
-  bool awaits_link = false, awaits_proof = false;  // one that was chosen may yet become sound
+  bool awaits_link = false, awaits_ack = false;  // Set if a chosen member is still within its timeout.
   bool is_stuck = false;
   for (const Origin member : ranked) {
-    if (is_settled || count == tries_max) break;
     const auto it = trials_.find(member);
     const bool was_chosen = it != trials_.end() && it->second.chosen;
-    const bool rests = it != trials_.end() && it->second.rests_until > now;
-    const Standing is = standing(member);
-    const bool has_link = is >= Standing::linked;
-    if (!has_link && (rests || (is == Standing::gone && !are_all_gone()))) continue;
-    if (!was_chosen && (awaits_proof || (awaits_link && !has_link))) continue;
+    const bool has_failed = it != trials_.end() && it->second.skipped_until > now;
+    const Standing health = standing(member);
+    const bool has_link = health >= Standing::linked;
+    if (!has_link && (has_failed || (health == Standing::gone && !are_all_gone))) continue;
+    if (!was_chosen && (awaits_ack || (awaits_link && !has_link))) continue;
     Trial& trial = trials_[member];
     chosen.insert(member);
-    ++count;
     if (!was_chosen) {
       trial.since = now;
       if (member != ranked.front()) ++(is_stuck ? hedges_ : failovers_);
     }
-    is_settled = is == Standing::sound;
-    is_stuck = is_stuck || is == Standing::linked;
+    if (++count == tries_max || health == Standing::sound) break;
+    is_stuck = is_stuck || health == Standing::linked;
     if (has_link) {
-      awaits_proof = awaits_proof || now - trial.since < sound_timeout;
+      awaits_ack = awaits_ack || now - trial.since < sound_timeout;
     } else {
       awaits_link = awaits_link || now - trial.since < dial_timeout;
     }
   }
   if (count != 0) return;
-  trials_.try_emplace(ranked.front());  // all rest: no reason to wait for anybody
+  trials_.try_emplace(ranked.front());  // Every member was skipped, so the best-ranked one is retried.
   chosen.insert(ranked.front());
 }
 

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <tuple>
-#include <utility>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -18,17 +17,13 @@ std::uint64_t hash_of(const Member& member) {
 
 WallMs end_of(const Member& member) { return member.stamp.ms() + member.lifetime; }
 
-/// Which of two lives at one place is the later one.
-bool is_later(const Member& one, const Member& other) {
-  return std::tie(one.stamp, one.origin) > std::tie(other.stamp, other.origin);
+/// Returns true if the record is too far ahead to be admitted now, so this node's clock must have gone back.
+/// No admissible stamp could replace such a record.
+bool is_from_future(const Member& member, WallMs now, Ms drift_max) {
+  return member.stamp.ms() > now + drift_max;
 }
 
 }  // namespace
-
-/// Stamped before this node's clock went back: nothing later can be told of it.
-bool Membership::is_astray(const Member& member, WallMs now) const {
-  return member.stamp.ms() > now + drift_max_;
-}
 
 void Membership::erase(std::map<Origin, Member>::iterator it) {
   hash_ -= hash_of(it->second);
@@ -37,53 +32,54 @@ void Membership::erase(std::map<Origin, Member>::iterator it) {
 }
 
 bool Membership::merge(const Member& member, WallMs now) {
-  looked_at_ = std::max(looked_at_, now);
+  last_now_ = std::max(last_now_, now);
   if (end_of(member) <= now) return false;
   const auto known = members_.find(member.origin);
   if (known != members_.end() && known->second.stamp >= member.stamp) return false;
-  const auto at_place =
-      member.address.empty() ? by_address_.end() : by_address_.find({member.address, member.name});
-  const auto other = at_place == by_address_.end() ? members_.end() : members_.find(at_place->second);
-  const bool is_taken = other != members_.end() && other != known;
-  if (is_taken && is_later(other->second, member) && !is_astray(other->second, now)) return false;
-  if (is_taken) erase(other);
+  const auto holder = by_address_.find({member.address, member.name});
+  if (holder != by_address_.end() && holder->second != member.origin) {
+    const Member& other = members_.at(holder->second);
+    const bool is_later = std::tie(other.stamp, other.origin) > std::tie(member.stamp, member.origin);
+    if (is_later && !is_from_future(other, now, drift_max_)) return false;
+    erase(members_.find(other.origin));
+  }
   if (known != members_.end()) erase(known);
-  if (!member.address.empty())
-    by_address_.emplace(AddressAndName{member.address, member.name}, member.origin);
+  if (!member.address.empty()) by_address_.emplace(std::pair{member.address, member.name}, member.origin);
   hash_ += hash_of(member);
-  next_end_ = std::min(next_end_, end_of(member));
+  next_expiry_ = std::min(next_expiry_, end_of(member));
   members_.emplace(member.origin, member);
   return true;
 }
 
 std::vector<Member> Membership::expire(WallMs now) {
-  std::vector<Member> over;
-  const bool went_back = std::exchange(looked_at_, now) > now;
-  if (now < next_end_ && !went_back) return over;
-  next_end_ = WallMs::max();
+  std::vector<Member> expired;
+  const bool went_back = std::exchange(last_now_, now) > now;
+  if (now < next_expiry_ && !went_back) return expired;
+  next_expiry_ = WallMs::max();
   for (auto it = members_.begin(); it != members_.end();) {
-    const auto next = std::next(it);
-    if (end_of(it->second) > now && !is_astray(it->second, now)) {
-      next_end_ = std::min(next_end_, end_of(it->second));
+    const Member& member = it->second;
+    if (end_of(member) > now && !is_from_future(member, now, drift_max_)) {
+      next_expiry_ = std::min(next_expiry_, end_of(member));
+      ++it;
     } else {
-      over.push_back(it->second);
-      erase(it);
+      expired.push_back(member);
+      erase(it++);
     }
-    it = next;
   }
-  return over;
+  return expired;
 }
 
-std::size_t Membership::shrink(std::size_t most, Origin self, WallMs recent, const Heard& heard) {
+std::size_t Membership::shrink(std::size_t most, Origin self, WallMs recent,
+                               const std::function<Hlc(Origin)>& watermark_of) {
   if (members_.size() <= most) return 0;
-  enum class Goes : std::uint8_t { left, silent, last };
-  std::vector<std::tuple<Goes, std::uint64_t, Origin>> order;
+  enum class Tier : std::uint8_t { left, stalled, live };
+  std::vector<std::tuple<Tier, std::uint64_t, Origin>> order;
   order.reserve(members_.size());
   for (const auto& [origin, member] : members_) {
     if (origin == self) continue;
-    const Hlc last = std::max(member.stamp, heard(origin));
-    const Goes goes = member.left ? Goes::left : last.ms() < recent ? Goes::silent : Goes::last;
-    order.emplace_back(goes, member.left ? member.stamp.raw : goes == Goes::last ? 0 : last.raw, origin);
+    const Hlc last = member.left ? member.stamp : std::max(member.stamp, watermark_of(origin));
+    const Tier tier = member.left ? Tier::left : last.ms() < recent ? Tier::stalled : Tier::live;
+    order.emplace_back(tier, tier == Tier::live ? 0 : last.raw, origin);
   }
   const std::size_t count = members_.size() - most;
   std::ranges::nth_element(order, order.begin() + static_cast<std::ptrdiff_t>(count));
@@ -98,16 +94,16 @@ const Member* Membership::find(Origin origin) const {
 
 std::string_view Membership::check() const {
   std::uint64_t hash = 0;
-  std::size_t places = 0;
+  std::size_t addresses = 0;
   for (const auto& [origin, member] : members_) {
     hash += hash_of(member);
     if (member.address.empty()) continue;
-    ++places;
-    const auto at_place = by_address_.find({member.address, member.name});
-    if (at_place == by_address_.end() || at_place->second != origin) return "a member is found by its place";
+    ++addresses;
+    const auto it = by_address_.find({member.address, member.name});
+    if (it == by_address_.end() || it->second != origin) return "a member is indexed by its address";
   }
-  return hash == hash_ && places == by_address_.size() ? std::string_view{}
-                                                       : "the membership's hash is that of its members";
+  if (addresses != by_address_.size()) return "only members are indexed by address";
+  return hash == hash_ ? std::string_view{} : "the membership's hash is that of its members";
 }
 
 std::vector<Member> Membership::list() const {

@@ -1,7 +1,6 @@
-// gossip/cluster/membership.hpp – who is in the cluster: a small last-writer-wins map of its own, one register per
-// origin, untouched by eviction and clear. Serialised.
-// Nodes that have heard the same hold the same: what is dropped, and when, is told by the registers themselves and by how
-// far each origin has closed.
+// gossip/cluster/membership.hpp – the cluster's members, as a last-writer-wins map with a record per origin.
+// Eviction and clear() do not affect the map. Removals depend only on the records and the watermarks, so
+// nodes with the same information have the same map. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <functional>
@@ -17,43 +16,39 @@ namespace geolru::gossip {
 
 class Membership {
  public:
-  /// A register stamped further ahead than that is none that this node could be told: its clock has gone back since.
   explicit Membership(Ms drift_max) : drift_max_{drift_max} {}
 
-  /// Merges a register; the newest stamp of an origin wins. Of several lives at one address under one name only the newest
-  /// is a member. True if it changed the map.
+  /// Merges a record, and returns true if the map changed. The newest stamp of an origin wins. Of several
+  /// incarnations with the same address and name, only the newest is kept.
   bool merge(const Member& member, WallMs now);
 
-  /// Drops registers whose lifetime is over, or whose time has yet to come since `now` went back, and returns them.
+  /// Removes and returns the records that have expired, or that lie in the future because `now` went back.
   std::vector<Member> expire(WallMs now);
 
-  /// How far an origin was heard of.
-  using Heard = std::function<Hlc(Origin)>;
-  /// Drops all but `most`: first members that left, the earliest first; then those that were silent longest, if not heard
-  /// of since `recent`; only then others, by their origins. Never `self`. How many were dropped.
-  std::size_t shrink(std::size_t most, Origin self, WallMs recent, const Heard& heard);
+  /// Shrinks the map to `most` records, and returns the number dropped. Members that left go first, then
+  /// members with no stamp or watermark since `recent`, both oldest first, then others. `self` always stays.
+  std::size_t shrink(std::size_t most, Origin self, WallMs recent,
+                     const std::function<Hlc(Origin)>& watermark_of);
 
   [[nodiscard]] const Member* find(Origin origin) const;
-  /// All registers, by origin, those that left included.
+  /// Returns all records, including those of members that have left.
   [[nodiscard]] const std::map<Origin, Member>& all() const { return members_; }
   [[nodiscard]] std::vector<Member> list() const;
   [[nodiscard]] std::size_t size() const { return members_.size(); }
-  /// Equal maps have equal hashes.
+  /// Returns a hash of all records, by which nodes detect that their maps differ.
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
-  /// Empty, or the invariant that does not hold.
+  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const;
 
  private:
-  using AddressAndName = std::pair<std::string, std::string>;
   void erase(std::map<Origin, Member>::iterator it);
-  [[nodiscard]] bool is_astray(const Member& member, WallMs now) const;
 
   Ms drift_max_;
   std::map<Origin, Member> members_;
-  std::map<AddressAndName, Origin> by_address_;  // Invariant: the members that have an address.
-  WallMs next_end_ = WallMs::max();              // Invariant: no lifetime is over before,
-  WallMs looked_at_{};                           // unless time has gone back since then.
-  std::uint64_t hash_ = 0;                       // Invariant: the sum over members_.
+  std::map<std::pair<std::string, std::string>, Origin> by_address_;  // Keyed by non-empty address and name.
+  WallMs next_expiry_ = WallMs::max();                                // No record expires before this time.
+  WallMs last_now_{};       // Lets expire() detect that the clock went back.
+  std::uint64_t hash_ = 0;  // Invariant: equals the sum of the records' hashes.
 };
 
 }  // namespace geolru::gossip

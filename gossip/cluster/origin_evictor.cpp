@@ -1,4 +1,4 @@
-// gossip/cluster/origin_evictor.cpp – see origin_room.hpp.
+// gossip/cluster/origin_evictor.cpp – see origin_evictor.hpp.
 #include "gossip/cluster/origin_evictor.hpp"
 
 #include <algorithm>
@@ -10,12 +10,11 @@ namespace geolru::gossip {
 namespace limits = crdt::limits;
 
 crdt::RetentionPriority OriginEvictor::priority_of(Now now, Origin origin) const {
-  const bool is_linked = links_.with(origin) != nullptr;
-  if (origin == store_.self() || origin == Origin::others || is_linked) return crdt::RetentionPriority::kept;
+  using enum crdt::RetentionPriority;
+  if (origin == store_.self() || origin == Origin::others || links_.with(origin) != nullptr) return kept;
   const Member* member = membership_.find(origin);
-  if (member != nullptr && !member->left && !looks_gone(now, *member)) return crdt::RetentionPriority::kept;
-  return member != nullptr || watermarks_.was_member(origin) ? crdt::RetentionPriority::gone
-                                                             : crdt::RetentionPriority::stranger;
+  if (member != nullptr && !member->left && !looks_gone(now, *member)) return kept;
+  return member != nullptr || watermarks_.was_member(origin) ? gone : stranger;
 }
 
 bool OriginEvictor::looks_gone(Now now, const Member& member) const {
@@ -37,13 +36,13 @@ void OriginEvictor::evict_for_numbers(Now now) {
   std::vector<crdt::Droppable<Origins::Number>> rows;
   for (const auto& [origin, number] : origins.by_origin())
     rows.push_back({priority_of(now, origin), watermarks_.of(origin), number});
-  std::vector<bool> goes(origins.end()), stays(origins.end(), true);
+  std::vector<bool> evicted(origins.end()), kept(origins.end(), true);
   for (const Origins::Number number : crdt::least_of(std::move(rows), limits::origins_dropped_at_once)) {
-    goes[number] = true;
-    stays[number] = false;
+    evicted[number] = true;
+    kept[number] = false;
   }
-  for (Link& link : links_) link.progress.forget(goes);
-  origins.keep_only(stays);
+  for (Link& link : links_) link.progress.forget(evicted);
+  origins.keep_only(kept);
 }
 
 bool OriginEvictor::evict_from_store(Now now) {

@@ -1,6 +1,5 @@
-// gossip/cluster/origin_evictor.hpp – peers may name any number of origins, and the tables of them are bounded: rows that matter least go
-// first. Serialised by the engine.
-// A row that goes early may cost a catch-up or a resync.
+// gossip/cluster/origin_evictor.hpp – evicts from the bounded per-origin tables, as peers may name any number
+// of origins. An eviction may cost a catch-up or a resync. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/cluster/membership.hpp"
@@ -14,14 +13,14 @@ class OriginEvictor : Component {
   OriginEvictor(Context& context, Watermarks& watermarks, const Membership& membership)
       : Component{context}, watermarks_{watermarks}, membership_{membership} {}
 
-  /// Before a row of knowledge is added.
+  /// Frees space in the watermark table if the table is full and has no row for `origin`.
   void evict_for_watermark(Now now, Origin origin);
-  /// Before links are told of more origins. The peers are then believed to have closed less than they have.
+  /// Frees origin numbers if all are in use, and forgets the peers' watermarks for the evicted origins.
   void evict_for_numbers(Now now);
-  /// For the logs of a shard. False: all matter.
+  /// Evicts origins from the shards whose origin tables are full. Returns false if no space could be freed.
   [[nodiscard]] bool evict_from_store(Now now);
 
-  /// Neither here nor at any peer that was heard lately has anything been heard of it for long.
+  /// Returns true if neither the member's record nor its watermark, here or at any linked peer, is recent.
   [[nodiscard]] bool looks_gone(Now now, const Member& member) const;
 
  private:

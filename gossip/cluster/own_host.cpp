@@ -31,7 +31,7 @@ bool OwnHost::is_through_balancer(const Link& link) const {
     const Address& address = peer != nullptr ? peer->address : link.peer().address;
     return address != link.session.remote() && address != link.session.dialled().as;
   }
-  // On an accepted link, `seen_as` is the address that the peer dialled. A proxy often connects from that same host.
+  // On an accepted link, `seen_as` is the address that the peer dialled. A proxy often connects from there.
   return host_of(link.session.remote()) == host_of(link.peer().seen_as) ||
          std::ranges::find(answered_seeds_, link.peer().seen_as) != answered_seeds_.end();
 }
@@ -50,7 +50,7 @@ OwnHost::Candidate OwnHost::candidate_of(const Link& link) const {
   return is_direct ? at(seen, Evidence::accepted_translated) : at(link.session.local(), Evidence::socket);
 }
 
-bool OwnHost::review() {
+bool OwnHost::update() {
   // Any host that other machines can dial beats a loopback address.
   std::pair best{false, Evidence::socket};
   std::map<std::string, std::size_t> votes;
@@ -65,13 +65,10 @@ bool OwnHost::review() {
   if (votes.empty()) return false;
   const bool agrees =
       best.second == Evidence::accepted_confirmed || best.second == Evidence::dialled_confirmed;
-  if (votes.contains(host_)) {
-    is_confirmed_ = is_confirmed_ || agrees;
-    return false;
-  }
-  host_ = std::ranges::max_element(votes, {}, &decltype(votes)::value_type::second)->first;
-  is_confirmed_ = agrees;
-  return true;
+  const bool has_changed = !votes.contains(host_);
+  if (has_changed) host_ = std::ranges::max_element(votes, {}, &decltype(votes)::value_type::second)->first;
+  is_confirmed_ = agrees || (is_confirmed_ && !has_changed);
+  return has_changed;
 }
 
 }  // namespace geolru::gossip

@@ -1,14 +1,11 @@
-// gossip/cluster/own_host.hpp – finds the host at which other nodes can dial this one, when `advertise` names only a port.
-// Serialised by the engine.
-//
-// Each link offers two candidates: the local end of its socket, and the address that the peer reports in its greeting.
-// They differ behind address translation, where the peer is right, and behind a load balancer, where the peer reports
-// the balancer. The peer's report therefore counts only if the link does not seem to pass through a balancer.
+// gossip/cluster/own_host.hpp – finds this node's dialable host when `advertise` names only a port.
+// Each link offers two candidates: the local end of its socket, and the address in the peer's hello. The peer
+// is right behind NAT, but wrong behind a load balancer, so its report counts only if the link does not seem
+// to pass through a balancer. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <cstdint>
 #include <deque>
-#include <optional>
 #include <string>
 
 #include "gossip/cluster/membership.hpp"
@@ -20,24 +17,25 @@ class OwnHost {
  public:
   OwnHost(Links& links, const Membership& membership) : links_{links}, membership_{membership} {}
 
-  /// Empty while the host is unknown.
+  /// Returns the host, or an empty string while the host is unknown.
   [[nodiscard]] const std::string& get() const { return host_; }
 
-  /// Called when another node has answered at a seed's address, which is therefore not this node's alone.
+  /// Called when another node answers at a seed's address. If a peer later reaches this node at the same
+  /// address, that address is taken to be a balancer's.
   void on_seed_answered(const Address& seed);
 
-  /// Chooses the host that has the strongest evidence on the established links. The current host wins a tie, because
-  /// peers on both sides of a NAT disagree for good. Returns true if the host changed.
-  [[nodiscard]] bool review();
+  /// Chooses the host with the strongest evidence on the established links, and returns true if it changed.
+  /// The current host wins a tie, because peers on opposite sides of a NAT never agree.
+  [[nodiscard]] bool update();
 
  private:
-  /// Weakest first.
+  /// Reasons to believe that a host is this node's, from weakest to strongest.
   enum class Evidence : std::uint8_t {
-    socket,               // The link passes through a balancer, so only the local end of its socket is known.
-    accepted_translated,  // A peer reached this node at an address that is not the socket's.
-    accepted_confirmed,  // A peer reached this node at the socket's address, or confirmed that address earlier.
-    dialled_translated,  // This node dialled a peer's own address, and is seen at another host than the socket's.
-    dialled_confirmed,  // This node dialled, and is seen at the socket's host.
+    socket,               // The link passes through a balancer, so only the socket's local end is known.
+    accepted_translated,  // A peer reached this node at a host other than the socket's.
+    accepted_confirmed,   // A peer reached this node at the socket's host, or confirmed that host earlier.
+    dialled_translated,   // This node dialled a peer directly, and is seen at a host other than the socket's.
+    dialled_confirmed,    // This node dialled a peer, and is seen at the socket's host.
   };
   struct Candidate {
     std::string host;
@@ -52,7 +50,7 @@ class OwnHost {
   const Membership& membership_;
   std::string host_;
   bool is_confirmed_ = false;           // A peer and a socket have agreed on host_.
-  std::deque<Address> answered_seeds_;  // The latest few, without duplicates.
+  std::deque<Address> answered_seeds_;  // The latest distinct arguments of on_seed_answered().
 };
 
 }  // namespace geolru::gossip

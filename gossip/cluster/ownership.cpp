@@ -1,4 +1,4 @@
-// gossip/cluster/ownership.cpp – who keeps keys for the region, by who is alive and how much room each has. Serialised.
+// gossip/cluster/ownership.cpp – see ownership.hpp.
 #include "gossip/cluster/ownership.hpp"
 
 #include <algorithm>
@@ -9,10 +9,10 @@
 namespace geolru::gossip {
 namespace {
 
-/// An entry is taken to need so much where a store is bounded by their number.
+/// Assumed size of an entry, for converting a capacity in entries to bytes.
 constexpr std::size_t bytes_per_entry = 1024;
-/// A store with less than such a part of its capacity left is full: evictions leave a little free.
-constexpr std::size_t room_parts = 64;
+/// A store counts as full when less than 1/64 of its capacity is free, because eviction leaves some slack.
+constexpr std::size_t slack_divisor = 64;
 
 }  // namespace
 
@@ -22,18 +22,16 @@ std::uint64_t capacity_of(const crdt::StoreOptions& rules) {
   return rules.capacity_entries * bytes_per_entry;
 }
 
-/// Members that are linked and were heard of just now, and this node. None: every node keeps every key.
-std::vector<crdt::Owners::Member> Ownership::members_that_share(Now now) const {
+/// Returns this node and its live neighbours, sorted by origin, or nothing if every node owns every key.
+std::vector<crdt::Owners::Member> Ownership::live_members(Now now) const {
   std::vector<crdt::Owners::Member> members;
   if (options_.copies == 0) return members;
   members.reserve(links_.established().size() + 1);
   members.push_back({store_.self(), capacity_of(store_.options())});
   for (const auto& [origin, link] : links_.established()) {
-    const bool is_alive =
-        now.steady - link->activity.heard_at() < timing::suspect_after && !link->progress.is_quarantined();
-    if (!link->is_near() || !is_alive || link->peer().version < protocol_version_of_owners ||
-        members.back().origin == origin)
-      continue;
+    if (!link->is_near() || link->progress.is_quarantined() || members.back().origin == origin) continue;
+    if (link->peer().version < protocol_version_of_owners) continue;
+    if (now.steady - link->activity.heard_at() >= timing::suspect_after) continue;
     const Member* member = membership_.find(origin);
     members.push_back({origin, member != nullptr ? member->capacity : link->peer().capacity});
   }
@@ -42,21 +40,21 @@ std::vector<crdt::Owners::Member> Ownership::members_that_share(Now now) const {
   return members;
 }
 
-void Ownership::review(Now now) {
-  std::vector<crdt::Owners::Member> members = members_that_share(now);
-  const bool stands = owners_ ? members == owners_->members() : members.empty();
-  if (!stands) {
+void Ownership::update(Now now) {
+  std::vector<crdt::Owners::Member> members = live_members(now);
+  if (owners_ ? members != owners_->members() : !members.empty()) {
     owners_.reset();
     if (!members.empty())
       owners_ = std::make_shared<const crdt::Owners>(std::move(members), store_.self(), options_.copies);
     store_.share_keys(owners_);
   }
   for (const auto& [origin, link] : links_.established())
-    link->roles.set_full(link->is_near() && !has_room_for_loads(origin));
+    link->roles.set_full(link->is_near() && !may_have_space(origin));
 }
 
-/// While there is room all nodes of a region hold the same. So where this one is full, those are that have no more room.
-bool Ownership::has_room_for_loads(Origin member) const {
+/// Returns true if the neighbour may have free space while this node is full. All nodes of a region hold the
+/// same entries until they fill up, so a neighbour without a larger capacity is assumed to be full too.
+bool Ownership::may_have_space(Origin member) const {
   if (!owners_) return true;
   const auto& members = owners_->members();
   const auto peer = std::ranges::lower_bound(members, member, {}, &crdt::Owners::Member::origin);
@@ -67,11 +65,8 @@ std::vector<const Link*> Ownership::owners_by_rank(crdt::KeyHash hash) const {
   std::vector<const Link*> owners;
   // Two more than the owners, so that one other successor remains if this node is among them.
   for (const Origin origin : owners_->ranked(hash, owners_->copies() + 2)) {
-    if (origin == store_.self()) {
-      owners.push_back(nullptr);
-    } else if (const Link* link = links_.with(origin)) {
-      owners.push_back(link);
-    }
+    const Link* link = links_.with(origin);
+    if (link != nullptr || origin == store_.self()) owners.push_back(link);
   }
   return owners;
 }
@@ -80,8 +75,8 @@ void Ownership::review_room() {
   if (!owners_) return;
   const crdt::StoreStats held = store_.stats();
   const std::size_t entries = store_.options().capacity_entries;
-  is_full_ = held.bytes >= held.capacity_bytes - held.capacity_bytes / room_parts ||
-             (entries != 0 && held.live >= entries - entries / room_parts);
+  is_full_ = held.bytes >= held.capacity_bytes - held.capacity_bytes / slack_divisor ||
+             (entries != 0 && held.live >= entries - entries / slack_divisor);
 }
 
 }  // namespace geolru::gossip

@@ -1,6 +1,5 @@
-// gossip/cluster/ownership.hpp – which members of this region keep keys for it, once together they hold more than one of them can.
-// Serialised by the engine.
-// Each node works that out alone. Where two disagree for a while, that costs misses.
+// gossip/cluster/ownership.hpp – decides which members own each key for this region. Each node decides alone,
+// and disagreement costs only misses. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <memory>
@@ -11,29 +10,30 @@
 
 namespace geolru::gossip {
 
-/// Of a store, in bytes, by which members share keys.
+/// Returns a store's capacity in bytes, which is the member's weight in the choice of owners.
 [[nodiscard]] std::uint64_t capacity_of(const crdt::StoreOptions& rules);
 
 class Ownership : Component {
  public:
   Ownership(Context& context, const Membership& membership) : Component{context}, membership_{membership} {}
 
-  /// Links, members or their liveness have changed.
-  void review(Now now);
-  /// The store has changed.
+  /// Recomputes the owners. Called when links, members or their liveness may have changed.
+  void update(Now now);
+  /// Recomputes is_full() from the store's statistics.
   void review_room();
 
-  /// Null: every node keeps every key.
+  /// Returns the assignment of keys to owners, or null if every node owns every key.
   [[nodiscard]] const crdt::Owners* owners() const { return owners_.get(); }
-  /// Returns the links to the owners of a key, best first, and to the members that owned it before or would own it next. A
-  /// null entry stands for this node. Members without a link are left out. Requires keepers().
+  /// Returns the links to a key's owners and to the next members in rank, best first. A null entry stands for
+  /// this node. Members without a link are omitted. Requires that owners() is not null.
   [[nodiscard]] std::vector<const Link*> owners_by_rank(crdt::KeyHash hash) const;
-  /// This node was, when it last looked.
+  /// Returns true if the store was full at the last check. A full node sends loaded values only to owners.
+  /// Values of set() still go to all: readers of the old value would fetch them, which saves no traffic.
   [[nodiscard]] bool is_full() const { return is_full_; }
 
  private:
-  [[nodiscard]] std::vector<crdt::Owners::Member> members_that_share(Now now) const;
-  [[nodiscard]] bool has_room_for_loads(Origin member) const;
+  [[nodiscard]] std::vector<crdt::Owners::Member> live_members(Now now) const;
+  [[nodiscard]] bool may_have_space(Origin member) const;
 
   const Membership& membership_;
   std::shared_ptr<const crdt::Owners> owners_;

@@ -13,13 +13,6 @@
 namespace geolru::gossip {
 namespace limits = crdt::limits;
 
-namespace {
-
-/// Members that there may be beyond limits::members_max until the next round of gossip.
-constexpr std::size_t members_over_max = limits::members_max / 16;
-
-}  // namespace
-
 void Roster::on_members(Now now, const Link& link, const Members& members) {
   bool has_peer_changed = false;
   for (const Member& member : members.members) {
@@ -27,23 +20,23 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
       ++stats_.refused_stamps;
       continue;
     }
-    if (member.origin == store_.self() || is_taken_here(now, member)) continue;
+    if (member.origin == store_.self() || reclaim_address_from(now, member)) continue;
     const bool is_new = membership_.find(member.origin) == nullptr;
     if (!membership_.merge(member, store_.clock().now(now.wall))) continue;
     if (is_new && !member.left) warn_of_similar_region(now, member);
     has_peer_changed = has_peer_changed || links_.with(member.origin) != nullptr;
-    // A loopback address leads to the teller's machine from there, and to this one from here.
+    // A loopback address is usable only if the peer that reported it runs on this machine.
     if (!is_loopback(member.address) || is_loopback(link.session.remote())) learn_targets(now, member);
-    // A new member tells its own neighbours and one node of each other region, which tells its own.
+    // A new member announces itself to only one node of each other region, which informs its neighbours.
     if (members.are_news && !link.is_near()) news_.insert(member.origin);
   }
-  // A peer's address tells whether the link to that peer passes through a balancer.
+  // A peer's advertised address reveals whether the link to that peer passes through a balancer.
   if (has_peer_changed) learn_own_host(now);
-  // The rest goes with the next round of gossip: to find who goes costs a look at all, which a short message may not.
-  if (membership_.size() > limits::members_max + members_over_max) bound_members(now);
+  // Shrinking scans all members, which is too costly per message. A small excess waits for the gossip round.
+  if (membership_.size() > limits::members_max + limits::members_max / 16) bound_members(now);
 }
 
-/// Regions are compared byte by byte, so a slip in one node's configuration silently splits a region in two.
+/// Region names are compared byte by byte, so a typo in one node's configuration would split a region in two.
 void Roster::warn_of_similar_region(Now now, const Member& member) {
   if (member.region == options_.region || !text::looks_alike(member.region, options_.region)) return;
   outbox_.log(now, Severity::warning, Topic::similar_region, member.region, "member ", Quoted{member.name},
@@ -52,9 +45,9 @@ void Roster::warn_of_similar_region(Now now, const Member& member) {
               "spell it the same on every node");
 }
 
-/// An earlier life at this node's address and under its name, with a later stamp: this node claims its place again. Not at
-/// once each time, as it may be another node that says the same of itself.
-bool Roster::is_taken_here(Now now, const Member& member) {
+/// Returns true if the record would displace this node's own, having the same address and name and a later
+/// stamp. This node then rewrites its record early, but backs off, since a live node may claim the address.
+bool Roster::reclaim_address_from(Now now, const Member& member) {
   const Member* own = membership_.find(store_.self());
   const bool is_here = own != nullptr && !own->left && !own->address.empty() &&
                        own->address == member.address && own->name == member.name;
@@ -62,9 +55,9 @@ bool Roster::is_taken_here(Now now, const Member& member) {
   if (reclaims_ == 1)
     outbox_.log(now, Severity::warning, Topic::own_address, own->address,
                 "another node is a member under this node's address and name, ", own->address);
-  const SteadyMs due = wrote_self_ + timing::reclaim_retry.after(reclaims_);
-  if (due < next_self_) {
-    next_self_ = due;
+  const SteadyMs due = self_written_at_ + timing::reclaim_retry.after(reclaims_);
+  if (due < self_due_at_) {
+    self_due_at_ = due;
     ++reclaims_;
   }
   return true;
@@ -73,7 +66,7 @@ bool Roster::is_taken_here(Now now, const Member& member) {
 std::vector<Member> Roster::forget_members(Now now) {
   std::vector<Member> lost;
   for (Member& gone : membership_.expire(store_.clock().now(now.wall))) {
-    if (gone.origin == store_.self()) next_self_ = now.steady;
+    if (gone.origin == store_.self()) self_due_at_ = now.steady;
     if (gone.left || gone.origin == store_.self()) continue;
     dialer_.note_lost(now.steady, gone.address);
     lost.push_back(std::move(gone));
@@ -103,7 +96,7 @@ void Roster::send_members(Now now, Link& link) {
   if (is_long) next_long_list_ = now.steady + timing::long_list_wait;
   const auto all = membership_.list();
   for (std::span<const Member> rest{all}; !rest.empty();) {
-    const auto some = rest.first(std::min(rest.size(), crdt::limits::members_per_frame));
+    const auto some = rest.first(std::min(rest.size(), limits::members_per_frame));
     rest = rest.subspan(some.size());
     outbox_.send(link, Members{.members = {some.begin(), some.end()}});
   }
@@ -111,7 +104,7 @@ void Roster::send_members(Now now, Link& link) {
 
 void Roster::learn_targets(Now now, const Member& member) {
   if (member.address.empty() || member.left) return;
-  // A newer life at the same address: the older one is not there any more.
+  // The member is not dialled if a newer incarnation has taken over its address.
   for (const Origin origin : {store_.self(), dialer_.expected_at(member.address)}) {
     const Member* other = origin == member.origin ? nullptr : membership_.find(origin);
     if (other != nullptr && other->address == member.address && other->stamp > member.stamp && !other->left)
@@ -125,20 +118,15 @@ void Roster::spread_news() {
   for (const Origin origin : std::exchange(news_, {})) {
     if (const Member* member = membership_.find(origin)) changed.push_back(*member);
   }
-  if (changed.empty()) return;
-  tell_news({.members = std::move(changed), .are_news = true},
-            [](const Link& link) { return link.is_near(); });
+  if (!changed.empty()) broadcast(std::move(changed), Audience::neighbours);
 }
 
-void Roster::announce(const Member& own) {
-  tell_news({.members = {own}, .are_news = true}, [](const Link&) { return true; });
-}
-
-/// Encoded once for all. Whoever has no room for them is told of all members when it has.
-void Roster::tell_news(const Members& members, const std::function<bool(const Link&)>& wants) {
+/// Sends changed records, encoded only once. A peer whose send window is full gets the whole list later.
+void Roster::broadcast(std::vector<Member> changed, Audience audience) {
+  const Members members{.members = std::move(changed), .are_news = true};
   Frame frame;
   for (Link& link : links_) {
-    if (!link.is_established() || !wants(link)) continue;
+    if (!link.is_established() || (audience == Audience::neighbours && !link.is_near())) continue;
     if (!outbox_.can_send(link, Priority::control)) {
       Outbox::defer(link).members = true;
       continue;
@@ -148,10 +136,10 @@ void Roster::tell_news(const Members& members, const std::function<bool(const Li
   }
 }
 
-void Roster::note_answer(Now now, const Link& link) {
+void Roster::on_established(Now now, const Link& link) {
   if (!dialer_.seed_of(link.id).empty()) own_host_.on_seed_answered(link.session.remote());
-  if (!met_afar_ && !is_loopback(link.session.remote())) {
-    met_afar_ = true;
+  if (!has_met_other_host_ && !is_loopback(link.session.remote())) {
+    has_met_other_host_ = true;
     if (is_loopback(options_.advertise)) write_self(now, false);
   }
   learn_own_host(now);
@@ -160,7 +148,7 @@ void Roster::note_answer(Now now, const Link& link) {
 void Roster::learn_own_host(Now now) {
   if (!options_.advertise.starts_with(':')) return;
   const std::string before = own_host_.get();
-  if (!own_host_.review()) return;
+  if (!own_host_.update()) return;
   if (!before.empty()) {
     outbox_.log(now, Severity::info, Topic::own_address, std::string_view{}, "this node is seen at ",
                 own_host_.get(), ", no longer at ", before);
@@ -175,7 +163,7 @@ std::string Roster::own_address() const {
     const auto port = parse_host_port(address);
     address = own_host_.get().empty() || !port ? std::string{} : to_address(own_host_.get(), port->port);
   }
-  return met_afar_ && is_loopback(address) ? std::string{} : address;
+  return has_met_other_host_ && is_loopback(address) ? std::string{} : address;
 }
 
 void Roster::new_incarnation(Now now) {
@@ -184,11 +172,11 @@ void Roster::new_incarnation(Now now) {
 }
 
 void Roster::review_self(Now now) {
-  if (now.steady >= next_self_ || membership_.find(store_.self()) == nullptr) write_self(now, false);
+  if (now.steady >= self_due_at_ || membership_.find(store_.self()) == nullptr) write_self(now, false);
 }
 
 void Roster::write_self(Now now, bool left) {
-  // An outlier sends no stamp of its own, and a membership row has one.
+  // A quarantined node sends no stamps, and a membership record contains a stamp.
   if (clock_watch_.is_wrong()) return;
   const Member own{.origin = store_.self(),
                    .stamp = store_.clock().tick(now.wall),
@@ -199,9 +187,9 @@ void Roster::write_self(Now now, bool left) {
                    .name = options_.name,
                    .address = own_address(),
                    .capacity = capacity_of(store_.options())};
-  if (now.steady >= wrote_self_ + timing::member_rewrite) reclaims_ = 0;
-  wrote_self_ = now.steady;
-  next_self_ = now.steady + timing::member_rewrite;
+  if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
+  self_written_at_ = now.steady;
+  self_due_at_ = now.steady + timing::member_rewrite;
   if (membership_.merge(own, store_.clock().now(now.wall))) announce(own);
   bound_members(now);
 }

@@ -1,9 +1,7 @@
-// gossip/cluster/roster.hpp – writes this node's own register of the membership, and exchanges those of others with its peers.
-// Serialised by the engine.
+// gossip/cluster/roster.hpp – writes this node's membership record, and exchanges records with peers.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include <functional>
-#include <map>
 #include <set>
 #include <string>
 
@@ -27,37 +25,36 @@ class Roster : Component {
         clock_watch_{clock_watch},
         own_host_{links_, membership} {}
 
-  // -- This node -------------------------------------------------------------------------------------
-
-  /// A new life of this node is a member.
   void new_incarnation(Now now);
+  /// Returns the time at which the current incarnation started.
   [[nodiscard]] WallMs began() const { return began_; }
+  /// Writes and announces this node's membership record. Does nothing during quarantine.
   void write_self(Now now, bool left);
-  /// Rewrites the register when its time has come.
+  /// Renews this node's membership record if the renewal is due or the record is missing.
   void review_self(Now now);
-  /// The address that others are told to dial; empty: none, or it is not known as yet.
+  /// Returns the address at which other nodes can dial this node, or an empty string if none is known.
   [[nodiscard]] std::string own_address() const;
-  /// Called when a link is established. The peer's greeting says at which host it sees this node.
-  void note_answer(Now now, const Link& link);
-  /// Tells all peers of a register that this node wrote.
-  void announce(const Member& own);
-
-  // -- Others ----------------------------------------------------------------------------------------
+  /// Called when a link is established. The peer's hello reports the host at which the peer sees this node.
+  void on_established(Now now, const Link& link);
+  /// Sends one of this node's own membership records to all peers.
+  void announce(const Member& own) { broadcast({own}, Audience::all_peers); }
 
   void on_members(Now now, const Link& link, const Members& members);
-  /// Tells the peer of all members, and no peer too often: where thousands start at once, each knows others.
+  /// Sends the full member list. It is rate-limited, because all lists differ while many nodes start at once.
   void send_members(Now now, Link& link);
-  /// Tells the neighbours of members of whom another region told.
+  /// Relays to this node's neighbours the membership changes that arrived from other regions.
   void spread_news();
-  /// Drops the members whose registers have expired. Returns those that had not left.
+  /// Drops the expired membership records. Returns the members that expired without having left.
   [[nodiscard]] std::vector<Member> forget_members(Now now);
 
  private:
-  [[nodiscard]] bool is_taken_here(Now now, const Member& member);
+  enum class Audience : std::uint8_t { all_peers, neighbours };
+
+  [[nodiscard]] bool reclaim_address_from(Now now, const Member& member);
   void warn_of_similar_region(Now now, const Member& member);
   void learn_own_host(Now now);
   void bound_members(Now now);
-  void tell_news(const Members& members, const std::function<bool(const Link&)>& wants);
+  void broadcast(std::vector<Member> changed, Audience audience);
   void learn_targets(Now now, const Member& member);
 
   const Watermarks& watermarks_;
@@ -65,14 +62,13 @@ class Roster : Component {
   Dialer& dialer_;
   const ClockWatch& clock_watch_;
   OwnHost own_host_;
-  WallMs began_{};         // this life
-  bool met_afar_ = false;  // a peer that is not on this machine
-  SteadyMs wrote_self_{};
-  SteadyMs next_self_{};
-  unsigned reclaims_ = 0;      // since the register was rewritten in its time
-  std::set<Origin> news_;      // members that changed since the last round
-  SteadyMs next_long_list_{};  // when a large cluster's members may be told once more
-  PerLink<std::optional<SteadyMs>> members_sent_at_{links_};  // When the peer was last sent all members.
+  WallMs began_{};
+  bool has_met_other_host_ = false;  // A link has been established over an address other than loopback.
+  SteadyMs self_written_at_{}, self_due_at_{};
+  unsigned reclaims_ = 0;      // Number of early rewrites of this node's record since its last regular one.
+  std::set<Origin> news_;      // Members whose records spread_news() has yet to relay.
+  SteadyMs next_long_list_{};  // Earliest time at which a large member list may be sent again, to any peer.
+  PerLink<std::optional<SteadyMs>> members_sent_at_{links_};
 };
 
 }  // namespace geolru::gossip

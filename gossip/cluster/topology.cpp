@@ -8,15 +8,6 @@
 
 namespace geolru::gossip {
 
-/// While a large cluster starts, each list of members changes the ranking, and links would be opened in vain. So the ranking
-/// waits until the membership stands still.
-void Topology::rank(Now now) {
-  const bool stands_still = std::exchange(members_hash_, membership_.hash()) == membership_.hash();
-  if (!stands_still && membership_.size() > members_short && now.steady < next_ranking_) return;
-  next_ranking_ = now.steady + timing::ranking_wait;
-  rank_members();
-}
-
 bool Topology::rank_small_cluster() { return membership_.size() <= members_short && rank_members(); }
 
 bool Topology::rank_members() {
@@ -24,23 +15,29 @@ bool Topology::rank_members() {
 }
 
 void Topology::on_tick(Now now) {
-  rank(now);
+  // While a large cluster starts, every member list would change the ranking and open useless links. So the
+  // ranking waits until the membership is stable.
+  const bool is_stable = std::exchange(members_hash_, membership_.hash()) == membership_.hash();
+  if (is_stable || membership_.size() <= members_short || now.steady >= next_ranking_) {
+    next_ranking_ = now.steady + timing::ranking_wait;
+    rank_members();
+  }
   schedule_review();
   SteadyMs next = SteadyMs::max();
   for (const auto& [origin, link] : links_.established()) {
-    if (const SteadyMs overdue = link->receipt_overdue_at(); overdue > now.steady)
-      next = std::min(next, overdue);
+    const SteadyMs overdue = link->receipt_overdue_at();
+    if (overdue > now.steady) next = std::min(next, overdue);
   }
   if (next < now.steady + timing::round_interval) timers_.set(Timer::hedge, next);
 }
 
 bool Topology::take_review(Now now) {
-  // A large cluster is reviewed once a millisecond at most, since thousands of dials may fail at once.
+  // A large cluster recomputes roles at most once a millisecond, since thousands of dials may fail at once.
   const bool is_too_soon = membership_.size() > members_short && now.steady == reviewed_at_;
   return !is_too_soon && std::exchange(is_review_due_, false);
 }
 
-void Topology::choose(Now now) {
+void Topology::choose_ingresses(Now now) {
   ingresses_.choose(now.steady, cut_regions_, [&](Origin member) { return standing(now, member); });
 }
 
@@ -48,9 +45,9 @@ Role Topology::role_of(const Link& link) const {
   if (clock_watch_.is_wrong()) return Role::none;
   if (ingresses_.is_chosen(link.peer().origin)) return Role::ingress;
   if (link.is_near() && is_dialable()) return Role::member;
-  // A life that began with a wrong clock is no member, as it sends no stamps: nobody else would stream to it.
+  // A peer that started in quarantine cannot announce itself as a member, so each linked node streams to it.
   if (link.progress.is_quarantined() && membership_.find(link.peer().origin) == nullptr) return Role::member;
-  // Nobody in that region can be dialled, and so be relied on to relay: those who dialled are each streamed to.
+  // If no member of the peer's region can be dialled, the region has no ingress, so each peer gets a stream.
   return ingresses_.has_candidates(link.peer().region) ? Role::none : Role::member;
 }
 
@@ -62,7 +59,7 @@ Standing Topology::standing(Now now, Origin member) const {
   }
   if (link->progress.is_quarantined()) return Standing::gone;
   if (now.steady >= link->receipt_overdue_at()) return Standing::linked;
-  // A long catch-up acknowledges nothing for a while, but is taken.
+  // A long catch-up produces no acknowledgements, so the peer counts as sound while it keeps reading.
   const bool is_scanning = link->streams.out() == Link::Out::scanning &&
                            now.steady - link->activity.taken_at() < timing::acknowledged_within;
   const Hlc acknowledged = link->progress.watermarks().find(store_.self());
@@ -74,7 +71,7 @@ Standing Topology::standing(Now now, Origin member) const {
 bool Topology::wants_link_with(const Member& member) const {
   if (member.left) return false;
   if (member.region == options_.region || ingresses_.is_chosen(member.origin)) return true;
-  // A node that cannot be dialled, and has no neighbour that can, is reached on the links that it opens itself.
+  // If neither this node nor any neighbour can be dialled, writes arrive only on links that this node opens.
   return !is_dialable() && std::ranges::none_of(membership_.all(), [&](const auto& entry) {
     const Member& other = entry.second;
     return other.region == options_.region && !other.address.empty() && !other.left;

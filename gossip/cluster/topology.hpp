@@ -1,6 +1,6 @@
-// gossip/cluster/topology.hpp – who streams to whom: each node to every member of its own region and to one ingress in each other
-// region, which relays. A node that nobody can dial has no links with its like: it enters its own region through an ingress,
-// too. Serialised by the engine.
+// gossip/cluster/topology.hpp – selects the peers to stream to: all neighbours, and one ingress in each other
+// region. Two nodes that cannot be dialled cannot link, so such a node uses an ingress in its own region too.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <set>
@@ -26,34 +26,31 @@ class Topology : Component {
 
   /// Ranks the members at once if the cluster is small. Returns true if the ranking may have changed.
   bool rank_small_cluster();
-  /// Called every round. Ranks, schedules a review, and sets the timer for an ingress whose receipt is about to be overdue.
+  /// Called every round. Ranks the members, and sets the hedge timer if an ingress's receipt is due soon.
   void on_tick(Now now);
-  /// Called when links, members or their states have changed.
+  /// Requests that the links' roles be recomputed. Called when links, members or their states have changed.
   void schedule_review() { is_review_due_ = true; }
-  /// Returns true if the roles of the links should be worked out again. Then the review is no longer due.
+  /// Returns true if the links' roles should be recomputed now, and clears the request in that case.
   [[nodiscard]] bool take_review(Now now);
-  /// Called at the end of a review, which has dealt with the changes that it caused itself.
+  /// Called after the links' roles were recomputed. Clears the requests that the recomputation itself caused.
   void on_reviewed(Now now) {
     reviewed_at_ = now.steady;
     is_review_due_ = false;
   }
-  /// Chooses ingresses by how they stand now.
-  void choose(Now now);
-  /// A connection with this member failed or was lost.
+  void choose_ingresses(Now now);
   void failed(Origin member, SteadyMs now) { ingresses_.failed(member, now); }
   [[nodiscard]] const Ingresses& ingresses() const { return ingresses_; }
 
-  /// The part that the peer plays for this node.
+  /// Returns the role that the link's peer should have for this node.
   [[nodiscard]] Role role_of(const Link& link) const;
   [[nodiscard]] Standing standing(Now now, Origin member) const;
   [[nodiscard]] bool wants_link_with(const Member& member) const;
 
-  /// This node has nothing to do with these regions any more.
+  /// Treats these regions as unreachable; see Engine::cut.
   void cut(std::set<std::string> regions) { cut_regions_ = std::move(regions); }
   [[nodiscard]] bool is_cut(const std::string& region) const { return cut_regions_.contains(region); }
 
  private:
-  void rank(Now now);
   bool rank_members();
   [[nodiscard]] bool is_dialable() const { return !options_.advertise.empty(); }
 
@@ -64,8 +61,8 @@ class Topology : Component {
   bool is_review_due_ = false;
   SteadyMs reviewed_at_{};
   std::set<std::string> cut_regions_;
-  std::uint64_t members_hash_ = 0;  // when ingresses were last to be ranked
-  SteadyMs next_ranking_;           // when they are at the latest, if members go on changing
+  std::uint64_t members_hash_ = 0;  // Hash of the membership in the previous round.
+  SteadyMs next_ranking_;           // Time at which the members are ranked even if they keep changing.
 };
 
 }  // namespace geolru::gossip

@@ -1,11 +1,9 @@
-// gossip/cluster/watermarks.cpp – see knowledge.hpp.
+// gossip/cluster/watermarks.cpp – see watermarks.hpp.
 #include "gossip/cluster/watermarks.hpp"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include <algorithm>
-#include <span>
 #include <utility>
 
 #include "crdt/limits.hpp"
@@ -52,15 +50,15 @@ std::shared_ptr<const KnownOrigins> Watermarks::known() {
   return known_;
 }
 
-std::optional<std::size_t> Watermarks::place_of(Origin origin) const {
+std::optional<std::size_t> Watermarks::index_of(Origin origin) const {
   const auto it = std::ranges::lower_bound(stamps_, origin, {}, &Stamps::value_type::first);
   if (it == stamps_.end() || it->first != origin) return std::nullopt;
   return static_cast<std::size_t>(it - stamps_.begin());
 }
 
 Ms Watermarks::stalled_for(Origin origin, SteadyMs now) const {
-  const auto place = place_of(origin);
-  return place ? now - rows_[*place].moved_at : Ms::max();
+  const auto index = index_of(origin);
+  return index ? now - rows_[*index].moved_at : Ms::max();
 }
 
 template <typename Stays>
@@ -71,35 +69,31 @@ void Watermarks::keep_rows(Stays stays) {
     stamps_[kept] = stamps_[i];
     rows_[kept++] = rows_[i];
   }
-  if (kept < stamps_.size()) {
-    known_.reset();
-    std::erase_if(ahead_, [&](const auto& row) {
-      const auto left = std::span{stamps_}.first(kept);
-      return !std::ranges::binary_search(left, row.first, {}, &Stamps::value_type::first);
-    });
-  }
+  if (kept == stamps_.size()) return;
   stamps_.resize(kept);
   rows_.resize(kept);
+  known_.reset();
+  std::erase_if(ahead_, [&](const auto& row) { return !index_of(row.first); });
 }
 
 bool Watermarks::is_full() const { return stamps_.size() >= crdt::limits::digest_rows_max; }
 
 void Watermarks::note_member(Origin origin) {
-  if (const auto place = place_of(origin)) rows_[*place].was_member = true;
+  if (const auto index = index_of(origin)) rows_[*index].was_member = true;
 }
 
 bool Watermarks::was_member(Origin origin) const {
-  const auto place = place_of(origin);
-  return place && rows_[*place].was_member;
+  const auto index = index_of(origin);
+  return index && rows_[*index].was_member;
 }
 
 void Watermarks::drop(std::size_t count, const crdt::PriorityOf& priority_of) {
   std::vector<crdt::Droppable<std::size_t>> rows;
   for (std::size_t i = 0; i < stamps_.size(); ++i)
     rows.push_back({priority_of(stamps_[i].first), stamps_[i].second, i});
-  std::vector<bool> goes(stamps_.size());
-  for (const std::size_t i : crdt::least_of(std::move(rows), count)) goes[i] = true;
-  keep_rows([&](std::size_t i) { return !goes[i]; });
+  std::vector<bool> dropped(stamps_.size());
+  for (const std::size_t i : crdt::least_of(std::move(rows), count)) dropped[i] = true;
+  keep_rows([&](std::size_t i) { return !dropped[i]; });
 }
 
 void Watermarks::forget_before(WallMs horizon) {

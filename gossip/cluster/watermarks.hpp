@@ -1,4 +1,5 @@
-// gossip/cluster/watermarks.hpp – what this node has closed, and when each origin last moved. Serialised.
+// gossip/cluster/watermarks.hpp – this node's version vector: for each origin, the stamp up to which the node
+// has all writes. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <algorithm>
@@ -13,35 +14,35 @@
 
 namespace geolru::gossip {
 
-/// The origins that a node knew of at some time, by origin.
+/// A sorted snapshot of the origins for which this node has a watermark.
 struct KnownOrigins {
   std::vector<Origin> origins;
-  std::uint64_t hash = 0;  ///< Equal lists have equal hashes.
+  std::uint64_t hash = 0;
 };
 
 class Watermarks {
  public:
-  /// closed(o), sorted by origin.
+  /// Returns all watermarks, sorted by origin.
   [[nodiscard]] const Stamps& all() const { return stamps_; }
   [[nodiscard]] Hlc of(Origin origin) const { return crdt::find_stamp(stamps_, origin); }
 
-  /// Raises closed(o). True if it moved. An origin of which nothing was known counts as silent for `quiet` already.
+  /// Raises a watermark, and returns true if it moved. A new origin counts as already stalled for `quiet`.
   bool advance(Origin origin, Hlc to, SteadyMs now, Ms quiet = {});
 
-  /// How much of a close that lies ahead of this node's wall time counts.
+  /// Limits for watermarks that are ahead of this node's wall time.
   struct Admissible {
-    Hlc counts;  ///< No more than this. A close at c is one at every time before it, too;
-    Hlc trusted;  ///< unless it lies beyond this: by so late a clock its sender may have forgotten what lives here.
+    Hlc counts;   ///< A higher watermark is capped to this stamp, since it also covers all earlier stamps.
+    Hlc trusted;  ///< A higher watermark is not applied: its sender may have forgotten stubs needed here.
   };
-  /// The same, but what does not count yet does when `count_up_to` comes to it.
+  /// Raises a watermark as far as `admissible` allows, and saves the full watermark for count_up_to().
   void advance(Origin origin, Hlc to, const Admissible& admissible, SteadyMs now, Ms quiet = {});
-  /// Whether some close waits for its time.
   [[nodiscard]] bool has_early_watermarks() const { return !ahead_.empty(); }
+  /// Applies the watermarks that arrived ahead of this node's clock, as far as they have become admissible.
   void count_up_to(const Admissible& admissible, SteadyMs now);
 
-  /// Rises with every row.
+  /// Returns a counter that increases whenever any watermark advances.
   [[nodiscard]] std::uint64_t revision() const { return revision_; }
-  /// Calls `visit(origin, closed)` for the rows that have risen since then, by origin.
+  /// Calls `visit(origin, watermark)`, in origin order, for each watermark that advanced after `revision`.
   template <typename Visit>
   void for_each_since(std::uint64_t revision, Visit visit) const {
     for (std::size_t i = 0; i < stamps_.size(); ++i) {
@@ -49,26 +50,25 @@ class Watermarks {
     }
   }
 
-  /// The origins of closed(). All callers share one list, while it stays the same.
+  /// Returns the origins that have a watermark. Callers share one snapshot until the set of origins changes.
   [[nodiscard]] std::shared_ptr<const KnownOrigins> known();
 
-  /// How long closed(o) has stood still; Ms::max() for an origin never heard of.
+  /// Returns the time since the origin's watermark last advanced, or Ms::max() for an unknown origin.
   [[nodiscard]] Ms stalled_for(Origin origin, SteadyMs now) const;
 
-  /// Empty, or the invariant that does not hold.
+  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const bool is_sorted = std::ranges::is_sorted(stamps_, {}, &Stamps::value_type::first);
-    return is_sorted && rows_.size() == stamps_.size() ? std::string_view{} : "each closed stamp has its row";
+    return is_sorted && rows_.size() == stamps_.size() ? std::string_view{} : "each watermark has its row";
   }
 
   [[nodiscard]] bool is_full() const;
-  /// Remembers that an origin is or was a member's, while its row is here.
+  /// Records that the origin has been a member, so that its watermark is evicted after those of non-members.
   void note_member(Origin origin);
   [[nodiscard]] bool was_member(Origin origin) const;
-  /// Drops so many rows, of the origins that matter least, and closed longest ago. These may be told once more.
+  /// Drops up to `count` watermarks, lowest priority first and then oldest first. Peers may resend them.
   void drop(std::size_t count, const crdt::PriorityOf& priority_of);
-
-  /// Drops origins closed before `horizon`: whatever they wrote has expired everywhere.
+  /// Drops the watermarks older than `horizon`, whose origins' writes have expired on every node.
   void forget_before(WallMs horizon);
 
  private:
@@ -77,15 +77,15 @@ class Watermarks {
     std::uint64_t revision = 0;
     bool was_member = false;
   };
-  [[nodiscard]] std::optional<std::size_t> place_of(Origin origin) const;
+  [[nodiscard]] std::optional<std::size_t> index_of(Origin origin) const;
   template <typename Stays>
   void keep_rows(Stays stays);
 
   Stamps stamps_;
-  Stamps ahead_;           // The highest close each origin was given, where it lies above closed_.
-  std::vector<Row> rows_;  // Invariant: of the same origins as closed_.
+  Stamps ahead_;           // Each origin's highest received watermark, if it is not fully admissible yet.
+  std::vector<Row> rows_;  // Invariant: rows_[i] belongs to stamps_[i].
   std::uint64_t revision_ = 0;
-  std::shared_ptr<const KnownOrigins> known_;  // Invariant: the origins of closed_, if any.
+  std::shared_ptr<const KnownOrigins> known_;  // Caches known(). Null after the set of origins has changed.
 };
 
 }  // namespace geolru::gossip

@@ -13,26 +13,32 @@ namespace limits = crdt::limits;
 
 namespace {
 
-/// Of the host that has most of the accepted links the newest, unless `host` has as many: none may lock others out.
-const Link* surplus_link(const Links& links, std::string_view host) {
-  struct Host {
-    std::size_t count = 0;
-    const Link* newest = nullptr;
-  };
-  std::map<std::string_view, Host> hosts;
-  for (const Link& link : links) {
-    if (link.session.is_dialled()) continue;
-    Host& of = hosts[host_of(link.session.remote())];
-    ++of.count;
-    of.newest = &link;
+struct HostLinks {
+  std::size_t count = 0;
+  Link *oldest = nullptr, *newest = nullptr;
+};
+struct AcceptedLinks {
+  std::size_t total = 0;
+  HostLinks own, busiest;
+};
+
+/// Counts the accepted links that satisfy `counts`: in total, from `own_host`, and from the busiest host.
+AcceptedLinks count_accepted(Links& links, std::string_view own_host, bool (*counts)(const Link&)) {
+  std::map<std::string_view, HostLinks> hosts;
+  std::size_t total = 0;
+  for (Link& link : links) {
+    if (link.session.is_dialled() || !counts(link)) continue;
+    ++total;
+    HostLinks& host = hosts[host_of(link.session.remote())];
+    if (host.count++ == 0) host.oldest = &link;
+    host.newest = &link;
   }
-  const std::size_t own = hosts[host].count;
-  const auto most = std::ranges::max_element(
-      hosts, [](const auto& one, const auto& other) { return one.second.count < other.second.count; });
-  return most->second.count > own + 1 ? most->second.newest : nullptr;
+  const HostLinks own = hosts[own_host];
+  const auto count_of = [](const auto& host) { return host.second.count; };
+  return {total, own, std::ranges::max_element(hosts, {}, count_of)->second};
 }
 
-/// So that all addresses which are put off are looked at again together.
+/// Rounds up to the next multiple of `of`, so that postponed targets become due in a single wake-up.
 SteadyMs next_multiple(SteadyMs now, Ms of) { return SteadyMs{now.time_since_epoch() / of * of + of}; }
 
 }  // namespace
@@ -45,34 +51,43 @@ void Connector::dial(Now now) {
   resolve_names(now);
   const std::vector<Dialer::Due> all = dialer_.due(now.steady);
   if (all.empty()) return;
-  strangers_left_ = strangers_to_dial(now);
-  std::size_t dialling = 0, doubtful = 0;
-  for (const Link& link : links_) {
-    if (!link.session.is_dialled() || link.is_established()) continue;
-    ++dialling;
-    doubtful += link.session.dialled().presumed_dead ? 1 : 0;
-  }
-  dials_left_ = limits::dials_max - std::min(limits::dials_max, dialling);
-  presumed_dead_left_ = limits::dials_presumed_dead_max - std::min(limits::dials_presumed_dead_max, doubtful);
+  reset_budgets(now);
   for (const Dialer::Due& due : all) {
     if (const auto until = defer(now, due)) {
       dialer_.postpone(*until, due.target);
-    } else if (const auto place = dialer_.place_of(now.steady, due.target)) {
+    } else if (const auto address = dialer_.place_of(now.steady, due.target)) {
       if (may_be_shared(due)) defer_shared(now);
-      open_link(now, due, *place);
+      open_link(now, due, *address);
     }
   }
-  resolve_names(now);  // of members, now that they were to be dialled
+  resolve_names(now);  // Dialer::place_of() may have queued lookups.
 }
 
-/// Until when there is no use in a link with a target that is due; nothing: it is dialled now.
+/// Limits the dials in progress. The first seed that answers reports all members, so from then on unknown
+/// seeds are dialled one at a time. They are still dialled, because one may lead to a separate partition.
+void Connector::reset_budgets(Now now) {
+  std::size_t dialling = 0, presumed_dead = 0, unknown = 0;
+  for (const Link& link : links_) {
+    unknown += link.session.dialled().expected == Origin::none;
+    if (!link.session.is_dialled() || link.is_established()) continue;
+    ++dialling;
+    presumed_dead += link.session.dialled().presumed_dead;
+  }
+  const auto left = [](std::size_t limit, std::size_t used) { return limit - std::min(limit, used); };
+  dials_left_ = left(limits::dials_max, dialling);
+  presumed_dead_left_ = left(limits::dials_presumed_dead_max, presumed_dead);
+  unknown_seeds_left_ = left(limits::strangers_max, unknown);
+  if (!links_.established().empty()) unknown_seeds_left_ = now.steady >= next_unknown_seed_ ? 1 : 0;
+}
+
+/// Returns the time until which to postpone a due target, or nullopt if the target should be dialled now.
 std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
   const Member* member = membership_.find(due.origin);
   const bool is_linked = due.origin != Origin::none && links_.with(due.origin) != nullptr;
   const bool is_cut = member != nullptr && topology_.is_cut(member->region);
   if (is_cut || links_.size() >= limits::links_max) return next_multiple(now.steady, timing::dial_again);
-  // A seed that is gone is dialled all the same: the way back from a partition that outlived the membership. Of one
-  // that has just come its digest will be heard of.
+  // A seed whose node seems gone is dialled even if the topology does not need it, to heal long partitions.
+  // A member with a recent record is not gone: its watermark has merely not arrived yet.
   const bool is_new =
       member != nullptr && store_.clock().now(now.wall) - member->stamp.ms() < timing::unreachable_after;
   const bool is_lost_seed = due.is_seed && !is_new && topology_.standing(now, due.origin) == Standing::gone;
@@ -83,12 +98,12 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
     return std::nullopt;
   }
   if (member == nullptr && due.is_seed) {
-    if (strangers_left_ == 0) return now.steady + timing::dial_again;
-    --strangers_left_;
-    next_stranger_ = now.steady + timing::dial_again;
+    if (unknown_seeds_left_ == 0) return now.steady + timing::dial_again;
+    --unknown_seeds_left_;
+    next_unknown_seed_ = now.steady + timing::dial_again;
   }
   if (dials_left_ == 0) return now.steady + timing::dial_again;
-  if (is_doubtful(now, due)) {
+  if (is_presumed_dead(now, due)) {
     if (now.steady < due.rests_until) return std::min(due.rests_until, now.steady + timing::gone_dial_again);
     if (presumed_dead_left_ == 0) return now.steady + timing::dial_again;
     --presumed_dead_left_;
@@ -97,59 +112,49 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
   return std::nullopt;
 }
 
-/// A member who seems to be gone, or was one.
-bool Connector::is_doubtful(Now now, const Dialer::Due& due) const {
+bool Connector::is_presumed_dead(Now now, const Dialer::Due& due) const {
   const Member* member = membership_.find(due.origin);
   return !due.is_seed && (member == nullptr || origin_evictor_.looks_gone(now, *member));
 }
 
-/// All nodes together dial such seeds about once a second at most.
+/// Schedules the next dial of a possible balancer, so that the whole cluster dials it at most once a second.
 void Connector::defer_shared(Now now) {
   const Ms pause = std::max(timing::shared_dial_again, Ms{1'000} * static_cast<int>(membership_.size()));
   next_shared_ = now.steady + pause / 2 +
                  Ms{static_cast<Ms::rep>(random_.below(static_cast<std::uint64_t>(pause.count())))};
 }
 
-/// A seed that its node does not know as its own address: a balancer's, perhaps, behind which are others.
+/// Returns true if the target is a seed that differs from its node's own address, and so may be a balancer.
 bool Connector::may_be_shared(const Dialer::Due& due) const {
   const Member* member = membership_.find(due.origin);
   return due.is_seed && member != nullptr && member->address != due.target;
 }
 
-/// The first node that is reached knows the others. The rest of many seeds is tried one by one: there may be a network
-/// apart behind it.
-std::size_t Connector::strangers_to_dial(Now now) const {
-  if (!links_.established().empty()) return now.steady >= next_stranger_ ? 1 : 0;
-  std::size_t dialling = 0;
-  for (const Link& link : links_) dialling += link.session.dialled().expected == Origin::none;
-  return limits::strangers_max - std::min(limits::strangers_max, dialling);
-}
-
-void Connector::open_link(Now now, const Dialer::Due& due, const Address& place) {
+void Connector::open_link(Now now, const Dialer::Due& due, const Address& address) {
   const LinkId id = links_.next_id();
   links_.add(id, {now.steady,
-                  place,
+                  address,
                   {.as = due.is_seed ? dialer_.seed_at(due.target) : due.target,
                    .expected = due.origin,
-                   .presumed_dead = is_doubtful(now, due)}});
+                   .presumed_dead = is_presumed_dead(now, due)}});
   dialer_.dialled(due.target, id);
-  outbox_.add(Dial{id, place});
+  outbox_.add(Dial{id, address});
 }
 
-void Connector::note_answer(Now now, Link& link) {
+void Connector::on_established(Now now, Link& link) {
   const Member* expected = membership_.find(link.session.dialled().expected);
-  const bool is_another = link.session.dialled().expected != link.peer().origin && expected != nullptr &&
-                          !expected->left && expected->name != link.peer().name &&
-                          dialer_.target_of(link.id) == expected->address;
-  if (!is_another) {
+  const auto target = dialer_.target_of(link.id);
+  const bool is_wrong_node = expected != nullptr && expected->origin != link.peer().origin &&
+                             !expected->left && expected->name != link.peer().name &&
+                             target == expected->address;
+  if (!is_wrong_node) {
     dialer_.succeeded(link.id, link.peer().origin);
-    // Another may answer there next time, whether this link lasts or not.
-    const auto target = dialer_.target_of(link.id);
-    if (target && !dialer_.seed_of(link.id).empty() && link.peer().address != *target)
-      dialer_.let_go(now.steady + timing::dial_again, link.id);
+    // A seed that is not the peer's own address may be a balancer, so it stays eligible for further dials.
+    if (!dialer_.seed_of(link.id).empty() && target != link.peer().address)
+      dialer_.release(now.steady + timing::dial_again, link.id);
     return;
   }
-  topology_.failed(link.session.dialled().expected, now.steady);
+  topology_.failed(expected->origin, now.steady);
   if (const auto wait = dialer_.misled(now.steady, link.id)) {
     outbox_.log(now, Severity::info, Topic::led_astray, link, "at ", expected->address, " answers ",
                 Quoted{link.peer().name}, ", not ", Quoted{expected->name}, ": it is dialled again in ",
@@ -166,33 +171,22 @@ void Connector::forget_addresses(Now now) {
   dialer_.keep_only(now.steady, addresses);
 }
 
-const Link* Connector::surplus_for(const Address& remote) const {
-  return links_.size() >= limits::links_max ? surplus_link(links_, host_of(remote)) : nullptr;
+Link* Connector::link_to_drop(const Address& remote) const {
+  if (links_.size() < limits::links_max) return nullptr;
+  const AcceptedLinks all = count_accepted(links_, host_of(remote), [](const Link&) { return true; });
+  return all.busiest.count > all.own.count + 1 ? all.busiest.newest : nullptr;
 }
 
-std::optional<LinkId> Connector::stranger_for(Now now, const Address& remote) {
-  struct Host {
-    std::size_t count = 0;
-    LinkId oldest{};
-  };
-  std::map<std::string_view, Host> hosts;
-  std::size_t unspoken = 0;
-  for (const Link& link : links_) {
-    if (link.session.is_dialled() || link.is_established()) continue;
-    ++unspoken;
-    Host& host = hosts[host_of(link.session.remote())];
-    if (host.count++ == 0) host.oldest = link.id;
-  }
-  const auto own = hosts.find(host_of(remote));
-  const bool is_over = own != hosts.end() && own->second.count >= limits::accepted_unspoken_per_host_max;
-  if (!is_over && unspoken < limits::accepted_unspoken_max) return std::nullopt;
-  const auto most = std::ranges::max_element(
-      hosts, [](const auto& one, const auto& other) { return one.second.count < other.second.count; });
-  const LinkId goes = is_over ? own->second.oldest : most->second.oldest;
+Link* Connector::handshake_to_drop(Now now, const Address& remote) {
+  const AcceptedLinks waiting =
+      count_accepted(links_, host_of(remote), [](const Link& link) { return !link.is_established(); });
+  const bool is_host_over = waiting.own.count >= limits::accepted_unspoken_per_host_max;
+  if (!is_host_over && waiting.total < limits::accepted_unspoken_max) return nullptr;
+  Link* const oldest = is_host_over ? waiting.own.oldest : waiting.busiest.oldest;
   outbox_.log(now, Severity::warning, Topic::turned_away, host_of(remote), "hang up on ",
-              links_.find(goes)->session.remote(), ": of ", unspoken,
+              oldest->session.remote(), ": of ", waiting.total,
               " connections that have yet to greet it is the oldest of its host");
-  return goes;
+  return oldest;
 }
 
 }  // namespace geolru::gossip

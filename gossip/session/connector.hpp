@@ -1,5 +1,5 @@
-// gossip/session/connector.hpp – which of the addresses that are due get a link, who is kept waiting for whom, and who is let go when
-// too many connect and say nothing. Serialised by the engine.
+// gossip/session/connector.hpp – decides which due targets to dial, and which accepted connections to drop
+// when there are too many. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <optional>
@@ -23,39 +23,39 @@ class Connector : Component {
         next_shared_{now.steady + timing::shared_dial_again} {}
 
   void dial(Now now);
-  /// Seeds that may lead to another node each time are due now.
+  /// Allows an immediate dial of a seed that may be a load balancer, and so may lead to a different node.
   void dial_shared(Now now) { next_shared_ = now.steady; }
-  /// An address is not an identity: where a member was looked for another may answer. A new life of that member has taken
-  /// its place; anybody else is welcome, and the member is looked for there once more, later.
-  void note_answer(Now now, Link& link);
-  /// Drops the addresses of members that are no more.
+  /// Called when a link is established. If a node of another name has answered at a member's address, the
+  /// link is kept, and the address is dialled again later to reach the member.
+  void on_established(Now now, Link& link);
+  /// Stops dialling the addresses that no longer belong to a member.
   void forget_addresses(Now now);
 
-  /// Too many are connected: of the host that has most of the accepted links the newest, unless that of `remote` has as many.
-  [[nodiscard]] const Link* surplus_for(const Address& remote) const;
-  /// Connections that say nothing are limited, and those of each host more so. The newest is let in, as it is the likeliest
-  /// to speak: who connects in earnest greets within a round trip. The one that goes for it, if any.
-  [[nodiscard]] std::optional<LinkId> stranger_for(Now now, const Address& remote);
+  /// If the link table is full, returns the link to close in favour of `remote`: the newest accepted link of
+  /// the busiest host, unless the host of `remote` would then have more. So no host can lock others out.
+  [[nodiscard]] Link* link_to_drop(const Address& remote) const;
+  /// If too many accepted connections await a hello, in total or from the host of `remote`, returns the one
+  /// to close. It is the oldest of its host, because a real peer sends its hello within a round trip.
+  [[nodiscard]] Link* handshake_to_drop(Now now, const Address& remote);
 
  private:
   void resolve_names(Now now);
   [[nodiscard]] std::optional<SteadyMs> defer(Now now, const Dialer::Due& due);
   void defer_shared(Now now);
   [[nodiscard]] bool may_be_shared(const Dialer::Due& due) const;
-  [[nodiscard]] std::size_t strangers_to_dial(Now now) const;
-  [[nodiscard]] bool is_doubtful(Now now, const Dialer::Due& due) const;
-  void open_link(Now now, const Dialer::Due& due, const Address& place);
+  void reset_budgets(Now now);
+  [[nodiscard]] bool is_presumed_dead(Now now, const Dialer::Due& due) const;
+  void open_link(Now now, const Dialer::Due& due, const Address& address);
 
   const Membership& membership_;
   Dialer& dialer_;
   Topology& topology_;
   const OriginEvictor& origin_evictor_;
-  std::uint64_t addresses_hash_ = 0;    // of the membership whose addresses are dialled
-  SteadyMs next_stranger_{};            // when one more seed is dialled of whom nothing is known
-  SteadyMs next_shared_;                // when a seed that may lead to another next time is dialled once more
-  std::size_t strangers_left_ = 0;      // to dial now, of seeds of whom nothing is known
-  std::size_t presumed_dead_left_ = 0;  // and of members who seem to be gone
-  std::size_t dials_left_ = 0;          // of all
+  std::uint64_t addresses_hash_ = 0;  // Hash of the membership at the last forget_addresses().
+  SteadyMs next_unknown_seed_{};      // Earliest next dial of a seed whose node is unknown.
+  SteadyMs next_shared_;              // Earliest next dial of a seed that may be a load balancer.
+  // Numbers of dials that the current call of dial() may still start: in total, and of two limited kinds.
+  std::size_t dials_left_ = 0, unknown_seeds_left_ = 0, presumed_dead_left_ = 0;
 };
 
 }  // namespace geolru::gossip

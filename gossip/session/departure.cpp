@@ -12,11 +12,11 @@ void Departure::begin(Now now, Ms timeout) {
   timers_.set(Timer::departure, now.steady + timeout);
 }
 
-void Departure::review(Now now) {
+void Departure::check_delivery(Now now) {
   if (phase_ != Phase::delivering) return;
   for (const auto& [origin, link] : links_.established())
     acknowledged_ = std::max(acknowledged_, acknowledged_by(*link));
-  // A node that has met nobody yet knows only of its seeds.
+  // A node that has not linked yet knows no members, so it waits for a seed to acknowledge the last write.
   const bool awaits_seed = acknowledged_ < last_write_ && !options_.seeds.empty();
   if (!last_write_.is_zero() && (!reach_members(now) || awaits_seed)) {
     if (!timers_.is_due(Timer::departure, now.steady)) return;
@@ -26,8 +26,8 @@ void Departure::review(Now now) {
   phase_ = Phase::closing;
 }
 
-/// Returns true if every live member has the last write, or an ingress of its region has. Dials the neighbours that
-/// lack it; the topology dials the ingresses.
+/// Returns true if every live member, or an ingress of its region, has acknowledged the last write. Dials the
+/// unlinked neighbours that lack the write; the topology dials the ingresses.
 bool Departure::reach_members(Now now) {
   std::set<std::string_view> regions_reached;
   for (const auto& [origin, link] : links_.established()) {

@@ -1,6 +1,6 @@
-// gossip/session/departure.hpp – decides how long a node that leaves stays to deliver its last writes. Serialised by the engine.
-// While writes are undelivered the node keeps dialling and finishes handshakes, so that a process which starts, erases a
-// key and exits does not lose the erase.
+// gossip/session/departure.hpp – decides how long a leaving node stays to deliver its last writes. Meanwhile
+// the node keeps dialling, so that a process which starts, erases a key and exits does not lose the erase.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/cluster/dialer.hpp"
@@ -17,8 +17,8 @@ class Departure : Component {
 
   /// Starts leaving. The node delivers the writes made so far, and gives up after `timeout`.
   void begin(Now now, Ms timeout);
-  /// Ends the delivery if it is complete or has timed out. Counts and logs the writes that no peer has acknowledged.
-  void review(Now now);
+  /// Ends the delivery if it is complete or has timed out. Counts and logs the writes left unacknowledged.
+  void check_delivery(Now now);
   /// Remembers the acknowledgements of a link that is about to be closed.
   void on_link_closed(const Link& link) { acknowledged_ = std::max(acknowledged_, acknowledged_by(link)); }
   /// Called when this node takes a new origin, of which nothing is acknowledged yet.

@@ -1,5 +1,5 @@
-// gossip/session/handshake.cpp – who is let in, and what a greeting tells. Serialised.
-#include <algorithm>
+// gossip/session/handshake.cpp – the part of Sessions that exchanges hellos and admits or refuses peers.
+#include <utility>
 
 #include "gossip/core/address.hpp"
 #include "gossip/session/sessions.hpp"
@@ -9,13 +9,13 @@ namespace geolru::gossip {
 void Sessions::send_hello(Now now, Link& link) {
   const crdt::StoreOptions& rules = store_.options();
   const Member* own = cluster_.membership.find(store_.self());
-  const bool is_lost = options_.advertise.starts_with(':');  // the peer tells at which host it sees this node
   std::string address = cluster_.roster.own_address();
-  // A loopback address leads to this machine from here, and to the peer's own from there.
+  // A peer on another machine would reach itself at a loopback address.
   if (is_loopback(address) && !is_loopback(link.session.remote())) address.clear();
-  const bool is_told = own != nullptr && !own->left && own->address == address;
-  if (address.empty() && is_lost) address = options_.advertise;
-  link.session.on_hello_sent(is_told ? own->stamp : Hlc{});
+  const bool includes_record = own != nullptr && !own->left && own->address == address;
+  // If this node knows no host that the peer could use, the hello carries only the port.
+  if (address.empty() && options_.advertise.starts_with(':')) address = options_.advertise;
+  link.session.on_hello_sent(includes_record ? own->stamp : Hlc{});
   outbox_.send(link, Hello{.cluster = options_.cluster,
                            .max_ttl = rules.max_ttl,
                            .max_drift = rules.max_drift,
@@ -26,7 +26,7 @@ void Sessions::send_hello(Now now, Link& link) {
                            .wall = now.wall,
                            .seen_as = link.session.remote(),
                            .member_stamp = link.session.hello_member_stamp(),
-                           .lifetime = is_told ? own->lifetime : Ms{},
+                           .lifetime = includes_record ? own->lifetime : Ms{},
                            .began = cluster_.roster.began(),
                            .origins_hash = replication_.digests.on_hello_sent(link),
                            .capacity = capacity_of(store_.options())});
@@ -57,61 +57,54 @@ void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
     return reject(now, link, {&EngineStats::rejected_out_of_turn, "a second greeting"});
   link.session.on_hello(hello, hello.region == options_.region);
   link.clock.on_hello(now.steady, hello.wall);
-  if (const std::optional<Words> reason = mismatch(hello)) {
-    refuse_handshake(now, link, *reason);
-    return;
-  }
+  if (const std::optional<Words> reason = mismatch(hello)) return refuse_handshake(now, link, *reason);
   if (hello.origin == store_.self()) {
-    // Both ends are here. The one that dialled has to learn it, from the other's greeting.
+    // This node has dialled itself. The accepting end answers, so that the dialling end finds out too.
     if (!link.session.is_dialled()) send_hello(now, link);
     if (const auto wait = cluster_.dialer.misled(now.steady, link.id)) {
       outbox_.log(now, Severity::info, Topic::led_to_self, link.session.remote(), link.session.remote(),
                   " leads to this node itself: it is dialled again in ", *wait, ", when another may answer");
       connector_.dial_shared(now);
     }
-    close_link(now, link);
-    return;
+    return close_link(now, link);
   }
-  if (cluster_.topology.is_cut(hello.region)) {
-    close_link(now, link);
-    return;
-  }
+  if (cluster_.topology.is_cut(hello.region)) return close_link(now, link);
   if (!link.session.is_dialled()) send_hello(now, link);
   links_.establish(link);
-  cluster_.roster.note_answer(now, link);
-  connector_.note_answer(now, link);
-  if (settle_duplicate(now, link)) on_established(now, link);
+  cluster_.roster.on_established(now, link);
+  connector_.on_established(now, link);
+  if (close_duplicates(now, link)) on_established(now, link);
 }
 
 void Sessions::refuse_handshake(Now now, Link& link, const Words& reason) {
   ++stats_.refused_handshakes;
-  const bool is_of_horizon = reason.text().starts_with("max_");
+  const bool is_retention_option = reason.text().starts_with("max_");
   const Words line{
       "refuse ", name_of(link), ": ", reason,
-      is_of_horizon ? Words{". All nodes need the same value. If a deploy changes it, call clear() after the "
-                            "last old node has stopped: old and new nodes miss each other's invalidations"}
-                    : Words{}};
+      is_retention_option
+          ? Words{". All nodes need the same value. If a deploy changes it, call clear() after the "
+                  "last old node has stopped: old and new nodes miss each other's invalidations"}
+          : Words{}};
   outbox_.log(now, Severity::warning, Topic::node_refused, link, line);
   health_.on_refusal(now, line);
-  // The other side is to see by itself what differs, and so to tell its own value as the one that is there.
+  // The hello lets the peer detect the mismatch itself, and log both values from its own point of view.
   if (!link.session.is_dialled()) send_hello(now, link);
   outbox_.send(link, Goodbye{.reason = reason.text()});
   close_link(now, link, Ended::refused);
 }
 
-bool Sessions::settle_duplicate(Now now, Link& link) {
-  // There may be several others, where each side dialled by several addresses.
+/// Closes redundant links to the peer of a new link. Returns false if the new link itself was closed.
+bool Sessions::close_duplicates(Now now, Link& link) {
+  // Several other links may exist if both nodes dialled more than one address.
   std::vector<Link*> others;
   for (const auto& [origin, each] : links_.established()) {
     if (origin == link.peer().origin && each != &link) others.push_back(each);
   }
   for (Link* other : others) {
-    // Both sides dialled: the link that the smaller origin dialled stays. One side dialled twice: it drops the newer one
-    // itself.
-    const bool is_newer_mine = link.session.is_dialled() && other->session.is_dialled();
-    const bool is_newer_theirs = !link.session.is_dialled() && !other->session.is_dialled();
-    if (is_newer_theirs) continue;
-    const bool stays = !is_newer_mine && link.session.is_dialled() == (store_.self() < link.peer().origin);
+    // If one node dialled both links, that node closes the newer. Otherwise the smaller origin's link stays.
+    const bool is_dialled = link.session.is_dialled(), is_other_dialled = other->session.is_dialled();
+    if (!is_dialled && !is_other_dialled) continue;
+    const bool stays = is_dialled != is_other_dialled && is_dialled == (store_.self() < link.peer().origin);
     close_link(now, stays ? *other : link);
     if (!stays) return false;
   }
@@ -126,21 +119,21 @@ void Sessions::on_established(Now now, Link& link) {
     outbox_.log(now, Severity::info, Topic::joined, link, "joined cluster ", Quoted{options_.cluster}, " by ",
                 name_of(link));
   }
-  // The peer's digest tells whether it needs to hear of the others, too.
+  // Sends this node's record unless the hello carried it. Other records follow if the peer's digest differs.
   const Member* own = cluster_.membership.find(store_.self());
   if (own != nullptr && own->stamp != link.session.hello_member_stamp())
     outbox_.send(link, Members{.members = {*own}, .are_news = true});
   learn_from_hello(now, link);
   link.activity.on_needed(now.steady);
-  // The first writes of a new node must go to an ingress, or the peer would not pass them on.
-  if (cluster_.topology.rank_small_cluster()) cluster_.topology.choose(now);
+  // The first writes of a new node must go to an ingress, or the peer would not relay them.
+  if (cluster_.topology.rank_small_cluster()) cluster_.topology.choose_ingresses(now);
   link.roles.set_role(cluster_.topology.role_of(link));
   replication_.sender.on_established(now, link);
   replication_.digests.send(now, link, Request::nothing);
   cluster_.topology.schedule_review();
 }
 
-/// News that a greeting brings along: the peer's own register, and whether it knows of the same origins.
+/// Takes the peer's membership record and the hash of its known origins from the peer's hello.
 void Sessions::learn_from_hello(Now now, Link& link) {
   const Hello& hello = link.peer();
   replication_.digests.on_hello(link, hello.origins_hash);

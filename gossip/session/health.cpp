@@ -55,8 +55,7 @@ void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
   if (clock_watch_.is_wrong()) {
     add_problem(problems, "clock",
                 "this node's clock differs from the median of the cluster by more than half of max_drift, so "
-                "it sends "
-                "no writes; check the time synchronisation of this host");
+                "it sends no writes; check the time synchronisation of this host");
   } else if (clock_watch_.clocks_apart() != 0 && !links_.established().empty()) {
     add_problem(
         problems, "clock", "the clocks of ", clock_watch_.clocks_apart(),
@@ -72,7 +71,7 @@ void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems)
                 staleness.age,
                 " are missing here, so values may be stale; check the network to that region and its nodes");
   }
-  // A node that is not ready has not had the time to hear of everybody.
+  // A node that is not ready has not had time to hear from every member.
   if (!is_ready(now)) return;
   std::vector<const Member*> unreachable = freshness_.running_members();
   std::erase_if(unreachable, [&](const Member* member) {

@@ -1,5 +1,5 @@
-// gossip/session/health.hpp – decides whether this node is ready to serve, and lists the problems that an operator should see.
-// Serialised by the engine.
+// gossip/session/health.hpp – decides whether this node is ready to serve, and lists problems for operators.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <optional>
@@ -28,7 +28,7 @@ class HealthMonitor : Component {
   /// Called when this node refuses a peer's handshake, or is refused.
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
 
-  /// Returns true after the first catch-up, or after `connect_timeout` in which no peer streamed to this node.
+  /// Returns true after the first catch-up, or once no peer has streamed to this node for `connect_timeout`.
   [[nodiscard]] bool is_ready(Now now) const {
     return is_ready_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
   }
@@ -48,7 +48,7 @@ class HealthMonitor : Component {
   const Freshness& freshness_;
   bool is_ready_;
   bool is_served_ = false;  // Some peer streams to this node, or is about to.
-  SteadyMs served_at_;      // When that was last so, or when the node started.
+  SteadyMs served_at_;      // Time at which a peer last streamed to this node, or at which the node started.
   std::optional<Words> seed_failure_;
   std::optional<Refusal> refusal_;
 };

@@ -12,9 +12,8 @@ Incarnation::Incarnation(Context& context, Now now, ClusterState& cluster, Repli
 }
 
 void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
-  const Origin old = store_.self();
-  if (const Member* member = cluster_.membership.find(old);
-      member != nullptr && !cluster_.clock_watch.is_wrong()) {
+  const Member* member = cluster_.membership.find(store_.self());
+  if (member != nullptr && !cluster_.clock_watch.is_wrong()) {
     Member last = *member;
     last.stamp = store_.clock().tick(now.wall);
     last.left = true;
@@ -42,8 +41,8 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
   cluster_.roster.new_incarnation(now);
 }
 
-/// In health an admitted stamp lifts the hybrid clock by one drift above the wall time. A clock that runs further ahead,
-/// for whatever reason, stamps writes that win over later writes of others, so all of them go.
+/// Admitted stamps advance the hybrid clock at most `max_drift` beyond the wall time. A clock that is much
+/// further ahead has stamped writes that would beat later writes of other nodes, so the store is emptied.
 void Incarnation::check_own_clock(Now now) {
   const Ms ahead = store_.clock().ahead_of(now.wall);
   if (ahead <= 2 * store_.clock().drift_max()) return;
@@ -52,14 +51,9 @@ void Incarnation::check_own_clock(Now now) {
 }
 
 void Incarnation::review_clock(Now now) {
-  switch (cluster_.clock_watch.review(now)) {
-    case ClockWatch::Change::none:
-      return;
-    case ClockWatch::Change::found_wrong:
-      return enter_quarantine(now);
-    case ClockWatch::Change::right_again:
-      return end_quarantine(now);
-  }
+  const ClockWatch::Change change = cluster_.clock_watch.on_tick(now);
+  if (change == ClockWatch::Change::quarantined) enter_quarantine(now);
+  if (change == ClockWatch::Change::recovered) end_quarantine(now);
 }
 
 void Incarnation::enter_quarantine(Now now) {
@@ -72,8 +66,8 @@ void Incarnation::enter_quarantine(Now now) {
   }
 }
 
-/// Writes that a wrong clock stamped ahead have told nobody, and must not win over the writes of others since. A node
-/// that was outvoted by wrong clocks has none, and goes on.
+/// Restarts empty if the wrong clock stamped writes in the future, since those unsent writes would beat newer
+/// writes of other nodes. A node that was merely outvoted by wrong clocks has no such writes, and resumes.
 void Incarnation::end_quarantine(Now now) {
   cluster_.topology.schedule_review();
   const Ms ahead = store_.clock().ahead_of(now.wall);
@@ -94,7 +88,7 @@ void Incarnation::on_clock_step(Now now, const ClockStep& step) {
   if (step.fate != ClockStep::Fate::followed) return;
   ++stats_.clock_steps_followed;
   check_own_clock(now);
-  // Membership rows expire by the clock, so this node's row may just have expired.
+  // Membership records expire by the clock, so the step may have expired this node's record.
   cluster_.roster.write_self(now, sessions_.departure().has_begun());
 }
 

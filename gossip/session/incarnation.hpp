@@ -1,5 +1,5 @@
-// gossip/session/incarnation.hpp – starts a new incarnation of this node, and reacts to faults of its own clock. Serialised by the
-// engine. An incarnation is the time for which a node writes under one origin.
+// gossip/session/incarnation.hpp – starts new incarnations (periods in which this node writes under one
+// origin), and reacts to faults of this node's clock. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <string>
@@ -14,12 +14,11 @@ class Incarnation : Component {
   /// Starts the first incarnation.
   Incarnation(Context& context, Now now, ClusterState& cluster, Replication& replication, Sessions& sessions);
 
-  /// Tells what a new incarnation keeps of the store.
   enum class Keep : std::uint8_t { everything, nothing };
-  /// Closes all links and takes a new origin. `why` goes into the log.
+  /// Closes all links and takes a new origin. Logs `why`, and empties the store if `keep` is Keep::nothing.
   void new_incarnation(Now now, const std::string& why, Keep keep);
 
-  /// Starts over with an empty store if the hybrid clock is more than twice `max_drift` ahead of the wall time.
+  /// Restarts with an empty store if the hybrid clock is more than twice `max_drift` ahead of the wall time.
   void check_own_clock(Now now);
   /// Compares this node's clock with its peers', and enters or ends quarantine. Called every round.
   void review_clock(Now now);

@@ -1,12 +1,12 @@
-// gossip/session/roles.cpp – acts on the topology: who streams to whom, and which links are not needed any more. Serialised.
+// gossip/session/roles.cpp – the part of Sessions that assigns the links' roles and closes unneeded links.
 #include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
 
 void Sessions::settle(Now now) {
-  // A node that leaves has no time to wait for the next round before it picks its ingresses.
+  // A leaving node cannot wait for the next round to choose its ingresses.
   if (departure_.has_begun() && cluster_.topology.rank_small_cluster()) cluster_.topology.schedule_review();
-  if (cluster_.topology.take_review(now) && !departure_.is_closing()) review_topology(now);
+  if (cluster_.topology.take_review(now) && !departure_.is_closing()) update_roles(now);
   if (!departure_.has_begun()) replication_.catch_up_client.review(now);
   if (replication_.catch_up_client.ever_caught_up()) health_.on_caught_up();
   if (replication_.sender.relay_if_due(now)) replication_.backlog.release_streamed(now);
@@ -14,15 +14,14 @@ void Sessions::settle(Now now) {
   if (departure_.has_begun()) finish_leaving(now);
 }
 
-void Sessions::review_topology(Now now) {
-  cluster_.topology.choose(now);
+void Sessions::update_roles(Now now) {
+  cluster_.topology.choose_ingresses(now);
   const Ingresses& ingresses = cluster_.topology.ingresses();
   stats_.ingress_failovers = ingresses.failovers();
   stats_.ingress_hedges = ingresses.hedges();
   for (const Origin origin : ingresses.chosen()) {
-    if (links_.with(origin) != nullptr) continue;
-    if (const Member* member = cluster_.membership.find(origin))
-      cluster_.dialer.hurry(now.steady, member->address);
+    const Member* member = cluster_.membership.find(origin);
+    if (member != nullptr && !links_.with(origin)) cluster_.dialer.hurry(now.steady, member->address);
   }
   for (Link* each : links_.each()) {
     Link& link = *each;
@@ -33,14 +32,14 @@ void Sessions::review_topology(Now now) {
         outbox_.log(now, Severity::debug, Topic::ingress, link, "writes enter ", Quoted{link.peer().region},
                     role == Role::none ? Words{" no more through "} : Words{" through "}, name_of(link));
       }
-      // A peer that is not streamed to any more hears of it by others. A catch-up goes on to its end: a resync
-      // waits for that.
+      // The peer will get this node's writes through a relay instead. A catch-up in progress is not stopped,
+      // because a resync waits for its end.
       if (role == Role::none && link.streams.out() == Link::Out::live) replication_.sender.end_live(link);
       replication_.digests.send_note(link, Request::nothing);
     }
     drop_if_unneeded(now, link);
   }
-  cluster_.ownership.review(now);
+  cluster_.ownership.update(now);
   replication_.backlog.review_streamed(now);
   cluster_.topology.on_reviewed(now);
 }

@@ -1,4 +1,4 @@
-// gossip/session/sessions.cpp – opens and closes links, and resumes them when their send windows have space. Serialised.
+// gossip/session/sessions.cpp – opens and closes links, and resumes sending when a send window has space.
 #include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
@@ -29,9 +29,9 @@ void Sessions::on_connected(Now now, Link& link) {
 LinkId Sessions::on_accepted(Now now, const Address& remote) {
   const LinkId id = links_.next_id();
   if (!departure_.is_closing()) {
-    if (const Link* surplus = connector_.surplus_for(remote))
-      disconnect(now, *links_.find(surplus->id), "there are too many connections, and most are of its host");
-    if (const auto stranger = connector_.stranger_for(now, remote)) close_link(now, *links_.find(*stranger));
+    if (Link* surplus = connector_.link_to_drop(remote))
+      disconnect(now, *surplus, "there are too many connections, and most are of its host");
+    if (Link* oldest = connector_.handshake_to_drop(now, remote)) close_link(now, *oldest);
     if (links_.size() < crdt::limits::links_max) return links_.add(id, {now.steady, remote}).id;
     outbox_.log(now, Severity::warning, Topic::turned_away, std::string_view{},
                 "turn away a connection from ", remote, ": there are ", links_.size(), " connections");
@@ -54,9 +54,8 @@ void Sessions::on_disconnected(Now now, Link& link, const std::string& reason) {
 void Sessions::log_no_connection(Now now, const Link& link, const std::string& reason) {
   const std::string seed = cluster_.dialer.seed_of(link.id);
   if (departure_.is_closing() || seed.empty()) {
-    outbox_.log(now, Severity::debug, Topic::dial_failed, link, "no connection with ", name_of(link), ": ",
-                reason);
-    return;
+    return outbox_.log(now, Severity::debug, Topic::dial_failed, link, "no connection with ", name_of(link),
+                       ": ", reason);
   }
   health_.on_seed_failed(Words{"seed ", seed, " cannot be reached: ", reason});
   outbox_.log(now, Severity::warning, Topic::seed_unreachable, seed + '\0' + link.session.remote(), "seed ",
@@ -71,7 +70,7 @@ void Sessions::on_sent(Now now, Link& link, std::size_t bytes) {
   outbox_.give_turns(links_, [&](Link& other) { resume(now, other); });
 }
 
-/// Sends the deferred messages, and then whatever else has waited for space. A message that finds no space is deferred again.
+/// Sends the deferred messages, and then chunks and records. A message that does not fit is deferred again.
 void Sessions::resume(Now now, Link& link) {
   if (!link.is_established()) return;
   const Deferred deferred = outbox_.take_deferred(link);
@@ -153,7 +152,7 @@ void Sessions::forget_link(Now now, Link& link, Ended ended) {
 }
 
 void Sessions::leave(Now now, Ms timeout) {
-  departure_.begin(now, timeout * 9 / 10);  // The rest is for the goodbyes.
+  departure_.begin(now, timeout * 9 / 10);  // The last tenth of the timeout is left for sending goodbyes.
   replication_.auditor.stop();
   leases_.stop_claiming();
   replication_.sender.leave();
@@ -162,7 +161,7 @@ void Sessions::leave(Now now, Ms timeout) {
 }
 
 void Sessions::finish_leaving(Now now) {
-  departure_.review(now);
+  departure_.check_delivery(now);
   if (!departure_.is_closing()) return;
   for (Link* link : links_.each()) {
     if (link->is_established()) {

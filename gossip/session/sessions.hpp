@@ -1,5 +1,5 @@
-// gossip/session/sessions.hpp – the life of links: opening, handshake, roles, flow control, timeouts and closing. Serialised by the
-// engine. The definitions are in sessions.cpp, handshake.cpp and roles.cpp.
+// gossip/session/sessions.hpp – manages links: opening, handshake, roles, flow control, timeouts and closing.
+// Defined in sessions.cpp, handshake.cpp and roles.cpp. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <string>
@@ -26,7 +26,7 @@ class Sessions : Component {
         departure_{context, cluster.membership, cluster.origin_evictor, cluster.dialer},
         health_{context, now, cluster.clock_watch, cluster.freshness} {}
 
-  // Inputs of the driver; see Engine.
+  // These handle the driver's events, which engine.hpp documents.
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
                    const std::string& problem);
   void on_connected(Now now, Link& link);
@@ -34,18 +34,17 @@ class Sessions : Component {
   void on_disconnected(Now now, Link& link, const std::string& reason);
   void on_sent(Now now, Link& link, std::size_t bytes);
 
-  // Messages. Each of these may close the link.
+  // These message handlers may close and destroy the link.
   void on_hello(Now now, Link& link, const Hello& hello);
   void on_goodbye(Now now, Link& link, const Goodbye& goodbye);
 
-  /// Opens the links that are due.
   void dial(Now now);
   /// Closes the links that have timed out. Called every round.
   void check_timeouts(Now now);
-  /// Does the work that the last input has made due. Called once that input is fully processed.
+  /// Runs the follow-up work of an engine input, such as role changes and relaying. Called after the input.
   void settle(Now now);
 
-  /// Tells the peer why, and closes the link.
+  /// Logs `reason` and closes the link. If the link is established, sends the reason in a goodbye first.
   void disconnect(Now now, Link& link, const std::string& reason);
   /// Closes the link of a peer that has broken the protocol. Both sides back off before they dial again.
   void reject(Now now, Link& link, const ProtocolError& error);
@@ -60,7 +59,7 @@ class Sessions : Component {
   [[nodiscard]] HealthMonitor& health() { return health_; }
 
  private:
-  /// Tells how a link ended. After a refusal the peer is dialled only seldom.
+  /// Describes how a link ended. After a refused handshake, the next dial waits much longer.
   enum class Ended : std::uint8_t { normally, refused };
 
   void close_link(Now now, Link& link, Ended ended = Ended::normally);
@@ -71,11 +70,11 @@ class Sessions : Component {
   void send_hello(Now now, Link& link);
   [[nodiscard]] std::optional<Words> mismatch(const Hello& hello) const;
   void refuse_handshake(Now now, Link& link, const Words& reason);
-  [[nodiscard]] bool settle_duplicate(Now now, Link& link);
+  [[nodiscard]] bool close_duplicates(Now now, Link& link);
   void on_established(Now now, Link& link);
   void learn_from_hello(Now now, Link& link);
 
-  void review_topology(Now now);
+  void update_roles(Now now);
   void drop_if_unneeded(Now now, Link& link);
 
   ClusterState& cluster_;
