@@ -1,5 +1,4 @@
-// gossip/transport/byte_link.hpp – what stands between a connection and its socket: it turns our bytes into those on the
-// wire and back. There are two kinds, plain and TLS. Loop-bound.
+// gossip/transport/byte_link.hpp – converts between frames and wire bytes. Not thread-safe.
 #pragma once
 
 #include <span>
@@ -10,12 +9,12 @@
 
 namespace geolru::gossip::transport {
 
-/// Bytes on the wire are ours. The peer has nothing to prove.
+/// Passes bytes through unchanged, and does not authenticate the peer.
 class PlainLink {
  public:
   [[nodiscard]] static bool is_open() { return true; }
-  [[nodiscard]] static Pieces next(OutQueue& queue) { return queue.peek(); }
-  [[nodiscard]] static std::size_t took(OutQueue& queue, std::size_t wire_bytes) {
+  [[nodiscard]] static WriteBuffers next(OutQueue& queue) { return queue.peek(); }
+  [[nodiscard]] static std::size_t on_written(OutQueue& queue, std::size_t wire_bytes) {
     queue.consume(wire_bytes);
     return wire_bytes;
   }
@@ -26,13 +25,13 @@ class PlainLink {
   }
 };
 
-/// Both kinds have these members:
-/// - is_open(): the peer has proven itself. Until then TlsLink::feed() and shake() are called, and neither open() nor push().
-/// - next(queue): bytes for the network. What the queue lost to them is no longer in it.
-/// - took(queue, wire_bytes): the network took so many of those. Returns how many bytes of ours that were, which for TLS
-///   are counted when the network has taken all that was sealed together.
-/// - has_output(queue): next() would give something.
-/// - open(wire, room): our bytes among what came, which may be in `room` (opened_bytes_max).
+/// Both alternatives have these methods:
+/// - is_open() returns true after the handshake. Until then, call TlsLink::feed() and shake(), not open().
+/// - next(queue) returns the bytes to write to the socket. TLS removes the frames it encrypts from `queue`.
+/// - on_written(queue, wire_bytes) consumes written bytes, and returns how many plaintext bytes they carried.
+///   TLS reports the plaintext of a batch of records only once the whole batch is written.
+/// - has_output(queue) returns true if next() would return any bytes.
+/// - open(wire, space) returns the plaintext of received bytes. TLS puts it in `space` (opened_bytes_max).
 using ByteLink = std::variant<PlainLink, TlsLink>;
 
 }  // namespace geolru::gossip::transport

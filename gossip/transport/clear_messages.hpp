@@ -1,5 +1,5 @@
-// gossip/transport/clear_messages.hpp – follows the handshake messages of a peer that are not encrypted yet, as OpenSSL
-// makes room for as many bytes as a message says that it has. Serialised.
+// gossip/transport/clear_messages.hpp – limits the size of a peer's unencrypted TLS handshake messages,
+// because OpenSSL allocates as many bytes as a message header declares. Not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -12,21 +12,21 @@ namespace geolru::gossip::transport {
 
 class ClearMessages {
  public:
-  /// The next bytes of the wire. False: a message says that it is longer than clear_message_bytes_max.
+  /// Parses the next received bytes. Returns false if a message declares more than clear_message_bytes_max.
   [[nodiscard]] bool admit(std::span<const std::byte> wire) {
     for (const std::byte byte : wire) {
       if (record_left_ == 0) {
         begin_record(byte);
       } else {
         --record_left_;
-        if (is_handshake_ && !admit_of_message(byte)) return false;
+        if (is_handshake_ && !admit_message_byte(byte)) return false;
       }
     }
     return true;
   }
 
  private:
-  /// RFC 8446, 5.1: a byte of the type, two of a version, two of the length.
+  /// Parses a byte of a record header: one byte of type, two of version and two of length (RFC 8446, 5.1).
   void begin_record(std::byte byte) {
     header_ = header_ << 8 | std::to_integer<std::uint64_t>(byte);
     if (++header_bytes_ < 5) return;
@@ -35,8 +35,9 @@ class ClearMessages {
     record_left_ = header_ & 0xffff;
   }
 
-  /// RFC 8446, 4: a byte of the type, three of the length. A message may begin in one record and end in another.
-  bool admit_of_message(std::byte byte) {
+  /// Parses a byte of a handshake message, which may span records. The message header has one byte of type
+  /// and three of length (RFC 8446, 4).
+  bool admit_message_byte(std::byte byte) {
     if (message_left_ > 0) {
       --message_left_;
       return true;
@@ -50,9 +51,9 @@ class ClearMessages {
 
   static constexpr std::uint64_t handshake_type = 22;
 
-  std::uint64_t header_ = 0, message_header_ = 0;  // the last bytes of headers
+  std::uint64_t header_ = 0, message_header_ = 0;  // Header bytes are shifted in from the right.
   int header_bytes_ = 0, message_header_bytes_ = 0;
-  std::uint64_t record_left_ = 0, message_left_ = 0;  // bytes
+  std::uint64_t record_left_ = 0, message_left_ = 0;  // Bytes that have yet to arrive.
   bool is_handshake_ = false;
 };
 

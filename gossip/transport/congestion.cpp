@@ -12,13 +12,13 @@
 
 namespace geolru::gossip::transport {
 
-bool suit_distance(int socket) {
+bool tune_congestion(int socket) {
   tcp_info info{};
   socklen_t size = sizeof info;
   if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
-  // The shortest one: a queue on the way, which CUBIC fills by itself, makes no distance.
+  // The minimum excludes queueing delay, which CUBIC itself causes. ~0 means that there is no sample yet.
   const std::chrono::microseconds shortest{info.tcpi_min_rtt};
-  if (shortest < distance_min || shortest >= unknown_round_trip) return false;
+  if (info.tcpi_min_rtt == ~0U || shortest < bbr_round_trip_min) return false;
   constexpr std::string_view bbr = "bbr";
   ::setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, bbr.data(), bbr.size());
   return true;

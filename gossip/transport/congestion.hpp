@@ -1,17 +1,16 @@
-// gossip/transport/congestion.hpp – by which algorithm the system paces what it sends on a connection. Thread-safe.
+// gossip/transport/congestion.hpp – selects the TCP congestion control of a socket. Thread-safe.
 #pragma once
 
 #include <string>
 
 namespace geolru::gossip::transport {
 
-/// Over a long way most systems' own algorithm, CUBIC, takes every lost packet for a full queue and comes to a crawl where
-/// little is lost. BBR (Cardwell et al. 2016) measures what the way carries. Asks for it on a TCP socket whose shortest
-/// round trip so far was `distance_min` or more; where the system does not allow it, all stays as it is. False: the way is
-/// not known to be long, so ask again later.
-bool suit_distance(int socket);
+/// Requests BBR (Cardwell et al. 2016) if the socket's shortest round trip is at least `bbr_round_trip_min`.
+/// The usual default, CUBIC, treats every loss as congestion, and so crawls on long, slightly lossy paths.
+/// Returns true if BBR was requested, even if the kernel refused. After false, call again later.
+bool tune_congestion(int socket);
 
-/// "bbr", "cubic", …; empty: unknown.
+/// Returns the name of the socket's congestion control, such as "bbr", or an empty string if it is unknown.
 [[nodiscard]] std::string congestion_of(int socket);
 
 }  // namespace geolru::gossip::transport

@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "gossip/core/address.hpp"
-#include "gossip/transport/congestion.hpp"
 #include "gossip/transport/open_files.hpp"
 
 namespace geolru::gossip::transport {
@@ -45,11 +44,9 @@ ConnectionPtr Connection::dial(uv_loop_t* loop, ConnectionOwner& owner, ByteLink
     result = uv_tcp_connect(&made->connect_, &made->tcp_, numeric.addresses.front().get(), on_connect);
     change.opened(made->file());
   }
-  if (result < 0) {
-    error = reason_of(result);
-    return nullptr;
-  }
-  return made;
+  if (result >= 0) return made;
+  error = reason_of(result);
+  return nullptr;
 }
 
 ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
@@ -63,22 +60,22 @@ ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLin
 void Connection::start(LinkId link) {
   link_ = link;
   const bool is_open = std::visit([](const auto& bytes) { return bytes.is_open(); }, bytes_);
-  state_ = is_open ? State::open : State::shaking;
-  // Frames are gathered here already, and a write is to be seen elsewhere now.
+  state_ = is_open ? State::open : State::handshaking;
+  // flush() already batches frames, so Nagle's algorithm would only delay replication.
   uv_tcp_nodelay(&tcp_, 1);
   uv_tcp_keepalive(&tcp_, 1, keepalive_s);
   uv_read_start(stream(), on_alloc, on_read);
   if (!is_open && is_dialled_) owner_.handshake_due(*this);
 }
 
-bool Connection::was_heard() const {
+bool Connection::has_received() const {
   const auto* tls = std::get_if<TlsLink>(&bytes_);
   return tls == nullptr || tls->was_fed();
 }
 
-std::optional<TlsProblem> Connection::shake_hands() {
+std::optional<TlsProblem> Connection::advance_handshake() {
   auto* tls = std::get_if<TlsLink>(&bytes_);
-  if (tls == nullptr || state_ != State::shaking) return std::nullopt;
+  if (tls == nullptr || state_ != State::handshaking) return std::nullopt;
   if (auto problem = tls->shake()) return problem;
   uv_read_start(stream(), on_alloc, on_read);
   if (!tls->is_open()) return std::nullopt;
@@ -88,13 +85,11 @@ std::optional<TlsProblem> Connection::shake_hands() {
   return std::nullopt;
 }
 
-bool Connection::suit_distance() {
-  if (suited_ || (state_ != State::open && state_ != State::shaking)) return false;
-  suited_ = transport::suit_distance(file());
-  return suited_;
+bool Connection::tune_congestion() {
+  if (is_tuned_ || !is_active()) return false;
+  is_tuned_ = transport::tune_congestion(file());
+  return is_tuned_;
 }
-
-std::string Connection::congestion() const { return file() < 0 ? std::string{} : congestion_of(file()); }
 
 void Connection::resume_reading() {
   if (state_ == State::open) uv_read_start(stream(), on_alloc, on_read);
@@ -104,12 +99,12 @@ void Connection::send(Frame frame) {
   if (state_ == State::open && !frame->empty()) queue_.push(std::move(frame));
 }
 
-Pieces Connection::next_pieces() {
+WriteBuffers Connection::next_buffers() {
   return std::visit([this](auto& bytes) { return bytes.next(queue_); }, bytes_);
 }
 
-std::size_t Connection::took(std::size_t wire_bytes) {
-  return std::visit([&](auto& bytes) { return bytes.took(queue_, wire_bytes); }, bytes_);
+std::size_t Connection::on_written(std::size_t wire_bytes) {
+  return std::visit([&](auto& bytes) { return bytes.on_written(queue_, wire_bytes); }, bytes_);
 }
 
 bool Connection::has_output() const {
@@ -121,36 +116,34 @@ Connection::Flushed Connection::flush() {
   if (state_ == State::dialling || state_ == State::closed) return flushed;
   std::size_t written = 0;
   while (in_flight_ == 0 && has_output()) {
-    if (written >= written_per_turn_max) {
-      flushed.again = true;
-      return flushed;
-    }
-    auto pieces = next_pieces();
-    if (pieces.count == 0) return flushed;
-    const int result = uv_try_write(stream(), pieces.pieces.data(), pieces.count);
+    flushed.again = written >= written_per_turn_max;
+    if (flushed.again) return flushed;
+    auto batch = next_buffers();
+    if (batch.count == 0) return flushed;
+    const int result = uv_try_write(stream(), batch.buffers.data(), batch.count);
     if (result < 0 && result != UV_EAGAIN) {
       flushed.error = result;
       return flushed;
     }
     const auto taken = static_cast<std::size_t>(std::max(result, 0));
-    flushed.taken += took(taken);
+    flushed.taken += on_written(taken);
     written += taken;
-    if (taken == pieces.bytes) continue;
+    if (taken == batch.bytes) continue;
 
-    pieces = next_pieces();
-    flushed.error = uv_write(&write_, stream(), pieces.pieces.data(), pieces.count, on_write);
+    batch = next_buffers();
+    flushed.error = uv_write(&write_, stream(), batch.buffers.data(), batch.count, on_write);
     if (flushed.error < 0) return flushed;
-    in_flight_ = pieces.bytes;
+    in_flight_ = batch.bytes;
   }
   return flushed;
 }
 
 void Connection::disconnect(SteadyMs give_up_at) {
-  // A dial has nothing to deliver. Once it is refused, the system says for ever that its first packet is outstanding.
+  // A pending dial has nothing to deliver, and a refused one leaves its SYN unacknowledged forever.
   const bool has_begun = state_ != State::dialling;
   if (!has_begun) queue_.clear();
-  if (state_ == State::open || state_ == State::shaking) uv_read_stop(stream());
-  state_ = State::hung_up;
+  if (is_active()) uv_read_stop(stream());
+  state_ = State::disconnecting;
   give_up_at_ = has_begun ? give_up_at : SteadyMs{};
 }
 
@@ -174,10 +167,7 @@ void Connection::close() {
 void Connection::on_connect(uv_connect_t* request, int status) {
   auto& self = of(request->data);
   if (self.state_ != State::dialling) return;
-  if (status < 0) {
-    self.owner_.lost(self, reason_of(status));
-    return;
-  }
+  if (status < 0) return self.owner_.lost(self, reason_of(status));
   self.start(self.link_);
   if (self.state_ == State::open) self.owner_.connected(self);
 }
@@ -185,27 +175,24 @@ void Connection::on_connect(uv_connect_t* request, int status) {
 void Connection::on_alloc(uv_handle_t* handle, std::size_t, uv_buf_t* buffer) {
   auto& self = of(handle->data);
   auto space = self.owner_.read_buffer();
-  if (self.state_ == State::shaking) space = space.first(handshake_read_bytes);
+  if (self.state_ == State::handshaking) space = space.first(handshake_read_bytes);
   *buffer = uv_buf_init(space.data(), static_cast<unsigned>(space.size()));
 }
 
 void Connection::on_read(uv_stream_t* stream, ssize_t bytes, const uv_buf_t* buffer) {
   auto& self = of(stream->data);
-  if ((self.state_ != State::open && self.state_ != State::shaking) || bytes == 0) return;
-  if (bytes < 0) {
-    self.owner_.lost(self, reason_of(static_cast<int>(bytes)));
-    return;
-  }
+  if (!self.is_active() || bytes == 0) return;
+  if (bytes < 0) return self.owner_.lost(self, reason_of(static_cast<int>(bytes)));
   try {
     self.read(std::as_bytes(std::span{buffer->base, static_cast<std::size_t>(bytes)}));
-  } catch (...) {  // no exception may pass through libuv; the owner throws none
+  } catch (...) {  // Exceptions must not pass through libuv. The owner's callbacks do not throw.
     self.owner_.lost(self, "out of memory");
   }
 }
 
 void Connection::read(std::span<const std::byte> wire) {
-  // Of a stranger nothing more is taken until what it said was looked at.
-  if (state_ == State::shaking) {
+  // Reading from an unauthenticated peer stops until the handshake has processed these bytes.
+  if (state_ == State::handshaking) {
     uv_read_stop(stream());
     std::get<TlsLink>(bytes_).feed(wire);
     owner_.handshake_due(*this);
@@ -214,7 +201,7 @@ void Connection::read(std::span<const std::byte> wire) {
   if (std::exchange(reads_turn_, owner_.turns()) != owner_.turns()) reads_ = 0;
   if (++reads_ == reads_per_turn_max) {
     uv_read_stop(stream());
-    owner_.read_enough(*this);
+    owner_.read_paused(*this);
   }
   deliver(wire);
 }
@@ -230,11 +217,8 @@ void Connection::on_write(uv_write_t* request, int status) {
   auto& self = of(request->data);
   const auto written = std::exchange(self.in_flight_, 0);
   if (self.state_ == State::closed) return;
-  if (status < 0) {
-    self.owner_.lost(self, reason_of(status));
-    return;
-  }
-  self.owner_.taken(self, self.took(written));
+  if (status < 0) return self.owner_.lost(self, reason_of(status));
+  self.owner_.taken(self, self.on_written(written));
 }
 
 }  // namespace geolru::gossip::transport

@@ -1,5 +1,5 @@
-// gossip/transport/connection.hpp – one TCP connection: what is read goes up at once, what is to be written is
-// gathered and written as the network takes it. In between is a ByteLink, plain or TLS. Loop-bound.
+// gossip/transport/connection.hpp – one TCP connection, plain or TLS. Received bytes go to the owner at once,
+// and outgoing frames are queued and written in batches. Not thread-safe: only the loop thread uses it.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/byte_link.hpp"
+#include "gossip/transport/congestion.hpp"
 #include "gossip/transport/handle.hpp"
 #include "gossip/transport/socket.hpp"
 
@@ -17,32 +18,32 @@ namespace geolru::gossip::transport {
 
 class Connection;
 
-/// Whom a connection tells. It may be let go of in any of these calls.
+/// Receives the events of connections. The owner may release the connection during any of these calls.
 class ConnectionOwner {
  public:
   virtual void connected(Connection& connection) = 0;
-  /// There is a step of its handshake to be made: call shake_hands(), in this turn or a later one.
+  /// Asks the owner to call advance_handshake(), in this turn of the loop or a later one.
   virtual void handshake_due(Connection& connection) = 0;
-  /// Bytes came: these are ours, none if what came is no whole record yet.
+  /// Called with received plaintext. `bytes` is empty if only part of a TLS record has arrived.
   virtual void received(Connection& connection, std::span<const std::byte> bytes) = 0;
-  /// It was read from often enough in this turn: call resume_reading() in the next.
-  virtual void read_enough(Connection& connection) = 0;
-  /// The network took this much more of what was sent.
+  /// Called when a connection reaches its read limit. The owner must call resume_reading() in the next turn.
+  virtual void read_paused(Connection& connection) = 0;
+  /// Called when the socket has accepted `bytes` more plaintext bytes of the queued frames.
   virtual void taken(Connection& connection, std::size_t bytes) = 0;
   virtual void lost(Connection& connection, const char* reason) = 0;
-  /// The peer did not prove itself, or its bytes were changed on the way.
+  /// Called when the TLS handshake fails, or when TLS reports an error or a shutdown on an open connection.
   virtual void failed(Connection& connection, const TlsProblem& problem) = 0;
-  /// For the time of one read; and room for what a ByteLink makes of it.
+  /// Return scratch buffers for the wire bytes and for the plaintext of one read.
   virtual std::span<char> read_buffer() = 0;
   virtual std::span<std::byte> open_buffer() = 0;
-  /// Counts the turns of the loop.
+  /// Returns the number of the event loop's current turn.
   [[nodiscard]] virtual std::uint64_t turns() const = 0;
 
  protected:
   ~ConnectionOwner() = default;
 };
 
-/// libuv's closing takes a turn more; the object lives until then, and calls nobody any more.
+/// Closes a connection. It makes no more callbacks, but stays allocated until libuv has closed the handle.
 struct CloseConnection {
   void operator()(Connection* connection) const;
 };
@@ -50,48 +51,45 @@ using ConnectionPtr = std::unique_ptr<Connection, CloseConnection>;
 
 class Connection {
  public:
-  /// Dials; the answer is connected(), lost() or failed(), later. An error that shows at once is returned in `error`.
+  /// Starts connecting; the owner later gets connected(), lost() or failed(). On an immediate failure,
+  /// returns null and sets `error`.
   [[nodiscard]] static ConnectionPtr dial(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
                                           LinkId link, const Address& address, std::string& error);
-  /// Takes over an accepted socket; start() it. Null if libuv will not have it.
+  /// Wraps an accepted socket. The caller must then call start(). Returns null if libuv rejects the socket.
   [[nodiscard]] static ConnectionPtr adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
                                            FileDescriptor socket, const Address& remote);
 
-  /// Begins to read, for this link.
   void start(LinkId link);
   void resume_reading();
 
-  /// Makes a step of the handshake. Then flush(). Once the handshake is over, a dialled connection is connected(), and
-  /// what came with its end is received().
-  [[nodiscard]] std::optional<TlsProblem> shake_hands();
-  /// TCP stands, and the peer has yet to prove itself.
-  [[nodiscard]] bool is_shaking() const { return state_ == State::shaking; }
-  /// Something came of it meanwhile.
-  [[nodiscard]] bool was_heard() const;
+  /// Runs one step of the TLS handshake; call flush() afterwards. After the last step, calls the owner's
+  /// connected() if the connection was dialled, and received() if data came with the handshake.
+  [[nodiscard]] std::optional<TlsProblem> advance_handshake();
+  [[nodiscard]] bool is_handshaking() const { return state_ == State::handshaking; }
+  /// Returns true if the peer has sent any byte of a TLS handshake, and always for a plain connection.
+  [[nodiscard]] bool has_received() const;
 
-  /// Queues a frame; flush() writes.
+  /// Queues a frame until the next flush().
   void send(Frame frame);
 
-  /// Writes what is queued while the network takes it, within bounds. taken() is not called for what is taken
-  /// here: that is returned.
   struct Flushed {
-    std::size_t taken = 0;
-    bool again = false;  ///< The bound was met: flush in the next turn.
+    std::size_t taken = 0;  ///< Plaintext bytes written. They are not also reported to the owner's taken().
+    bool again = false;     ///< The write limit of this turn was reached, so the caller must flush again.
     int error = 0;
   };
+  /// Writes queued frames until the socket is full or `written_per_turn_max` is reached.
   [[nodiscard]] Flushed flush();
 
-  /// Reads no more. To be let go of once delivered(), or when it is time to give up.
+  /// Stops reading. The owner releases the connection once delivered() is true, or at `give_up_at`.
   void disconnect(SteadyMs give_up_at);
-  /// True if all that was sent has arrived at the peer's system, or will not.
+  /// Returns true if the peer's kernel has acknowledged all output, or never will.
   [[nodiscard]] bool delivered() const;
-  [[nodiscard]] bool hung_up() const { return state_ == State::hung_up; }
+  [[nodiscard]] bool is_disconnecting() const { return state_ == State::disconnecting; }
   [[nodiscard]] SteadyMs give_up_at() const { return give_up_at_; }
 
-  /// Suits the way of sending to the distance, once that is known. True if `congestion()` may have changed.
-  bool suit_distance();
-  /// By which algorithm it sends; empty: unknown.
-  [[nodiscard]] std::string congestion() const;
+  /// Requests BBR once the round trip is known to be long. Returns true if congestion() may have changed.
+  bool tune_congestion();
+  [[nodiscard]] std::string congestion() const { return congestion_of(file()); }
 
   [[nodiscard]] LinkId link() const { return link_; }
   [[nodiscard]] const Address& remote() const { return remote_; }
@@ -101,16 +99,17 @@ class Connection {
 
  private:
   friend CloseConnection;
-  enum class State { dialling, shaking, open, hung_up, closed };
+  enum class State { dialling, handshaking, open, disconnecting, closed };
 
   Connection(ConnectionOwner& owner, ByteLink bytes, Address remote)
       : owner_{owner}, bytes_{std::move(bytes)}, remote_{std::move(remote)} {}
   [[nodiscard]] static ConnectionPtr make(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
                                           const Address& remote);
-  [[nodiscard]] Pieces next_pieces();
-  [[nodiscard]] std::size_t took(std::size_t wire_bytes);
+  [[nodiscard]] WriteBuffers next_buffers();
+  [[nodiscard]] std::size_t on_written(std::size_t wire_bytes);
   [[nodiscard]] bool has_output() const;
-  [[nodiscard]] int file() const;  // negative: none
+  [[nodiscard]] int file() const;  // Returns -1 if there is no socket.
+  [[nodiscard]] bool is_active() const { return state_ == State::open || state_ == State::handshaking; }
   void read(std::span<const std::byte> wire);
   void deliver(std::span<const std::byte> wire);
   void close();
@@ -129,13 +128,13 @@ class Connection {
   LinkId link_{};
   State state_ = State::dialling;
   FrameReader reader_;
-  int reads_ = 0;  // in turn reads_turn_
+  int reads_ = 0;  // Number of reads during the loop turn `reads_turn_`.
   std::uint64_t reads_turn_ = 0;
   SteadyMs give_up_at_{};
-  bool suited_ = false;  // to its distance
+  bool is_tuned_ = false;  // BBR has been requested.
 
-  OutQueue queue_;             // frames that the ByteLink has yet to take something of
-  std::size_t in_flight_ = 0;  // bytes of the ByteLink that libuv is writing
+  OutQueue queue_;             // Frames that the ByteLink has not fully consumed.
+  std::size_t in_flight_ = 0;  // Wire bytes of the pending uv_write().
 
   uv_tcp_t tcp_{};
   uv_connect_t connect_{};

@@ -10,11 +10,17 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// Others are told the port that was found, where one was left to the system; and by default the host they see.
-std::string advertised(const std::string& wish, std::uint16_t port) {
-  if (wish.empty()) return gossip::to_address("", port);
-  const auto parsed = parse_host_port(wish);
-  return parsed && parsed->port == 0 ? gossip::to_address(parsed->host, port) : wish;
+/// Returns the address to advertise, with port 0 replaced by the bound port. The default has no host, so that
+/// peers fill in the host that they see.
+std::string advertised(const std::string& configured, std::uint16_t port) {
+  if (configured.empty()) return gossip::to_address("", port);
+  const auto parsed = parse_host_port(configured);
+  return parsed && parsed->port == 0 ? gossip::to_address(parsed->host, port) : configured;
+}
+
+void describe_socket(Engine& engine, const Connection& connection) {
+  engine.bound_to(connection.link(), connection.local());
+  engine.sends_by(connection.link(), connection.congestion());
 }
 
 }  // namespace
@@ -22,41 +28,36 @@ std::string advertised(const std::string& wish, std::uint16_t port) {
 Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : log_thread_{std::move(options.log)},
       clock_{clock},
-      may_be_plain_{options.security.insecure},
+      allows_plain_{options.security.insecure},
       tls_{options.security.is_plain()
                ? nullptr
                : std::make_unique<TlsContext>(options.security, options.engine.cluster)},
       waker_{std::make_shared<Waker>(loop_.get())},
       upkeep_{store},
       open_buffer_(tls_ ? opened_bytes_max : 0) {
-  // The waker goes back to the loop in any case, though a resolver's thread may hold it.
+  // On failure, the waker's handle must be closed explicitly, because a resolver thread may share the waker.
   try {
     if (!options.listen.empty()) {
       auto socket = listen_at(options.listen);
       check_listening(options.listen, socket);
-      port_ = local_port(socket);
+      if (const auto bound = parse_host_port(local_address(socket.get()))) port_ = bound->port;
       options.engine.advertise = advertised(options.engine.advertise, port_);
+      const auto paused = [this](const std::string& problem) {
+        input([&](Engine& engine, Now now) { engine.starved(now, problem); });
+      };
       listener_ = std::make_unique<Listener>(
           loop_.get(), std::move(socket),
-          Listener::Events{.accepted = [this](FileDescriptor accepted,
-                                              const Address& remote) { accept(std::move(accepted), remote); },
-                           .paused =
-                               [this](const std::string& problem) {
-                                 input([&](Engine& engine, Now now) { engine.starved(now, problem); });
-                               },
-                           .now = steady_now});
+          Listener::Events{
+              .accepted = std::bind_front(&Driver::accept, this), .paused = paused, .now = steady_now});
     }
-    timer_ = make_handle<uv_timer_t>(
-        [this](uv_timer_t* handle) { return uv_timer_init(loop_.get(), handle); }, "uv_timer_init", this);
-    prepare_ = make_handle<uv_prepare_t>(
-        [this](uv_prepare_t* handle) { return uv_prepare_init(loop_.get(), handle); }, "uv_prepare_init",
-        this);
+    timer_ = make_handle(uv_timer_init, "uv_timer_init", this, loop_.get());
+    prepare_ = make_handle(uv_prepare_init, "uv_prepare_init", this, loop_.get());
     uv_prepare_start(prepare_.get(),
                      [](uv_prepare_t* handle) { static_cast<Driver*>(handle->data)->turn(); });
     resolver_ = std::make_unique<Resolver>([waker = waker_] { waker->wake(); });
-    engine_ = std::make_unique<Engine>(std::move(options.engine), store, clocks());
+    engine_ = std::make_unique<Engine>(std::move(options.engine), store, clock_.read());
     note_input();
-    if (!tls_ && may_be_plain_) {
+    if (!tls_ && allows_plain_) {
       warn(Topic::insecure, {},
            Words{"links are neither encrypted nor proven (Options::insecure): whoever reaches this node may "
                  "read and write everything"});
@@ -71,11 +72,11 @@ Driver::~Driver() { shut_down(); }
 
 // -- Any thread --------------------------------------------------------------------------------------------
 
-void Driver::ask(const std::function<void(Engine&, Now)>& question) {
+void Driver::ask(const std::function<void(Engine&, Now)>& call) {
   bool due = false;
   {
     const crdt::Lock lock{engine_mutex_};
-    question(*engine_, clocks());
+    call(*engine_, clock_.read());
     note_input();
     due = !closed_ && (engine_->has_output() || deadline_ < armed_for_);
   }
@@ -93,7 +94,7 @@ std::size_t Driver::fetch(std::span<const crdt::KeyHash> hashes) {
   return hashes.size();
 }
 
-/// It may stream to the keeper, and so lose records where memory runs out.
+/// Ending a claim may send records to the key's owner, so a failed allocation here can lose records.
 void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {
   const auto end = [&](Engine& engine, Now now) {
     guarded([&] { engine.end_claim(now, hash, id, result); });
@@ -106,11 +107,11 @@ void Driver::leave(Ms flush_for) {
   {
     const crdt::Lock lock{engine_mutex_};
     if (leave_by_) return;
-    const auto now = clocks();
+    const auto now = clock_.read();
     leave_by_ = now.steady + flush_for;
     try {
       engine_->leave(now, flush_for);
-    } catch (const std::bad_alloc&) {  // Peers see a crash.
+    } catch (const std::bad_alloc&) {  // The node stops without a goodbye, which peers treat as a crash.
       leave_by_ = now.steady;
       failed_ = true;
     }
@@ -131,7 +132,7 @@ void Driver::shut_down() {
   {
     const crdt::Lock lock{engine_mutex_};
     closed_ = true;
-    drop_outputs();
+    note_input();
   }
   resolver_.reset();
   listener_.reset();
@@ -142,22 +143,23 @@ void Driver::shut_down() {
   loop_.finish();
 }
 
-/// Under the engine's mutex, after each input.
+/// Called after every input to the engine. Records its deadline, and discards its outputs after shutdown.
 void Driver::note_input() {
-  if (closed_) drop_outputs();
+  while (closed_ && engine_->poll()) {
+  }
   deadline_ = engine_->deadline();
 }
 
-void Driver::drop_outputs() {
-  while (engine_->poll()) {
-  }
+Connection* Driver::find(LinkId link) const {
+  const auto found = connections_.find(link);
+  return found == connections_.end() ? nullptr : found->second.get();
 }
 
 void Driver::turn() noexcept {
   ++turns_;
   if (std::exchange(busy_, false)) std::this_thread::sleep_for(busy_pause);
   guarded([this] { review_clock(); });
-  const auto now = clocks();
+  const auto now = clock_.read();
   if (failed_.exchange(false)) guarded([this] { drop_all("out of memory"); });
   guarded([&] { do_turn(now); });
   is_alone_.store(connections_.empty(), std::memory_order_relaxed);
@@ -169,33 +171,32 @@ void Driver::turn() noexcept {
 
 void Driver::do_turn(Now now) {
   for (const auto link : std::exchange(paused_, {})) {
-    if (const auto found = connections_.find(link); found != connections_.end())
-      found->second->resume_reading();
+    if (Connection* connection = find(link)) connection->resume_reading();
   }
   if (listener_) listener_->resume(now.steady);
-  shake_hands(now);
-  tell_what_is_due(now);
-  carry_out();
+  advance_handshakes(now);
+  run_engine(now);
+  perform_outputs();
   close_delivered(now.steady);
-  suit_distances(now.steady);
+  tune_congestion(now.steady);
   upkeep_.run(now);
   if (std::exchange(progressed_, false)) progress_notice_();
 }
 
-/// Before anything else of a turn, so that all of it goes by the same offset.
+/// Checks the system clock for steps. Runs first, so that the whole turn uses the same wall clock offset.
 void Driver::review_clock() {
   const SteadyMs steady = steady_now();
   if (!clock_.is_due(steady)) return;
   const crdt::Lock lock{engine_mutex_};
-  const auto step = clock_.review(steady, engine_->peers_clock(clocks()));
+  const auto step = clock_.review(steady, engine_->peers_clock(clock_.read()));
   if (!step) return;
-  engine_->clock_stepped(clocks(), *step);
+  engine_->clock_stepped(clock_.read(), *step);
   note_input();
 }
 
-void Driver::tell_what_is_due(Now now) {
+void Driver::run_engine(Now now) {
   const bool woken = waker_->take();
-  if (woken) upkeep_.stir(now.steady);
+  if (woken) upkeep_.on_change(now.steady);
   for (const auto& answer : resolver_->take()) {
     input(
         [&](Engine& engine, Now at) { engine.resolved(at, answer.seed, answer.addresses, answer.problem); });
@@ -207,21 +208,22 @@ void Driver::tell_what_is_due(Now now) {
   }
   const crdt::Lock lock{engine_mutex_};
   if (!woken && now.steady < deadline_) return;
-  if (!to_fetch.empty()) engine_->fetch(clocks(), to_fetch);
-  if (woken && expedite_due_.exchange(false, std::memory_order_relaxed)) engine_->expedite(clocks());
-  engine_->wake(clocks());
+  if (!to_fetch.empty()) engine_->fetch(clock_.read(), to_fetch);
+  if (woken && expedite_due_.exchange(false, std::memory_order_relaxed)) engine_->expedite(clock_.read());
+  engine_->wake(clock_.read());
   busy_ = engine_->changes_found() >= busy_writes;
   note_input();
 }
 
-/// Sets the one timer to the next moment at which there is something to do.
+/// Sets the loop's only timer to the earliest time at which any work is due.
 void Driver::arm(SteadyMs now) {
   auto next = std::min(upkeep_.due(), now + crdt::Ms{60'000});
   if (listener_ && listener_->resume_at()) next = std::min(next, *listener_->resume_at());
   if (!disconnected_.empty() || failed_) next = std::min(next, now + disconnect_check);
-  if (!touched_.empty() || !paused_.empty() || !happened_.empty() || !doing_.empty() || !shaking_.empty())
+  if (!to_flush_.empty() || !paused_.empty() || !events_.empty() || !outputs_.empty() ||
+      !handshakes_due_.empty())
     next = now;
-  next = std::min(next, book_.due());
+  next = std::min(next, log_book_.due());
   {
     const crdt::Lock lock{engine_mutex_};
     if (engine_->has_output()) next = now;
@@ -234,20 +236,15 @@ void Driver::arm(SteadyMs now) {
       timer_.get(), [](uv_timer_t*) {}, static_cast<std::uint64_t>(wait.count()), 0);
 }
 
-bool Driver::is_leaving() {
-  const crdt::Lock lock{engine_mutex_};
-  return leave_by_.has_value();
-}
-
 bool Driver::is_done(SteadyMs now) {
   {
     const crdt::Lock lock{engine_mutex_};
     if (!leave_by_) return false;
     if (now >= *leave_by_) return true;
-    // The engine's last words may have come since the outputs of this turn were carried out.
-    if (!engine_->gone() || engine_->has_output() || !doing_.empty()) return false;
+    // The engine may have queued its goodbyes after this turn performed the outputs.
+    if (!engine_->gone() || engine_->has_output() || !outputs_.empty()) return false;
   }
-  if (!std::exchange(parting_, true)) {
+  if (!std::exchange(is_draining_, true)) {
     listener_.reset();
     for (const auto& [link, connection] : connections_) disconnect(link, now + disconnect_max);
     close_delivered(now);
@@ -255,42 +252,40 @@ bool Driver::is_done(SteadyMs now) {
   return connections_.empty();
 }
 
-/// A new connection may know nothing of its way: its first packets may have been lost.
-void Driver::suit_distances(SteadyMs now) {
-  if (now < next_suiting_) return;
-  next_suiting_ = now + distance_check;
+/// Retries the choice of congestion control. A new connection may have had no round-trip sample yet, because
+/// its first packets were lost.
+void Driver::tune_congestion(SteadyMs now) {
+  if (now < next_tuning_) return;
+  next_tuning_ = now + round_trip_check;
   for (const auto& [link, connection] : connections_) {
-    if (!connection->suit_distance()) continue;
+    if (!connection->tune_congestion()) continue;
     input([id = link, name = connection->congestion()](Engine& engine, Now) { engine.sends_by(id, name); });
   }
 }
 
 void Driver::drop_all(const std::string& reason) {
-  touched_.clear();
+  to_flush_.clear();
   paused_.clear();
-  shaking_.clear();
+  handshakes_due_.clear();
   disconnected_.clear();
-  tell_what_happened();
-  // The engine hears of each link before it goes. If that fails, too, the next turn goes on from there.
+  report_events();
+  // Each link is reported to the engine before it is erased, so the next turn can resume if this throws too.
   for (auto each = connections_.begin(); each != connections_.end(); each = connections_.erase(each))
     input([&](Engine& engine, Now now) { engine.disconnected(now, each->first, reason); });
 }
 
-// -- What connections tell ---------------------------------------------------------------------------------
+// -- Connection events -------------------------------------------------------------------------------------
 
 void Driver::accept(FileDescriptor socket, const Address& remote) {
   guarded([&] {
-    auto connection = Connection::adopt(loop_.get(), *this, make_bytes(TlsRole::accepts, remote),
+    auto connection = Connection::adopt(loop_.get(), *this, make_byte_link(TlsRole::accepts, remote),
                                         std::move(socket), remote);
     if (!connection) return;
     LinkId link{};
     input([&](Engine& engine, Now now) { link = engine.accepted(now, remote); });
     connection->start(link);
-    connection->suit_distance();
-    input([&](Engine& engine, Now) {
-      engine.bound_to(link, connection->local());
-      engine.sends_by(link, connection->congestion());
-    });
+    connection->tune_congestion();
+    input([&](Engine& engine, Now) { describe_socket(engine, *connection); });
     connections_.insert_or_assign(link, std::move(connection));
   });
 }
@@ -298,10 +293,9 @@ void Driver::accept(FileDescriptor socket, const Address& remote) {
 void Driver::connected(Connection& connection) {
   guarded([&] {
     silent_closes_.forget(connection.remote());
-    connection.suit_distance();
+    connection.tune_congestion();
     input([&](Engine& engine, Now now) {
-      engine.bound_to(connection.link(), connection.local());
-      engine.sends_by(connection.link(), connection.congestion());
+      describe_socket(engine, connection);
       engine.connected(now, connection.link());
     });
   });
@@ -309,13 +303,13 @@ void Driver::connected(Connection& connection) {
 
 void Driver::received(Connection& connection, std::span<const std::byte> bytes) {
   guarded([&] {
-    upkeep_.stir(steady_now());
+    upkeep_.on_change(steady_now());
     const auto link = connection.link();
     auto& reader = connection.reader();
-    if (!reader.error().empty()) return;  // the engine knows, and is about to hang up
+    if (!reader.error().empty()) return;  // The engine has seen the error and will disconnect.
     reader.feed(bytes);
     const crdt::Lock lock{engine_mutex_};
-    const auto now = clocks();
+    const auto now = clock_.read();
     engine_->heard(now, link);
     const std::uint64_t acknowledgements = engine_->acknowledgements();
     while (const auto payload = reader.next()) {
@@ -333,23 +327,21 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
   });
 }
 
-void Driver::read_enough(Connection& connection) {
+void Driver::read_paused(Connection& connection) {
   guarded([&] { paused_.push_back(connection.link()); });
 }
 
 void Driver::taken(Connection& connection, std::size_t bytes) {
   guarded([&] {
-    happened_.emplace_back(Taken{connection.link(), bytes});
-    touched_.push_back(connection.link());
+    events_.emplace_back(Taken{connection.link(), bytes});
+    to_flush_.push_back(connection.link());
   });
 }
 
 void Driver::lost(Connection& connection, const char* reason) {
   guarded([&] {
-    const auto found = connections_.find(connection.link());
-    const auto closing = std::move(found->second);
-    connections_.erase(found);
-    if (closing->hung_up()) return;
+    const ConnectionPtr closing = std::move(connections_.extract(connection.link()).mapped());
+    if (closing->is_disconnecting()) return;
     note_unfinished(*closing, reason);
     note_closed_by_peer(*closing);
     input([&](Engine& engine, Now now) { engine.disconnected(now, closing->link(), reason); });

@@ -1,10 +1,9 @@
-// gossip/transport/driver.hpp – what runs an engine on the network: carries its outputs out and tells it what
-// happens. Loop-bound, but for the members that say otherwise.
+// gossip/transport/driver.hpp – runs an engine on the network: performs its outputs and reports events to it.
+// Only the loop thread may use a Driver, except for the methods marked as thread-safe.
 #pragma once
 
 #include <array>
 #include <atomic>
-#include <chrono>
 #include <deque>
 #include <functional>
 #include <map>
@@ -29,19 +28,19 @@ namespace geolru::gossip::transport {
 
 class Driver final : private ConnectionOwner {
  public:
-  /// Listens. Throws as Loop's constructor does.
+  /// Opens the listening socket, if any. Throws the same exceptions as Loop's constructor.
   Driver(LoopOptions options, crdt::Store& store, NodeClock& clock);
-  /// When run() has returned, or was never called.
+  /// The destructor must not run while run() is in progress.
   ~Driver();
   Driver(const Driver&) = delete;
   Driver& operator=(const Driver&) = delete;
 
-  /// The life of the loop thread: returns some time after leave().
+  /// Runs the event loop on the calling thread, until the departure that leave() starts is complete.
   void run();
 
-  // Thread-safe, see Loop.
+  // The remaining public methods are thread-safe. Loop documents them.
   void wake() { waker_->wake(); }
-  void ask(const std::function<void(Engine&, Now)>& question);
+  void ask(const std::function<void(Engine&, Now)>& call);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
   void expedite() {
     expedite_due_.store(true, std::memory_order_relaxed);
@@ -60,7 +59,7 @@ class Driver final : private ConnectionOwner {
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
  private:
-  // Events while outputs were carried out, told to the engine afterwards.
+  // Socket events that are queued while outputs are performed, and reported to the engine afterwards.
   struct Taken {
     LinkId link;
     std::size_t bytes;
@@ -69,54 +68,60 @@ class Driver final : private ConnectionOwner {
     LinkId link;
     std::string reason;
   };
-  using Happened = std::variant<Taken, Lost>;
+  using LinkEvent = std::variant<Taken, Lost>;
 
-  // A turn of the loop, driver.cpp.
+  // The event loop, in driver.cpp.
   void turn() noexcept;
   void do_turn(Now now);
-  void tell_what_is_due(Now now);
+  void run_engine(Now now);
   void review_clock();
-  [[nodiscard]] Now clocks() const {
-    const SteadyMs steady = steady_now();
-    return {.steady = steady, .wall = clock_.at(steady)};
-  }
   void arm(SteadyMs now);
-  [[nodiscard]] bool is_leaving();
   [[nodiscard]] bool is_done(SteadyMs now);
   void drop_all(const std::string& reason);
-  void suit_distances(SteadyMs now);
+  void tune_congestion(SteadyMs now);
   void shut_down();
-  template <typename Input>
-  void input(Input&& input);
   void note_input() REQUIRES(engine_mutex_);
-  void drop_outputs() REQUIRES(engine_mutex_);
-  template <typename Work>
-  void guarded(Work&& work) noexcept;
+  /// Returns the connection of `link`, or null if it has been closed.
+  [[nodiscard]] Connection* find(LinkId link) const;
 
-  // Carrying out, driver_outputs.cpp.
-  void carry_out();
+  /// Calls `feed(engine, now)` under the engine's mutex.
+  void input(auto&& feed) {
+    const crdt::Lock lock{engine_mutex_};
+    feed(*engine_, clock_.read());
+    note_input();
+  }
+
+  /// Runs `work` and keeps its exceptions from passing through libuv. Only a failed allocation can throw, and
+  /// it may lose output of any link, so the next turn drops all connections.
+  void guarded(auto&& work) noexcept {
+    try {
+      work();
+    } catch (...) {
+      failed_ = true;
+    }
+  }
+
+  // The engine's outputs, in driver_outputs.cpp.
+  void perform_outputs();
   bool take_outputs();
-  void tell_what_happened();
-  void perform(Resolve& resolve);
+  void report_events();
   void perform(Dial& dial);
   void perform(Send& send);
-  void perform(Disconnect& hangup);
-  void perform(Log& log);
-  void perform(FetchEnded& ended);
-  void perform(Claimed& claimed);
-  void flush_touched();
+  void perform(Resolve& resolve) { resolver_->look_up(steady_now(), std::move(resolve.name)); }
+  void perform(Disconnect& output) { disconnect(output.link, steady_now() + disconnect_max); }
+  void perform(Log& log) { log_thread_.tell(std::move(log)); }
+  void perform(FetchEnded& ended) { fetch_notice_(ended.hash, ended.found); }
+  void perform(Claimed& claimed) { claim_notice_(claimed); }
+  void flush_links();
   void disconnect(LinkId link, SteadyMs give_up_at);
   void close_delivered(SteadyMs now);
 
-  // Proving, driver_tls.cpp.
-  [[nodiscard]] ByteLink make_bytes(TlsRole role, const Address& remote);
-  void shake_hands(Now now);
-  void count(TlsFailure failure) {
-    tls_failures_[static_cast<std::size_t>(failure)].fetch_add(1, std::memory_order_relaxed);
-  }
+  // TLS handshakes and their log lines, in driver_tls.cpp.
+  [[nodiscard]] ByteLink make_byte_link(TlsRole role, const Address& remote);
+  void advance_handshakes(Now now);
+  void count(TlsFailure failure) { ++tls_failures_[static_cast<std::size_t>(failure)]; }
   void warn(Topic topic, std::string_view subject, const Words& words);
-  void tell(std::vector<Log> lines);
-  void tell_failure(const Connection& connection, const TlsProblem& problem);
+  void report_failure(const Connection& connection, const TlsProblem& problem);
   void note_unfinished(const Connection& connection, const char* reason);
   void note_closed_by_peer(const Connection& connection);
   void check_listening(const std::string& listen, const FileDescriptor& socket) const;
@@ -125,7 +130,7 @@ class Driver final : private ConnectionOwner {
   void connected(Connection& connection) override;
   void handshake_due(Connection& connection) override;
   void received(Connection& connection, std::span<const std::byte> bytes) override;
-  void read_enough(Connection& connection) override;
+  void read_paused(Connection& connection) override;
   void taken(Connection& connection, std::size_t bytes) override;
   void lost(Connection& connection, const char* reason) override;
   void failed(Connection& connection, const TlsProblem& problem) override;
@@ -135,19 +140,19 @@ class Driver final : private ConnectionOwner {
 
   LogThread log_thread_;
   NodeClock& clock_;
-  const bool may_be_plain_;                // also beyond loopback
-  const std::unique_ptr<TlsContext> tls_;  // null: links are plain
+  const bool allows_plain_;                // Plain links may go beyond loopback.
+  const std::unique_ptr<TlsContext> tls_;  // Null if links are plain.
   std::uint16_t port_ = 0;
-  std::atomic<std::uint64_t> handshakes_{0};  // that succeeded
+  std::atomic<std::uint64_t> handshakes_{0};  // Number of successful TLS handshakes.
   std::array<std::atomic<std::uint64_t>, tls_failures> tls_failures_{};
-  std::atomic<int> steps_in_turn_{0};  // of handshakes, in the turn that had most
+  std::atomic<int> steps_in_turn_{0};  // Most handshake steps that any turn has run.
 
   crdt::Mutex engine_mutex_;
   std::unique_ptr<Engine> engine_ GUARDED_BY(engine_mutex_);
-  SteadyMs deadline_ GUARDED_BY(engine_mutex_){};   // the engine's, after the last input
-  SteadyMs armed_for_ GUARDED_BY(engine_mutex_){};  // when the loop turns by itself at the latest
+  SteadyMs deadline_ GUARDED_BY(engine_mutex_){};   // The engine's deadline as of its last input.
+  SteadyMs armed_for_ GUARDED_BY(engine_mutex_){};  // When the loop's timer fires.
   std::optional<SteadyMs> leave_by_ GUARDED_BY(engine_mutex_);
-  bool closed_ GUARDED_BY(engine_mutex_) = false;  // no loop any more: the engine speaks to nobody
+  bool closed_ GUARDED_BY(engine_mutex_) = false;  // The loop has ended; outputs are discarded.
 
   Notice<> progress_notice_;
   Notice<crdt::KeyHash, bool> fetch_notice_;
@@ -155,10 +160,10 @@ class Driver final : private ConnectionOwner {
 
   crdt::Mutex fetch_mutex_;
   std::vector<crdt::KeyHash> to_fetch_ GUARDED_BY(fetch_mutex_);
-  std::atomic<bool> expedite_due_{false};  // set before the waker, and taken after it
-  std::atomic<bool> failed_{false};        // memory ran out somewhere: links may have lost bytes
+  std::atomic<bool> expedite_due_{false};  // Set before Waker::wake(), and read after Waker::take().
+  std::atomic<bool> failed_{false};        // An allocation failed, so links may have lost bytes.
 
-  // Of the loop thread.
+  // These members belong to the loop thread. Other threads use only `waker_` and `is_alone_`.
   UvLoop loop_;
   const std::shared_ptr<Waker> waker_;
   Handle<uv_timer_t> timer_;
@@ -167,40 +172,22 @@ class Driver final : private ConnectionOwner {
   std::unique_ptr<Resolver> resolver_;
   Upkeep upkeep_;
   std::map<LinkId, ConnectionPtr> connections_;
-  std::atomic<bool> is_alone_{true};  // no connection as of the last turn
-  std::deque<Output> doing_;          // of the engine's outputs, those that are carried out
-  std::vector<Happened> happened_;
-  std::vector<LinkId> touched_;  // something was queued, or could not be written yet
-  std::vector<LinkId> paused_;   // were read from often enough
+  std::atomic<bool> is_alone_{true};  // There was no connection at the end of the last turn.
+  std::deque<Output> outputs_;        // Outputs taken from the engine and not yet performed.
+  std::vector<LinkEvent> events_;
+  std::vector<LinkId> to_flush_;  // Links that may have output to write.
+  std::vector<LinkId> paused_;    // Links that reached the read limit of this turn.
   std::vector<LinkId> disconnected_;
-  std::deque<LinkId> shaking_;  // a step of their handshake is due, in this order
-  LogBook book_;                // of lines about peers that have not proven themselves
+  std::deque<LinkId> handshakes_due_;  // Links that wait for a handshake step, oldest first.
+  LogBook log_book_;                   // Rate-limits the transport's own warnings.
   SilentCloses silent_closes_;
   std::vector<char> read_buffer_ = std::vector<char>(read_buffer_bytes);
-  std::vector<std::byte> open_buffer_;  // empty: links are plain
+  std::vector<std::byte> open_buffer_;  // Holds decrypted bytes. Empty if links are plain.
   std::uint64_t turns_ = 0;
-  SteadyMs next_suiting_{};  // when connections are looked at for their distance
-  bool progressed_ = false;  // a peer may have acknowledged something in this turn
-  bool busy_ = false;        // many writes were found in the last turn
-  bool parting_ = false;     // the engine is gone; the last links are being delivered
+  SteadyMs next_tuning_{};    // When the round trips of connections are next checked.
+  bool progressed_ = false;   // A peer may have acknowledged a write in this turn.
+  bool busy_ = false;         // The last turn found at least `busy_writes` changes.
+  bool is_draining_ = false;  // The engine has left, and the last connections are draining.
 };
-
-template <typename Input>
-void Driver::input(Input&& input) {
-  const crdt::Lock lock{engine_mutex_};
-  input(*engine_, clocks());
-  note_input();
-}
-
-/// No exception may pass through libuv. There is nothing to throw here but for lack of memory; what is lost then
-/// is not known, so all links begin again.
-template <typename Work>
-void Driver::guarded(Work&& work) noexcept {
-  try {
-    work();
-  } catch (...) {
-    failed_ = true;
-  }
-}
 
 }  // namespace geolru::gossip::transport

@@ -1,5 +1,4 @@
-// gossip/transport/driver_outputs.cpp – does what the engine wants done.
-#include <algorithm>
+// gossip/transport/driver_outputs.cpp – performs the engine's outputs.
 #include <utility>
 
 #include "gossip/core/address.hpp"
@@ -7,104 +6,98 @@
 
 namespace geolru::gossip::transport {
 
-/// From the engine to the network and back until neither has more, within bounds. What is left waits for the
-/// next turn, so that sockets are looked at in between.
-void Driver::carry_out() {
+/// Alternates between reporting events to the engine and performing its outputs, for a bounded number of
+/// rounds. Remaining work waits for the next turn, so that the sockets are polled in between.
+void Driver::perform_outputs() {
   for (int round = 0; round < rounds_per_turn_max; ++round) {
-    tell_what_happened();
-    if (!take_outputs() && touched_.empty()) return;
-    while (!doing_.empty()) {
-      auto output = std::move(doing_.front());
-      doing_.pop_front();
-      std::visit([this](auto& wish) { perform(wish); }, output);
+    report_events();
+    if (!take_outputs() && to_flush_.empty()) return;
+    while (!outputs_.empty()) {
+      auto output = std::move(outputs_.front());
+      outputs_.pop_front();
+      std::visit([this](auto& each) { perform(each); }, output);
     }
-    flush_touched();
+    flush_links();
   }
 }
 
-/// True if there are any.
+/// Moves the engine's outputs to `outputs_`. Returns true if there are outputs to perform.
 bool Driver::take_outputs() {
-  if (!doing_.empty()) return true;  // for lack of memory
+  if (!outputs_.empty()) return true;  // A failed allocation interrupted the previous batch.
   const crdt::Lock lock{engine_mutex_};
-  if (failed_) return false;  // No close may follow records that were lost.
-  engine_->poll(doing_);
-  return !doing_.empty();
+  if (failed_) return false;  // A heartbeat must not follow lost records, because it would cover them.
+  engine_->poll(outputs_);
+  return !outputs_.empty();
 }
 
-void Driver::tell_what_happened() {
-  if (happened_.empty()) return;
-  const auto happened = std::exchange(happened_, {});
+void Driver::report_events() {
+  if (events_.empty()) return;
+  const auto events = std::exchange(events_, {});
   const crdt::Lock lock{engine_mutex_};
-  const Now now = clocks();
-  for (const auto& event : happened) {
+  const Now now = clock_.read();
+  for (const auto& event : events) {
     if (const auto* taken = std::get_if<Taken>(&event)) engine_->sent(now, taken->link, taken->bytes);
     if (const auto* lost = std::get_if<Lost>(&event)) engine_->disconnected(now, lost->link, lost->reason);
     note_input();
   }
 }
 
-void Driver::perform(Resolve& resolve) { resolver_->look_up(steady_now(), std::move(resolve.name)); }
-
 void Driver::perform(Dial& dial) {
   std::string error;
-  // Others tell of addresses, and names resolve to what they like: whoever is plain dials no other machine.
-  if (!tls_ && !may_be_plain_ && !is_loopback(dial.address)) {
-    happened_.emplace_back(
+  // Gossip and DNS can supply any address, so a node without TLS checks here that it dials only loopback.
+  if (!tls_ && !allows_plain_ && !is_loopback(dial.address)) {
+    events_.emplace_back(
         Lost{dial.link, "it is beyond loopback, and this node has neither secrets nor TLS files"});
     return;
   }
-  auto connection = Connection::dial(loop_.get(), *this, make_bytes(TlsRole::dials, dial.address), dial.link,
-                                     dial.address, error);
+  auto connection = Connection::dial(loop_.get(), *this, make_byte_link(TlsRole::dials, dial.address),
+                                     dial.link, dial.address, error);
   if (connection) {
     connections_.insert_or_assign(dial.link, std::move(connection));
   } else {
-    happened_.emplace_back(Lost{dial.link, std::move(error)});
+    events_.emplace_back(Lost{dial.link, std::move(error)});
   }
 }
 
 void Driver::perform(Send& send) {
-  const auto found = connections_.find(send.link);
-  if (found == connections_.end()) return;
-  found->second->send(std::move(send.frame));
-  if (touched_.empty() || touched_.back() != send.link) touched_.push_back(send.link);
+  Connection* connection = find(send.link);
+  if (connection == nullptr) return;
+  connection->send(std::move(send.frame));
+  if (to_flush_.empty() || to_flush_.back() != send.link) to_flush_.push_back(send.link);
 }
 
-void Driver::perform(Disconnect& hangup) { disconnect(hangup.link, steady_now() + disconnect_max); }
-
-void Driver::perform(Log& log) { log_thread_.tell(std::move(log)); }
-
-void Driver::perform(FetchEnded& ended) { fetch_notice_(ended.hash, ended.found); }
-
-void Driver::perform(Claimed& claimed) { claim_notice_(claimed); }
-
 void Driver::disconnect(LinkId link, SteadyMs give_up_at) {
-  const auto found = connections_.find(link);
-  if (found == connections_.end() || found->second->hung_up()) return;
-  if (!is_leaving()) note_unfinished(*found->second, "no handshake in time");
-  found->second->disconnect(give_up_at);
+  Connection* connection = find(link);
+  if (connection == nullptr || connection->is_disconnecting()) return;
+  bool is_leaving = false;
+  {
+    const crdt::Lock lock{engine_mutex_};
+    is_leaving = leave_by_.has_value();
+  }
+  if (!is_leaving) note_unfinished(*connection, "no handshake in time");
+  connection->disconnect(give_up_at);
   disconnected_.push_back(link);
 }
 
-void Driver::flush_touched() {
-  for (const auto link : std::exchange(touched_, {})) {
-    const auto found = connections_.find(link);
-    if (found == connections_.end()) continue;
-    const auto flushed = found->second->flush();
-    const bool told = !found->second->hung_up();
-    if (told && flushed.taken > 0) happened_.emplace_back(Taken{link, flushed.taken});
-    if (flushed.again) touched_.push_back(link);
+void Driver::flush_links() {
+  for (const auto link : std::exchange(to_flush_, {})) {
+    Connection* connection = find(link);
+    if (connection == nullptr) continue;
+    const auto flushed = connection->flush();
+    const bool is_reported = !connection->is_disconnecting();
+    if (is_reported && flushed.taken > 0) events_.emplace_back(Taken{link, flushed.taken});
+    if (flushed.again) to_flush_.push_back(link);
     if (flushed.error == 0) continue;
-    connections_.erase(found);
-    if (told) happened_.emplace_back(Lost{link, uv_strerror(flushed.error)});
+    connections_.erase(link);
+    if (is_reported) events_.emplace_back(Lost{link, uv_strerror(flushed.error)});
   }
 }
 
 void Driver::close_delivered(SteadyMs now) {
   std::erase_if(disconnected_, [&](LinkId link) {
-    const auto found = connections_.find(link);
-    if (found == connections_.end()) return true;
-    if (!found->second->delivered() && now < found->second->give_up_at()) return false;
-    connections_.erase(found);
+    const Connection* connection = find(link);
+    if (connection != nullptr && !connection->delivered() && now < connection->give_up_at()) return false;
+    connections_.erase(link);
     return true;
   });
 }

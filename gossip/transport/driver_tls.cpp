@@ -9,8 +9,8 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// For the engine, whose words go into the log by themselves.
-const char* words_of(TlsFailure failure) {
+/// Returns the short reason that the engine logs for a link that TLS ended.
+const char* disconnect_reason(TlsFailure failure) {
   switch (failure) {
     case TlsFailure::secret:
       return "it has not the secret";
@@ -28,23 +28,21 @@ const char* words_of(TlsFailure failure) {
 
 }  // namespace
 
-ByteLink Driver::make_bytes(TlsRole role, const Address& remote) {
+ByteLink Driver::make_byte_link(TlsRole role, const Address& remote) {
   if (!tls_) return PlainLink{};
   return TlsLink{*tls_, role, tls_->spelling_for(remote)};
 }
 
-/// A name may lead to another machine than it says.
+/// Refuses plain links beyond loopback. Checks the bound address, since a name may resolve to any interface.
 void Driver::check_listening(const std::string& listen, const FileDescriptor& socket) const {
-  if (tls_ || may_be_plain_ || is_loopback(local_address(socket.get()))) return;
+  if (tls_ || allows_plain_ || is_loopback(local_address(socket.get()))) return;
   throw std::invalid_argument{"geolru: Options::listen is \"" + listen +
                               "\", which others can reach, and links would be plain; set Options::secrets or "
                               "Options::tls, or Options::insecure if that is meant"};
 }
 
 TlsStats Driver::tls_stats() const {
-  const auto of = [this](TlsFailure failure) {
-    return tls_failures_[static_cast<std::size_t>(failure)].load(std::memory_order_relaxed);
-  };
+  const auto of = [this](TlsFailure kind) { return tls_failures_[static_cast<std::size_t>(kind)].load(); };
   TlsStats stats;
   stats.tls_handshakes = handshakes_.load(std::memory_order_relaxed);
   stats.tls_wrong_secret = of(TlsFailure::secret);
@@ -56,29 +54,27 @@ TlsStats Driver::tls_stats() const {
   return stats;
 }
 
-/// A few steps of those that wait for one longest. Each may cost as much as a thousand messages.
-void Driver::shake_hands(Now now) {
+/// Advances a bounded number of pending TLS handshakes, oldest first. One step can cost as much as 1,000
+/// messages. Also logs the summaries of suppressed warnings, and failures to reload the TLS or secret files.
+void Driver::advance_handshakes(Now now) {
   std::vector<Log> folded;
-  book_.review(now.steady, parting_, folded);
-  tell(std::move(folded));
+  log_book_.review(now.steady, is_draining_, folded);
+  for (Log& line : folded) perform(line);
   int steps = 0;
-  for (; steps < handshake_steps_per_turn_max && !shaking_.empty(); ++steps) {
-    const LinkId link = shaking_.front();
-    shaking_.pop_front();
-    const auto found = connections_.find(link);
-    if (found == connections_.end() || !found->second->is_shaking()) continue;
-    Connection& connection = *found->second;
-    if (const auto problem = connection.shake_hands()) {
-      failed(connection, *problem);
+  for (; steps < handshake_steps_per_turn_max && !handshakes_due_.empty(); ++steps) {
+    const LinkId link = handshakes_due_.front();
+    handshakes_due_.pop_front();
+    Connection* connection = find(link);
+    if (connection == nullptr || !connection->is_handshaking()) continue;
+    if (const auto problem = connection->advance_handshake()) {
+      failed(*connection, *problem);
       continue;
     }
-    touched_.push_back(link);
-    const auto after = connections_.find(link);
-    if (after != connections_.end() && !after->second->is_shaking())
-      handshakes_.fetch_add(1, std::memory_order_relaxed);
+    to_flush_.push_back(link);
+    connection = find(link);  // A callback of the last step may have released the connection.
+    if (connection != nullptr && !connection->is_handshaking()) ++handshakes_;
   }
-  if (steps > steps_in_turn_.load(std::memory_order_relaxed))
-    steps_in_turn_.store(steps, std::memory_order_relaxed);
+  if (steps > steps_in_turn_) steps_in_turn_ = steps;
   if (!tls_) return;
   if (const auto problem = tls_->take_problem())
     warn(Topic::tls_files, {},
@@ -89,65 +85,57 @@ void Driver::shake_hands(Now now) {
 }
 
 void Driver::handshake_due(Connection& connection) {
-  guarded([&] { shaking_.push_back(connection.link()); });
+  guarded([&] { handshakes_due_.push_back(connection.link()); });
 }
 
 void Driver::failed(Connection& connection, const TlsProblem& problem) {
   guarded([&] {
-    const auto found = connections_.find(connection.link());
-    const auto closing = std::move(found->second);
-    connections_.erase(found);
-    if (closing->hung_up()) return;
-    if (closing->is_shaking() || problem.failure != TlsFailure::unfinished) tell_failure(*closing, problem);
-    if (closing->is_shaking() && closing->is_dialled() && problem.failure == TlsFailure::refused)
+    const ConnectionPtr closing = std::move(connections_.extract(connection.link()).mapped());
+    if (closing->is_disconnecting()) return;
+    if (closing->is_handshaking() || problem.failure != TlsFailure::unfinished)
+      report_failure(*closing, problem);
+    if (closing->is_handshaking() && closing->is_dialled() && problem.failure == TlsFailure::refused)
       tls_->on_refused(closing->remote());
-    static_cast<void>(closing->flush());  // the alert, as far as the network takes it now
+    static_cast<void>(closing->flush());  // Sends the TLS alert if the socket accepts it at once.
     input([&](Engine& engine, Now now) {
-      engine.disconnected(now, closing->link(), words_of(problem.failure));
+      engine.disconnected(now, closing->link(), disconnect_reason(problem.failure));
     });
   });
 }
 
-/// A connection goes that was not open yet. Of one that has sent nothing there is nothing to say: it may be a probe.
+/// Counts a connection that ends during its TLS handshake, and logs it. An accepted connection that sent
+/// nothing is not logged, because it may be a health probe.
 void Driver::note_unfinished(const Connection& connection, const char* reason) {
-  if (!connection.is_shaking()) return;
-  if (connection.is_dialled() || connection.was_heard()) {
-    tell_failure(connection,
-                 {TlsFailure::unfinished, Words{"it was not finished: ", std::string_view{reason}}});
-  } else {
-    count(TlsFailure::unfinished);
-  }
+  if (!connection.is_handshaking()) return;
+  if (!connection.is_dialled() && !connection.has_received()) return count(TlsFailure::unfinished);
+  const Words words{"it was not finished: ", std::string_view{reason}};
+  report_failure(connection, {TlsFailure::unfinished, words});
 }
 
 /// Logs the likely cause if the peer keeps closing connections without answering the ClientHello.
 void Driver::note_closed_by_peer(const Connection& connection) {
   if (!connection.is_dialled()) return;
   const Address& remote = connection.remote();
-  if (!connection.is_shaking() || connection.was_heard()) return silent_closes_.forget(remote);
+  if (!connection.is_handshaking() || connection.has_received()) return silent_closes_.forget(remote);
   if (!silent_closes_.note(steady_now(), remote)) return;
   warn(Topic::tls_failed, remote,
        Words{remote,
              " keeps closing connections without answering the TLS handshake; perhaps it has neither secrets "
-             "nor "
-             "certificates, or is a proxy with no node behind it"});
+             "nor certificates, or is a proxy with no node behind it"});
 }
 
-void Driver::tell_failure(const Connection& connection, const TlsProblem& problem) {
+void Driver::report_failure(const Connection& connection, const TlsProblem& problem) {
   count(problem.failure);
   const Address& remote = connection.remote();
   warn(Topic::tls_failed, host_of(remote),
-       Words{connection.is_shaking() ? Words{"TLS handshake with "} : Words{"TLS link with "}, remote, ": ",
-             problem.reason});
+       Words{connection.is_handshaking() ? Words{"TLS handshake with "} : Words{"TLS link with "}, remote,
+             ": ", problem.reason});
 }
 
 void Driver::warn(Topic topic, std::string_view subject, const Words& words) {
-  std::vector<Log> told;
-  book_.add(steady_now(), Severity::warning, topic, subject, words, told);
-  tell(std::move(told));
-}
-
-void Driver::tell(std::vector<Log> lines) {
-  for (Log& line : lines) log_thread_.tell(std::move(line));
+  std::vector<Log> lines;
+  log_book_.add(steady_now(), Severity::warning, topic, subject, words, lines);
+  for (Log& line : lines) perform(line);
 }
 
 }  // namespace geolru::gossip::transport

@@ -1,4 +1,4 @@
-// gossip/transport/handle.hpp – libuv's loop and handles as owned objects. Loop-bound.
+// gossip/transport/handle.hpp – RAII wrappers of libuv's loop and handles. Not thread-safe.
 #pragma once
 
 #include <fcntl.h>
@@ -14,12 +14,12 @@
 
 namespace geolru::gossip::transport {
 
-/// Throws std::system_error for a negative result of libuv.
+/// Throws std::system_error if the result of a libuv call is negative.
 inline void check_uv(int result, const char* what) {
   if (result < 0) throw std::system_error(-result, std::generic_category(), what);
 }
 
-/// Destroyed after all handles of the loop were: closes what is left of them and waits for nothing else.
+/// Owns a libuv loop. Destroy all its handles first: the destructor only waits for them to finish closing.
 class UvLoop {
  public:
   UvLoop() {
@@ -32,7 +32,8 @@ class UvLoop {
       if (std::ranges::find(before, fd) == before.end()) io_uring_ = fd;
     };
     check_uv(uv_loop_init(&loop_), "uv_loop_init");
-    loop_.emfile_fd = ::open("/dev/null", O_RDONLY | O_CLOEXEC);  // The first TCP handle would, unnoted.
+    // libuv would open this spare descriptor with the first TCP handle, where OpenFiles cannot record it.
+    loop_.emfile_fd = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     OpenFiles::for_each_io_uring(note_if_new);
     for (const int fd : files()) change.opened(fd);
   }
@@ -45,7 +46,7 @@ class UvLoop {
   UvLoop(const UvLoop&) = delete;
   UvLoop& operator=(const UvLoop&) = delete;
 
-  /// Runs until no handle is left, which all must be closing.
+  /// Runs the loop until no handle is left. All handles must already be closing.
   void finish() {
     while (uv_run(&loop_, UV_RUN_DEFAULT) != 0) {
     }
@@ -54,26 +55,23 @@ class UvLoop {
   [[nodiscard]] uv_loop_t* get() { return &loop_; }
 
  private:
-  /// The first uv_loop_init of a process aborts if it cannot open its global signal pipe. By then it has opened the epoll
-  /// instance and up to two io_uring instances.
+  /// Free descriptors required before uv_loop_init. Its first call in a process opens an epoll instance and
+  /// up to two io_uring instances, and then aborts if it cannot open the global signal pipe.
   static constexpr std::size_t descriptors_to_start = 5;
 
-  /// The descriptors of the loop itself. libuv has no function that tells, but keeps its structs as they are.
+  /// Returns the loop's own descriptors. libuv has no function for this, but its struct layout is stable.
   [[nodiscard]] std::array<int, 7> files() const {
-    return {loop_.backend_fd,
-            loop_.signal_pipefd[0],
-            loop_.signal_pipefd[1],
-            loop_.async_io_watcher.fd,
-            loop_.async_wfd,
-            loop_.emfile_fd,
-            io_uring_};
+    const auto [signal_read, signal_write] = loop_.signal_pipefd;
+    const int async_read = loop_.async_io_watcher.fd;
+    return {loop_.backend_fd, signal_read,     signal_write, async_read,
+            loop_.async_wfd,  loop_.emfile_fd, io_uring_};
   }
 
   uv_loop_t loop_{};
-  int io_uring_ = -1;  // libuv 1.50 and newer: not in its public structs
+  int io_uring_ = -1;  // libuv 1.50 and newer open an io_uring that their public structs do not expose.
 };
 
-/// libuv closes a handle some turns after it is told to; the memory stays until then.
+/// Closes a handle. libuv closes asynchronously, so the memory is freed in the close callback.
 template <typename T>
 struct CloseHandle {
   void operator()(T* handle) const {
@@ -84,11 +82,12 @@ struct CloseHandle {
 template <typename T>
 using Handle = std::unique_ptr<T, CloseHandle<T>>;
 
-/// Makes a handle by calling `init(handle)`, one of libuv's uv_…_init functions. Throws std::system_error.
-template <typename T, typename Init>
-[[nodiscard]] Handle<T> make_handle(Init init, const char* what, void* data) {
+/// Creates a handle with a libuv function such as uv_timer_init. Throws std::system_error naming `what`.
+template <typename T, typename... Args>
+[[nodiscard]] Handle<T> make_handle(int (*init)(uv_loop_t*, T*, Args...), const char* what, void* data,
+                                    uv_loop_t* loop, std::type_identity_t<Args>... args) {
   auto raw = std::make_unique<T>();
-  check_uv(init(raw.get()), what);
+  check_uv(init(loop, raw.get(), args...), what);
   raw->data = data;
   return Handle<T>{raw.release()};
 }

@@ -31,7 +31,7 @@ class Housekeeper {
   Housekeeper(const Housekeeper&) = delete;
   Housekeeper& operator=(const Housekeeper&) = delete;
 
-  /// Takes over the entries, without allocating.
+  /// Moves `entries` into the work list without allocating.
   void add(Entries& entries) {
     const crdt::Lock lock{mutex_};
     entries_.splice(entries_.end(), entries);
@@ -46,7 +46,7 @@ class Housekeeper {
   }
 
  private:
-  /// Returns when the next entry is due. The lock is released during each entry's work, so others may come and go.
+  /// Runs the due entries, each with the lock released, and returns the time of the next run.
   SteadyMs run_due_entries() REQUIRES(mutex_) {
     const SteadyMs now{steady_now().time_since_epoch() / sweep_period * sweep_period};
     SteadyMs next = now + census_period;
@@ -87,10 +87,9 @@ class Housekeeper {
 
 namespace {
 
-// These have no destructors, because a cache may outlive the static objects of the process.
+// These globals have no destructors, because a cache may outlive the static objects of the process.
 constinit crdt::Mutex shared_mutex;
-constinit Housekeeper* shared GUARDED_BY(shared_mutex) =
-    nullptr;  // Owned. Null exactly when there are no chores.
+constinit Housekeeper* shared GUARDED_BY(shared_mutex) = nullptr;  // Owned. Null if there are no chores.
 constinit std::size_t chores GUARDED_BY(shared_mutex) = 0;
 
 }  // namespace

@@ -1,5 +1,5 @@
-// gossip/transport/housekeeper.hpp – one thread that does the periodic work of all local caches of the process.
-// Thread-safe. The thread starts with the first chore and is joined with the last, so the library can be unloaded.
+// gossip/transport/housekeeper.hpp – one thread for the periodic work of all local caches. Thread-safe.
+// The thread starts with the first chore and is joined with the last, so that the library can be unloaded.
 #pragma once
 
 #include <functional>
@@ -11,12 +11,11 @@ namespace geolru::gossip::transport {
 
 class Housekeeper;
 
-/// Runs a function on the shared thread, at once and then whenever it is due, until the Chore is destroyed.
+/// Runs a function on a thread that all chores share: at once, and then whenever due, until destruction.
 class Chore {
  public:
-  /// Does a bounded amount of work and returns when it is due again. It must neither block nor throw, because all
-  /// chores share the thread. Its argument is the time, rounded down to `sweep_period`: chores with that period then
-  /// share one wake-up.
+  /// Does a bounded amount of work and returns the time of its next call. It must neither block nor throw.
+  /// Its argument is the time rounded down to `sweep_period`, so that chores can share one wake-up.
   using Work = std::function<SteadyMs(SteadyMs)>;
 
   /// Throws std::system_error if the thread cannot be started.
@@ -26,8 +25,8 @@ class Chore {
   Chore(const Chore&) = delete;
   Chore& operator=(const Chore&) = delete;
 
-  /// Called around a fork, by the thread that forks. The child must not destroy the chores that it inherits, and its
-  /// own chores get a new thread.
+  /// Called around fork() by the forking thread. The child must not destroy the chores that it inherits, and
+  /// its own chores get a new thread.
   static void before_fork();
   static void after_fork(bool is_child);
 

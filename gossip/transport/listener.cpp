@@ -9,17 +9,15 @@ namespace geolru::gossip::transport {
 Listener::Listener(uv_loop_t* loop, FileDescriptor socket, Events events)
     : socket_{std::move(socket)},
       events_{std::move(events)},
-      poll_{
-          make_handle<uv_poll_t>([&](uv_poll_t* handle) { return uv_poll_init(loop, handle, socket_.get()); },
-                                 "uv_poll_init", this)} {
+      poll_{make_handle(uv_poll_init, "uv_poll_init", this, loop, socket_.get())} {
   start();
 }
 
-// libuv wants its poll stopped before the descriptor goes.
+// libuv requires that polling stops before the descriptor is closed.
 Listener::~Listener() { uv_poll_stop(poll_.get()); }
 
 void Listener::start() {
-  // No exception may pass through libuv; one can only mean that memory ran out.
+  // Exceptions must not pass through libuv. Only a failed allocation can throw here.
   uv_poll_start(poll_.get(), UV_READABLE, [](uv_poll_t* handle, int, int) {
     auto& self = *static_cast<Listener*>(handle->data);
     try {
@@ -47,7 +45,7 @@ void Listener::readable() {
       case ENOMEM:
         pause(accepted.error);
         return;
-      default:  // of the one connection that was to be taken; the next may be well, unless all fail
+      default:  // The error may affect only one connection, so pause only if every attempt fails.
         if (++failures == accepts_per_turn_max) pause(accepted.error);
         break;
     }
@@ -61,9 +59,7 @@ void Listener::stop() {
 
 void Listener::pause(int error) {
   stop();
-  if (starved_) return;
-  starved_ = true;
-  events_.paused(std::generic_category().message(error));
+  if (!std::exchange(starved_, true)) events_.paused(std::generic_category().message(error));
 }
 
 void Listener::resume(SteadyMs now) {

@@ -1,5 +1,5 @@
-// gossip/transport/listener.hpp – takes connections from a listening socket as long as there are descriptors for
-// them. Loop-bound. Not libuv's own: that one cannot pause, and spins or drops when descriptors run out.
+// gossip/transport/listener.hpp – accepts TCP connections. Not thread-safe: only the loop thread uses it.
+// It replaces libuv's listener, which cannot pause, and spins or drops connections when descriptors run out.
 #pragma once
 
 #include <functional>
@@ -15,7 +15,7 @@ class Listener {
  public:
   struct Events {
     std::function<void(FileDescriptor socket, const Address& remote)> accepted;
-    std::function<void(const std::string& problem)> paused;  ///< Once, until a connection is taken again.
+    std::function<void(const std::string& problem)> paused;  ///< Called once until an accept succeeds again.
     std::function<SteadyMs()> now;
   };
 
@@ -25,9 +25,9 @@ class Listener {
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
 
-  /// Goes on after a pause, if it is over.
+  /// Starts accepting again if the listener is paused and the pause has elapsed.
   void resume(SteadyMs now);
-  /// When resume() is due.
+  /// Returns the end of the current pause, if there is one.
   [[nodiscard]] std::optional<SteadyMs> resume_at() const { return resume_at_; }
 
  private:
@@ -38,7 +38,7 @@ class Listener {
 
   FileDescriptor socket_;
   Events events_;
-  Handle<uv_poll_t> poll_;  // Invariant: active unless resume_at_ is set.
+  Handle<uv_poll_t> poll_;  // Active unless `resume_at_` is set.
   std::optional<SteadyMs> resume_at_;
   bool starved_ = false;
 };

@@ -12,21 +12,16 @@ namespace geolru::gossip::transport {
 LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : log_{std::move(options.log), LogThread::Lifetime::while_busy},
       clock_{clock},
-      engine_{options.engine, store, clocks()},
+      engine_{options.engine, store, clock_.read()},
       upkeep_{store} {
-  // No link will use the files, but a wrong path is reported here as on any other node.
+  // No link will use the TLS or secret files, but a wrong path is reported as on a node with peers.
   if (!options.security.is_plain()) static_cast<void>(TlsContext{options.security, options.engine.cluster});
   chore_.emplace([this](SteadyMs period_start) { return turn(period_start); });
 }
 
-Now LocalDriver::clocks() const {
-  const SteadyMs steady = steady_now();
-  return {.steady = steady, .wall = clock_.at(steady)};
-}
-
-void LocalDriver::ask(const std::function<void(Engine&, Now)>& question) {
+void LocalDriver::ask(const std::function<void(Engine&, Now)>& call) {
   const crdt::Lock lock{engine_mutex_};
-  question(engine_, clocks());
+  call(engine_, clock_.read());
   forward_log();
 }
 
@@ -46,12 +41,12 @@ void LocalDriver::forward_log() {
 
 SteadyMs LocalDriver::turn(SteadyMs period_start) noexcept {
   try {
-    const Now now = clocks();
-    static_cast<void>(clock_.review(now.steady, PeerMedian{}));  // Corrects the coarse clock after a suspend.
+    const Now now = clock_.read();
+    static_cast<void>(clock_.review(now.steady, PeerMedian{}));  // Corrects coarse_now() after a suspend.
     upkeep_.run({.steady = period_start, .wall = now.wall});
     log_.join_if_idle();
     const crdt::Lock lock{engine_mutex_};
-    if (now.steady >= engine_.deadline()) engine_.wake(clocks());
+    if (now.steady >= engine_.deadline()) engine_.wake(clock_.read());
     forward_log();
     return std::min(upkeep_.due(), engine_.deadline());
   } catch (const std::bad_alloc&) {

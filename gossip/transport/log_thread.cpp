@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "crdt/limits.hpp"
+#include "gossip/transport/notice.hpp"
 #include "gossip/transport/signals.hpp"
 
 namespace geolru::gossip::transport {
@@ -32,23 +33,22 @@ void LogThread::tell(Log&& line) noexcept {
   try {
     if (!is_running_) start();
     lines_.push_back(std::move(line));
-  } catch (...) {  // out of memory or threads
+    changed_.notify_all();
+  } catch (...) {  // The process is out of memory or threads.
     ++lost_;
-    return;
   }
-  changed_.notify_all();
 }
 
-void LogThread::finish(Ms patience) {
+void LogThread::finish(Ms timeout) {
   crdt::WaitableLock lock{mutex_};
   finishing_ = true;
   changed_.notify_all();
   if (!thread_.joinable() || std::this_thread::get_id() == thread_.get_id()) return;
-  if (!lock.wait_for(changed_, patience, [this]() REQUIRES(mutex_) { return !is_running_; })) lines_.clear();
+  if (!lock.wait_for(changed_, timeout, [this]() REQUIRES(mutex_) { return !is_running_; })) lines_.clear();
 }
 
 void LogThread::join() {
-  finish(patience_max);
+  finish(Ms{1'000});
   std::thread last;
   {
     const crdt::Lock lock{mutex_};
@@ -77,27 +77,20 @@ void LogThread::run() {
     const std::uint64_t lost = lines_.empty() ? std::exchange(lost_, 0) : 0;
     lock.unlock();
     const pid_t process = ::getpid();
-    call([&] { log_(line.severity, line.text); });
+    call_and_ignore_exceptions([&] { log_(line.severity, line.text); });
     if (lost > 0) {
-      call([&] {
+      call_and_ignore_exceptions([&] {
         log_(Severity::warning,
              Words{lost, " lines of the log were lost, since the log was too slow"}.text());
       });
     }
-    // A child that the application forked there has this thread alone, which ends it: nothing else here is its own.
+    // If the log function forked and this is the child, the queue and the mutex belong to the parent.
+    // Returning ends the child, which has no other thread.
     if (::getpid() != process) return;
     lock.lock();
   }
   is_running_ = false;
   changed_.notify_all();
-}
-
-template <typename Call>
-void LogThread::call(Call tell) noexcept {
-  try {
-    tell();
-  } catch (...) {  // the application's, which has nobody else to hear of it, or out of memory
-  }
 }
 
 }  // namespace geolru::gossip::transport

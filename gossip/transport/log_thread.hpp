@@ -1,5 +1,5 @@
-// gossip/transport/log_thread.hpp – calls the application's log, on a thread of its own. Thread-safe.
-// The application may take its time there, and call the cache, also to close it: the loop waits for none of it.
+// gossip/transport/log_thread.hpp – calls the application's log function on a separate thread. Thread-safe.
+// The loop never waits for that function, so the function may block, use the cache and even close the cache.
 #pragma once
 
 #include <condition_variable>
@@ -24,18 +24,17 @@ class LogThread {
 
   /// There is no thread if `log` is empty. Throws std::system_error.
   explicit LogThread(Function log, Lifetime lifetime = Lifetime::permanent);
-  /// Joins.
   ~LogThread() { join(); }
   LogThread(const LogThread&) = delete;
   LogThread& operator=(const LogThread&) = delete;
 
-  /// Never waits for the application. While too many lines wait for it, further ones are counted instead.
+  /// Queues a line without waiting for the log function. If the queue is full, counts the line as lost.
   void tell(Log&& line) noexcept;
 
-  /// No line comes any more: waits until all have been told, for at most so long, and drops the rest. From the log itself:
-  /// not at all.
-  void finish(Ms patience);
-  /// The same, for at most a second; then waits until the log returns, if it is being called. Not from the log itself.
+  /// Stops accepting lines, waits up to `timeout` for the queued lines to be logged, and drops the rest.
+  /// Returns at once when called from the log function.
+  void finish(Ms timeout);
+  /// Calls finish() with a timeout of 1 s, then joins the thread. The log function must not call this method.
   void join();
   /// Frees the stack of a thread that has ended for lack of lines.
   void join_if_idle();
@@ -43,17 +42,13 @@ class LogThread {
  private:
   void start() REQUIRES(mutex_);
   void run();
-  template <typename Call>
-  static void call(Call tell) noexcept;
-
-  static constexpr Ms patience_max{1'000};
 
   const Function log_;
   const Lifetime lifetime_;
 
   crdt::Mutex mutex_;
   std::condition_variable changed_;
-  std::deque<Log> lines_ GUARDED_BY(mutex_);  // Invariant: log_lines_max at most.
+  std::deque<Log> lines_ GUARDED_BY(mutex_);  // Holds at most `log_lines_max` lines.
   std::uint64_t lost_ GUARDED_BY(mutex_) = 0;
   bool finishing_ GUARDED_BY(mutex_) = false;
   bool is_running_ GUARDED_BY(mutex_) = false;

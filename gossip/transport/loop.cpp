@@ -11,7 +11,7 @@
 
 namespace geolru::gossip {
 
-/// Has exactly one of the two drivers.
+/// Holds a Driver if the store is replicated, and a LocalDriver otherwise.
 struct Loop::State {
   State(LoopOptions options, crdt::Store& store, NodeClock& clock) {
     if (!store.options().replicated) {
@@ -28,7 +28,7 @@ struct Loop::State {
   std::optional<transport::Driver> driver;
   std::optional<transport::LocalDriver> local;
   crdt::Mutex close_mutex;
-  std::thread thread GUARDED_BY(close_mutex);  // joined once
+  std::thread thread GUARDED_BY(close_mutex);  // The mutex lets only one caller join the thread.
 };
 
 Loop::Loop(LoopOptions options, crdt::Store& store, NodeClock& clock)
@@ -36,15 +36,15 @@ Loop::Loop(LoopOptions options, crdt::Store& store, NodeClock& clock)
 
 Loop::~Loop() {
   close(Ms{1'000});
-  state_->log().join();  // first of all, since the log may use what is about to go
+  state_->log().join();  // The log function may use the members that are destroyed next.
 }
 
 void Loop::wake() {
   if (state_->driver) state_->driver->wake();
 }
 
-void Loop::ask(const std::function<void(Engine&, Now)>& question) {
-  state_->driver ? state_->driver->ask(question) : state_->local->ask(question);
+void Loop::ask(const std::function<void(Engine&, Now)>& call) {
+  state_->driver ? state_->driver->ask(call) : state_->local->ask(call);
 }
 
 void Loop::on_progress(std::function<void()> notice) {
@@ -84,7 +84,7 @@ void Loop::close(Ms flush_for) {
   if (state_->thread.joinable()) state_->thread.join();
 }
 
-void Loop::finish_log(Ms patience) { state_->log().finish(patience); }
+void Loop::finish_log(Ms timeout) { state_->log().finish(timeout); }
 
 TlsStats Loop::tls_stats() const { return state_->driver ? state_->driver->tls_stats() : TlsStats{}; }
 

@@ -1,6 +1,5 @@
-// gossip/transport/loop.hpp – runs one engine over TCP: a libuv loop on one background thread.
-// The engine of a store that is not replicated needs neither, and runs on a thread that all such engines share.
-// Thread-safe. The engine is serialised by a mutex here; `ask` is how other threads reach it.
+// gossip/transport/loop.hpp – runs one engine over TCP, with a libuv loop on a background thread.
+// Engines of unreplicated stores share one thread instead. Thread-safe: a mutex guards the engine.
 #pragma once
 
 #include <functional>
@@ -15,70 +14,64 @@
 namespace geolru::gossip {
 
 struct LoopOptions {
-  /// When it listens, an empty `advertise` becomes ":port", and a port 0 in it the port that was found.
+  /// On a listening node, an empty `advertise` becomes ":port", and port 0 in it becomes the bound port.
   EngineOptions engine;
-  /// "host:port", "[v6]:port", ":port" (all addresses), port 0: any; empty: do not listen.
+  /// "host:port", "[v6]:port", or ":port" for all interfaces. Port 0 picks a free port. Empty: do not listen.
   std::string listen;
-  /// Called from a thread of its own, one line at a time; may be empty. It may throw, take its time, and use the loop,
-  /// but not destroy it.
+  /// Optional log function. It has its own thread, and may throw, block and use the Loop, but not destroy it.
   std::function<void(Severity, std::string_view)> log;
-  /// By what links are proven. Plain ones beyond loopback are refused unless it is `insecure`.
+  /// How peers are authenticated. Plain links beyond loopback are refused unless `security.insecure` is set.
   Security security;
 };
 
 class Loop {
  public:
-  /// Listens (unless told not to) and starts the thread. Throws std::system_error when it cannot listen, saying
-  /// where and why; std::invalid_argument when `listen` is no address, a file of `security` cannot be used, or plain links
-  /// would leave the machine.
-  /// The clock outlives the loop, which reviews it.
+  /// Starts listening, if configured, and starts the thread. `clock` must outlive the Loop, which updates it.
+  /// Throws std::system_error if the address cannot be bound, and std::invalid_argument if `listen` is
+  /// malformed, a file of `security` is unusable, or plain links would leave the machine.
   Loop(LoopOptions options, crdt::Store& store, NodeClock& clock);
-  /// Leaves as by close(1 s).
+  /// Calls close() with a timeout of one second.
   ~Loop();
   Loop(const Loop&) = delete;
   Loop& operator=(const Loop&) = delete;
 
-  /// The store has changed: the loop is to stream it. Any thread; cheap when a wake-up is already due.
+  /// Wakes the loop to stream new changes of the store. Cheap if a wake-up is already pending.
   void wake();
 
-  /// Runs `question` on the engine, on the calling thread, under the engine's mutex. Outputs it caused are
-  /// carried out by the loop thread soon after.
-  void ask(const std::function<void(Engine&, Now)>& question);
+  /// Runs `call` on the calling thread under the engine's mutex. The loop thread then performs the outputs.
+  void ask(const std::function<void(Engine&, Now)>& call);
 
-  /// Calls `notice` on the loop thread, with the engine's mutex released, after each input that may have moved
-  /// an acknowledgement. One at a time; set it before anyone waits.
+  /// Sets the callback that the loop thread runs, without the engine's mutex, after each turn in which a peer
+  /// may have acknowledged a write. Set it before any thread waits for acknowledgements.
   void on_progress(std::function<void()> notice);
 
-  /// Somebody waits for an acknowledgement: asks all peers for it, see Engine::expedite. Once for all who call this before the
-  /// loop turns. Any thread, without waiting.
+  /// Asks all peers for acknowledgements (Engine::expedite), without blocking. Calls in one turn are merged.
   void expedite();
 
-  /// Whether nobody is connected. Any thread, without waiting.
+  /// Returns true if the node has no connections. Does not block.
   [[nodiscard]] bool is_alone() const;
-  /// Asks peers for the values of stubs, see Engine::fetch. Any thread, without waiting. Returns how many were taken, from
-  /// the first on: none where nobody is connected, and fewer where too many are asked for already.
+  /// Queues fetches of the values of stubs (Engine::fetch), without blocking. Returns how many leading hashes
+  /// were accepted: none if there are no connections, and fewer than all if the queue is full.
   std::size_t fetch(std::span<const crdt::KeyHash> hashes);
 
-  /// Calls `notice` on the loop thread for every fetch that ended, found or not. Must not throw; set it before
-  /// anything is fetched.
+  /// Sets the loop thread's callback for the end of a fetch. Set it before fetching. It must not throw.
   void on_fetch_ended(std::function<void(crdt::KeyHash, bool found)> notice);
 
-  /// See Engine::claim and Engine::end_claim. Any thread.
+  /// Request and end the lease on loading a key. See Engine::claim and Engine::end_claim.
   void claim(crdt::KeyHash hash, ClaimId id);
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
-  /// Calls `notice` on the loop thread for every claim that was answered. Must not throw; set it before anything is claimed.
+  /// Sets the loop thread's callback for the answer to a claim. Set it before claiming. It must not throw.
   void on_claimed(std::function<void(const Claimed&)> notice);
 
-  /// Leaves the cluster, flushes for at most `flush_for`, joins the thread. Idempotent.
+  /// Leaves the cluster, flushes output for at most `flush_for`, and joins the thread. Idempotent.
   void close(Ms flush_for);
-  /// After close(): waits until the log was told all that is left, for at most so long, and drops the rest; from the log itself
-  /// not at all.
-  void finish_log(Ms patience);
+  /// Waits up to `timeout` for queued log lines, and drops the rest. Call it after close(). Returns at once
+  /// when called from the log function.
+  void finish_log(Ms timeout);
 
-  /// Any thread, without waiting.
   [[nodiscard]] TlsStats tls_stats() const;
 
-  /// The port it listens on, 0 when it does not.
+  /// Returns the listening port, or 0 if the node does not listen.
   [[nodiscard]] int port() const;
 
  private:

@@ -3,7 +3,7 @@
 namespace geolru::gossip {
 namespace {
 
-Ms read(clockid_t clock) {
+Ms read_clock(clockid_t clock) {
   timespec time{};
   clock_gettime(clock, &time);
   return Ms{std::int64_t{time.tv_sec} * 1'000 + time.tv_nsec / 1'000'000};
@@ -11,9 +11,9 @@ Ms read(clockid_t clock) {
 
 }  // namespace
 
-SteadyMs steady_now() { return SteadyMs{read(CLOCK_BOOTTIME)}; }
+SteadyMs steady_now() { return SteadyMs{read_clock(CLOCK_BOOTTIME)}; }
 
-WallMs system_now() { return WallMs{read(CLOCK_REALTIME)}; }
+WallMs system_now() { return WallMs{read_clock(CLOCK_REALTIME)}; }
 
 NodeClock::NodeClock(WallTime::Follows follows, Ms drift_max)
     : wall_{follows, drift_max, steady_now(), system_now()} {}
@@ -21,7 +21,7 @@ NodeClock::NodeClock(WallTime::Follows follows, Ms drift_max)
 std::optional<ClockStep> NodeClock::review(SteadyMs now, const PeerMedian& peers) {
   next_review_ = now + WallTime::review_period;
   const auto step = wall_.review(now, system_now(), peers);
-  const Ms suspended = read(CLOCK_BOOTTIME) - read(CLOCK_MONOTONIC);
+  const Ms suspended = read_clock(CLOCK_BOOTTIME) - read_clock(CLOCK_MONOTONIC);
   coarse_offset_.store((wall_.offset() + suspended).count(), std::memory_order_relaxed);
   return step;
 }

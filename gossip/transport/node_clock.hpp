@@ -1,5 +1,5 @@
-// gossip/transport/node_clock.hpp – the operating system's clocks, and the wall time that a node makes of them. The one
-// place of the library that reads them. Thread-safe, but for what belongs to the loop.
+// gossip/transport/node_clock.hpp – reads the system's clocks, and derives the node's wall time from them.
+// No other part of the library reads a clock. Thread-safe, except that only one thread may review the clock.
 #pragma once
 
 #include <time.h>
@@ -9,13 +9,14 @@
 #include <limits>
 #include <optional>
 
+#include "gossip/core/types.hpp"
 #include "gossip/core/wall_time.hpp"
 
 namespace geolru::gossip {
 
-/// Milliseconds since the machine started, suspended times included (CLOCK_BOOTTIME).
+/// Returns the time since boot, including time spent suspended (CLOCK_BOOTTIME).
 [[nodiscard]] SteadyMs steady_now();
-/// The system's wall clock, which may jump. No node goes by it directly.
+/// Returns the system's wall clock, which may jump. Nodes use NodeClock instead.
 [[nodiscard]] WallMs system_now();
 
 class NodeClock {
@@ -23,10 +24,13 @@ class NodeClock {
   NodeClock(WallTime::Follows follows, Ms drift_max);
 
   [[nodiscard]] WallMs now() const { return wall_.at(steady_now()); }
-  [[nodiscard]] WallMs at(SteadyMs steady) const { return wall_.at(steady); }
+  [[nodiscard]] Now read() const {
+    const SteadyMs steady = steady_now();
+    return {.steady = steady, .wall = wall_.at(steady)};
+  }
 
-  /// A few milliseconds old and a fifth of the cost: good enough to tell which entries have expired. After a suspend it is
-  /// behind until the loop turns.
+  /// Returns a wall time that may be a few milliseconds old, at a fifth of the cost of now(). That suffices
+  /// for expiry checks. After a suspend, the result lags until the next review().
   [[nodiscard]] WallMs coarse_now() const {
     const std::int64_t offset = coarse_offset_.load(std::memory_order_relaxed);
     if (offset == exact) [[unlikely]]
@@ -38,20 +42,20 @@ class NodeClock {
                      offset}};
   }
 
-  /// Whether it is time for review(). Loop thread; every turn.
+  /// Returns true if it is time to call review().
   [[nodiscard]] bool is_due(SteadyMs now) const { return now >= next_review_; }
-  /// See WallTime::review. Loop thread.
+  /// Checks whether the system clock has stepped (WallTime::review), and recalibrates coarse_now().
   std::optional<ClockStep> review(SteadyMs now, const PeerMedian& peers);
-  /// Nobody reviews it any more: it stays where it is, and coarse times are exact.
+  /// Called when review() will not run again. From then on, coarse_now() returns now().
   void end_reviews() { coarse_offset_.store(exact, std::memory_order_relaxed); }
 
  private:
   static constexpr std::int64_t exact = std::numeric_limits<std::int64_t>::min();
 
   WallTime wall_;
-  // From the coarse clock, which stands still while the machine is suspended, to the wall time; or `exact`.
+  // Wall time minus the coarse clock, which stops during a suspend. If `exact`, coarse_now() calls now().
   std::atomic<std::int64_t> coarse_offset_{exact};
-  SteadyMs next_review_{};  // of the loop thread
+  SteadyMs next_review_{};
 };
 
 }  // namespace geolru::gossip

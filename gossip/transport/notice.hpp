@@ -1,4 +1,4 @@
-// gossip/transport/notice.hpp – whom to tell that something has happened. Thread-safe.
+// gossip/transport/notice.hpp – a callback that can be replaced while another thread calls it. Thread-safe.
 #pragma once
 
 #include <functional>
@@ -9,29 +9,33 @@
 
 namespace geolru::gossip::transport {
 
-template <typename... Told>
+/// Runs a callback of the application on one of the library's threads, where no caller could handle an error.
+void call_and_ignore_exceptions(auto&& callback) noexcept {
+  try {
+    callback();
+  } catch (...) {
+  }
+}
+
+template <typename... Args>
 class Notice {
  public:
-  using Function = std::function<void(Told...)>;
+  using Function = std::function<void(Args...)>;
 
-  /// Empty: nobody is told any more. A call that is under way may still be heard of by the one before.
+  /// Replaces the callback; an empty function removes it. A call in progress may still run the old callback.
   void set(Function function) {
     auto shared = function ? std::make_shared<const Function>(std::move(function)) : nullptr;
     const crdt::Lock lock{mutex_};
     function_.swap(shared);
   }
 
-  void operator()(Told... what) noexcept {
+  void operator()(Args... args) noexcept {
     std::shared_ptr<const Function> function;
     {
       const crdt::Lock lock{mutex_};
       function = function_;
     }
-    if (!function) return;
-    try {
-      (*function)(what...);
-    } catch (...) {  // the application's, which has nobody else to hear of it
-    }
+    if (function) call_and_ignore_exceptions([&] { (*function)(args...); });
   }
 
  private:

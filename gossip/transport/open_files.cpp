@@ -21,13 +21,13 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// Linux's own bound, unless raised. Pages that nothing is noted in take up no memory.
+/// Linux's default limit on descriptors (fs.nr_open). Untouched pages of the bitset use no memory.
 constexpr std::size_t files_max = 1 << 20;
 
-// Never destroyed: at the end of the process, threads may go on opening and closing.
+// These globals have no destructors, because threads may still open and close descriptors during exit.
 constinit crdt::Mutex mutex;
 constinit std::bitset<files_max> noted GUARDED_BY(mutex);
-constinit std::size_t noted_end GUARDED_BY(mutex) = 0;  // Invariant: above all that is noted.
+constinit std::size_t noted_end GUARDED_BY(mutex) = 0;  // Exceeds every recorded descriptor.
 
 }  // namespace
 
@@ -59,7 +59,7 @@ void OpenFiles::after_fork(bool is_child) NOT_CHECKED {
 void OpenFiles::fill_standard_streams() {
   int fd = 0;
   do {
-    fd = ::open("/dev/null", O_RDWR);  // the lowest number that is free
+    fd = ::open("/dev/null", O_RDWR);  // open() returns the lowest free descriptor.
   } while (fd >= 0 && fd <= STDERR_FILENO);
   if (fd >= 0) ::close(fd);
 }
@@ -67,37 +67,29 @@ void OpenFiles::fill_standard_streams() {
 void OpenFiles::require_free(std::size_t count) {
   std::vector<int> probes;
   probes.reserve(count);
-  int error = 0;
-  while (probes.size() < count && error == 0) {
+  while (probes.size() < count) {
     const int fd = ::eventfd(0, EFD_CLOEXEC);
-    if (fd >= 0) {
-      probes.push_back(fd);
-    } else {
-      error = errno;
-    }
+    if (fd < 0) break;
+    probes.push_back(fd);
   }
+  const int error = probes.size() < count ? errno : 0;
   for (const int fd : probes) ::close(fd);
   if (error == 0) return;
   throw std::system_error{error, std::generic_category(),
                           "geolru: a cache with peers cannot open its file descriptors; raise `ulimit -n`"};
 }
 
-/// Not by std::filesystem: its directory iterator ends the process where an allocation fails.
+/// Avoids std::filesystem, whose directory iterator terminates the process if an allocation fails.
 void OpenFiles::for_each_io_uring(const std::function<void(int)>& visit) {
   const std::unique_ptr<DIR, int (*)(DIR*)> files{::opendir("/proc/self/fd"), ::closedir};
   if (!files) return;  // There is no /proc.
-  while (const dirent* const each =
-             ::readdir(files.get())) {  // NOLINT(concurrency-mt-unsafe): a stream of its own
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread uses this directory stream.
+  while (const dirent* const each = ::readdir(files.get())) {
     std::array<char, 32> target{};
     if (::readlinkat(::dirfd(files.get()), each->d_name, target.data(), target.size() - 1) > 0 &&
         std::string_view{target.data()} == "anon_inode:[io_uring]")
       visit(static_cast<int>(std::strtol(each->d_name, nullptr, 10)));
   }
-}
-
-std::size_t OpenFiles::count() {
-  const crdt::Lock lock{mutex};
-  return noted.count();
 }
 
 }  // namespace geolru::gossip::transport

@@ -1,5 +1,5 @@
-// gossip/transport/open_files.hpp – which of the process's descriptors are the library's, so that a forked child can
-// close them. Thread-safe.
+// gossip/transport/open_files.hpp – tracks the library's descriptors for a forked child to close.
+// Thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -9,8 +9,9 @@ namespace geolru::gossip::transport {
 
 class OpenFiles {
  public:
-  /// As long as it lives no other thread forks. Hold one while a descriptor is opened or closed, and note it: a child
-  /// then finds all of them noted. One thread holds one at a time, and does not wait meanwhile.
+  /// A non-recursive lock that keeps other threads from forking. Hold it while opening or closing a
+  /// descriptor and recording the change, so that a child sees an exact record. Do not block while holding
+  /// it.
   class Change {
    public:
     Change();
@@ -18,17 +19,17 @@ class OpenFiles {
     Change(const Change&) = delete;
     Change& operator=(const Change&) = delete;
 
-    /// Negative: there is none. One beyond the first million is left open in children.
+    /// Record a descriptor. Negative descriptors are ignored; those from 2^20 up stay open in a child.
     void opened(int fd) const;
     void closed(int fd) const;
   };
 
-  /// Around a fork, by the thread that forks. In the child every descriptor that was noted is closed.
+  /// Called around fork() by the forking thread. In the child, after_fork() closes every recorded descriptor.
   static void before_fork();
   static void after_fork(bool is_child);
 
-  /// Opens /dev/null for each of the standard streams that is closed: otherwise the next file opened gets its number, which
-  /// libuv and others take for the stream.
+  /// Opens /dev/null on each closed standard stream. Otherwise the next descriptor would get the stream's
+  /// number, and libuv and other code would mistake it for the stream.
   static void fill_standard_streams();
 
   /// Throws std::system_error unless the process can open `count` more descriptors at this moment.
@@ -36,9 +37,6 @@ class OpenFiles {
 
   /// Calls `visit(descriptor)` for each io_uring instance of the process. Throws only if `visit` does.
   static void for_each_io_uring(const std::function<void(int)>& visit);
-
-  /// Descriptors that are noted.
-  [[nodiscard]] static std::size_t count();
 };
 
 }  // namespace geolru::gossip::transport

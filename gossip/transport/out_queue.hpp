@@ -1,4 +1,4 @@
-// gossip/transport/out_queue.hpp – frames of one connection that wait to be written. Serialised.
+// gossip/transport/out_queue.hpp – the frames that wait to be written to a connection. Not thread-safe.
 #pragma once
 
 #include <uv.h>
@@ -15,16 +15,16 @@
 
 namespace geolru::gossip::transport {
 
-/// Bytes for the network, as libuv wants them. They stay where they are until the network has taken them.
-struct Pieces {
-  std::array<uv_buf_t, write_pieces_max> pieces;
+/// Buffers for one vectored write. The memory that they point to must stay valid until it has been written.
+struct WriteBuffers {
+  std::array<uv_buf_t, write_buffers_max> buffers;
   unsigned count = 0;
   std::size_t bytes = 0;
 
   void add(const std::byte* data, std::size_t size) {
-    // libuv's buffers serve reads too, hence its plain pointer.
+    // uv_buf_t also serves reads, so its pointer is not const. Writes do not modify the bytes.
     auto* plain = reinterpret_cast<char*>(const_cast<std::byte*>(data));
-    pieces[count++] = uv_buf_init(plain, static_cast<unsigned>(size));
+    buffers[count++] = uv_buf_init(plain, static_cast<unsigned>(size));
     bytes += size;
   }
 };
@@ -35,19 +35,19 @@ class OutQueue {
   void clear() { frames_.clear(); }
   [[nodiscard]] bool empty() const { return frames_.empty(); }
 
-  /// The next bytes, write_bytes_max of them at most.
-  [[nodiscard]] Pieces peek() const {
-    Pieces next;
+  /// Returns up to `write_bytes_max` bytes from the front of the queue, without removing them.
+  [[nodiscard]] WriteBuffers peek() const {
+    WriteBuffers next;
     auto skip = offset_;
     for (const auto& frame : frames_) {
-      if (next.count == write_pieces_max || next.bytes == write_bytes_max) break;
+      if (next.count == write_buffers_max || next.bytes == write_bytes_max) break;
       next.add(frame->data() + skip, std::min(frame->size() - skip, write_bytes_max - next.bytes));
       skip = 0;
     }
     return next;
   }
 
-  /// So many bytes are needed no longer.
+  /// Removes `bytes` bytes from the front of the queue.
   void consume(std::size_t bytes) {
     offset_ += bytes;
     while (!frames_.empty() && offset_ >= frames_.front()->size()) {
@@ -56,7 +56,7 @@ class OutQueue {
     }
   }
 
-  /// Moves the next bytes out, as many as fit. Returns how many.
+  /// Moves as many bytes as fit from the front of the queue to `into`, and returns their number.
   [[nodiscard]] std::size_t take(std::span<std::byte> into) {
     std::size_t taken = 0;
     while (taken < into.size() && !frames_.empty()) {
@@ -70,8 +70,8 @@ class OutQueue {
   }
 
  private:
-  std::deque<Frame> frames_;  // Invariant: none is empty.
-  std::size_t offset_ = 0;    // consumed of the front frame
+  std::deque<Frame> frames_;  // No frame is empty.
+  std::size_t offset_ = 0;    // Bytes of the first frame that have been consumed.
 };
 
 }  // namespace geolru::gossip::transport

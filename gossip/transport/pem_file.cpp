@@ -12,7 +12,7 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// The contents of a PEM file, as a stream for OpenSSL. They are wiped afterwards, because they may hold a private key.
+/// A PEM file's text as an OpenSSL stream. The text is wiped afterwards, because it may hold a private key.
 class PemText {
  public:
   explicit PemText(const TextFile& file) : content_{file.read()} {
@@ -33,7 +33,7 @@ class PemText {
 
  private:
   const WipedText content_;
-  std::unique_ptr<BIO, decltype(&BIO_free)> stream_{nullptr, &BIO_free};
+  OpenSslPtr<BIO, BIO_free> stream_;
 };
 
 /// Keeps OpenSSL from asking for a password on the terminal.
@@ -73,7 +73,7 @@ KeyPtr PemFile::key_of(const X509& certificate) const {
   KeyPtr key{PEM_read_bio_PrivateKey(text.stream(), nullptr, no_password, nullptr)};
   if (!key && is_encrypted) refuse("holds a key that needs a password. Decrypt it with `openssl pkey`");
   if (!key) refuse("holds a key that cannot be read: " + last_error());
-  // An SSL_CTX has one slot for each type of key, and compares a key only with the certificate in the same slot.
+  // SSL_CTX would miss a key of the wrong type, as it compares a key only with a certificate of that type.
   if (X509_check_private_key(&certificate, key.get()) != 1) {
     const std::string found = type_of(key.get());
     const std::string wanted = type_of(X509_get0_pubkey(&certificate));

@@ -12,17 +12,19 @@
 
 namespace geolru::gossip::transport {
 
-struct FreePem {
-  void operator()(X509* certificate) const { X509_free(certificate); }
-  void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
+template <auto release>
+struct FreeWith {
+  void operator()(auto* object) const { release(object); }
 };
-using CertificatePtr = std::unique_ptr<X509, FreePem>;
-using KeyPtr = std::unique_ptr<EVP_PKEY, FreePem>;
+template <typename T, auto release>
+using OpenSslPtr = std::unique_ptr<T, FreeWith<release>>;
+using CertificatePtr = OpenSslPtr<X509, X509_free>;
+using KeyPtr = OpenSslPtr<EVP_PKEY, EVP_PKEY_free>;
 
 /// Returns the reason of this thread's latest OpenSSL error, and clears the error queue.
 [[nodiscard]] std::string last_error();
 
-/// One file of Options::tls. Every failure is a std::invalid_argument that names the option, the path and the cause.
+/// One file of Options::tls. Failures throw std::invalid_argument with the option, the path and the cause.
 class PemFile {
  public:
   /// `member` is the name of the option within Options::tls.
@@ -34,7 +36,7 @@ class PemFile {
   /// Reads the private key in the file, which must belong to `certificate`.
   [[nodiscard]] KeyPtr key_of(const X509& certificate) const;
 
-  /// Throws. `why` is the predicate of a sentence whose subject is the file.
+  /// Throws an error that names the file, followed by `why`, as in "holds no private key".
   [[noreturn]] void refuse(const std::string& why) const;
 
  private:

@@ -21,20 +21,20 @@ void fill(Answer& answer, const Lookup& lookup) {
   answer.problem = lookup.problem;
 }
 
-void ask_dns(Answer& asked) noexcept {
+void resolve_seed(Answer& answer) noexcept {
   try {
-    const auto parsed = parse_host_port(asked.seed);
-    fill(asked, transport::look_up(parsed->host, parsed->port, false));
+    const auto parsed = parse_host_port(answer.seed);
+    fill(answer, transport::look_up(parsed->host, parsed->port, false));
   } catch (...) {
-    asked.addresses.clear();
-    asked.problem = "out of memory";  // short enough to need none
+    answer.addresses.clear();
+    answer.problem = "out of memory";  // This fits the small-string buffer, so it cannot throw.
   }
 }
 
-/// A thread that has one keeps the library loaded until it has ended, by what the system does for destructors of
-/// thread_local objects: nobody waits for a lookup, not even who unloads the library.
+/// The C library does not unload a shared object while a thread has one of its thread_local destructors
+/// pending. A thread_local KeepsLoaded thus lets a detached lookup thread safely outlive dlclose().
 struct KeepsLoaded {
-  ~KeepsLoaded() {}  // NOLINT(modernize-use-equals-default): a trivial one would not be called
+  ~KeepsLoaded() {}  // NOLINT(modernize-use-equals-default): a trivial destructor is not registered.
 };
 
 }  // namespace
@@ -43,12 +43,12 @@ struct Resolver::Shared {
   std::function<void()> answered;
 
   crdt::Mutex mutex;
-  // Answers to be. They move from one list to the next, which takes no memory.
+  // A request moves through these three lists by splicing, which cannot fail for lack of memory.
   std::list<Answer> waiting GUARDED_BY(mutex);
-  std::list<Answer> asked GUARDED_BY(mutex);  // Invariant: one for each thread that is at it.
+  std::list<Answer> running GUARDED_BY(mutex);  // Holds one entry per thread in a lookup.
   std::list<Answer> answers GUARDED_BY(mutex);
   std::size_t threads GUARDED_BY(mutex) = 0;
-  std::size_t starting GUARDED_BY(mutex) = 0;  // threads that do not keep the library loaded yet
+  std::size_t starting GUARDED_BY(mutex) = 0;  // Threads that have not yet created their KeepsLoaded.
   std::condition_variable started;
   bool abandoned GUARDED_BY(mutex) = false;
 
@@ -57,11 +57,11 @@ struct Resolver::Shared {
     answered();
   }
 
-  /// Each lookup of a name that hangs may cost a thread: the next has to wait twice as long.
-  [[nodiscard]] bool is_sought(SteadyMs now, const std::string& seed) const REQUIRES(mutex) {
+  /// Returns true if `seed` is queued or backing off. Each hung lookup costs a thread, and doubles the pause.
+  [[nodiscard]] bool is_pending(SteadyMs now, const std::string& seed) const REQUIRES(mutex) {
     Ms pause = lookup_stuck;
     SteadyMs last{};
-    for (const Answer& each : asked) {
+    for (const Answer& each : running) {
       if (each.seed != seed) continue;
       last = std::max(last, each.began + pause);
       pause *= 2;
@@ -69,13 +69,8 @@ struct Resolver::Shared {
     return now < last || std::ranges::find(waiting, seed, &Answer::seed) != waiting.end();
   }
 
-  /// Begins another thread for the names that wait, unless there are enough.
+  /// Starts another thread for the waiting names, unless a thread limit has been reached.
   static void add_thread(const std::shared_ptr<Shared>& shared, SteadyMs now) REQUIRES(shared->mutex);
-
-  [[nodiscard]] std::size_t stuck(SteadyMs now) const REQUIRES(mutex) {
-    return static_cast<std::size_t>(
-        std::ranges::count_if(asked, [&](const Answer& each) { return now - each.began >= lookup_stuck; }));
-  }
 };
 
 Resolver::Resolver(std::function<void()> answered) : shared_{std::make_shared<Shared>()} {
@@ -94,15 +89,15 @@ void Resolver::serve(const std::shared_ptr<Shared>& shared) {
   --shared->starting;
   shared->started.notify_all();
   while (!shared->waiting.empty()) {
-    const auto mine = shared->waiting.begin();
-    mine->began = steady_now();
-    shared->asked.splice(shared->asked.end(), shared->waiting, mine);
+    const auto request = shared->waiting.begin();
+    request->began = steady_now();
+    shared->running.splice(shared->running.end(), shared->waiting, request);
     lock.unlock();
-    ask_dns(*mine);
+    resolve_seed(*request);
     lock.lock();
     if (shared->abandoned) break;
     std::list<Answer> answer;
-    answer.splice(answer.end(), shared->asked, mine);
+    answer.splice(answer.end(), shared->running, request);
     shared->answer(answer);
   }
   --shared->threads;
@@ -121,12 +116,14 @@ void Resolver::look_up(SteadyMs now, std::string seed) {
   }
   const crdt::Lock lock{shared_->mutex};
   if (!answer.addresses.empty() || !answer.problem.empty()) return shared_->answer(wanted);
-  if (!shared_->is_sought(now, answer.seed)) shared_->waiting.splice(shared_->waiting.end(), wanted);
+  if (!shared_->is_pending(now, answer.seed)) shared_->waiting.splice(shared_->waiting.end(), wanted);
   if (!shared_->waiting.empty()) Shared::add_thread(shared_, now);
 }
 
 void Resolver::Shared::add_thread(const std::shared_ptr<Shared>& shared, SteadyMs now) {
-  const std::size_t working = shared->threads - shared->stuck(now);
+  const auto is_stuck = [now](const Answer& each) { return now - each.began >= lookup_stuck; };
+  const auto stuck = static_cast<std::size_t>(std::ranges::count_if(shared->running, is_stuck));
+  const std::size_t working = shared->threads - stuck;
   if (working >= lookups_at_once_max || shared->threads >= lookup_threads_max) return;
   try {
     const SignalsBlocked blocked;
@@ -138,7 +135,7 @@ void Resolver::Shared::add_thread(const std::shared_ptr<Shared>& shared, SteadyM
     ++shared->threads;
     ++shared->starting;
   } catch (const std::system_error& problem) {
-    if (working > 0) return;  // those that run will come to it
+    if (working > 0) return;  // The running threads will get to the waiting names.
     for (Answer& each : shared->waiting) each.problem = problem.what();
     shared->answer(shared->waiting);
   }

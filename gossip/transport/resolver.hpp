@@ -1,6 +1,6 @@
-// gossip/transport/resolver.hpp – looks seeds up in DNS without holding anybody up. Loop-bound.
-// It has threads of its own instead of libuv's: a lookup cannot be cancelled and may take half a minute, for
-// which neither close() nor an application that shares libuv's few threads should wait.
+// gossip/transport/resolver.hpp – resolves seed names without blocking. Only the loop thread calls it.
+// It uses its own threads, because a lookup cannot be cancelled and may take half a minute. On libuv's small
+// thread pool, that would delay close() and any application that shares the pool.
 #pragma once
 
 #include <functional>
@@ -13,28 +13,28 @@
 
 namespace geolru::gossip::transport {
 
-/// The answer for a seed: addresses, or the problem.
+/// The result of resolving a seed: either its addresses, or the reason why there are none.
 struct Answer {
   std::string seed;
   std::vector<Address> addresses;
   std::string problem;
-  SteadyMs began{};  ///< When a thread began to ask DNS.
+  SteadyMs began{};  ///< When a thread started the DNS lookup.
 };
 
 class Resolver {
  public:
-  /// `answered` is called on any thread, also after this object is gone.
+  /// `answered` is called on any thread when take() has a new answer. Its captures may outlive the Resolver.
   explicit Resolver(std::function<void()> answered);
-  /// Abandons what is under way. The threads that are at it keep the library loaded.
+  /// Abandons the lookups in progress. Their threads keep the library loaded until they end.
   ~Resolver();
   Resolver(const Resolver&) = delete;
   Resolver& operator=(const Resolver&) = delete;
 
-  /// Looks `seed` ("host:port") up. The answer comes by take(); at once for a numeric host. Some lookups never end: ask again
-  /// after a while. A name that threads hang on is then looked up after pauses that double.
+  /// Starts resolving `seed` ("host:port"); a numeric host is answered at once. A lookup may hang, so callers
+  /// should retry. While lookups of a name hang, retries of that name are subject to exponential back-off.
   void look_up(SteadyMs now, std::string seed);
 
-  /// The answers since the last call.
+  /// Returns the answers that have arrived since the last call.
   [[nodiscard]] std::list<Answer> take();
 
  private:

@@ -1,4 +1,3 @@
-// gossip/transport/secrets.cpp – see secrets.hpp.
 #include "gossip/transport/secrets.hpp"
 
 #include <algorithm>
@@ -14,7 +13,7 @@ std::vector<std::string> read_secrets(const TextFile& file) {
   const std::string advice = "; write one secret a line, as `openssl rand -base64 32` prints it";
   const WipedText read = file.read();
   const std::string& content = read.text;
-  // Random bytes would be split at any line end among them, into secrets that the operator never chose.
+  // Binary data would be split at any newline bytes in it, into secrets that the operator never chose.
   const auto is_binary = [](unsigned char c) { return c < 0x20 && c != '\n' && c != '\t'; };
   if (std::ranges::any_of(content, is_binary)) file.refuse("is not text" + advice);
   // The first line of a PEM file is the same everywhere, and must never become a secret.

@@ -1,4 +1,4 @@
-// gossip/transport/secrets.hpp – secrets as text: the file that lists them, and their spellings. Thread-safe.
+// gossip/transport/secrets.hpp – reads the secret file, and lists equivalent forms of a secret. Thread-safe.
 #pragma once
 
 #include <string>
@@ -9,12 +9,12 @@
 
 namespace geolru::gossip::transport {
 
-/// Reads one secret a line, and skips blank lines and lines that start with '#'. Returns at least one secret. Throws
-/// std::invalid_argument, which names the line but never shows its content.
+/// Reads one secret per line, skipping blank lines and lines that start with '#'. Returns at least one
+/// secret, or throws std::invalid_argument. The error never shows the content of a line.
 [[nodiscard]] std::vector<std::string> read_secrets(const TextFile& file);
 
-/// Returns the spellings that count as the same secret: as given, trimmed, and trimmed with LF or CRLF appended. A secret
-/// that was read from a file usually ends in a line end, and the same secret from the environment does not.
+/// Returns the spellings that count as the same secret: as given, trimmed, and trimmed plus LF or CRLF. A
+/// secret read from a file usually ends in a newline, while the same secret from the environment does not.
 [[nodiscard]] std::vector<std::string> spellings_of(std::string_view secret);
 
 }  // namespace geolru::gossip::transport

@@ -1,4 +1,4 @@
-// gossip/transport/security.hpp – by what the nodes of a cluster prove to each other that they belong to it. Values.
+// gossip/transport/security.hpp – the credentials with which nodes authenticate each other.
 #pragma once
 
 #include <cstdint>
@@ -10,17 +10,17 @@
 
 namespace geolru::gossip {
 
-/// Paths of PEM files, and who may join.
+/// Paths of the PEM files for certificate authentication, and the names of the peers that may join.
 struct TlsFiles {
-  std::string certificate;  ///< This node's, then those between it and the CA.
+  std::string certificate;  ///< This node's certificate, followed by any intermediate certificates.
   std::string key;
-  std::string ca;                  ///< One or more; a peer's certificate has to lead to one of them.
-  std::vector<std::string> allow;  ///< Names of peers' certificates; empty: all that the CA signed.
+  std::string ca;                  ///< Trusted CAs. A peer's certificate must chain to one of them.
+  std::vector<std::string> allow;  ///< Accepted certificate names. If empty, any name is accepted.
 };
 
-/// Neither secrets nor files: links are plain.
+/// The credentials of a node. Without secrets or TLS files, its links are plain TCP.
 struct Security {
-  std::vector<std::string> secrets;  ///< The first is offered, all are accepted.
+  std::vector<std::string> secrets;  ///< The node dials with the first secret, and accepts all of them.
   std::optional<TlsFiles> files;
   bool insecure = false;         ///< Plain links may leave this machine.
   std::string secret_file = {};  ///< Path of a file that is used instead of `secrets`.
@@ -28,18 +28,18 @@ struct Security {
   [[nodiscard]] bool is_plain() const { return secrets.empty() && secret_file.empty() && !files; }
 };
 
-/// Why a TLS link did not come to be, or ended.
+/// The reason why a TLS handshake failed or a TLS link ended.
 enum class TlsFailure : std::uint8_t {
   secret,       ///< The peer has none of the secrets.
-  certificate,  ///< The peer's certificate is missing, or not to be trusted, or not allowed.
-  malformed,    ///< The bytes are not TLS 1.3, were changed on the way, or are too many.
-  refused,      ///< The peer says that it refuses this node.
+  certificate,  ///< The peer's certificate is missing, untrusted or not on the allow list.
+  malformed,    ///< The peer's bytes are not TLS 1.3, were altered in transit, or exceed a size limit.
+  refused,      ///< The peer sent a TLS alert.
   unfinished,   ///< The connection ended before the handshake did.
 };
 inline constexpr std::size_t tls_failures = static_cast<std::size_t>(TlsFailure::unfinished) + 1;
 
 struct TlsStats : TlsCounters {
-  int steps_in_turn = 0;  ///< Steps of handshakes in that turn of the loop which had most.
+  int steps_in_turn = 0;  ///< The most handshake steps that any turn of the event loop has run.
 };
 
 }  // namespace geolru::gossip

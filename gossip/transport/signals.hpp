@@ -1,5 +1,4 @@
-// gossip/transport/signals.hpp – keeps the application's signals off the library's threads, and cancellation off libuv.
-// Of the calling thread.
+// gossip/transport/signals.hpp – scoped guards that shield the calling thread from signals and cancellation.
 #pragma once
 
 #include <pthread.h>
@@ -8,8 +7,9 @@
 
 namespace geolru::gossip::transport {
 
-/// Threads begun while this stands take no signals of the application's. And no SIGPIPE: libuv writes without
-/// MSG_NOSIGNAL, and a peer that has gone is to be an error, not the end of the process. Faults stay fatal.
+/// Blocks signals in the calling thread, so that threads started meanwhile never take the application's
+/// signals. That includes SIGPIPE: libuv writes without MSG_NOSIGNAL, and a closed peer must not kill the
+/// process. Faults and SIGPROF stay unblocked.
 class SignalsBlocked {
  public:
   SignalsBlocked() {
@@ -28,7 +28,7 @@ class SignalsBlocked {
   sigset_t before_{};
 };
 
-/// As long as it lives the calling thread is not cancelled: libuv's objects would stay half changed.
+/// Defers cancellation of the calling thread, which could leave libuv's objects half updated.
 class CancellationDisabled {
  public:
   CancellationDisabled() { pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before_); }

@@ -1,7 +1,6 @@
-// gossip/transport/silent_closes.hpp – recognises a peer that does not speak TLS. Loop-bound.
-//
-// Such a peer closes every connection without answering the ClientHello. So does a node that is leaving or has just
-// crashed, but only for a moment.
+// gossip/transport/silent_closes.hpp – recognises a peer that does not speak TLS. Not thread-safe.
+// Such a peer closes every connection without answering the ClientHello. A node that is leaving or has just
+// crashed does the same, but only for a moment.
 #pragma once
 
 #include <map>
@@ -13,8 +12,8 @@ namespace geolru::gossip::transport {
 
 class SilentCloses {
  public:
-  /// Called when `remote` closed a dialled connection before sending a byte. Returns true if it has done nothing else
-  /// for a while.
+  /// Called when `remote` closes a dialled connection before sending a byte. Returns true if that has
+  /// happened at least `closes_min` times in a row, over at least `duration_min`.
   [[nodiscard]] bool note(SteadyMs now, const Address& remote) {
     if (runs_.size() >= crdt::limits::links_max && !runs_.contains(remote)) runs_.erase(runs_.begin());
     Run& run = runs_.try_emplace(remote, Run{.since = now}).first->second;
@@ -26,7 +25,7 @@ class SilentCloses {
 
  private:
   static constexpr std::size_t closes_min = 3;
-  static constexpr Ms duration_min{2'000};  // Longer than a node takes to leave.
+  static constexpr Ms duration_min{2'000};  // This is longer than a node takes to leave.
 
   struct Run {
     SteadyMs since;

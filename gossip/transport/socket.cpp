@@ -1,12 +1,10 @@
 #include "gossip/transport/socket.hpp"
 
+#include <linux/sockios.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
-#ifdef __linux__
-#include <linux/sockios.h>
-#endif
 
 #include <cerrno>
 #include <cstring>
@@ -28,7 +26,7 @@ SocketAddress copy_address(const sockaddr* address, socklen_t size) {
   return copy;
 }
 
-/// An IPv4 address that came through an IPv6 socket, as itself; any other address as it is.
+/// Converts an IPv4-mapped IPv6 address to IPv4, and returns any other address unchanged.
 SocketAddress unmapped(const SocketAddress& address) {
   if (address.storage.ss_family != AF_INET6) return address;
   sockaddr_in6 six{};
@@ -41,23 +39,22 @@ SocketAddress unmapped(const SocketAddress& address) {
   return copy_address(reinterpret_cast<const sockaddr*>(&four), sizeof four);
 }
 
-/// All addresses of this machine. IPv6's takes IPv4 connections too; the other is for machines without IPv6.
-std::vector<SocketAddress> any_address(std::uint16_t port) {
-  auto any = look_up("::", port, true).addresses;
-  for (const auto& four : look_up("0.0.0.0", port, true).addresses) any.push_back(four);
+/// Returns the IPv6 wildcard address, which also accepts IPv4, and then the IPv4 one for hosts without IPv6.
+Lookup any_address(std::uint16_t port) {
+  Lookup any{.addresses = look_up("::", port, true).addresses, .problem = {}};
+  for (const auto& four : look_up("0.0.0.0", port, true).addresses) any.addresses.push_back(four);
   return any;
 }
 
-/// The descriptor that `open` returns, noted as open.
-template <typename Open>
-FileDescriptor open_noted(Open open) {
+/// Calls `open`, and records the descriptor that it returns in OpenFiles.
+FileDescriptor open_noted(auto open) {
   const OpenFiles::Change change;
   FileDescriptor opened{open()};
   change.opened(opened.get());
   return opened;
 }
 
-/// Listens at one address; sets `error` instead of throwing, so that the next one can be tried.
+/// Listens at one address. Sets `error` instead of throwing, so that the caller can try the next address.
 FileDescriptor try_listen(const SocketAddress& address, int& error) {
   auto socket = open_noted(
       [&] { return ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); });
@@ -123,17 +120,13 @@ FileDescriptor listen_at(const std::string& where) {
     throw std::invalid_argument("listen \"" + where +
                                 "\": not an address; write host:port, [v6]:port or :port");
   }
-  Lookup lookup;
-  if (parsed->host.empty()) {
-    lookup.addresses = any_address(parsed->port);
-  } else {
-    lookup = look_up(parsed->host, parsed->port, false);
-  }
+  const Lookup lookup =
+      parsed->host.empty() ? any_address(parsed->port) : look_up(parsed->host, parsed->port, false);
   int error = EADDRNOTAVAIL;
   for (const auto& address : lookup.addresses) {
     auto socket = try_listen(address, error);
     if (socket) return socket;
-    // Another family would only hide that somebody else has the port.
+    // Falling back to another address family would hide that another process has the port.
     if (error == EADDRINUSE) break;
   }
   const auto why = lookup.problem.empty() ? std::string{} : " (" + lookup.problem + ")";
@@ -147,34 +140,20 @@ Address local_address(int socket) {
   return to_address(local);
 }
 
-std::uint16_t local_port(const FileDescriptor& socket) {
-  const auto parsed = parse_host_port(local_address(socket.get()));
-  return parsed ? parsed->port : std::uint16_t{0};
-}
-
 Accepted accept_one(const FileDescriptor& listening) {
   SocketAddress remote;
   remote.size = sizeof remote.storage;
-  Accepted accepted;
-  accepted.socket = open_noted([&] {
+  FileDescriptor socket = open_noted([&] {
     return ::accept4(listening.get(), reinterpret_cast<sockaddr*>(&remote.storage), &remote.size,
                      SOCK_NONBLOCK | SOCK_CLOEXEC);
   });
-  if (!accepted.socket) {
-    accepted.error = errno;
-    return accepted;
-  }
-  accepted.remote = to_address(remote);
-  return accepted;
+  if (!socket) return {.socket = {}, .remote = {}, .error = errno};
+  return {.socket = std::move(socket), .remote = to_address(remote)};
 }
 
 bool all_acknowledged(int socket) {
-#ifdef SIOCOUTQ
   int outstanding = 0;
   return ::ioctl(socket, SIOCOUTQ, &outstanding) != 0 || outstanding == 0;
-#else
-  return socket < 0;  // unknown: a link that was hung up takes its whole time
-#endif
 }
 
 }  // namespace geolru::gossip::transport

@@ -1,10 +1,8 @@
-// gossip/transport/socket.hpp – addresses and sockets as the operating system has them. Functions are
-// thread-safe; a FileDescriptor is a value that is moved.
+// gossip/transport/socket.hpp – thin wrappers of the system's socket calls. The functions are thread-safe.
 #pragma once
 
 #include <sys/socket.h>
 
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,7 +11,7 @@
 
 namespace geolru::gossip::transport {
 
-/// Owns an open file, or none. Whoever opens it notes it in OpenFiles; closing takes that back.
+/// Owns a descriptor that its opener recorded in OpenFiles. The destructor closes it and drops the record.
 class FileDescriptor {
  public:
   FileDescriptor() = default;
@@ -26,7 +24,6 @@ class FileDescriptor {
   }
 
   [[nodiscard]] int get() const { return fd_; }
-  /// The caller closes it.
   [[nodiscard]] int release() { return std::exchange(fd_, -1); }
   explicit operator bool() const { return fd_ >= 0; }
 
@@ -41,34 +38,32 @@ struct SocketAddress {
   [[nodiscard]] const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
 };
 
-/// The addresses of a host and a port, or why there are none. Asks DNS unless `numeric`, and then blocks.
 struct Lookup {
   std::vector<SocketAddress> addresses;
-  std::string problem;
+  std::string problem;  ///< Why `addresses` is empty.
 };
+/// Resolves a host and port. Blocks on DNS unless `numeric` is set, which accepts only IP addresses.
 [[nodiscard]] Lookup look_up(const std::string& host, std::uint16_t port, bool numeric);
 
-/// As the engine writes it; an IPv4 address mapped into IPv6 becomes the IPv4 address it is.
+/// Formats an address as "host:port". An IPv4-mapped IPv6 address is formatted as IPv4.
 [[nodiscard]] Address to_address(const SocketAddress& address);
 
-/// A non-blocking socket that listens at `where`, which may block on DNS. Throws std::invalid_argument when that
-/// is no address, std::system_error when it cannot be listened at.
+/// Returns a non-blocking socket that listens at `where`. May block on DNS. Throws std::invalid_argument if
+/// `where` is malformed, and std::system_error if it cannot be bound.
 [[nodiscard]] FileDescriptor listen_at(const std::string& where);
 
-/// The address that a socket is bound to; empty if it is unknown.
+/// Returns the address that a socket is bound to, or an empty string if it is unknown.
 [[nodiscard]] Address local_address(int socket);
-/// The port of that.
-[[nodiscard]] std::uint16_t local_port(const FileDescriptor& socket);
 
-/// Takes the next connection that waits at a listening socket: non-blocking, or errno.
 struct Accepted {
   FileDescriptor socket;
   Address remote;
   int error = 0;
 };
+/// Accepts the next pending connection as a non-blocking socket. On failure, `error` holds errno.
 [[nodiscard]] Accepted accept_one(const FileDescriptor& listening);
 
-/// True if the peer's system has acknowledged every byte written to this socket, or never will.
+/// Returns true if the peer's kernel has acknowledged every byte written to this socket, or never will.
 [[nodiscard]] bool all_acknowledged(int socket);
 
 }  // namespace geolru::gossip::transport

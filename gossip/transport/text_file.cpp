@@ -1,4 +1,3 @@
-// gossip/transport/text_file.cpp – see text_file.hpp.
 #include "gossip/transport/text_file.hpp"
 
 #include <openssl/crypto.h>
@@ -16,12 +15,8 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// A bundle of all public CAs has about 200 KiB. The limit stops a path such as /dev/urandom.
+/// Maximum file size, which stops a path such as /dev/urandom. A bundle of all public CAs has about 200 KiB.
 constexpr std::size_t file_mib_max = 16;
-
-struct CloseFile {
-  void operator()(std::FILE* file) const { std::fclose(file); }
-};
 
 std::string unreadable() { return "cannot be read: " + std::generic_category().message(errno); }
 
@@ -31,9 +26,9 @@ WipedText::~WipedText() { OPENSSL_cleanse(text.data(), text.size()); }
 
 WipedText TextFile::read() const {
   // The mode "e" sets close-on-exec, which OpenSSL's functions that take a path do not.
-  const std::unique_ptr<std::FILE, CloseFile> file{std::fopen(path.c_str(), "re")};
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file{std::fopen(path.c_str(), "re"), std::fclose};
   if (!file) refuse(unreadable());
-  // Any key fits into the first chunk, so no reallocation leaves a copy of it behind.
+  // Any private key fits into the first chunk, so no reallocation leaves an unwiped copy of the key behind.
   constexpr std::size_t chunk = 64 << 10;
   WipedText raw{{}};
   while (std::feof(file.get()) == 0) {
@@ -66,7 +61,7 @@ TextFile::Fingerprint TextFile::fingerprint() const {
 
 void TextFile::refuse(const std::string& why) const {
   const std::string subject = "geolru: Options::" + option;
-  // Quoting such a path could copy a private key to the log.
+  // If the option holds PEM text instead of a path, quoting it could copy a private key to the log.
   if (path.find("-----BEGIN ") != std::string::npos)
     throw std::invalid_argument{subject + " must be the path of a PEM file, not its contents"};
   throw std::invalid_argument{subject + ", " + text::quote(path) + ", " + why};

@@ -1,4 +1,4 @@
-// gossip/transport/text_file.hpp – a small text file that an option names: a PEM file or the secret file. Thread-safe.
+// gossip/transport/text_file.hpp – reads a PEM file or the secret file that an option names. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ struct WipedText {
 
 /// Every method throws std::invalid_argument, which names the option, the path and the cause.
 struct TextFile {
-  /// Changes whenever the content of a file changes.
+  /// File metadata that changes whenever the file's content changes.
   struct Fingerprint {
     std::uint64_t device = 0, inode = 0;
     std::int64_t size = 0, modified_s = 0, modified_ns = 0, changed_s = 0, changed_ns = 0;
@@ -32,7 +32,7 @@ struct TextFile {
   /// The fingerprint of a pipe is constant, because a pipe can be read only once.
   [[nodiscard]] Fingerprint fingerprint() const;
 
-  /// Throws the error that `why` completes, as in "holds no secret".
+  /// Throws an error that names the option and the path, followed by `why`, as in "holds no secret".
   [[noreturn]] void refuse(const std::string& why) const;
 
   std::string option;  ///< The member of Options, as in "tls.key".

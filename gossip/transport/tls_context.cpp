@@ -6,21 +6,20 @@
 #include <openssl/x509v3.h>
 #include <strings.h>
 
-#include <span>
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
 #include "crdt/hexadecimal.hpp"
 #include "crdt/limits.hpp"
 #include "gossip/transport/bounds.hpp"
-#include "gossip/transport/pem_file.hpp"
 #include "gossip/transport/secrets.hpp"
 
 namespace geolru::gossip::transport {
 
 namespace {
 
-/// Both are of SHA-256, the hash that external keys go with.
+/// Both cipher suites use SHA-256, because an external pre-shared key is tied to one hash function.
 constexpr const char* cipher_suites = "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256";
 constexpr unsigned char key_cipher[] = {0x13, 0x01};  // TLS_AES_128_GCM_SHA256
 
@@ -46,19 +45,17 @@ std::array<unsigned char, size> hkdf(std::string_view secret, std::string_view l
       OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, hash, 0), parameter(OSSL_KDF_PARAM_KEY, secret),
       parameter(OSSL_KDF_PARAM_SALT, key_salt), parameter(OSSL_KDF_PARAM_INFO, info),
       OSSL_PARAM_construct_end()};
-  const std::unique_ptr<EVP_KDF, decltype(&EVP_KDF_free)> kdf{EVP_KDF_fetch(nullptr, "HKDF", nullptr),
-                                                              &EVP_KDF_free};
+  const OpenSslPtr<EVP_KDF, EVP_KDF_free> kdf{EVP_KDF_fetch(nullptr, "HKDF", nullptr)};
   require(kdf != nullptr, "HKDF");
-  const std::unique_ptr<EVP_KDF_CTX, decltype(&EVP_KDF_CTX_free)> state{EVP_KDF_CTX_new(kdf.get()),
-                                                                        &EVP_KDF_CTX_free};
+  const OpenSslPtr<EVP_KDF_CTX, EVP_KDF_CTX_free> state{EVP_KDF_CTX_new(kdf.get())};
   std::array<unsigned char, size> derived;
   require(state && EVP_KDF_derive(state.get(), derived.data(), size, parameters.data()) == 1, "HKDF");
   return derived;
 }
 
-/// A session that stands for an external key. Made anew for each handshake: OpenSSL lets sessions grow old.
+/// Wraps a pre-shared key in a session. Each handshake needs a new session, because OpenSSL expires sessions.
 SSL_SESSION* session_of(SSL* ssl, const PreSharedKey& key) {
-  std::unique_ptr<SSL_SESSION, decltype(&SSL_SESSION_free)> session{SSL_SESSION_new(), &SSL_SESSION_free};
+  OpenSslPtr<SSL_SESSION, SSL_SESSION_free> session{SSL_SESSION_new()};
   const SSL_CIPHER* cipher = SSL_CIPHER_find(ssl, key_cipher);
   if (!session || cipher == nullptr ||
       SSL_SESSION_set1_master_key(session.get(), key.key.data(), key.key.size()) != 1 ||
@@ -83,16 +80,15 @@ std::string common_name(X509* certificate) {
   return std::string{view(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)))};
 }
 
-/// DNS names are compared without regard to case. A name with a zero byte equals none that can be configured.
+/// Compares DNS names case-insensitively. A name that contains a zero byte never matches.
 bool is_same_name(std::string_view one, std::string_view other) {
   return one.size() == other.size() && ::strncasecmp(one.data(), other.data(), one.size()) == 0 &&
          one.find('\0') == std::string_view::npos;
 }
 
 bool is_named(X509* certificate, const std::string& wanted) {
-  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names{
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
-      &GENERAL_NAMES_free};
+  const OpenSslPtr<GENERAL_NAMES, GENERAL_NAMES_free> names{
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr))};
   if (!names) return is_same_name(common_name(certificate), wanted);
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
@@ -113,7 +109,7 @@ PreSharedKey derive_key(std::string_view secret, std::string_view cluster) {
 
 TlsContext::TlsContext(const Security& security, std::string_view cluster)
     : cluster_{cluster}, files_{security.files} {
-  // The loop's thread may still run when the process exits: OpenSSL is not to be torn down before.
+  // The loop thread may still be running when the process exits, so OpenSSL must not clean up at exit.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
   if (files_) {
     watched_ = {{"tls.certificate", files_->certificate}, {"tls.key", files_->key}, {"tls.ca", files_->ca}};
@@ -122,7 +118,7 @@ TlsContext::TlsContext(const Security& security, std::string_view cluster)
   } else {
     use_secrets(security.secrets);
   }
-  read_ = look_at_files();
+  loaded_ = fingerprints();
   read_files();
 }
 
@@ -135,7 +131,7 @@ SslContextPtr TlsContext::make() const {
   SslContextPtr made{SSL_CTX_new(TLS_method())};
   SSL_CTX* context = made.get();
   require(context != nullptr, "SSL_CTX_new");
-  // Limits that the system's configuration of OpenSSL might have widened.
+  // These settings are explicit, because the system's OpenSSL configuration may allow weaker ones.
   require(SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 &&
               SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION) == 1 &&
               SSL_CTX_set_ciphersuites(context, cipher_suites) == 1,
@@ -149,15 +145,15 @@ SslContextPtr TlsContext::make() const {
   SSL_CTX_set_max_early_data(context, 0);
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_max_cert_list(context, static_cast<long>(handshake_bytes_max));
-  // A node with secrets trusts no certificate at all, whichever side it is on.
-  SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, judge);
+  // A node that uses secrets loads no CA, so it rejects every certificate, as client and as server.
+  SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, verify_peer);
   SSL_CTX_set_session_id_context(context, session_context, sizeof session_context);
-  if (!files_) {
+  if (files_) {
+    use_files(context);
+  } else {
     SSL_CTX_set_psk_use_session_callback(context, offer_key);
     SSL_CTX_set_psk_find_session_callback(context, find_key);
-    return made;
   }
-  use_files(context);
   return made;
 }
 
@@ -178,25 +174,25 @@ void TlsContext::use_files(SSL_CTX* context) const {
     if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get()) != 1)
       ca.refuse("holds a certificate that cannot be used: " + last_error());
   }
-  // Every certificate in the file is a trust anchor. By default OpenSSL accepts only a chain that ends in a root, and
-  // trusting the root would admit the certificates of all its other intermediate CAs.
+  // Every certificate in the CA file is a trust anchor. By default OpenSSL requires a chain to end in a root,
+  // and trusting the root would admit the certificates of all its other intermediate CAs.
   require(X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN) == 1,
           "partial chains");
 }
 
-TlsContext::Prints TlsContext::look_at_files() const {
-  Prints prints;
+TlsContext::Fingerprints TlsContext::fingerprints() const {
+  Fingerprints prints;
   for (const TextFile& file : watched_) prints.push_back(file.fingerprint());
   return prints;
 }
 
-/// Files are replaced one after another: in between they may not go together, or be missing. Then the next handshake
-/// tries again, once they have changed. The cause may also have been another and have passed, such as a lack of descriptors.
-void TlsContext::read_again(SteadyMs now) {
+/// Reloads the credential files if they have changed. During a rotation they may be missing or mismatched, so
+/// a failed load is retried at the next change, or after `reread_pause` in case the error was transient.
+void TlsContext::reload(SteadyMs now) {
   try {
-    const Prints found = look_at_files();
-    if (found == read_ && now < retry_at_) return;
-    read_ = found;
+    const Fingerprints found = fingerprints();
+    if (found == loaded_ && now < retry_at_) return;
+    loaded_ = found;
     retry_at_ = now + reread_pause;
     read_files();
     retry_at_ = SteadyMs::max();
@@ -206,7 +202,7 @@ void TlsContext::read_again(SteadyMs now) {
 }
 
 SslPtr TlsContext::begin(TlsRole role, TlsFindings& findings, SteadyMs now) {
-  read_again(now);
+  reload(now);
   SslPtr ssl{SSL_new(context_.get())};
   if (!ssl) return nullptr;
   findings.context = this;
@@ -243,14 +239,7 @@ void TlsContext::on_refused(const std::string& address) {
   ++refusals_[address];
 }
 
-const PreSharedKey* TlsContext::find(std::string_view identity) const {
-  for (const PreSharedKey& key : keys_) {
-    if (key.identity == identity) return &key;
-  }
-  return nullptr;
-}
-
-/// `hash` is given when the peer has chosen a suite already: all of them are of SHA-256.
+/// Supplies the pre-shared key of a dialling node. Ignores the hash, because all cipher suites use SHA-256.
 int TlsContext::offer_key(SSL* ssl, const EVP_MD*, const unsigned char** identity, std::size_t* size,
                           SSL_SESSION** session) {
   const TlsFindings& findings = findings_of(ssl);
@@ -262,9 +251,11 @@ int TlsContext::offer_key(SSL* ssl, const EVP_MD*, const unsigned char** identit
 }
 
 int TlsContext::find_key(SSL* ssl, const unsigned char* identity, std::size_t size, SSL_SESSION** session) {
-  const PreSharedKey* key = findings_of(ssl).context->find({reinterpret_cast<const char*>(identity), size});
+  const std::vector<PreSharedKey>& keys = findings_of(ssl).context->keys_;
+  const std::string_view wanted{reinterpret_cast<const char*>(identity), size};
+  const auto key = std::ranges::find(keys, wanted, &PreSharedKey::identity);
   *session = nullptr;
-  if (key == nullptr) return 1;  // There is no certificate to fall back to, so that ends the handshake.
+  if (key == keys.end()) return 1;  // The handshake then fails, as there is no certificate to fall back on.
   *session = session_of(ssl, *key);
   return *session != nullptr ? 1 : 0;
 }
@@ -272,15 +263,12 @@ int TlsContext::find_key(SSL* ssl, const unsigned char* identity, std::size_t si
 // -- Certificates ------------------------------------------------------------------------------------------
 
 bool TlsContext::may_join(X509* certificate) const {
-  if (files_->allow.empty()) return true;
-  for (const std::string& name : files_->allow) {
-    if (is_named(certificate, name)) return true;
-  }
-  return false;
+  const auto matches = [certificate](const std::string& name) { return is_named(certificate, name); };
+  return files_->allow.empty() || std::ranges::any_of(files_->allow, matches);
 }
 
-/// Called for each certificate of a chain, with what OpenSSL thinks of it; the peer's own comes last.
-int TlsContext::judge(int is_valid, X509_STORE_CTX* chain) {
+/// Called with OpenSSL's verdict on each certificate of a chain, the peer's own last. Applies the allow list.
+int TlsContext::verify_peer(int is_valid, X509_STORE_CTX* chain) {
   const auto* ssl =
       static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
   X509* certificate = X509_STORE_CTX_get_current_cert(chain);
@@ -292,8 +280,8 @@ int TlsContext::judge(int is_valid, X509_STORE_CTX* chain) {
       findings.subject = common_name(own).substr(0, subject_bytes_max);
     if (is_valid != 1 || !context.files_) return 0;
     if (X509_STORE_CTX_get_error_depth(chain) > 0 || context.may_join(certificate)) return 1;
-    findings.is_unwanted = true;
-  } catch (...) {  // out of memory
+    findings.is_disallowed = true;
+  } catch (...) {  // A failed allocation rejects the certificate.
   }
   X509_STORE_CTX_set_error(chain, X509_V_ERR_APPLICATION_VERIFICATION);
   return 0;

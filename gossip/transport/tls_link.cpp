@@ -5,6 +5,7 @@
 #include <openssl/sslerr.h>
 #include <openssl/x509_vfy.h>
 
+#include <algorithm>
 #include <array>
 #include <new>
 #include <utility>
@@ -16,41 +17,29 @@ namespace geolru::gossip::transport {
 namespace {
 
 bool is_no_tls(int reason) {
-  switch (reason) {
-    case SSL_R_WRONG_VERSION_NUMBER:
-    case SSL_R_UNSUPPORTED_PROTOCOL:
-    case SSL_R_VERSION_TOO_LOW:
-    case SSL_R_HTTP_REQUEST:
-    case SSL_R_HTTPS_PROXY_REQUEST:
-    case SSL_R_UNKNOWN_PROTOCOL:
-    case SSL_R_PACKET_LENGTH_TOO_LONG:
-    case SSL_R_BAD_RECORD_TYPE:
-      return true;
-    default:
-      return false;
-  }
+  constexpr std::array reasons{SSL_R_WRONG_VERSION_NUMBER,   SSL_R_UNSUPPORTED_PROTOCOL,
+                               SSL_R_VERSION_TOO_LOW,        SSL_R_HTTP_REQUEST,
+                               SSL_R_HTTPS_PROXY_REQUEST,    SSL_R_UNKNOWN_PROTOCOL,
+                               SSL_R_PACKET_LENGTH_TOO_LONG, SSL_R_BAD_RECORD_TYPE};
+  return std::ranges::find(reasons, reason) != reasons.end();
 }
 
 }  // namespace
 
-bool TlsLink::begin() {
+void TlsLink::begin() {
   findings_ = std::make_unique<TlsFindings>();
   findings_->spelling = spelling_;
   ssl_ = context_->begin(role_, *findings_);
-  if (!ssl_) return false;
+  if (!ssl_) throw std::bad_alloc{};
   in_ = BIO_new(BIO_s_mem());
   out_ = BIO_new(BIO_s_mem());
   SSL_set_bio(ssl_.get(), in_, out_);
-  if (in_ == nullptr || out_ == nullptr) return false;
-  // More may come; it is not the end.
-  BIO_set_mem_eof_return(in_, -1);
-  return true;
+  if (in_ == nullptr || out_ == nullptr) throw std::bad_alloc{};
+  BIO_set_mem_eof_return(in_, -1);  // An empty input buffer means "retry later", not end of stream.
 }
 
-void TlsLink::feed(std::span<const std::byte> wire) { fed_.insert(fed_.end(), wire.begin(), wire.end()); }
-
 std::optional<TlsProblem> TlsLink::shake() {
-  if (!ssl_ && !begin()) throw std::bad_alloc{};
+  if (!ssl_) begin();
   handshake_bytes_ += fed_.size();
   if (handshake_bytes_ > handshake_bytes_max) {
     return TlsProblem{TlsFailure::malformed,
@@ -66,7 +55,7 @@ std::optional<TlsProblem> TlsLink::shake() {
   fed_ = {};
   const int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {
-    if (!is_proven()) {
+    if (!is_authenticated()) {
       return TlsProblem{context_->has_secrets() ? TlsFailure::secret : TlsFailure::certificate,
                         Words{"it has proven nothing"}};
     }
@@ -78,63 +67,66 @@ std::optional<TlsProblem> TlsLink::shake() {
   return explain();
 }
 
-/// OpenSSL saw to this already, by what the context trusts: said once more, as everything hangs on it.
-bool TlsLink::is_proven() const {
+/// Checks that the peer is authenticated. OpenSSL already enforces that, but all security depends on it.
+bool TlsLink::is_authenticated() const {
   if (SSL_version(ssl_.get()) != TLS1_3_VERSION) return false;
   if (context_->has_secrets()) return SSL_session_reused(ssl_.get()) == 1;
   return SSL_get0_peer_certificate(ssl_.get()) != nullptr && SSL_get_verify_result(ssl_.get()) == X509_V_OK;
 }
 
-/// By OpenSSL's queue of errors and by what the callbacks found.
+/// Classifies a failure from OpenSSL's error queue and from the findings of the verification callback.
 TlsProblem TlsLink::explain() const {
   const unsigned long error = ERR_peek_error();
   const int reason = ERR_GET_REASON(error);
   const char* text = ERR_reason_error_string(error);
-  const std::string_view said = text != nullptr ? text : "unknown error";
-  const bool is_of_ssl = ERR_GET_LIB(error) == ERR_LIB_SSL;
+  const std::string_view message = text != nullptr ? text : "unknown error";
+  const bool is_ssl_error = ERR_GET_LIB(error) == ERR_LIB_SSL;
   ERR_clear_error();
-  if (is_of_ssl && reason > SSL_AD_REASON_OFFSET) {
+  if (is_ssl_error && reason > SSL_AD_REASON_OFFSET) {
     const std::string_view alert = SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET);
     return {TlsFailure::refused,
-            has_heard_ ? Words{"it ends the link: ", alert} : Words{"it refuses this node: ", alert}};
+            has_received_data_ ? Words{"it ends the link: ", alert} : Words{"it refuses this node: ", alert}};
   }
-  if (is_of_ssl && !is_open_ && is_no_tls(reason))
-    return {
-        TlsFailure::malformed,
-        Words{"it does not speak TLS 1.3: a node without secrets and certificates, or no node (", said, ")"}};
-  if (is_of_ssl && reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
+  if (is_ssl_error && !is_open_ && is_no_tls(reason))
+    return {TlsFailure::malformed,
+            Words{"it does not speak TLS 1.3: a node without secrets and certificates, or no node (", message,
+                  ")"}};
+  if (is_ssl_error && reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
     return {TlsFailure::certificate, Words{"it has no certificate"}};
-  if (is_of_ssl && reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
+  if (is_ssl_error && reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
     if (context_->has_secrets())
       return {TlsFailure::secret, Words{"it has a certificate instead of this cluster's secret"}};
-    if (findings_->is_unwanted) {
+    if (findings_->is_disallowed) {
       return {TlsFailure::certificate, Words{"its certificate, of ", Quoted{findings_->subject},
                                              ", has none of the names that may join"}};
     }
     const std::string_view why = X509_verify_cert_error_string(SSL_get_verify_result(ssl_.get()));
     return {TlsFailure::certificate, Words{"its certificate, of ", Quoted{findings_->subject}, ": ", why}};
   }
-  const bool has_no_other_way = is_of_ssl && reason == SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM;
-  if (context_->has_secrets() && !is_open_ && (has_no_other_way || reason == SSL_R_BINDER_DOES_NOT_VERIFY))
+  const bool needs_certificate = is_ssl_error && reason == SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM;
+  if (context_->has_secrets() && !is_open_ && (needs_certificate || reason == SSL_R_BINDER_DOES_NOT_VERIFY))
     return {TlsFailure::secret, Words{"it has none of this node's secrets, or is of another cluster"}};
   return {TlsFailure::malformed,
-          Words{"its bytes are no TLS that this node speaks, or were changed on the way (", said, ")"}};
+          Words{"its bytes are no TLS that this node speaks, or were changed on the way (", message, ")"}};
 }
 
-Pieces TlsLink::next(OutQueue& queue) {
-  if (sealed_taken_ == sealed_.size()) {
+WriteBuffers TlsLink::next(OutQueue& queue) {
+  if (sealed_written_ == sealed_.size()) {
     sealed_.clear();
-    sealed_taken_ = 0;
+    sealed_written_ = 0;
     if (is_open_ && !problem_) seal(queue);
-    if (ssl_) drain();
+    sealed_.resize(ssl_ ? BIO_ctrl_pending(out_) : 0);
+    std::size_t read = 0;
+    if (!sealed_.empty() && BIO_read_ex(out_, sealed_.data(), sealed_.size(), &read) != 1) read = 0;
+    sealed_.resize(read);
   }
-  Pieces rest;
-  if (sealed_taken_ < sealed_.size())
-    rest.add(sealed_.data() + sealed_taken_, sealed_.size() - sealed_taken_);
+  WriteBuffers rest;
+  if (sealed_written_ < sealed_.size())
+    rest.add(sealed_.data() + sealed_written_, sealed_.size() - sealed_written_);
   return rest;
 }
 
-/// As few records as possible: what is sent together costs one tag for 16 KiB and not one for each frame.
+/// Encrypts queued frames into as few TLS records as possible, so that small frames share one record's tag.
 void TlsLink::seal(OutQueue& queue) {
   std::array<std::byte, record_bytes> record;
   ERR_clear_error();
@@ -153,34 +145,25 @@ void TlsLink::seal(OutQueue& queue) {
   }
 }
 
-void TlsLink::drain() {
-  const std::size_t waiting = BIO_ctrl_pending(out_);
-  if (waiting == 0) return;
-  sealed_.resize(waiting);
-  std::size_t read = 0;
-  if (BIO_read_ex(out_, sealed_.data(), waiting, &read) != 1) read = 0;
-  sealed_.resize(read);
-}
-
-std::size_t TlsLink::took(OutQueue&, std::size_t wire_bytes) {
-  sealed_taken_ += wire_bytes;
-  return sealed_taken_ == sealed_.size() ? std::exchange(sealed_plain_, 0) : 0;
+std::size_t TlsLink::on_written(OutQueue&, std::size_t wire_bytes) {
+  sealed_written_ += wire_bytes;
+  return sealed_written_ == sealed_.size() ? std::exchange(sealed_plain_, 0) : 0;
 }
 
 bool TlsLink::has_output(const OutQueue& queue) const {
   const bool may_seal = is_open_ && !problem_ && !queue.empty();
-  return may_seal || sealed_taken_ < sealed_.size() || (ssl_ && BIO_ctrl_pending(out_) > 0);
+  return may_seal || sealed_written_ < sealed_.size() || (ssl_ && BIO_ctrl_pending(out_) > 0);
 }
 
-std::span<const std::byte> TlsLink::open(std::span<const std::byte> wire, std::span<std::byte> room) {
+std::span<const std::byte> TlsLink::open(std::span<const std::byte> wire, std::span<std::byte> space) {
   if (problem_) return {};
   ERR_clear_error();
   std::size_t written = 0;
   if (!wire.empty() && BIO_write_ex(in_, wire.data(), wire.size(), &written) != 1) throw std::bad_alloc{};
   std::size_t opened = 0;
-  while (opened < room.size()) {
+  while (opened < space.size()) {
     std::size_t some = 0;
-    const int result = SSL_read_ex(ssl_.get(), room.data() + opened, room.size() - opened, &some);
+    const int result = SSL_read_ex(ssl_.get(), space.data() + opened, space.size() - opened, &some);
     opened += some;
     if (result == 1) continue;
     const int error = SSL_get_error(ssl_.get(), result);
@@ -190,8 +173,8 @@ std::span<const std::byte> TlsLink::open(std::span<const std::byte> wire, std::s
                    : explain();
     break;
   }
-  has_heard_ = has_heard_ || opened > 0;
-  return room.first(opened);
+  has_received_data_ = has_received_data_ || opened > 0;
+  return space.first(opened);
 }
 
 }  // namespace geolru::gossip::transport

@@ -1,12 +1,10 @@
-// gossip/transport/tls_link.hpp – one TLS 1.3 connection over memory: it is given the bytes of the wire and gives bytes for
-// it, and does no I/O. Loop-bound.
+// gossip/transport/tls_link.hpp – one TLS 1.3 connection over memory buffers, without I/O. Not thread-safe.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
-#include <string>
 #include <vector>
 
 #include "gossip/core/log_book.hpp"
@@ -23,53 +21,50 @@ struct TlsProblem {
 
 class TlsLink {
  public:
-  /// The context outlives the link. Takes up next to nothing until the first shake(). `spelling` is the result of
-  /// TlsContext::spelling_for(), and matters only to a link that dials.
+  /// `context` must outlive the link. No OpenSSL state is allocated before the first shake(). `spelling`
+  /// comes from TlsContext::spelling_for(), and matters only to a link that dials.
   TlsLink(TlsContext& context, TlsRole role, std::size_t spelling = 0)
       : context_{&context}, role_{role}, spelling_{spelling} {}
 
-  // -- Until both ends have proven themselves
   [[nodiscard]] bool is_open() const { return is_open_; }
-  /// Keeps bytes that came for the next shake().
-  void feed(std::span<const std::byte> wire);
-  /// Whether any came.
+  /// Buffers received handshake bytes for the next shake().
+  void feed(std::span<const std::byte> wire) { fed_.insert(fed_.end(), wire.begin(), wire.end()); }
   [[nodiscard]] bool was_fed() const { return !fed_.empty() || handshake_bytes_ > 0; }
-  /// One step of the handshake, which may cost a signature. Then is_open(), or more bytes are needed, or there is a
-  /// problem; the peer is to get next() in any case.
+  /// Runs one step of the handshake, which may compute a signature. If there is no problem and is_open() is
+  /// still false, more input is needed. The caller must send the output of next() even after a problem.
   [[nodiscard]] std::optional<TlsProblem> shake();
 
-  // -- See ByteLink
-  [[nodiscard]] Pieces next(OutQueue& queue);
-  [[nodiscard]] std::size_t took(OutQueue& queue, std::size_t wire_bytes);
+  // These methods are documented at ByteLink.
+  [[nodiscard]] WriteBuffers next(OutQueue& queue);
+  [[nodiscard]] std::size_t on_written(OutQueue& queue, std::size_t wire_bytes);
   [[nodiscard]] bool has_output(const OutQueue& queue) const;
-  /// Afterwards problem() may be set: nothing more will come.
-  [[nodiscard]] std::span<const std::byte> open(std::span<const std::byte> wire, std::span<std::byte> room);
+  /// Decrypts received bytes. If problem() is set afterwards, the link delivers no more data.
+  [[nodiscard]] std::span<const std::byte> open(std::span<const std::byte> wire, std::span<std::byte> space);
   [[nodiscard]] const std::optional<TlsProblem>& problem() const { return problem_; }
 
  private:
-  [[nodiscard]] bool begin();
-  [[nodiscard]] bool is_proven() const;
+  void begin();
+  [[nodiscard]] bool is_authenticated() const;
   [[nodiscard]] TlsProblem explain() const;
   void seal(OutQueue& queue);
-  void drain();
 
   TlsContext* context_;
   TlsRole role_;
   std::size_t spelling_;
-  std::unique_ptr<TlsFindings> findings_;  // OpenSSL holds its address
+  std::unique_ptr<TlsFindings> findings_;  // On the heap, because OpenSSL keeps its address.
   SslPtr ssl_;
-  BIO* in_ = nullptr;  // ssl_'s, as the next
+  BIO* in_ = nullptr;  // `ssl_` owns `in_` and `out_`.
   BIO* out_ = nullptr;
   bool is_open_ = false;
-  bool has_heard_ = false;  // bytes of ours came
+  bool has_received_data_ = false;  // The peer has sent application data.
   std::vector<std::byte> fed_;
-  std::size_t handshake_bytes_ = 0;  // that came before it was open
-  ClearMessages clear_messages_;     // among them
-  std::uint64_t records_ = 0;        // sealed with the present key
+  std::size_t handshake_bytes_ = 0;  // Bytes received during the handshake.
+  ClearMessages clear_messages_;
+  std::uint64_t records_ = 0;  // Records encrypted with the current key.
 
-  std::vector<std::byte> sealed_;  // for the wire; stays where it is while the network reads it
-  std::size_t sealed_taken_ = 0;   // of those, taken by the network
-  std::size_t sealed_plain_ = 0;   // our bytes among them
+  std::vector<std::byte> sealed_;   // Encrypted output. It must not move while libuv is writing it.
+  std::size_t sealed_written_ = 0;  // Bytes of `sealed_` that have been written.
+  std::size_t sealed_plain_ = 0;    // Plaintext bytes that `sealed_` carries.
   std::optional<TlsProblem> problem_;
 };
 

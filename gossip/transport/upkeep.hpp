@@ -1,4 +1,4 @@
-// gossip/transport/upkeep.hpp – when and how much the store is swept. Loop-bound.
+// gossip/transport/upkeep.hpp – paces the sweeps that free the store's expired entries. Not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -12,7 +12,7 @@ class Upkeep {
  public:
   explicit Upkeep(crdt::Store& store) : store_{store} {}
 
-  /// Sweeps a step, if it is time.
+  /// Sweeps the next part of the store if a step is due. An empty store is only recounted, not swept.
   void run(Now now) {
     if (now.steady < due_) return;
     if (now.steady >= census_due_) {
@@ -26,10 +26,9 @@ class Upkeep {
     due_ = empty_ ? census_due_ : now.steady + sweep_period;
   }
 
-  /// The store may have changed: an empty one is looked at again.
-  void stir(SteadyMs now) {
-    if (!std::exchange(empty_, false)) return;
-    due_ = std::min(due_, now + sweep_period);
+  /// Called when the store may have changed. Resumes sweeping if the store was empty at the last count.
+  void on_change(SteadyMs now) {
+    if (std::exchange(empty_, false)) due_ = std::min(due_, now + sweep_period);
   }
 
   [[nodiscard]] SteadyMs due() const { return due_; }

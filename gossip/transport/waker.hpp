@@ -1,5 +1,4 @@
-// gossip/transport/waker.hpp – gets the loop out of its sleep. Thread-safe; shared with those that may outlive
-// the loop.
+// gossip/transport/waker.hpp – wakes the event loop from any thread. Thread-safe, and may outlive the loop.
 #pragma once
 
 #include <atomic>
@@ -14,24 +13,22 @@ class Waker {
  public:
   /// Throws std::system_error.
   explicit Waker(uv_loop_t* loop)
-      : async_{make_handle<uv_async_t>(
-            [loop](uv_async_t* handle) { return uv_async_init(loop, handle, [](uv_async_t*) {}); },
-            "uv_async_init", nullptr)} {}
+      : async_{make_handle(uv_async_init, "uv_async_init", nullptr, loop, [](uv_async_t*) {})} {}
 
-  /// Makes the loop turn soon. One atomic when that is already due; nothing after close().
+  /// Wakes the loop. Costs one atomic operation if a wake-up is already pending. Does nothing after close().
   void wake() {
-    // An exchange and not a load: it reads the newest value, so a wake-up that the loop has already taken is
-    // never mistaken for one that is due, and what the caller did before is seen by the turn that takes it.
+    // Unlike a load, an exchange reads the newest value, so a consumed wake-up is never mistaken for a
+    // pending one. It also publishes the caller's earlier writes to the turn that consumes the wake-up.
     if (due_.exchange(true, std::memory_order_acq_rel)) return;
     const CancellationDisabled disabled;
     const crdt::Lock lock{mutex_};
     if (async_) uv_async_send(async_.get());
   }
 
-  /// True if somebody called wake() since the last time. Loop thread.
+  /// Returns true if wake() was called since the previous take(). Only the loop thread calls this method.
   [[nodiscard]] bool take() { return due_.exchange(false, std::memory_order_acq_rel); }
 
-  /// Loop thread.
+  /// Closes the libuv handle. Only the loop thread calls this method.
   void close() {
     const crdt::Lock lock{mutex_};
     async_.reset();
@@ -40,7 +37,7 @@ class Waker {
  private:
   std::atomic<bool> due_{false};
   crdt::Mutex mutex_;
-  Handle<uv_async_t> async_ GUARDED_BY(mutex_);  // closed once the loop is gone
+  Handle<uv_async_t> async_ GUARDED_BY(mutex_);  // Null after close().
 };
 
 }  // namespace geolru::gossip::transport

@@ -47,7 +47,7 @@ bool offers(transport::TlsContext& context, const std::string& address, const st
   transport::TlsLink link{context, transport::TlsRole::dials, context.spelling_for(address)};
   REQUIRE_FALSE(link.shake());
   transport::OutQueue nothing;
-  const auto piece = link.next(nothing).pieces.front();
+  const auto piece = link.next(nothing).buffers.front();
   return std::string_view{piece.base, piece.len}.find(transport::derive_key(secret, "here").identity) !=
          std::string_view::npos;
 }
