@@ -88,9 +88,9 @@ class Housekeeper {
 namespace {
 
 // These globals have no destructors, because a cache may outlive the static objects of the process.
-constinit crdt::Mutex shared_mutex;
-constinit Housekeeper* shared GUARDED_BY(shared_mutex) = nullptr;  // Owned. Null if there are no chores.
-constinit std::size_t chores GUARDED_BY(shared_mutex) = 0;
+constinit crdt::Mutex instance_mutex;
+constinit Housekeeper* instance GUARDED_BY(instance_mutex) = nullptr;  // Owned. Null if there is no chore.
+constinit std::size_t chores GUARDED_BY(instance_mutex) = 0;
 
 }  // namespace
 
@@ -98,9 +98,9 @@ Chore::Chore(Work work) {
   Housekeeper::Entries own;
   entry_ = own.insert(own.end(), Entry{std::move(work)});
   {
-    const crdt::Lock lock{shared_mutex};
-    if (shared == nullptr) shared = new Housekeeper;
-    housekeeper_ = shared;
+    const crdt::Lock lock{instance_mutex};
+    if (instance == nullptr) instance = new Housekeeper;
+    housekeeper_ = instance;
     ++chores;
   }
   housekeeper_->add(own);
@@ -110,18 +110,18 @@ Chore::~Chore() {
   const CancellationDisabled disabled;
   housekeeper_->remove(entry_);
   std::unique_ptr<Housekeeper> last;  // Joins its thread after the lock is released.
-  const crdt::Lock lock{shared_mutex};
-  if (--chores == 0) last.reset(std::exchange(shared, nullptr));
+  const crdt::Lock lock{instance_mutex};
+  if (--chores == 0) last.reset(std::exchange(instance, nullptr));
 }
 
-void Chore::before_fork() NOT_CHECKED { shared_mutex.lock(); }
+void Chore::before_fork() NOT_CHECKED { instance_mutex.lock(); }
 
 void Chore::after_fork(bool is_child) NOT_CHECKED {
   if (is_child) {
-    shared = nullptr;
+    instance = nullptr;
     chores = 0;
   }
-  shared_mutex.unlock();
+  instance_mutex.unlock();
 }
 
 }  // namespace geolru::gossip::transport
