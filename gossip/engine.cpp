@@ -1,4 +1,4 @@
-// gossip/engine.cpp – constructs the components, dispatches inputs to them, and runs their timers. Serialised.
+// gossip/engine.cpp – constructs the components, dispatches inputs to them, and runs their timers.
 #include "gossip/engine.hpp"
 
 #include <algorithm>
@@ -72,7 +72,7 @@ struct Engine::State::Dispatch {
   }
 };
 
-/// Decodes a payload and passes it to its handler. The link may be gone afterwards, but only if the verdict is Ok.
+/// Decodes a payload and calls its handler. The handler may erase the link, but only if the verdict is Ok.
 Verdict Engine::State::dispatch(Now now, Link& link, std::span<const std::byte> payload) {
   const auto decoded = decode(payload, {store.options().max_ttl, store.options().hash_seed});
   if (decoded.has_unknown_fields) ++stats.skipped_fields;

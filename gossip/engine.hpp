@@ -1,6 +1,6 @@
-// gossip/engine.hpp – the protocol as one deterministic state machine: no socket, timer, thread, clock
-// or entropy. Drivers: the simulator (virtual time), the fuzzers and transport/ (libuv). Serialised.
-// Inputs are time, bytes and link events; outputs are bytes and wishes, taken with poll().
+// gossip/engine.hpp – the protocol as a deterministic state machine without sockets, threads, clocks or
+// entropy. A driver (transport/, the simulator or a fuzzer) feeds it time, bytes and link events, and carries
+// out the outputs that poll() returns. Not thread-safe: the driver serialises all calls.
 #pragma once
 
 #include <deque>
@@ -19,74 +19,72 @@ namespace geolru::gossip {
 
 class Engine {
  public:
-  /// The store outlives the engine and has `store.self()` as this node's origin.
+  /// `store` must outlive the engine. `store.self()` is this node's origin.
   Engine(EngineOptions options, crdt::Store& store, Now now);
   ~Engine();
 
   // -- Inputs ----------------------------------------------------------------------------------------
 
-  /// The addresses of a name; none: it did not resolve, and `problem` says why.
+  /// Answers a Resolve. If the lookup failed, `addresses` is empty and `problem` gives the reason.
   void resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
                 const std::string& problem);
-  /// The connection of a Dial stands.
+  /// Called when the connection that a Dial requested is open.
   void connected(Now now, LinkId link);
-  /// Reports the local address of a connection's socket. Called before the peer's greeting is received.
+  /// Reports the local address of a connection's socket. Called before the peer's hello is received.
   void bound_to(LinkId link, Address local);
-  /// By which algorithm the system sends on a connection, for people who ask.
+  /// Reports the TCP congestion control of a connection, which members() shows.
   void sends_by(LinkId link, std::string congestion);
-  /// Somebody connected from `remote`. The id is this engine's; a full house hangs up at once. Of too many who have yet to
-  /// greet, the oldest of the host that has most goes.
+  /// Registers an inbound connection and returns its id. At the connection limit, disconnects it at once. If
+  /// too many connections await a hello, drops the oldest one of the host that has the most.
   [[nodiscard]] LinkId accepted(Now now, const Address& remote);
-  /// The connection is gone or never came to be. Harmless for a link that was hung up.
+  /// Called when a connection is lost or a dial fails. Does nothing if the engine has closed the link.
   void disconnected(Now now, LinkId link, const std::string& reason);
-  /// Bytes arrived on the link, whether or not they make a frame whole: its peer is alive.
+  /// Called when bytes arrive, even if they complete no frame, because they show that the peer is alive.
   void heard(Now now, LinkId from);
-  /// One payload (without its frame header), aligned to 8 bytes: hostile bytes.
+  /// Processes one untrusted payload, which excludes the frame header and must be aligned to 8 bytes.
   void receive(Now now, LinkId from, std::span<const std::byte> payload);
-  /// The byte stream of this link made no sense: a frame too long, a checksum that differs.
+  /// Called when a link's framing is invalid, for example with an oversized frame or a wrong checksum.
   void garbled(Now now, LinkId from, const std::string& reason);
-  /// The network took this many bytes of what was sent on the link.
+  /// Called when the network has accepted `bytes` of the frames sent on the link.
   void sent(Now now, LinkId link, std::size_t bytes);
-  /// The driver has no descriptors left, and pauses accepting.
+  /// Called when the driver has run out of file descriptors and pauses accepting connections.
   void starved(Now now, const std::string& problem);
-  /// Timers are due, or the store has changed. Early or repeated calls are harmless.
+  /// Called when deadline() has passed or the store has changed. Early or repeated calls are harmless.
   void wake(Now now);
-  /// The system's clock took a larger step. Where that was followed, this node's wall time has been moved.
+  /// Reports a step that WallTime::review() returned. If the step was followed, `now` already includes it.
   void clock_stepped(Now now, const ClockStep& step);
-  /// How many changes of the store came since it was looked at before.
+  /// Returns the number of new store changes that the last check for outgoing records found.
   [[nodiscard]] std::uint64_t changes_found() const;
 
-  /// Next effect. Drain to nullopt after every input.
+  /// Returns the next output. After every input, the driver must poll until the result is nullopt.
   [[nodiscard]] std::optional<Output> poll();
-  /// All of them at once. `to` is empty.
+  /// Moves all outputs into `to`, which must be empty.
   void poll(std::deque<Output>& to);
-  /// Whether poll() would give any.
   [[nodiscard]] bool has_output() const;
-  /// When wake() is next due. Any input may move it.
+  /// Returns the time at which wake() must next be called. Any input may change the deadline.
   [[nodiscard]] SteadyMs deadline() const;
 
-  // -- Wishes of the owner ---------------------------------------------------------------------------
+  // -- Requests of the application -------------------------------------------------------------------
 
-  /// Closes at once and asks all peers to acknowledge: somebody waits.
+  /// Sends heartbeats now and requests acknowledgements from all peers, for a caller that waits for them.
   void expedite(Now now);
-  /// Readers miss the values of these stubs: asks the nearest peers for them, one after another. Every hash is
-  /// answered by a FetchEnded, also one that is no stub.
+  /// Fetches the values of missed keys from peers. A FetchEnded answers every hash, even one without a stub.
   void fetch(Now now, std::span<const crdt::KeyHash> hashes);
-  /// Asks an owner of a key for its value or for the lease on loading it. A Claimed answers within `load_wait`.
+  /// Asks a key's owner for the value or for the lease on loading it. A Claimed answers within `load_wait`.
   void claim(Now now, crdt::KeyHash hash, ClaimId id);
-  /// Ends the lease of a claim and passes `result` to the claims that wait for it, or withdraws an unanswered claim. A loaded
-  /// value must have been offered to the store before. Does nothing for any other claim.
+  /// Ends a claim's lease and passes `result` to the waiting claims, or withdraws an unanswered claim. Does
+  /// nothing for any other claim. A loaded value must have been offered to the store before this call.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
-  /// Asks for a watermark that covers `write`, ahead of the next round: somebody waits for has_applied().
+  /// Requests a watermark that covers `write` before the next round, for a caller that awaits has_applied().
   void request_watermark(const Stamp& write);
-  /// Leaves the cluster: delivers this node's last writes, dialling if necessary, and says goodbye. The driver stops
-  /// once gone() is true, or after `timeout`.
+  /// Leaves the cluster: delivers this node's last writes, dialling if necessary, and says goodbye. The
+  /// driver stops once gone() is true, or after `timeout`.
   void leave(Now now, Ms timeout = Ms{1'000});
   [[nodiscard]] bool gone() const;
-  /// Acts as if these regions were unreachable: for demos and tests. Empty: heals.
+  /// Treats `regions` as unreachable, for demos and tests. An empty set heals the partition.
   void cut(Now now, std::set<std::string> regions);
 
-  // -- Questions -------------------------------------------------------------------------------------
+  // -- Queries ---------------------------------------------------------------------------------------
 
   [[nodiscard]] std::vector<MemberView> members(Now now) const;
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
@@ -94,31 +92,31 @@ class Engine {
   [[nodiscard]] bool is_ready(Now now) const;
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
-  /// The nodes that have acknowledged a write and all that its origin wrote before: other regions with at least one of
-  /// them, and other members of this region.
+  /// Counts who has acknowledged a write and all earlier writes of its origin: other regions in which at
+  /// least one node has, and other members of this region.
   struct Acknowledged {
     std::size_t regions = 0, neighbours = 0;
   };
   [[nodiscard]] Acknowledged acknowledged(const Stamp& written) const;
-  /// Changes whenever a peer may have acknowledged something.
+  /// Returns a counter that changes whenever a peer may have acknowledged a write.
   [[nodiscard]] std::uint64_t acknowledgements() const;
-  /// The members of this region that share its keys, this node included; none: every node keeps every key.
+  /// Returns the members that share this region's keys, including this node. Empty if all nodes own all keys.
   [[nodiscard]] std::vector<Origin> owners() const;
-  /// closed(o) of every origin known. Valid until the next input.
+  /// Returns the watermark of every known origin. The reference is valid until the next input.
   [[nodiscard]] const Stamps& watermarks() const;
-  /// Rises with every row of them; and those that have risen since then, by origin.
+  /// Returns a counter that rises whenever a watermark rises. watermarks_since() lists the risen watermarks.
   [[nodiscard]] std::uint64_t watermarks_revision() const;
   [[nodiscard]] Stamps watermarks_since(std::uint64_t revision) const;
   [[nodiscard]] const EngineStats& stats() const;
-  /// How far the other nodes' wall clocks are ahead of this one's: the median; negative: behind.
+  /// Returns how far the median of the peers' clocks was ahead at the last review. Negative means behind.
   [[nodiscard]] Ms clock_offset() const;
-  /// The same as of now, for WallTime::review.
+  /// Returns the current median of the peers' clock offsets, for WallTime::review().
   [[nodiscard]] PeerMedian peers_clock(Now now) const;
-  /// Linked nodes whose clocks are certainly apart from this one's by more than the drift.
+  /// Returns the number of peers whose clocks certainly differ from this node's by more than max_drift.
   [[nodiscard]] std::size_t clocks_apart() const;
-  /// The clock is so far off that nothing is streamed until it is right again.
+  /// Returns true while this node is quarantined: it streams nothing, because its clock is too far off.
   [[nodiscard]] bool clock_is_wrong() const;
-  /// Bytes sent and received per peer name, for reports.
+  /// The traffic and stream state of one link, for reports.
   struct LinkView {
     LinkId id{};
     std::string peer, region;
@@ -128,16 +126,15 @@ class Engine {
     bool live_in = false, live_out = false;
   };
   [[nodiscard]] std::vector<LinkView> links() const;
-  /// The last write of this key that was refused, if it was one of the last limits::refusals_max.
+  /// Returns the key's last refused write, if that write is among the last limits::refusals_max refusals.
   [[nodiscard]] std::optional<Refusal> refusal(crdt::KeyHash hash) const;
-  /// Empty, or which invariant of the engine or its store does not hold. Looks at everything: for simulations, tests and
-  /// fuzzers.
+  /// Returns a violated invariant of the engine or its store, or an empty string. Slow; meant for tests.
   [[nodiscard]] std::string_view check() const;
-  /// True when this link has shaken hands: larger frames may be read from it.
+  /// Returns true once the link's handshake is complete, from when the driver may accept larger frames.
   [[nodiscard]] bool established(LinkId link) const;
 
  private:
-  struct State;  // engine_state.hpp
+  struct State;  // Defined in engine_state.hpp.
   std::unique_ptr<State> state_;
 };
 

@@ -1,5 +1,5 @@
-// gossip/engine_state.hpp – the components of the engine, in the order of their construction. Serialised by the engine's owner.
-// Each component knows only of components that are declared before it.
+// gossip/engine_state.hpp – the components of the engine, in the order of their construction.
+// Each component knows only the components declared before it. Not thread-safe.
 #pragma once
 
 #include "gossip/engine.hpp"

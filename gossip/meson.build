@@ -3,7 +3,6 @@ subdir('wire')
 engine_sources = files(
   'core/address.cpp',
   'core/log_book.cpp',
-  'core/skew.cpp',
   'core/stamps.cpp',
   'core/wall_time.cpp',
   'link/origins.cpp',

@@ -1,4 +1,4 @@
-// gossip/views.cpp – what the engine can be asked. Serialised.
+// gossip/views.cpp – the engine's read-only queries.
 #include <algorithm>
 
 #include "gossip/engine_state.hpp"
@@ -6,10 +6,10 @@
 namespace geolru::gossip {
 namespace {
 
-Liveness liveness(bool left, Ms silent) {
+Liveness liveness(bool left, Ms quiet_for) {
   if (left) return Liveness::left;
-  if (silent >= timing::unreachable_after) return Liveness::unreachable;
-  return silent >= timing::suspect_after ? Liveness::suspect : Liveness::alive;
+  if (quiet_for >= timing::unreachable_after) return Liveness::unreachable;
+  return quiet_for >= timing::suspect_after ? Liveness::suspect : Liveness::alive;
 }
 
 MemberView view_of(Now now, const Context& s, const Freshness& freshness, const Sender& sender,
@@ -40,7 +40,8 @@ std::vector<MemberView> Engine::members(Now now) const {
     views.push_back(view_of(now, s, s.cluster.freshness, s.replication.sender, member));
   };
   for (const auto& [origin, member] : s.cluster.membership.all()) add(member);
-  // Where clocks are far apart a register may end here before it is rewritten there.
+  // If clocks are far apart, a membership record can expire here before its member renews it. So this node
+  // and its linked peers are listed even without a record.
   if (s.cluster.membership.find(s.store.self()) == nullptr) {
     add({.origin = s.store.self(),
          .began = s.cluster.roster.began(),
@@ -52,10 +53,10 @@ std::vector<MemberView> Engine::members(Now now) const {
     const Hello& peer = link->peer();
     if (s.links.with(origin) != link || peer.member_stamp.is_zero()) continue;
     if (s.cluster.membership.find(origin) != nullptr) continue;
-    const auto has_place = [&](const auto& entry) {  // a later life of it
+    const auto replaces_peer = [&](const auto& entry) {  // Matches a later incarnation of the peer.
       return entry.second.name == peer.name && entry.second.region == peer.region;
     };
-    if (std::ranges::any_of(s.cluster.membership.all(), has_place)) continue;
+    if (std::ranges::any_of(s.cluster.membership.all(), replaces_peer)) continue;
     add({.origin = origin, .began = peer.began, .region = peer.region, .name = peer.name});
   }
   return views;
@@ -71,7 +72,7 @@ bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready
 
 bool Engine::has_applied(Now now, const Stamp& write) const {
   const State& s = *state_;
-  // Watermarks are dropped once all that they cover has expired.
+  // A watermark is dropped once all writes that it covers have expired.
   const bool has_expired = write.hlc.ms() + s.store.options().retention() < s.store.clock().now(now.wall);
   return has_expired || write.origin == s.store.self() || write.hlc <= s.cluster.watermarks.of(write.origin);
 }
@@ -107,7 +108,7 @@ std::uint64_t Engine::watermarks_revision() const { return state_->cluster.water
 Stamps Engine::watermarks_since(std::uint64_t revision) const {
   Stamps risen;
   state_->cluster.watermarks.for_each_since(
-      revision, [&](Origin origin, Hlc closed) { risen.emplace_back(origin, closed); });
+      revision, [&](Origin origin, Hlc watermark) { risen.emplace_back(origin, watermark); });
   return risen;
 }
 
@@ -143,13 +144,13 @@ std::optional<Refusal> Engine::refusal(crdt::KeyHash hash) const {
 
 std::string_view Engine::check() const {
   const State& s = *state_;
-  std::string_view wrong;
+  std::string_view violated;
   const auto holds = [&](std::string_view problem) {
-    wrong = problem;
+    violated = problem;
     return problem.empty();
   };
   for (const Link& link : s.links) {
-    if (!holds(s.replication.sender.held_back(link).check())) return wrong;
+    if (!holds(s.replication.sender.held_back(link).check())) return violated;
   }
   const bool holds_all =
       holds(s.links.check()) && holds(s.links.origins().check()) && holds(s.outbox.check(s.links)) &&
@@ -158,7 +159,7 @@ std::string_view Engine::check() const {
       holds(s.replication.catch_up_client.check()) && holds(s.replication.transfers.check()) &&
       holds(s.leases.check()) && holds(s.fetcher.check()) && holds(s.replication.auditor.check()) &&
       holds(s.store.check());
-  return holds_all ? std::string_view{} : wrong;
+  return holds_all ? std::string_view{} : violated;
 }
 
 bool Engine::established(LinkId link) const {

@@ -13,16 +13,15 @@ constexpr std::size_t name_chars_max = 253;
 constexpr std::size_t label_chars_max = 63;
 constexpr std::size_t scope_chars_max = 15;
 
-// Not those of <cctype>: they ask the locale.
+// The functions of <cctype> are avoided because they depend on the locale.
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
 bool is_hex(char c) { return is_digit(c) || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); }
+bool is_label_char(char c) { return is_digit(c) || is_letter(c) || c == '-' || c == '_'; }
 
-bool all_digits(std::string_view text) {
-  return !text.empty() && std::all_of(text.begin(), text.end(), is_digit);
-}
+bool all_digits(std::string_view text) { return !text.empty() && std::ranges::all_of(text, is_digit); }
 
-/// Decimal and nothing else, at most `max`, in at most as many digits as `max` has.
+/// Parses a decimal number up to `max`, of at most 3 digits for an octet and 5 digits for a port.
 std::optional<unsigned> parse_number(std::string_view text, unsigned max) {
   unsigned value = 0;
   if (!all_digits(text) || text.size() > (max > 255 ? 5u : 3u)) return std::nullopt;
@@ -31,7 +30,7 @@ std::optional<unsigned> parse_number(std::string_view text, unsigned max) {
   return value;
 }
 
-/// Takes what stands before the next `separator` off the front of `text`; all of it, if there is none.
+/// Removes and returns the text before the next `separator`, or the whole text if there is no separator.
 std::string_view take_part(std::string_view& text, char separator) {
   const auto at = std::min(text.find(separator), text.size());
   const auto part = text.substr(0, at);
@@ -47,16 +46,15 @@ bool is_ipv4(std::string_view text) {
   return true;
 }
 
-/// Groups of up to four hex digits between colons, the last pair of them perhaps as an IPv4 address. How many
-/// groups, or nullopt. Empty text has none.
+/// Counts the colon-separated groups of 1 to 4 hex digits, or returns nullopt if a group is malformed. A
+/// trailing IPv4 address counts as two groups, and empty text has no groups.
 std::optional<int> count_ipv6_groups(std::string_view text, bool ipv4_may_end_it) {
   int groups = 0;
   for (bool more = !text.empty(); more;) {
     more = text.find(':') != std::string_view::npos;
     const auto group = take_part(text, ':');
     if (!more && ipv4_may_end_it && is_ipv4(group)) return groups + 2;
-    if (group.empty() || group.size() > 4 || !std::all_of(group.begin(), group.end(), is_hex))
-      return std::nullopt;
+    if (group.empty() || group.size() > 4 || !std::ranges::all_of(group, is_hex)) return std::nullopt;
     ++groups;
   }
   return groups;
@@ -65,9 +63,8 @@ std::optional<int> count_ipv6_groups(std::string_view text, bool ipv4_may_end_it
 bool is_ipv6(std::string_view text) {
   if (const auto percent = text.find('%'); percent != std::string_view::npos) {
     const auto scope = text.substr(percent + 1);
-    const auto fits = [](char c) { return is_digit(c) || is_letter(c) || c == '-' || c == '_' || c == '.'; };
-    if (scope.empty() || scope.size() > scope_chars_max || !std::all_of(scope.begin(), scope.end(), fits))
-      return false;
+    const auto fits = [](char c) { return is_label_char(c) || c == '.'; };
+    if (scope.empty() || scope.size() > scope_chars_max || !std::ranges::all_of(scope, fits)) return false;
     text = text.substr(0, percent);
   }
   const auto gap = text.find("::");
@@ -79,17 +76,16 @@ bool is_ipv6(std::string_view text) {
 
 bool is_name(std::string_view text) {
   if (text.size() > name_chars_max) return false;
-  if (text.ends_with('.')) text.remove_suffix(1);  // fully qualified
+  if (text.ends_with('.')) text.remove_suffix(1);  // A fully qualified name ends with a dot.
   std::string_view label;
   for (bool more = true; more;) {
     more = text.find('.') != std::string_view::npos;
     label = take_part(text, '.');
-    const auto fits = [](char c) { return is_digit(c) || is_letter(c) || c == '-' || c == '_'; };
-    if (label.empty() || label.size() > label_chars_max || !std::all_of(label.begin(), label.end(), fits))
+    if (label.empty() || label.size() > label_chars_max || !std::ranges::all_of(label, is_label_char))
       return false;
     if (label.front() == '-' || label.back() == '-') return false;
   }
-  // No top-level domain is a number: this was meant as an IPv4 address and is none.
+  // No top-level domain is numeric, so text that ends in a number is a malformed IPv4 address.
   return !all_digits(label);
 }
 
@@ -114,19 +110,10 @@ std::optional<HostPort> parse_host_port(std::string_view text) {
 
 std::string to_address(std::string_view host, std::uint16_t port) {
   const bool bracketed = host.find(':') != std::string_view::npos;
-  std::string text;
-  text.reserve(host.size() + 8);
-  if (bracketed) text += '[';
-  text += host;
-  if (bracketed) text += ']';
-  text += ':';
-  text += std::to_string(port);
-  return text;
+  return (bracketed ? '[' + std::string{host} + "]:" : std::string{host} + ':') + std::to_string(port);
 }
 
-std::string_view host_of(std::string_view text) {
-  return text.substr(0, std::min(text.rfind(':'), text.size()));
-}
+std::string_view host_of(std::string_view text) { return text.substr(0, text.rfind(':')); }
 
 bool is_numeric(std::string_view text) {
   const std::string_view host = host_of(text);

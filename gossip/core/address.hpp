@@ -1,4 +1,4 @@
-// gossip/core/address.hpp – reading and writing "host:port". Pure functions, no DNS; thread-safe.
+// gossip/core/address.hpp – parses and formats "host:port". Pure functions that never query DNS.
 #pragma once
 
 #include <cstdint>
@@ -15,19 +15,19 @@ struct HostPort {
   friend bool operator==(const HostPort&, const HostPort&) = default;
 };
 
-/// Reads "host:port", "[v6]:port", "[v6%scope]:port" or ":port" (an empty host: the caller says whether that
-/// makes sense). The port is decimal, 0 to 65535. nullopt: none of these, or no host that could exist.
+/// Parses "host:port", "[v6]:port", "[v6%scope]:port" or ":port", with a decimal port from 0 to 65535.
+/// Returns nullopt for other text or a malformed host. The caller decides whether an empty host is valid.
 [[nodiscard]] std::optional<HostPort> parse_host_port(std::string_view text);
 
-/// The reverse: IPv6 hosts get their brackets.
+/// Formats "host:port", with brackets around an IPv6 host.
 [[nodiscard]] std::string to_address(std::string_view host, std::uint16_t port);
 [[nodiscard]] std::string to_address(const HostPort& host_port);
 
-/// Whether the host of "host:port" is an address, and no name.
+/// Returns true if the host of "host:port" is an IP address rather than a name.
 [[nodiscard]] bool is_numeric(std::string_view text);
-/// Whether the host of "host:port" leads to the same machine: 127.0.0.0/8, ::1 or localhost, in any case.
+/// Returns true if the host of "host:port" is in 127.0.0.0/8, or is ::1 or localhost (in any letter case).
 [[nodiscard]] bool is_loopback(std::string_view text);
-/// The host of "host:port" as it stands there, brackets and all.
+/// Returns the host of "host:port" without validating it. An IPv6 host keeps its brackets.
 [[nodiscard]] std::string_view host_of(std::string_view text);
 
 }  // namespace geolru::gossip

@@ -11,13 +11,12 @@ namespace geolru::gossip {
 struct Backoff {
   Ms first, most;
 
-  /// Returns the pause after `failures` earlier failures: `first`, doubled for each of them, and at most `most`.
+  /// Returns the pause after `failures` earlier failures: `first`, doubled per failure, and at most `most`.
   [[nodiscard]] constexpr Ms after(unsigned failures) const {
-    constexpr unsigned doublings_max =
-        20;  // Keeps the shift defined. Every pause has reached `most` by then.
+    constexpr unsigned doublings_max = 20;  // Keeps the shift defined; every pause is capped by then.
     return std::min(first * (1 << std::min(failures, doublings_max)), most);
   }
-  /// Returns a random pause between half of after(failures) and all of it, so that nodes do not retry in step.
+  /// Returns a random pause between 50 % and 100 % of after(failures), so that nodes do not retry in step.
   [[nodiscard]] Ms jittered(unsigned failures, Random& random) const {
     const Ms half = after(failures) / 2;
     return half + Ms{static_cast<Ms::rep>(random.below(static_cast<std::uint64_t>(half.count()) + 1))};

@@ -1,4 +1,3 @@
-// gossip/core/log_book.cpp – see log_book.hpp.
 #include "gossip/core/log_book.hpp"
 
 #include <algorithm>
@@ -12,52 +11,21 @@
 namespace geolru::gossip {
 namespace {
 
-/// How often lines about one subject are told in a window.
-unsigned times_of(Topic topic) {
-  switch (topic) {
-    case Topic::name_unresolved:
-    case Topic::seed_unreachable:
-    case Topic::stamp_refused:
-    case Topic::stamp_refused_by:
-    case Topic::turned_away:
-    case Topic::not_accepting:
-    case Topic::led_to_self:
-    case Topic::led_astray:
-    case Topic::members_full:
-    case Topic::similar_region:
-    case Topic::clock_not_followed:
-      return 1;
-    case Topic::started:
-    case Topic::joined:
-    case Topic::connected:
-    case Topic::lost:
-    case Topic::dial_failed:
-    case Topic::hung_up:
-    case Topic::peer_disconnected:
-    case Topic::node_refused:
-    case Topic::refused_by:
-    case Topic::own_clock:
-    case Topic::clock_followed:
-    case Topic::clocks_apart:
-    case Topic::own_address:
-    case Topic::new_incarnation:
-    case Topic::resync:
-    case Topic::values_dropped:
-    case Topic::audit:
-    case Topic::ingress:
-    case Topic::unsent:
-    case Topic::tls_failed:
-    case Topic::tls_files:
-    case Topic::insecure:
-      break;
-  }
-  return LogBook::times_max;
+/// Returns the maximum number of lines about one subject in one window.
+unsigned lines_per_subject(Topic topic) {
+  using enum Topic;
+  constexpr std::array logged_once{name_unresolved, seed_unreachable, stamp_refused,     stamp_refused_by,
+                                   turned_away,     not_accepting,    led_to_self,       led_astray,
+                                   members_full,    similar_region,   clock_not_followed};
+  return std::ranges::find(logged_once, topic) != logged_once.end() ? 1 : LogBook::times_max;
 }
 
-/// Whether lines of this topic are about a condition that goes on until somebody ends it.
-bool goes_on(Topic topic) { return topic == Topic::name_unresolved || topic == Topic::seed_unreachable; }
+/// Returns true if the topic describes a condition that lasts until an operator fixes it.
+bool is_persistent(Topic topic) {
+  return topic == Topic::name_unresolved || topic == Topic::seed_unreachable;
+}
 
-/// How many bytes at the front of `text` are one character in UTF-8 (RFC 3629), and which one; 0: none are.
+/// Decodes the first UTF-8 character of `text` (RFC 3629). Returns its size in bytes, or 0 if it is invalid.
 std::size_t decode_utf8(std::string_view text, std::uint32_t& character) {
   const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
   const unsigned char first = byte(0);
@@ -73,9 +41,9 @@ std::size_t decode_utf8(std::string_view text, std::uint32_t& character) {
   return is_overlong || is_surrogate || character > 0x10ffff ? 0 : size;
 }
 
-/// Characters that a terminal or a viewer acts upon instead of showing them: controls, line and paragraph separators,
-/// and those that turn the direction of text.
-bool is_shown(std::uint32_t character) {
+/// Returns false for characters that a terminal or viewer interprets instead of displaying: controls, line
+/// and paragraph separators, and invisible formatting such as changes of text direction.
+bool is_printable(std::uint32_t character) {
   if (character < 0x20 || (character >= 0x7f && character < 0xa0)) return false;
   if (character >= 0x200b && character <= 0x200f) return false;
   if (character >= 0x2028 && character <= 0x202e) return false;
@@ -90,7 +58,7 @@ void Words::add(std::string_view foreign) {
   while (!foreign.empty()) {
     std::uint32_t character = 0;
     const std::size_t size = decode_utf8(foreign, character);
-    if (size == 0 || !is_shown(character)) {
+    if (size == 0 || !is_printable(character)) {
       for (const char byte : foreign.substr(0, std::max<std::size_t>(size, 1))) {
         text_ += "\\x";
         crdt::append_hexadecimal(text_, static_cast<unsigned char>(byte), 2);
@@ -107,53 +75,51 @@ void Words::add(std::string_view foreign) {
 void Words::add(crdt::Origin origin) { crdt::append_hexadecimal(text_, static_cast<std::uint64_t>(origin)); }
 
 void LogBook::add(SteadyMs now, Severity severity, Topic topic, std::string_view subject, const Words& words,
-                  std::vector<Log>& told) {
-  Page& page = pages_[static_cast<std::size_t>(topic)];
-  if (now >= page.ends) turn(now, topic, page, told);
+                  std::vector<Log>& output) {
+  Budget& budget = budgets_[static_cast<std::size_t>(topic)];
+  if (now >= budget.ends) begin_window(now, topic, budget, output);
   const std::uint64_t hash = XXH3_64bits(subject.data(), subject.size());
-  const auto known = std::ranges::find(page.subjects, hash, &Subject::hash);
-  const bool is_known = known != page.subjects.end();
-  const bool is_too_much =
-      page.lines >= lines_per_topic || (!is_known && page.subjects.size() >= lines_per_topic);
-  if (is_too_much || (is_known && known->times >= times_of(topic))) {
-    ++page.folded;
-    page.last = {std::max(page.last.severity, severity), words.text()};
+  const auto known = std::ranges::find(budget.subjects, hash, &Subject::hash);
+  const bool is_known = known != budget.subjects.end();
+  const bool is_over_budget =
+      budget.lines >= lines_per_topic || (!is_known && budget.subjects.size() >= lines_per_topic);
+  if (is_over_budget || (is_known && known->times >= lines_per_subject(topic))) {
+    ++budget.folded;
+    budget.last = {std::max(budget.last.severity, severity), words.text()};
     return;
   }
-  if (is_known) {
-    ++known->times;
-  } else {
-    page.subjects.push_back({hash, 1});
-  }
-  ++page.lines;
-  told.push_back({severity, words.text()});
+  Subject& counted = is_known ? *known : budget.subjects.emplace_back(Subject{hash, 0});
+  ++counted.times;
+  ++budget.lines;
+  output.push_back({severity, words.text()});
 }
 
-/// Ends a window and begins the next.
-void LogBook::turn(SteadyMs now, Topic topic, Page& page, std::vector<Log>& told) {
-  const bool grows = page.folded > 0 && goes_on(topic);
-  if (page.folded > 0) {
-    page.last.text += " (… " + std::to_string(page.folded) + " more)";
-    told.push_back(std::exchange(page.last, {}));
+/// Appends the summary of the topic's folded lines to `output`, and starts the topic's next window.
+void LogBook::begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output) {
+  const bool grows = budget.folded > 0 && is_persistent(topic);
+  if (budget.folded > 0) {
+    budget.last.text += " (… " + std::to_string(budget.folded) + " more)";
+    output.push_back(std::exchange(budget.last, {}));
   }
-  page.lasts = grows ? std::min(page.lasts * 2, window_max) : window;
-  page.ends = now + page.lasts;
-  page.folded = 0;
-  page.lines = 0;
-  if (!grows) page.subjects.clear();  // else they were told of, and what goes on is folded from the beginning
+  budget.length = grows ? std::min(budget.length * 2, window_max) : window;
+  budget.ends = now + budget.length;
+  budget.folded = 0;
+  budget.lines = 0;
+  if (!grows) budget.subjects.clear();  // Kept subjects are not logged again, but only counted.
 }
 
-void LogBook::review(SteadyMs now, bool ends, std::vector<Log>& told) {
-  for (std::size_t i = 0; i < pages_.size(); ++i) {
-    Page& page = pages_[i];
-    if (page.folded > 0 && (ends || now >= page.ends)) turn(now, static_cast<Topic>(i), page, told);
+void LogBook::review(SteadyMs now, bool flush, std::vector<Log>& output) {
+  for (std::size_t i = 0; i < budgets_.size(); ++i) {
+    Budget& budget = budgets_[i];
+    if (budget.folded > 0 && (flush || now >= budget.ends))
+      begin_window(now, static_cast<Topic>(i), budget, output);
   }
 }
 
 SteadyMs LogBook::due() const {
   SteadyMs due = SteadyMs::max();
-  for (const Page& page : pages_) {
-    if (page.folded > 0) due = std::min(due, page.ends);
+  for (const Budget& budget : budgets_) {
+    if (budget.folded > 0) due = std::min(due, budget.ends);
   }
   return due;
 }

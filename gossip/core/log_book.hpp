@@ -1,9 +1,8 @@
-// gossip/core/log_book.hpp – every line that a node logs goes through here, to be escaped and folded. Serialised.
-// Peers and networks repeat themselves, and a peer chooses its own names: neither may flood a log or forge its lines.
+// gossip/core/log_book.hpp – escapes and rate-limits every line that a node logs. Not thread-safe.
+// Network errors repeat, and a peer chooses its own names. Neither may flood the log or forge a line.
 #pragma once
 
 #include <array>
-#include <chrono>
 #include <concepts>
 #include <cstdint>
 #include <string>
@@ -19,58 +18,56 @@ using crdt::SteadyMs;
 
 enum class Severity : std::uint8_t { debug, info, warning, error };
 
-/// A line of the log. One of the engine's outputs.
 struct Log {
   Severity severity;
   std::string text;
 };
 
-/// Kinds of lines. Each has a budget of its own, so that no kind hides another.
+/// The category of a log line. Each topic has its own rate limit, so a noisy topic cannot hide another.
 enum class Topic : std::uint8_t {
   started,
   joined,
   connected,
   lost,
   dial_failed,
-  hung_up,            // by this node
-  peer_disconnected,  // by the peer
-  node_refused,       // by this node
-  refused_by,         // by the peer
-  stamp_refused,      // by this node
+  hung_up,            // This node closed a link.
+  peer_disconnected,  // The peer closed a link.
+  node_refused,       // This node refused a peer's hello.
+  refused_by,         // A peer refused this node.
+  stamp_refused,      // This node refused a peer's stamp.
   stamp_refused_by,
   turned_away,
   not_accepting,
   name_unresolved,
   seed_unreachable,
-  led_to_self,  // by an address
-  led_astray,   // to another than was expected
+  led_to_self,  // A dialled address led to this node itself.
+  led_astray,   // A dialled address led to another node than expected.
   own_address,
   members_full,
   similar_region,
   own_clock,
-  clock_followed,  // the system's
+  clock_followed,  // The wall time followed a step of the system clock.
   clock_not_followed,
   clocks_apart,
   new_incarnation,
   resync,
-  values_dropped,  // by a resync
+  values_dropped,  // A resync dropped values.
   audit,
   ingress,
-  unsent,      // writes, at close
-  tls_failed,  // a peer did not prove itself, or its bytes were changed
+  unsent,      // The node closed with unacknowledged writes.
+  tls_failed,  // A peer failed to authenticate, or its bytes were altered in transit.
   tls_files,
   insecure,
 };
 inline constexpr std::size_t topics = static_cast<std::size_t>(Topic::insecure) + 1;
 
-/// A name, of a node or of whatever a peer may choose: between quotation marks, so that it can be told from the words
-/// around it.
+/// Logs a name that a peer may have chosen in quotation marks, to set it off from the surrounding text.
 struct Quoted {
   std::string_view text;
 };
 
-/// Text that is safe to log: literals as they are, numbers, times in milliseconds, and any other string escaped and no
-/// longer than `foreign_bytes_max`. No line can be built from a peer's bytes without escaping them.
+/// Builds text that is safe to log. String literals, numbers and durations are appended as they are. Every
+/// other string is escaped and truncated, so a peer's bytes cannot reach a log line unescaped.
 class Words {
  public:
   template <typename... Parts>
@@ -80,7 +77,7 @@ class Words {
 
   [[nodiscard]] const std::string& text() const { return text_; }
 
-  /// Of a string that is not a literal, as many bytes are shown.
+  /// Maximum number of bytes that are logged of a string that is not a literal.
   static constexpr std::size_t foreign_bytes_max = 320;
 
  private:
@@ -88,14 +85,14 @@ class Words {
   void add(const char (&literal)[size]) {
     text_.append(literal, size - 1);
   }
-  void add(std::string_view foreign);  // shows control characters, invalid UTF-8, \ and " as \xNN, \\ and \"
+  void add(std::string_view foreign);  // Escapes control characters, invalid UTF-8, backslashes and quotes.
   void add(Quoted name) {
     text_ += '"';
     add(name.text);
     text_ += '"';
   }
   void add(const Words& words) { text_ += words.text_; }
-  void add(crdt::Origin origin);  // 16 digits
+  void add(crdt::Origin origin);  // Appends 16 hexadecimal digits.
   void add(Ms time) { text_ += std::to_string(time.count()) + " ms"; }
   template <std::integral Number>
   void add(Number number) {
@@ -105,40 +102,40 @@ class Words {
   std::string text_;
 };
 
-/// Tells each line a few times a minute at most. Of the rest it tells how many there were, once their time is over.
+/// Rate-limits log lines. Lines over the limit are folded into one summary at the end of their time window.
 class LogBook {
  public:
-  /// Lines of one topic and one subject repeat each other. Adds to `told` whatever is to be logged now.
+  /// Appends the line to `output`, unless its topic or its `subject` has reached the rate limit.
   void add(SteadyMs now, Severity severity, Topic topic, std::string_view subject, const Words& words,
-           std::vector<Log>& told);
+           std::vector<Log>& output);
 
-  /// Tells of folded lines whose time is over; of all, if `ends`.
-  void review(SteadyMs now, bool ends, std::vector<Log>& told);
-  /// When review() is next due.
+  /// Appends to `output` the summaries of the windows that have ended, or of all windows if `flush` is set.
+  void review(SteadyMs now, bool flush, std::vector<Log>& output);
+  /// Returns the time at which review() must next be called.
   [[nodiscard]] SteadyMs due() const;
 
   static constexpr Ms window{60'000};
-  /// Conditions that go on, like a seed that is gone, are told of ever more seldom.
+  /// The window doubles up to this length while a condition persists, such as an unreachable seed.
   static constexpr Ms window_max{3'600'000};
-  static constexpr unsigned times_max = 3;            ///< of one subject, in a window
-  static constexpr std::size_t lines_per_topic = 30;  ///< of all subjects together, in a window
+  static constexpr unsigned times_max = 3;            ///< Maximum lines about one subject in a window.
+  static constexpr std::size_t lines_per_topic = 30;  ///< Maximum lines of one topic in a window.
 
  private:
   struct Subject {
     std::uint64_t hash;
     unsigned times;
   };
-  struct Page {
+  struct Budget {
     SteadyMs ends{};
-    Ms lasts = window;
-    std::vector<Subject> subjects;  // Invariant: lines_per_topic at most.
-    std::size_t lines = 0;          // told
+    Ms length = window;
+    std::vector<Subject> subjects;  // Invariant: holds at most lines_per_topic entries.
+    std::size_t lines = 0;          // Number of lines logged in this window.
     std::uint64_t folded = 0;
-    Log last{};  // of the folded ones
+    Log last{};  // The last folded line, with the highest severity of all folded lines.
   };
-  static void turn(SteadyMs now, Topic topic, Page& page, std::vector<Log>& told);
+  static void begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output);
 
-  std::array<Page, topics> pages_;
+  std::array<Budget, topics> budgets_;
 };
 
 }  // namespace geolru::gossip

@@ -1,8 +1,9 @@
-// gossip/core/random.hpp – a small seeded generator (splitmix64, Steele, Lea and Flood 2014). Serialised.
-// Its numbers are the same with every compiler and library, unlike those of std::*_distribution.
+// gossip/core/random.hpp – a small seeded generator (splitmix64; Steele, Lea and Flood, 2014).
+// Unlike std::*_distribution, it gives the same numbers with every compiler and library. Not thread-safe.
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "crdt/mix.hpp"
 
@@ -12,13 +13,9 @@ class Random {
  public:
   explicit Random(std::uint64_t seed) : state_{seed} {}
 
-  [[nodiscard]] std::uint64_t next() {
-    const std::uint64_t drawn = crdt::mix(state_);
-    state_ += crdt::mix_step;
-    return drawn;
-  }
+  [[nodiscard]] std::uint64_t next() { return crdt::mix(std::exchange(state_, state_ + crdt::mix_step)); }
 
-  /// Below `bound`, which is not 0. The bias is below bound / 2^64.
+  /// Returns a number below `bound`, which must not be 0. The modulo bias is below bound / 2^64.
   [[nodiscard]] std::uint64_t below(std::uint64_t bound) { return next() % bound; }
 
  private:

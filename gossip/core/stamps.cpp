@@ -1,20 +1,21 @@
-// gossip/core/stamps.cpp – see stamps.hpp.
+#include "gossip/core/stamps.hpp"
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "crdt/limits.hpp"
-#include "gossip/core/stamps.hpp"
 
 namespace geolru::gossip {
 
-Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks, Origin but) {
+Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks, Origin excluded) {
   Hlc highest;
-  auto closed = peer_watermarks.begin();
+  auto watermark = peer_watermarks.begin();
   for (const auto& [origin, gc_horizon] : gc_horizons) {
-    while (closed != peer_watermarks.end() && closed->first < origin) ++closed;
-    const bool known = closed != peer_watermarks.end() && closed->first == origin;
-    if (origin != but && (!known || gc_horizon > closed->second)) highest = std::max(highest, gc_horizon);
+    while (watermark != peer_watermarks.end() && watermark->first < origin) ++watermark;
+    const bool known = watermark != peer_watermarks.end() && watermark->first == origin;
+    if (origin != excluded && (!known || gc_horizon > watermark->second))
+      highest = std::max(highest, gc_horizon);
   }
   return highest;
 }
@@ -24,17 +25,17 @@ void learn_stamp(Stamps& stamps, Origin origin, Hlc to) {
   crdt::raise_stamp(stamps, origin, to);
 }
 
-void learn_stamps(Stamps& stamps, Stamps news) {
-  const std::size_t total = stamps.size() + news.size();
-  if (news.size() <= stamps.size() || total > crdt::limits::digest_rows_max) {
-    for (const auto& [origin, to] : news) learn_stamp(stamps, origin, to);
+void learn_stamps(Stamps& stamps, Stamps updates) {
+  const std::size_t total = stamps.size() + updates.size();
+  if (updates.size() <= stamps.size() || total > crdt::limits::digest_rows_max) {
+    for (const auto& [origin, to] : updates) learn_stamp(stamps, origin, to);
     return;
   }
-  std::ranges::sort(news);
+  std::ranges::sort(updates);
   Stamps merged;
   merged.reserve(total);
-  std::ranges::merge(stamps, news, std::back_inserter(merged));
-  // Of several of one origin the last is the highest.
+  std::ranges::merge(stamps, updates, std::back_inserter(merged));
+  // Keeps only the last row of each origin, which has the highest stamp.
   const auto same = [](const auto& one, const auto& other) { return one.first == other.first; };
   merged.erase(merged.begin(), std::unique(merged.rbegin(), merged.rend(), same).base());
   merged.shrink_to_fit();

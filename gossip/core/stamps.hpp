@@ -1,18 +1,18 @@
-// gossip/core/stamps.hpp – operations on tables with one stamp for each origin, such as watermarks and GC horizons. Pure functions.
+// gossip/core/stamps.hpp – pure functions on tables with one stamp per origin (watermarks, GC horizons).
 #pragma once
 
 #include "gossip/wire/message.hpp"
 
 namespace geolru::gossip {
 
-/// The highest floor that lies above the other side's closed stamp of that origin, or zero: up to there the
-/// other side may hold what was seen overwritten here, by writes that are no longer remembered. The floor of `but` is left out.
+/// Returns the highest GC horizon that exceeds the peer's watermark of the same origin, or zero. Up to that
+/// time the peer may hold values whose overwrites this node has forgotten. Ignores the origin `excluded`.
 [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks,
-                               Origin but = Origin::none);
+                               Origin excluded = Origin::none);
 
-/// Raises an entry, but adds none beyond limits::digest_rows_max: peers may name any number of origins.
+/// Raises the stamp of `origin`. Adds no row beyond limits::digest_rows_max, since peers choose the origins.
 void learn_stamp(Stamps& stamps, Origin origin, Hlc to);
-/// The same for many, in any order, without moving what is known once for each that is new.
-void learn_stamps(Stamps& stamps, Stamps news);
+/// Applies learn_stamp() to `updates`, in any order. Merges a large batch instead of inserting each row.
+void learn_stamps(Stamps& stamps, Stamps updates);
 
 }  // namespace geolru::gossip

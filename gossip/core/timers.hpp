@@ -1,4 +1,5 @@
-// gossip/core/timers.hpp – when the engine has to be woken, and for which of its parts. Serialised by the engine.
+// gossip/core/timers.hpp – the deadlines of the engine's components.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <algorithm>
@@ -9,13 +10,13 @@
 namespace geolru::gossip {
 
 enum class Timer : std::uint8_t {
-  round,      ///< Closes and time-outs.
-  gossip,     ///< Anti-entropy.
-  pump,       ///< A record that is held back becomes admissible at a peer, or a walk goes on.
-  resync,     ///< The end of a resync has more to drop.
-  audits,     ///< An audit has more to look at.
+  round,      ///< Sends heartbeats and checks timeouts.
+  gossip,     ///< Starts a round of anti-entropy.
+  pump,       ///< Resumes a scan, or sends a held-back record that the peer's clock now admits.
+  resync,     ///< Drops more of the values that a resync did not confirm.
+  audits,     ///< Resumes the scan of an audit.
   hedge,      ///< The receipt of an ingress becomes overdue.
-  departure,  ///< A node that leaves gives up delivering its last writes.
+  departure,  ///< A leaving node gives up delivering its last writes.
   fetches,
   claims,
   leases,
@@ -25,14 +26,14 @@ class Timers {
  public:
   Timers() { due_.fill(SteadyMs::max()); }
 
-  void set(Timer timer, SteadyMs due) { due_[place(timer)] = due; }
-  /// Not later than `due`.
-  void schedule_by(Timer timer, SteadyMs due) { set(timer, std::min(due_[place(timer)], due)); }
+  void set(Timer timer, SteadyMs due) { due_[index(timer)] = due; }
+  /// Moves the timer forward to `due`, unless the timer is already due earlier.
+  void schedule_by(Timer timer, SteadyMs due) { set(timer, std::min(due_[index(timer)], due)); }
   void now(Timer timer) { set(timer, SteadyMs{}); }
   void stop(Timer timer) { set(timer, SteadyMs::max()); }
 
-  [[nodiscard]] bool runs(Timer timer) const { return due_[place(timer)] != SteadyMs::max(); }
-  [[nodiscard]] bool is_due(Timer timer, SteadyMs now) const { return due_[place(timer)] <= now; }
+  [[nodiscard]] bool runs(Timer timer) const { return due_[index(timer)] != SteadyMs::max(); }
+  [[nodiscard]] bool is_due(Timer timer, SteadyMs now) const { return due_[index(timer)] <= now; }
   [[nodiscard]] SteadyMs next() const { return *std::ranges::min_element(due_); }
   [[nodiscard]] SteadyMs next_but(Timer timer) const {
     Timers others{*this};
@@ -41,7 +42,7 @@ class Timers {
   }
 
  private:
-  static constexpr std::size_t place(Timer timer) { return static_cast<std::size_t>(timer); }
+  static constexpr std::size_t index(Timer timer) { return static_cast<std::size_t>(timer); }
   std::array<SteadyMs, static_cast<std::size_t>(Timer::leases) + 1> due_;
 };
 

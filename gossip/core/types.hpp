@@ -1,4 +1,4 @@
-// gossip/core/types.hpp – the value types of the engine's interface: time, options, outputs and views. Values.
+// gossip/core/types.hpp – the value types of the engine's interface: time, options, outputs and views.
 #pragma once
 
 #include <optional>
@@ -13,7 +13,7 @@
 
 namespace geolru::gossip {
 
-/// Timers read `steady`, which never goes back; only the hybrid clock reads `wall`, which may jump.
+/// The current time. Timers use the monotonic `steady`. The hybrid clock uses `wall`, which may jump.
 struct Now {
   SteadyMs steady;
   WallMs wall;
@@ -28,36 +28,40 @@ struct EngineOptions {
   std::string cluster = "default";
   std::string region = "default";
   std::string name;
-  /// The address that others are told to dial: "host:port", ":port" (at the host they see), or empty: nowhere.
+  /// The address that peers dial: "host:port", ":port" (the host is derived from links), or empty for none.
   std::string advertise;
-  std::vector<std::string> seeds;  ///< "host:port"; hosts may be names.
+  std::vector<std::string> seeds;  ///< Each seed is a "host:port", whose host may be a name.
   Ms connect_timeout{5'000};
   Ms gossip_interval{1'000};
-  Ms fetch_timeout{250};   ///< Then a fetch is given up.
-  Ms load_wait{2'000};     ///< For another node's load of the same key; 0: loads are not shared.
-  std::size_t copies = 0;  ///< Members of a region that keep a key for the others; 0: all keep every key.
-  std::uint64_t seed = 0;  ///< Of everything random in here, new origins included.
+  Ms fetch_timeout{250};
+  Ms load_wait{2'000};     ///< Longest wait for another node's load of a key. 0 disables shared loads.
+  std::size_t copies = 0;  ///< Number of owners of a key per region. 0 makes every node an owner.
+  std::uint64_t seed = 0;  ///< Seeds all randomness in the engine, including new origins.
 };
 
-/// Effects, in the order decided.
+/// Asks the driver to look up a name, and then to call resolved().
 struct Resolve {
-  std::string name;  ///< "host:port" of a seed or a member.
-};                   ///< Look this up; answer with resolved().
+  std::string name;  ///< The "host:port" of a seed or a member.
+};
+/// Asks the driver to connect, and then to call connected() or disconnected().
 struct Dial {
   LinkId link;
   Address address;
-};  ///< Answer with connected() or disconnected().
+};
+/// Asks the driver to send a frame, and to call sent() as the network accepts the bytes.
 struct Send {
   LinkId link;
   Frame frame;
-};  ///< Answer with sent() as the network takes it.
+};
+/// Asks the driver to deliver the queued frames and close the connection. The engine expects no answer.
 struct Disconnect {
   LinkId link;
-};  ///< Deliver what was sent, then close. No answer.
+};
+/// The result of fetch() for one key.
 struct FetchEnded {
   crdt::KeyHash hash;
-  bool found;
-};  ///< The value that fetch() was to get is in the store; or it is not to be had, or not wanted any more.
+  bool found;  ///< True if the value is in the store; false if it is unavailable or no longer needed.
+};
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};
 /// The answer to one call of claim().
@@ -67,12 +71,11 @@ struct Claimed {
     granted,  ///< The caller holds the lease and loads for the region. It must call end_claim().
     found,    ///< A value is in the store, or can be fetched.
     alone,    ///< The caller loads without a lease.
-    shared,   ///< The caller returns `value` without storing it. Its load began after the claim was made.
+    shared,   ///< The caller returns `value` without storing it. The load began after the claim.
   } answer = Answer::alone;
   ClaimId id{};
   crdt::BlockRef value = {};  ///< For Answer::shared. Null if the source has no value.
-  bool was_fetched =
-      false;  ///< The previous holder of the lease has just asked other nodes for the key in vain.
+  bool was_fetched = false;   ///< The previous lease holder has just tried to fetch the key, and failed.
 };
 using Output = std::variant<Resolve, Dial, Send, Disconnect, Log, FetchEnded, Claimed>;
 
@@ -83,13 +86,13 @@ struct MemberView {
   std::string name, region, address;
   bool self = false;
   bool linked = false;
-  Liveness liveness = Liveness::alive;  ///< By what came of it: never by hearsay alone.
-  WallMs since{};                       ///< When its life began, by its own clock.
-  Ms round_trip{};                      ///< 0 while unknown.
-  std::optional<Ms> lag;                ///< Age of its watermark here; nullopt: there is none.
-  Ms clock_offset{};                    ///< How far its wall time is ahead of this node's; 0 while unknown.
-  std::size_t held_back = 0;            ///< Records for it that wait, since its clock is too far behind.
-  std::string congestion;               ///< By which algorithm the system sends to it; empty: unknown.
+  Liveness liveness = Liveness::alive;  ///< Based on the member's own traffic, never on rumour alone.
+  WallMs since{};                       ///< Start of the member's incarnation, by the member's clock.
+  Ms round_trip{};                      ///< The round trip to the member, or 0 while unknown.
+  std::optional<Ms> lag;                ///< Age of this node's watermark for the member, if there is one.
+  Ms clock_offset{};                    ///< How far the member's wall time is ahead, or 0 while unknown.
+  std::size_t held_back = 0;            ///< Records that wait because the member's clock is too far behind.
+  std::string congestion;               ///< The link's TCP congestion control, or empty if unknown.
 };
 
 /// How far this node is behind another region. See geolru::Staleness.
@@ -98,18 +101,16 @@ struct RegionStaleness {
   Ms age_of_all{};
 };
 
-/// Counters only ever rise.
+/// The engine's counters, which never decrease.
 struct EngineStats : ReplicationCounters {
-  std::uint64_t encodings = 0;          ///< Messages that were encoded: of `frames_out`, many may be one.
-  std::uint64_t catch_ups_resumed = 0;  ///< Of `catch_ups`, those that went on from a mark.
-  std::uint64_t fetch_asks_out = 0;     ///< Peers that were asked for values, each time.
-  std::uint64_t chunks_in = 0, chunks_out = 0;  ///< Of large values,
-  std::uint64_t large_values_in = 0;            ///< and how many of these came whole.
-  std::uint64_t audit_parts_unequal =
-      0;  ///< Parts of what was compared that differed twice: writes go on meanwhile.
+  std::uint64_t encodings = 0;          ///< Messages encoded. One encoding may be sent as many frames.
+  std::uint64_t catch_ups_resumed = 0;  ///< Catch-ups that continued from a resume token.
+  std::uint64_t fetch_asks_out = 0;     ///< Requests for values that were sent to peers.
+  std::uint64_t chunks_in = 0, chunks_out = 0;
+  std::uint64_t large_values_in = 0;      ///< Large values whose chunks have all arrived.
+  std::uint64_t audit_parts_unequal = 0;  ///< Audited parts whose checksums differed twice in a row.
 };
 
-/// A write that this node has refused.
 struct Refusal {
   crdt::KeyHash hash{};
   crdt::Version version;

@@ -1,4 +1,3 @@
-// gossip/core/wall_time.cpp – see wall_time.hpp.
 #include "gossip/core/wall_time.hpp"
 
 #include <algorithm>
@@ -9,43 +8,43 @@ std::optional<ClockStep> WallTime::review(SteadyMs now, WallMs system, const Pee
   const Ms passed = now - reviewed_at_;
   if (follows_ == Follows::nothing || passed < review_period) return std::nullopt;
   reviewed_at_ = now;
-  // With a small drift one review is worth less than a millisecond. Then several save up for one.
-  const Ms forward_most = std::min(near_, near_ * (now - saving_since_).count() / follow_time.count());
-  if (forward_most != Ms{0}) saving_since_ = now;
+  // With a small max_drift, one review allows less than 1 ms of slew, so the allowance accumulates.
+  const Ms forward_max = std::min(tolerance_, tolerance_ * (now - slewed_at_).count() / follow_time.count());
+  if (forward_max != Ms{0}) slewed_at_ = now;
   const Ms ahead = system - at(now);
-  if (ahead <= near_ && ahead >= -near_) {
+  if (ahead <= tolerance_ && ahead >= -tolerance_) {
     step_.reset();
-    apart_since_.reset();
-    move(std::clamp(ahead, -passed / 10, forward_most));
+    diverged_at_.reset();
+    move(std::clamp(ahead, -passed / 10, forward_max));
     return std::nullopt;
   }
-  const Ms offset = Ms{apart(system, now)};
-  const bool stays = step_ && offset - step_->offset <= near_ && step_->offset - offset <= near_;
-  if (!stays) step_ = Step{offset, now};
-  if (!apart_since_) {
-    apart_since_ = now;
-    told_.reset();
+  const Ms offset = clock_difference(system, now);
+  if (!step_ || std::chrono::abs(offset - step_->offset) > tolerance_) step_ = Step{offset, now};
+  if (!diverged_at_) {
+    diverged_at_ = now;
+    reported_.reset();
   }
   const ClockStep step{ahead, fate_of(now, ahead, peers)};
-  if (step.fate != ClockStep::Fate::followed) return tell(now, step);
+  if (step.fate != ClockStep::Fate::followed) return report(now, step);
   step_.reset();
-  apart_since_.reset();
+  diverged_at_.reset();
   move(ahead);
   return step;
 }
 
-/// Once for each reason, however often the system's clock goes on moving.
-std::optional<ClockStep> WallTime::tell(SteadyMs now, const ClockStep& step) {
-  if (now - *apart_since_ < told_after || told_ == step.fate) return std::nullopt;
-  told_ = step.fate;
+/// Returns `step` once for each reason not to follow it, however often the system clock moves again.
+std::optional<ClockStep> WallTime::report(SteadyMs now, const ClockStep& step) {
+  if (now - *diverged_at_ < report_after || reported_ == step.fate) return std::nullopt;
+  reported_ = step.fate;
   return step;
 }
 
 ClockStep::Fate WallTime::fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers) const {
-  if (peers.vouches_for(ahead, near_)) return ClockStep::Fate::followed;
-  // Where the ways there and back differ, what the peers' clocks seem to show is off; what they cannot show is certain.
-  const bool seems_right = peers.agrees_with(Ms{0}, near_) || !peers.allows(ahead, near_);
-  if (peers.peers >= 2 && peers.allows(Ms{0}, near_) && seems_right) return ClockStep::Fate::peers_contradict;
+  if (peers.vouches_for(ahead, tolerance_)) return ClockStep::Fate::followed;
+  // Asymmetric delays distort the estimated median, but an offset outside its bounds is certainly wrong.
+  const bool seems_right = peers.agrees_with(Ms{0}, tolerance_) || !peers.allows(ahead, tolerance_);
+  if (peers.peers >= 2 && peers.allows(Ms{0}, tolerance_) && seems_right)
+    return ClockStep::Fate::peers_contradict;
   return now - step_->since >= step_settles ? ClockStep::Fate::followed : ClockStep::Fate::unsettled;
 }
 

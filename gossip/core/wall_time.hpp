@@ -1,6 +1,6 @@
-// gossip/core/wall_time.hpp – a node's own wall time: a steady clock, which counts through suspend, plus an offset that follows
-// the system's clock as far as that can be trusted. at() is thread-safe and lock-free; review() is serialised.
-// Reads no clock: the caller passes the time, so a simulated node can lie about it.
+// gossip/core/wall_time.hpp – a node's wall time: a steady clock that counts through suspension, plus an
+// offset that follows the system clock as far as that clock can be trusted. Reads no clock itself.
+// at() and offset() are thread-safe and lock-free. Calls of review() must be serialised.
 #pragma once
 
 #include <atomic>
@@ -11,75 +11,69 @@
 
 namespace geolru::gossip {
 
-/// A larger step of the system's clock, and what comes of it.
+/// A step of the system clock that is too large for slewing, and the reaction to the step.
 struct ClockStep {
   enum class Fate : std::uint8_t {
-    followed,          ///< The wall time was moved as far.
-    unsettled,         ///< The system's clock has yet to stay where it is.
-    peers_contradict,  ///< The median of the peers agrees with the wall time.
+    followed,          ///< The wall time was moved by the same amount.
+    unsettled,         ///< The system clock has not been stable for long enough.
+    peers_contradict,  ///< The median of the peers agrees with the present wall time.
   };
-  Ms by{};  ///< The system's clock is ahead of the wall time by so much, or was.
+  Ms by{};  ///< How far the system clock was ahead of the wall time.
   Fate fate = Fate::followed;
 };
 
 class WallTime {
  public:
   enum class Follows : std::uint8_t {
-    nothing,           ///< A cache without peers: its times to live run on the steady clock alone.
-    the_system_clock,  ///< As review() says.
+    nothing,           ///< For a cache without peers, whose TTLs run on the steady clock alone.
+    the_system_clock,  ///< The wall time follows the system clock as review() describes.
   };
 
-  /// Begins at the system's clock.
   WallTime(Follows follows, Ms drift_max, SteadyMs now, WallMs system)
       : follows_{follows},
-        near_{drift_max / 2},
-        offset_{apart(system, now)},
+        tolerance_{drift_max / 2},
+        offset_{clock_difference(system, now).count()},
         reviewed_at_{now},
-        saving_since_{now} {}
+        slewed_at_{now} {}
 
-  /// The wall time at a steady one.
-  [[nodiscard]] WallMs at(SteadyMs now) const {
-    return WallMs{now.time_since_epoch() + Ms{offset_.load(std::memory_order_relaxed)}};
-  }
-  /// Wall time less steady time.
+  [[nodiscard]] WallMs at(SteadyMs now) const { return WallMs{now.time_since_epoch() + offset()}; }
+  /// Returns the wall time minus the steady time.
   [[nodiscard]] Ms offset() const { return Ms{offset_.load(std::memory_order_relaxed)}; }
 
-  /// Follows the system's clock. Within half of `drift_max` of the wall time: forward by at most that in `follow_time`,
-  /// backward by a tenth of the time that passes, so that the hybrid clock is not left ahead. A larger step is followed
-  /// once the system's clock has stayed there for `step_settles`, or at once where the median of the peers vouches for
-  /// it; while that of at least two peers agrees with the wall time, it is not followed. Returns a larger step when it was
-  /// followed; and once for each reason, after `told_after`, that it is not. To be called every second at least.
+  /// Adjusts the wall time towards the system clock. Must be called at least once a second.
+  /// A difference of up to `drift_max` / 2 is slewed: forwards by that much per `follow_time`, and backwards
+  /// by a tenth of the elapsed time, so that the hybrid clock is not left ahead.
+  /// A larger step is followed once it has lasted for `step_settles`, or at once if the peers vouch for it.
+  /// It is not followed while the median of two or more peers agrees with the wall time, or while that
+  /// median, known only to within the round trips, allows the wall time and excludes the system clock.
+  /// Returns a step when it is followed. After `report_after`, returns a step that is not followed once for
+  /// each reason, and the log shows at most one such line a minute.
   std::optional<ClockStep> review(SteadyMs now, WallMs system, const PeerMedian& peers);
 
   static constexpr Ms follow_time{10'000};
   static constexpr Ms step_settles{10'000};
-  static constexpr Ms told_after{1'000};
-  static constexpr Ms review_period{100};  ///< More often nothing is done.
+  static constexpr Ms report_after{1'000};
+  static constexpr Ms review_period{100};  ///< More frequent calls of review() do nothing.
 
  private:
-  /// A larger step that may come to be followed.
+  /// A step of the system clock that has not been followed yet.
   struct Step {
-    Ms offset{};  // of the system's clock, when it was first seen
+    Ms offset{};  // The system clock minus the steady clock when the step was first seen.
     SteadyMs since{};
   };
 
-  static Ms::rep apart(WallMs wall, SteadyMs steady) {
-    return (wall.time_since_epoch() - steady.time_since_epoch()).count();
-  }
-  void move(Ms by) {
-    offset_.store(offset_.load(std::memory_order_relaxed) + by.count(), std::memory_order_relaxed);
-  }
+  void move(Ms by) { offset_.store((offset() + by).count(), std::memory_order_relaxed); }
   [[nodiscard]] ClockStep::Fate fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers) const;
-  [[nodiscard]] std::optional<ClockStep> tell(SteadyMs now, const ClockStep& step);
+  [[nodiscard]] std::optional<ClockStep> report(SteadyMs now, const ClockStep& step);
 
   const Follows follows_;
-  const Ms near_;
-  std::atomic<Ms::rep> offset_;  // written by review() alone
+  const Ms tolerance_;
+  std::atomic<Ms::rep> offset_;  // Only review() writes the offset.
   SteadyMs reviewed_at_;
-  SteadyMs saving_since_;  // for a move forward
+  SteadyMs slewed_at_;  // Start of the time from which the next forward slew is computed.
   std::optional<Step> step_;
-  std::optional<SteadyMs> apart_since_;  // by a larger step, or several
-  std::optional<ClockStep::Fate> told_;  // of those, last
+  std::optional<SteadyMs> diverged_at_;      // Since when the system clock has been too far off to slew.
+  std::optional<ClockStep::Fate> reported_;  // The last reason reported since `diverged_at_`.
 };
 
 }  // namespace geolru::gossip

@@ -1,4 +1,4 @@
-// gossip/link/context.hpp – the objects that nearly every component of the engine needs. Serialised by the engine.
+// gossip/link/context.hpp – the objects that nearly every component of the engine needs. Not thread-safe.
 #pragma once
 
 #include "crdt/store/store.hpp"

@@ -1,5 +1,5 @@
-// gossip/link/link.hpp – one connection to one peer. Serialised by the engine.
-// A link holds only the state that several components read. State of one component lies there, in a PerLink.
+// gossip/link/link.hpp – one connection to one peer. Not thread-safe: the engine serialises all calls.
+// A link holds only the state that several components read. A component keeps its own state in a PerLink.
 #pragma once
 
 #include <utility>
@@ -26,12 +26,12 @@ struct Link {
   [[nodiscard]] const Hello& peer() const { return session.peer(); }
   [[nodiscard]] bool is_near() const { return session.is_near(); }
   [[nodiscard]] bool speaks_receipts() const { return peer().version >= protocol_version_of_receipts; }
-  /// Returns true if this node relays the peer's writes inside the region. Such a peer is in another region, or is a
-  /// neighbour that cannot be dialled.
+  /// Returns true if this node relays the peer's writes inside the region. Such a peer is in another region,
+  /// or is a neighbour that cannot be dialled.
   [[nodiscard]] bool relays() const {
     return roles.peer_role() == Role::ingress && (!is_near() || peer().address.empty());
   }
-  /// Returns true for a neighbour whose writes this node relays. They must not be sent back to it.
+  /// Returns true for a neighbour whose writes this node relays, and must not send back to that neighbour.
   [[nodiscard]] bool relays_neighbour() const { return is_near() && relays(); }
   /// Returns the time from which the peer counts as a stuck ingress, unless it is heard from. A link that
   /// is still carrying bytes in either direction is slow, not stuck, and has no such deadline.
@@ -41,7 +41,7 @@ struct Link {
   }
 
   const LinkId id;
-  const std::size_t slot;  ///< Index into each PerLink. A later link reuses it.
+  const std::size_t slot;  ///< Index into each PerLink. A later link reuses the slot.
   LinkSession session;
   LinkRoles roles;
   LinkStreams streams;

@@ -1,4 +1,4 @@
-// gossip/link/link_clock.hpp – measures the round trip of a link and the offset of the peer's clock. Serialised by the engine.
+// gossip/link/link_clock.hpp – measures a link's round trip and the peer's clock offset. Not thread-safe.
 // Every heartbeat carries its sender's wall time and a ping, and echoes the last ping of its receiver.
 #pragma once
 
@@ -18,7 +18,7 @@ class LinkClock {
   /// Called when the peer refuses a stamp, which shows that its wall time is only `theirs`.
   void on_refused(SteadyMs now, WallMs theirs) { peer_.disproved(theirs, now); }
 
-  /// Takes the ping and the echo of a heartbeat. Returns the time at which the echoed ping was sent, if there is one.
+  /// Processes the ping and the echo of a heartbeat. Returns when the echoed ping was sent, if there is one.
   std::optional<SteadyMs> on_heartbeat(SteadyMs now, const Heartbeat& heartbeat) {
     peer_ping_ = heartbeat.ping;
     peer_ping_at_ = now;
@@ -28,8 +28,8 @@ class LinkClock {
     }
     const SteadyMs sent_at{Ms{static_cast<Ms::rep>(heartbeat.pong)}};
     const Ms elapsed = now - sent_at, held{heartbeat.held_ms};
-    // Both sides round to milliseconds, which explains 2 ms. If the peer held the ping for longer than it was away, this
-    // node's clock stood still, as in a paused virtual machine, and the echo may be as old as the pause was long.
+    // Rounding on both sides explains up to 2 ms. If the peer held the ping for longer than the whole round
+    // trip, this node's clock was paused, as in a virtual machine, and the echo may be as old as the pause.
     if (held > elapsed + Ms{2}) {
       peer_.disproved(heartbeat.wall, now);
     } else {
@@ -40,7 +40,7 @@ class LinkClock {
     return sent_at;
   }
 
-  /// Puts the wall time and a ping into an outgoing heartbeat, and the echo of the peer's last ping if `echoes`.
+  /// Adds the wall time and a ping to an outgoing heartbeat. If `echoes` is set, echoes the peer's last ping.
   void next_ping(Now now, bool echoes, Heartbeat& heartbeat) {
     last_ping_at_ = now.steady;
     heartbeat.wall = now.wall;

@@ -1,6 +1,6 @@
-// gossip/link/links.hpp – all links of a node. Serialised by the engine.
-// They are walked far more often than they come and go, and there may be hundreds: pointers in a row let the processor
-// fetch many at once, where the nodes of a tree have to be fetched one after another.
+// gossip/link/links.hpp – all links of a node. Not thread-safe: the engine serialises all calls.
+// There may be hundreds of links, and iteration is far more common than insertion. So they are kept in a
+// vector of pointers, whose targets the processor can load in parallel, unlike the nodes of a tree.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@
 
 namespace geolru::gossip {
 
-/// A table that Links keeps in step with the links that come and go. See PerLink.
+/// The interface through which Links creates and destroys the per-link state of a component. See PerLink.
 class LinkTable {
  public:
   virtual void create(std::size_t slot) = 0;
@@ -25,29 +25,22 @@ class LinkTable {
 };
 
 class Links {
-  template <typename Value, typename Pointers>
-  class Iterator {
-   public:
-    explicit Iterator(Pointers at) : at_{at} {}
-    Value& operator*() const { return **at_; }
-    Iterator& operator++() {
-      ++at_;
-      return *this;
-    }
-    friend bool operator==(const Iterator&, const Iterator&) = default;
-
-   private:
-    Pointers at_;
-  };
   using Pointers = std::vector<std::unique_ptr<Link>>;
+  template <typename Value>
+  struct Iterator {
+    Value& operator*() const { return **at; }
+    void operator++() { ++at; }
+    friend bool operator==(const Iterator&, const Iterator&) = default;
+    Pointers::const_iterator at;
+  };
 
  public:
-  /// In the order of their ids, which rise. Nothing may be added or erased meanwhile.
-  [[nodiscard]] auto begin() { return Iterator<Link, Pointers::iterator>{links_.begin()}; }
-  [[nodiscard]] auto end() { return Iterator<Link, Pointers::iterator>{links_.end()}; }
-  [[nodiscard]] auto begin() const { return Iterator<const Link, Pointers::const_iterator>{links_.begin()}; }
-  [[nodiscard]] auto end() const { return Iterator<const Link, Pointers::const_iterator>{links_.end()}; }
-  /// The same, for loops that may erase the one that is looked at.
+  /// Iterates over the links by ascending id. No link may be added or erased during the iteration.
+  [[nodiscard]] auto begin() { return Iterator<Link>{links_.begin()}; }
+  [[nodiscard]] auto end() { return Iterator<Link>{links_.end()}; }
+  [[nodiscard]] auto begin() const { return Iterator<const Link>{links_.begin()}; }
+  [[nodiscard]] auto end() const { return Iterator<const Link>{links_.end()}; }
+  /// Returns a snapshot of all links, for loops that may erase the current link.
   [[nodiscard]] std::vector<Link*> each() const {
     std::vector<Link*> each;
     each.reserve(links_.size());
@@ -59,10 +52,11 @@ class Links {
   [[nodiscard]] bool empty() const { return links_.empty(); }
   [[nodiscard]] Link* find(LinkId id) const {
     const auto it = std::ranges::lower_bound(ids_, id);
-    return it == ids_.end() || *it != id ? nullptr : links_[place(it)].get();
+    return it == ids_.end() || *it != id ? nullptr
+                                         : links_[static_cast<std::size_t>(it - ids_.begin())].get();
   }
 
-  /// Above all that there ever were.
+  /// Returns an id that is greater than all earlier ids.
   [[nodiscard]] LinkId next_id() { return LinkId{next_id_++}; }
   /// Adds a link, which keeps its address until it is erased. `id` is the last result of next_id().
   Link& add(LinkId id, LinkSession session) {
@@ -77,12 +71,12 @@ class Links {
     slots_used_[slot] = true;
     return *links_.back();
   }
-  /// Registers a table. There are no links yet, and the table lives for as long as links are added or erased.
+  /// Registers a table before any link is added. The table must outlive the last add() or erase().
   void attach(LinkTable& table) { tables_.push_back(&table); }
   void erase(LinkId id) {
     const auto it = std::ranges::lower_bound(ids_, id);
     GEOLRU_CHECK(it != ids_.end() && *it == id);
-    const auto gone = links_.begin() + static_cast<std::ptrdiff_t>(place(it));
+    const auto gone = links_.begin() + (it - ids_.begin());
     std::erase_if(established_, [&](const auto& entry) { return entry.second == gone->get(); });
     for (LinkTable* table : tables_) table->destroy((*gone)->slot);
     slots_used_[(*gone)->slot] = false;
@@ -90,38 +84,37 @@ class Links {
     ids_.erase(it);
   }
 
-  /// Both sides have greeted: from now on the link counts as one with its peer.
+  /// Marks the handshake as complete, and indexes the link by the peer's origin.
   void establish(Link& link) {
     link.session.phase_ = LinkSession::Phase::established;
     const Origin peer = link.peer().origin;
     established_.emplace(std::ranges::upper_bound(established_, peer, {}, &Established::first), peer, &link);
   }
   using Established = std::pair<Origin, Link*>;
-  /// By origin, and of one origin by age.
+  /// Returns the established links, sorted by the peer's origin and then from oldest to newest.
   [[nodiscard]] const std::vector<Established>& established() const { return established_; }
-  /// The oldest with this peer; null: there is none.
+  /// Returns the oldest established link with `peer`, or null if there is none.
   [[nodiscard]] Link* with(Origin peer) const {
     const auto it = std::ranges::lower_bound(established_, peer, {}, &Established::first);
     return it == established_.end() || it->first != peer ? nullptr : it->second;
   }
 
-  /// Empty, or the invariant that does not hold.
+  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const auto has_id = [](const auto& link, LinkId id) { return link->id == id; };
     const bool is_sorted =
         std::ranges::is_sorted(ids_) && std::ranges::is_sorted(established_, {}, &Established::first);
     if (!is_sorted || !std::ranges::equal(links_, ids_, has_id)) return "links are sorted by their ids";
-    const auto established = std::ranges::count_if(links_, &Link::is_established,
-                                                   [](const auto& link) -> const Link& { return *link; });
-    const bool are_all = std::ranges::all_of(established_, [&](const Established& each) {
+    const auto established = std::ranges::count_if(links_, &Link::is_established);
+    const bool are_indexed = std::ranges::all_of(established_, [&](const Established& each) {
       return each.second->is_established() && each.second->peer().origin == each.first &&
              find(each.second->id) == each.second;
     });
-    const bool is_whole = are_all && static_cast<std::size_t>(established) == established_.size();
-    return is_whole ? std::string_view{} : "the established links are found by their peers";
+    const bool holds = are_indexed && static_cast<std::size_t>(established) == established_.size();
+    return holds ? std::string_view{} : "the established links are found by their peers";
   }
 
-  /// Drops what peers have reported from before `horizon`, and the numbers of origins that no link needs any more.
+  /// Drops peers' watermarks and GC horizons older than `horizon`, and frees the unused origin numbers.
   void forget_before(WallMs horizon) {
     std::vector<bool> used(origins_.end());
     for (const auto& [peer, link] : established_) {
@@ -131,25 +124,21 @@ class Links {
     origins_.keep_only(used);
   }
 
-  /// Origins of which any link has told something.
+  /// Returns the numbering of all origins for which a peer has reported a watermark.
   [[nodiscard]] Origins& origins() { return origins_; }
   [[nodiscard]] const Origins& origins() const { return origins_; }
 
  private:
-  [[nodiscard]] std::size_t place(std::vector<LinkId>::const_iterator it) const {
-    return static_cast<std::size_t>(it - ids_.begin());
-  }
-
   std::uint64_t next_id_ = 1;
   Origins origins_;
   std::vector<bool> slots_used_;
   std::vector<LinkTable*> tables_;
-  Pointers links_;                        // sorted by id
-  std::vector<LinkId> ids_;               // Invariant: of the same links.
+  Pointers links_;                        // Invariant: sorted by id.
+  std::vector<LinkId> ids_;               // Invariant: ids_[i] is the id of links_[i].
   std::vector<Established> established_;  // Invariant: the established links, by origin and age.
 };
 
-/// Holds one T for each link, for state that a single component owns. The T is created and destroyed with its link.
+/// Holds one T per link, for state that a single component owns. The T lives exactly as long as its link.
 template <typename T>
 class PerLink final : private LinkTable {
  public:

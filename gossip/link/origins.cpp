@@ -1,4 +1,3 @@
-// gossip/link/origins.cpp – see origins.hpp.
 #include "gossip/link/origins.hpp"
 
 #include <algorithm>
@@ -8,7 +7,7 @@
 namespace geolru::gossip {
 namespace {
 
-/// Columns grow by so many rows: doubling would waste half of what many links hold.
+/// Columns grow by this many rows. Doubling would waste up to half of the memory on each of many links.
 constexpr std::size_t rows_step = 64;
 
 }  // namespace
@@ -22,19 +21,19 @@ std::optional<Origins::Number> Origins::find(Origin origin) const {
 std::string_view Origins::check() const {
   std::vector<std::uint8_t> uses(end_);
   const auto count = [&](Number number) { return number < end_ && ++uses[number] == 1; };
-  const bool are_apart = std::ranges::all_of(numbers_, count, &std::pair<Origin, Number>::second) &&
-                         std::ranges::all_of(free_, count);
-  const bool is_whole =
-      are_apart && numbers_.size() + free_.size() == end_ && std::ranges::is_sorted(numbers_);
-  return is_whole ? std::string_view{} : "each number is an origin's or free";
+  const bool are_distinct = std::ranges::all_of(numbers_, count, &std::pair<Origin, Number>::second) &&
+                            std::ranges::all_of(free_, count);
+  const bool holds =
+      are_distinct && numbers_.size() + free_.size() == end_ && std::ranges::is_sorted(numbers_);
+  return holds ? std::string_view{} : "each number is an origin's or free";
 }
 
 bool Origins::is_full() const { return numbers_.size() >= crdt::limits::digest_rows_max; }
 
-void Origins::add(const Stamps& news) {
+void Origins::add(const Stamps& updates) {
   const auto known = static_cast<std::ptrdiff_t>(numbers_.size());
   std::vector<Origin> unknown;
-  for (const auto& [origin, stamp] : news) {
+  for (const auto& [origin, stamp] : updates) {
     if (!stamp.is_zero() && !find(origin)) unknown.push_back(origin);
   }
   if (unknown.empty()) return;
@@ -62,10 +61,10 @@ Hlc StampColumn::find(Origin origin) const {
   return number && *number < stamps_.size() ? stamps_[*number] : Hlc{};
 }
 
-void StampColumn::learn(const Stamps& news) {
+void StampColumn::learn(const Stamps& updates) {
   bool is_complete = true;
   const auto take = [&] {
-    for (const auto& [origin, to] : news) {
+    for (const auto& [origin, to] : updates) {
       const auto number = origins_->find(origin);
       is_complete = is_complete && (number || to.is_zero());
       if (!number || to.is_zero()) continue;
@@ -78,7 +77,7 @@ void StampColumn::learn(const Stamps& news) {
   };
   take();
   if (is_complete) return;
-  origins_->add(news);
+  origins_->add(updates);
   take();
 }
 

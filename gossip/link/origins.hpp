@@ -1,5 +1,5 @@
-// gossip/link/origins.hpp – small numbers for the origins that a node has heard of, so that what it keeps of each of them for
-// every link is a column of stamps. Serialised.
+// gossip/link/origins.hpp – assigns small numbers to origins, so that each link can store its peer's
+// watermarks in a plain array. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <cstdint>
@@ -17,48 +17,46 @@ class Origins {
   using Number = std::uint32_t;
 
   [[nodiscard]] std::optional<Number> find(Origin origin) const;
-  /// Numbers those of `news` that have none, at once; none beyond limits::digest_rows_max: peers may name any number of
-  /// origins.
-  void add(const Stamps& news);
-  /// Takes back the numbers that are not `used`.
+  /// Numbers the new origins in `updates`, up to limits::digest_rows_max, because peers choose the origins.
+  void add(const Stamps& updates);
+  /// Frees every number whose entry in `used` is false.
   void keep_only(const std::vector<bool>& used);
 
   [[nodiscard]] bool is_full() const;
-  /// All numbers in use are below.
+  /// Returns an exclusive upper bound on the numbers in use.
   [[nodiscard]] std::size_t end() const { return end_; }
   [[nodiscard]] const std::vector<std::pair<Origin, Number>>& by_origin() const { return numbers_; }
-  /// Empty, or the invariant that does not hold.
+  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const;
 
  private:
-  std::vector<std::pair<Origin, Number>> numbers_;  // Invariant: sorted, each number once and below end_.
-  std::vector<Number> free_;                        // Invariant: those below end_ that are not in use.
+  std::vector<std::pair<Origin, Number>> numbers_;  // Invariant: sorted; numbers are unique and below end_.
+  std::vector<Number> free_;                        // Invariant: holds the unused numbers below end_.
   Number end_ = 0;
 };
 
-/// A stamp of each origin, zero where there is none.
+/// Holds one stamp per origin, indexed by the origin's number. A missing stamp reads as zero.
 class StampColumn {
  public:
   explicit StampColumn(Origins& origins) : origins_{&origins} {}
 
   [[nodiscard]] Hlc find(Origin origin) const;
-  /// Raises what is here to at least that, unless it would take a number too many.
-  void learn(const Stamps& news);
-  void learn(Origin origin, Hlc to) { learn({{origin, to}}); }
+  /// Raises the stamps to at least those in `updates`. Ignores new origins if no number is left for them.
+  void learn(const Stamps& updates);
   void forget_before(WallMs horizon);
-  /// Forgets the stamps of these numbers.
+  /// Clears the stamp of each origin whose entry in `numbers` is true.
   void forget(const std::vector<bool>& numbers);
-  /// The stamps that are not zero, by origin.
+  /// Returns the nonzero stamps, sorted by origin.
   [[nodiscard]] Stamps sorted() const;
-  /// Which numbers are needed here; `used` is as long as there are numbers.
+  /// Sets the entry in `used` of each origin that has a stamp. `used` must have Origins::end() entries.
   void mark_used(std::vector<bool>& used) const;
 
  private:
   Origins* origins_;
-  std::vector<Hlc> stamps_;  // by number
+  std::vector<Hlc> stamps_;
 };
 
-/// The same as the function in core/stamps.hpp, for watermarks that a peer has reported.
+/// Returns the highest GC horizon that exceeds the peer's watermark of the same origin, or zero.
 [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons, const StampColumn& peer_watermarks);
 
 }  // namespace geolru::gossip

@@ -1,8 +1,8 @@
-// gossip/link/outbox.cpp – windows of links, and lines of the log about them. Serialised.
 #include "gossip/link/outbox.hpp"
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "crdt/limits.hpp"
 #include "gossip/core/address.hpp"
@@ -32,9 +32,9 @@ void Outbox::send(Link& link, Frame frame) {
   ++stats_.frames_out;
 }
 
-bool Outbox::can_send(Link& link, Priority what) {
+bool Outbox::can_send(Link& link, Priority priority) {
   const std::size_t left = limits::links_unsent_bytes_max - std::min(unsent_, limits::links_unsent_bytes_max);
-  const std::size_t least = what == Priority::control ? limits::link_control_bytes : 0;
+  const std::size_t least = priority == Priority::control ? limits::link_control_bytes : 0;
   const std::size_t window =
       std::max(std::min(left / limits::links_unsent_share, limits::link_window_bytes), least);
   if (link.window.unsent_ < window) return true;
@@ -87,7 +87,7 @@ std::uint64_t values_in(std::span<const crdt::Outgoing> records) {
   return static_cast<std::uint64_t>(std::ranges::count_if(records, has_value));
 }
 
-/// The same when the peer connects again, though it comes from another port each time.
+/// Returns the rate-limiting key of a peer. The key omits an inbound port, which changes on each reconnect.
 std::string Outbox::subject_of(const Link& link) {
   const auto parsed = link.session.is_dialled() ? std::nullopt : parse_host_port(link.session.remote());
   return link.peer().name + '\0' + (parsed ? parsed->host : link.session.remote());
@@ -97,17 +97,13 @@ void Outbox::log_words(Now now, Severity severity, Topic topic, std::string_view
                        const Words& words) {
   std::vector<Log> lines;
   log_book_.add(now.steady, severity, topic, subject, words, lines);
-  add_lines(lines);
+  for (Log& line : lines) add(std::move(line));
 }
 
-void Outbox::review_log(Now now, bool ends) {
+void Outbox::review_log(Now now, bool flush) {
   std::vector<Log> lines;
-  log_book_.review(now.steady, ends, lines);
-  add_lines(lines);
-}
-
-void Outbox::add_lines(std::vector<Log>& lines) {
-  for (Log& line : lines) outputs_.emplace_back(std::move(line));
+  log_book_.review(now.steady, flush, lines);
+  for (Log& line : lines) add(std::move(line));
 }
 
 }  // namespace geolru::gossip

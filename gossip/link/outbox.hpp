@@ -1,6 +1,6 @@
-// gossip/link/outbox.hpp – the engine's outputs in the order decided: messages, lines of the log and wishes. Serialised by the
-// engine.
-// Bounds what links hold that the network has not taken: each has a window, and shares what is left for all.
+// gossip/link/outbox.hpp – queues the engine's outputs in order: messages, log lines and other requests.
+// Bounds the unsent bytes, with a send window for each link and a budget that all links share.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <deque>
@@ -9,20 +9,19 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "gossip/core/types.hpp"
 #include "gossip/link/links.hpp"
 
 namespace geolru::gossip {
 
-/// Records may use up all room; digests, closes and the like go on in little.
+/// Control messages, such as digests and heartbeats, keep a small window when data has used up the budget.
 enum class Priority : std::uint8_t { data, control };
 
-/// A peer by its name and address, for logs.
+/// Returns the peer's name and address, for log lines.
 [[nodiscard]] Words name_of(const Link& link);
 
-/// Of these records, those with a value: for counters.
+/// Returns the number of records that carry a value.
 [[nodiscard]] std::uint64_t values_in(std::span<const crdt::Outgoing> records);
 
 class Outbox {
@@ -38,29 +37,28 @@ class Outbox {
 
   void send(Link& link, const Message& message) { send(link, encode_once(message)); }
   void send(Link& link, Frame frame);
-  /// For several links.
+  /// Encodes a message into a frame that can be sent on several links.
   [[nodiscard]] Frame encode_once(const Message& message);
 
-  /// False: the link goes on when there is room.
-  [[nodiscard]] bool can_send(Link& link, Priority what);
-  /// The network took these bytes.
+  /// Returns true if the send window has space. Otherwise marks the link as blocked, to be resumed later.
+  [[nodiscard]] bool can_send(Link& link, Priority priority);
+  /// Called when the network has accepted `bytes` of the link's output.
   void taken(Link& link, std::size_t bytes);
-  /// The link is gone, with all that it had yet to send.
+  /// Called when a link closes. Returns the link's unsent bytes to the shared budget.
   void forget(const Link& link) { unsent_ -= link.window.unsent(); }
-  /// Calls `resume` once for each link that waits for space which other links held, longest waiting first, while there is
-  /// space.
+  /// While the shared budget has space, calls `resume` once for each link that waits for it, oldest first.
   void give_turns(const Links& links, const std::function<void(Link&)>& resume);
-  /// Returns the link's deferred messages, to which a caller adds the message that can_send() has not allowed.
+  /// Returns the link's deferred messages, so that a caller can add a message that can_send() refused.
   [[nodiscard]] static Deferred& defer(Link& link) { return link.window.deferred_; }
   /// Unblocks the link. Removes and returns its deferred messages if they can be sent now.
   [[nodiscard]] Deferred take_deferred(Link& link);
 
-  /// Empty, or the invariant that does not hold for these links, which are all.
+  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check(const Links& links) const;
 
   // -- The log ---------------------------------------------------------------------------------------
 
-  /// Logs a line about `subject`, unless it repeats itself: see LogBook. `parts` as Words has them.
+  /// Logs a line about `subject`, within the rate limits of LogBook. `parts` are formatted by Words.
   template <typename... Parts>
   void log(Now now, Severity severity, Topic topic, std::string_view subject, const Parts&... parts) {
     log_words(now, severity, topic, subject, Words{parts...});
@@ -69,21 +67,20 @@ class Outbox {
   void log(Now now, Severity severity, Topic topic, const Link& link, const Parts&... parts) {
     log_words(now, severity, topic, subject_of(link), Words{parts...});
   }
-  /// Tells of folded lines whose time is over; of all, if `ends`.
-  void review_log(Now now, bool ends);
-  /// When review_log() is next due.
+  /// Logs the summaries of rate-limited lines that are due, or all summaries if `flush` is set.
+  void review_log(Now now, bool flush);
+  /// Returns the time at which review_log() must next be called.
   [[nodiscard]] SteadyMs log_due() const { return log_book_.due(); }
 
  private:
   void log_words(Now now, Severity severity, Topic topic, std::string_view subject, const Words& words);
   [[nodiscard]] static std::string subject_of(const Link& link);
-  void add_lines(std::vector<Log>& lines);
 
   EngineStats& stats_;
   std::deque<Output> outputs_;
   LogBook log_book_;
-  std::size_t unsent_ = 0;    // Invariant: the sum over all links.
-  std::deque<LinkId> turns_;  // Invariant: the links that have `has_turn`, and some that are gone.
+  std::size_t unsent_ = 0;    // Invariant: the sum of the unsent bytes of all links.
+  std::deque<LinkId> turns_;  // Invariant: holds each link with `has_turn_`, and perhaps closed links.
 };
 
 }  // namespace geolru::gossip

@@ -1,4 +1,4 @@
-// gossip/link/session.hpp – who is at the other end of a link, and how far the handshake has come. Serialised by the engine.
+// gossip/link/session.hpp – the identity of a link's peer, and the handshake's state. Not thread-safe.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace geolru::gossip {
 
-/// Changed by Connector and Sessions.
+/// The connection state of a link. Only Connector and Sessions advance the handshake.
 class LinkSession {
  public:
   enum class Phase : std::uint8_t { connecting, greeting, established };
@@ -17,7 +17,7 @@ class LinkSession {
   struct Dialled {
     Address as;                      ///< The seed or member address, which may be a name.
     Origin expected = Origin::none;  ///< The member that is expected to answer, if any.
-    bool presumed_dead = false;      ///< Nothing has been heard of that member for a long time.
+    bool presumed_dead = false;      ///< The expected member has not been heard from for a long time.
   };
 
   /// Starts the session of an accepted connection.
@@ -28,7 +28,7 @@ class LinkSession {
       : is_dialled_{true}, remote_{std::move(remote)}, dialled_{std::move(dialled)}, opened_at_{now} {}
 
   void on_connected() { phase_ = Phase::greeting; }
-  /// Called with the stamp of this node's membership row in its hello, or zero if the hello had none.
+  /// Called with the stamp of the membership record in this node's hello, or zero if the hello had none.
   void on_hello_sent(Hlc member_stamp) { hello_member_stamp_ = member_stamp; }
   void on_hello(const Hello& hello, bool is_near) {
     peer_ = hello;
@@ -38,14 +38,14 @@ class LinkSession {
   void set_congestion(std::string algorithm) { congestion_ = std::move(algorithm); }
 
   [[nodiscard]] Phase phase() const { return phase_; }
-  /// Returns the peer's hello. It is empty until one has arrived.
+  /// Returns the peer's hello, which is empty until the hello has arrived.
   [[nodiscard]] const Hello& peer() const { return peer_; }
   /// Returns true if the peer is in this node's region.
   [[nodiscard]] bool is_near() const { return is_near_; }
   [[nodiscard]] bool is_dialled() const { return is_dialled_; }
   [[nodiscard]] const Dialled& dialled() const { return dialled_; }
   [[nodiscard]] const Address& remote() const { return remote_; }
-  /// Returns this end of the socket. It is empty unless the driver has reported it.
+  /// Returns the socket's local address, which is empty unless the driver has reported it.
   [[nodiscard]] const Address& local() const { return local_; }
   /// Returns the name of the TCP congestion control, as the driver has reported it.
   [[nodiscard]] const std::string& congestion() const { return congestion_; }
@@ -53,7 +53,7 @@ class LinkSession {
   [[nodiscard]] Hlc hello_member_stamp() const { return hello_member_stamp_; }
 
  private:
-  friend class Links;  // It establishes a link, and indexes it by its peer in the same step.
+  friend class Links;  // Links::establish() sets the phase and indexes the link in one step.
 
   Phase phase_ = Phase::connecting;
   bool is_dialled_ = false;

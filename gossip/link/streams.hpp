@@ -1,5 +1,5 @@
-// gossip/link/streams.hpp – the replication state of a link that several components read: the peer's progress, the roles of both
-// sides, and the state of the two streams. Serialised by the engine.
+// gossip/link/streams.hpp – the replication state of a link that several components read: the peer's
+// progress, the roles of both sides, and the two streams. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace geolru::gossip {
 
-/// What the peer has reported about its replica, in digests and heartbeats.
+/// The watermarks and GC horizons that the peer has reported in digests and heartbeats.
 class PeerProgress {
  public:
   explicit PeerProgress(Origins& origins) : watermarks_{origins} {}
@@ -23,17 +23,17 @@ class PeerProgress {
   /// Called with the watermarks of a heartbeat of the live stream.
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
   void set_quarantined(bool is_quarantined) { is_quarantined_ = is_quarantined; }
-  /// Drops the rows that are older than `horizon`.
+  /// Drops the watermarks and GC horizons that are older than `horizon`.
   void forget_before(WallMs horizon) {
     std::erase_if(gc_horizons_, [&](const auto& row) { return row.second.ms() < horizon; });
     watermarks_.forget_before(horizon);
   }
-  /// Drops the watermarks of the origins whose numbers are set.
+  /// Drops the watermark of each origin whose entry in `numbers` is true.
   void forget(const std::vector<bool>& numbers) { watermarks_.forget(numbers); }
 
   [[nodiscard]] const StampColumn& watermarks() const { return watermarks_; }
   [[nodiscard]] const Stamps& gc_horizons() const { return gc_horizons_; }
-  /// Returns the watermarks of the last heartbeat, which name the origins that the peer streams or relays here.
+  /// Returns the last live heartbeat's watermarks, which name the origins that the peer streams or relays.
   [[nodiscard]] const Stamps& streamed() const { return streamed_; }
   /// Returns true if the peer streams to nobody, because its clock is wrong.
   [[nodiscard]] bool is_quarantined() const { return is_quarantined_; }
@@ -44,18 +44,18 @@ class PeerProgress {
   bool is_quarantined_ = false;
 };
 
-/// The part that each side plays in the other's topology.
+/// The role that each side of a link has in the other side's topology.
 class LinkRoles {
  public:
   void set_role(Role role) { role_ = role; }
   void set_peer_role(Role role) { peer_role_ = role; }
   void set_full(bool is_full) { is_full_ = is_full; }
 
-  /// Returns what the peer is to this node. This node streams to the peer unless that is Role::none.
+  /// Returns the peer's role for this node. This node streams to the peer unless the role is Role::none.
   [[nodiscard]] Role role() const { return role_; }
-  /// Returns what this node is to the peer.
+  /// Returns this node's role for the peer.
   [[nodiscard]] Role peer_role() const { return peer_role_; }
-  /// Returns true if the peer is taken to be full whenever this node is, and so gets only the loads of keys that it owns.
+  /// Returns true if the peer is assumed full whenever this node is, and so gets only loads of keys it owns.
   [[nodiscard]] bool is_full() const { return is_full_; }
 
  private:
@@ -63,7 +63,7 @@ class LinkRoles {
   bool is_full_ = false;
 };
 
-/// The state of the stream to the peer and of the stream from it. Each catch-up begins a stream with a higher number.
+/// The state of a link's outbound and inbound streams. Each catch-up begins a stream with a higher number.
 class LinkStreams {
  public:
   enum class Out : std::uint8_t { idle, scanning, live };
@@ -89,7 +89,7 @@ class LinkStreams {
 
   [[nodiscard]] Out out() const { return out_; }
   [[nodiscard]] In in() const { return in_; }
-  /// Returns the stream of the last records or heartbeat that were accepted.
+  /// Returns the stream number of the last accepted records or heartbeat.
   [[nodiscard]] std::uint32_t in_stream() const { return in_stream_; }
   [[nodiscard]] std::uint32_t announced_stream() const { return announced_stream_; }
   /// Returns true if this node was the peer's ingress when it last requested a catch-up.

@@ -1,4 +1,4 @@
-// gossip/link/traffic.hpp – what has moved on a link and when, and what waits for space in its send window. Serialised by the engine.
+// gossip/link/traffic.hpp – a link's activity, receipts and send window. Not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -31,11 +31,11 @@ class LinkActivity {
   void on_needed(SteadyMs now) { needed_at_ = now; }
   /// Called when the peer is asked for a value or a lease.
   void on_value_requested(SteadyMs now) { value_requested_at_ = value_requested_at_.value_or(now); }
-  /// Called when the peer is told of a large value, or asks for a chunk. More requests for chunks are likely.
+  /// Called when the peer learns of a large value or requests a chunk, so more chunk requests are likely.
   void on_chunks_expected(SteadyMs now) { serves_chunks_until_ = now + timing::chunk_request_wait; }
 
-  /// Returns true if the peer was asked for a value `timeout` ago or earlier, and has sent nothing since. Such a peer is
-  /// not asked again until it is heard from, because every fetch would wait for it.
+  /// Returns true if the peer has sent nothing for `timeout` since a request for a value. Fetches skip such a
+  /// peer until it is heard from, because every fetch would wait for it.
   [[nodiscard]] bool is_unresponsive(SteadyMs now, Ms timeout) const {
     return value_requested_at_ && now - *value_requested_at_ >= timeout;
   }
@@ -54,10 +54,10 @@ class LinkActivity {
   std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
 };
 
-/// Detects an ingress that has stopped reading. An ingress sends a receipt in every round in which records arrived.
+/// Detects an ingress that has stopped reading. An ingress sends a receipt in each round that had records.
 class ReceiptWatch {
  public:
-  /// Called when records were sent, and the link has then carried `bytes_out` in total.
+  /// Called after records were sent. `bytes_out` is the total number of bytes sent on the link so far.
   void on_records_sent(SteadyMs now, std::uint64_t bytes_out) {
     if (!waiting_since_) waiting_since_ = now;
     awaited_bytes_ = bytes_out;
@@ -93,7 +93,7 @@ struct Deferred {
   bool report = false;   ///< The digest that requests the peer's digest.
   bool digest = false;   ///< A digest without a request.
   std::optional<Refused> refused;
-  std::vector<crdt::KeyHash> ended_leases;  ///< At most limits::claims_max.
+  std::vector<crdt::KeyHash> ended_leases;  ///< Holds at most limits::claims_max keys.
   std::optional<CatchUp> catch_up;
 
   [[nodiscard]] bool any() const {
@@ -116,7 +116,7 @@ class SendWindow {
 
   std::size_t unsent_ = 0;
   bool is_blocked_ = false;
-  bool has_turn_ = false;  // The link is queued for space that other links hold.
+  bool has_turn_ = false;  // The link is queued for the budget that all links share.
   Deferred deferred_;
 };
 

@@ -1,6 +1,5 @@
-// gossip/wire/codec.hpp – messages as frames and back. Pure functions over bytes; thread-safe.
-// A frame is 8 bytes of header (payload length, then the low 32 bits of the payload's XXH3, both
-// little-endian) and a flat, unpacked Cap'n Proto message of schema message.capnp.
+// gossip/wire/codec.hpp – encodes messages as frames and decodes them. The free functions are thread-safe.
+// A frame is a header (see frame.hpp) and one Cap'n Proto message (see message.capnp).
 #pragma once
 
 #include <cstddef>
@@ -21,57 +20,55 @@ using Frame = std::shared_ptr<const std::vector<std::byte>>;
 
 [[nodiscard]] Frame encode(const Message& message);
 
-/// The message of a payload, or why it is rejected. Views into `payload` live as long as it does; it must be
-/// aligned to 8 bytes. Never throws on hostile bytes; every bound of limits.hpp and every rule of
-/// message.hpp (as_of <= stamp, TTL <= max_ttl, sizes) is checked, so the caller need not.
+/// The reason why a payload is invalid.
 struct Rejected {
   std::string reason;
 };
-/// A message of a kind that this node does not know: one of a newer node, which can do without an answer.
+/// A message of an unknown kind. It comes from a newer node, which does not depend on an answer.
 struct Skipped {
   std::uint16_t kind;
 };
 struct DecodeRules {
   Ms max_ttl{};
-  std::uint64_t hash_seed = 0;  ///< Key hashes of values are computed here, never believed.
+  std::uint64_t hash_seed = 0;  ///< The decoder hashes the keys of values itself, and trusts no sent hash.
 };
 struct Decoded : std::variant<Received, Rejected, Skipped> {
   using variant::variant;
-  bool has_unknown_fields = false;  ///< Those of a newer node, which can do without an answer to them.
+  bool has_unknown_fields = false;  ///< A newer node sent fields that this node can safely ignore.
 };
+/// Decodes an untrusted payload, which must be aligned to 8 bytes and outlive the views in the result. Bad
+/// bytes never cause an exception. Checks all bounds of limits.hpp, as_of <= stamp and TTL <= max_ttl.
 [[nodiscard]] Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules);
 
-/// Whether this payload, if it is a message at all, is one of registers or of a value.
+/// Returns true if the payload is an unpacked Records, Fetched, Chunk or Claim. Does not validate its fields.
 [[nodiscard]] bool carries_registers(std::span<const std::byte> payload);
 
-/// Cuts a byte stream into payloads. Serialised by its owner.
+/// Splits a byte stream into payloads. Not thread-safe.
 class FrameReader {
  public:
-  /// The error where a node with a secret or certificates has dialled one that has neither.
+  /// The error that a node without TLS reports when a node with a secret or certificates connects.
   static constexpr std::string_view speaks_tls =
       "it speaks TLS, and this node has neither secrets nor certificates";
 
-  /// Appends bytes as they came.
   void feed(std::span<const std::byte> bytes);
 
-  /// The next whole payload (aligned; valid until the next call of any member), or nullopt: more bytes are
-  /// needed, or `error()` is set and the stream can no longer be followed.
+  /// Returns the next complete payload, which is aligned and valid until the next call of any method. Returns
+  /// nullopt if more bytes are needed, or if error() is set.
   [[nodiscard]] std::optional<std::span<const std::byte>> next();
 
-  /// Why the stream cannot be followed: a frame too long or a checksum that differs. Empty: all is well.
+  /// Returns the framing error that ended the stream, such as a wrong checksum, or an empty string.
   [[nodiscard]] const std::string& error() const { return error_; }
 
-  /// Longest payload admitted from now on; before the handshake it is limits::hello_frame_bytes_max.
+  /// Sets the maximum payload size. The initial limit is limits::hello_frame_bytes_max, for the handshake.
   void admit_frames_up_to(std::size_t bytes) { frame_bytes_max_ = bytes; }
 
-  /// Bytes it takes up: a small multiple of what arrived and was not yet taken out, however long a frame
-  /// says it is.
+  /// Returns the buffer's size: a small multiple of the unread bytes, whatever length a header claims.
   [[nodiscard]] std::size_t memory() const { return buffer_.capacity(); }
 
  private:
   std::nullopt_t fail(std::string why);
 
-  std::vector<std::byte> buffer_;  // Invariant: frames begin at multiples of 8; begin_ is where one does.
+  std::vector<std::byte> buffer_;  // Invariant: frames start at multiples of 8, and one starts at begin_.
   std::size_t begin_ = 0;
   std::size_t frame_bytes_max_ = crdt::limits::hello_frame_bytes_max;
   std::string error_;

@@ -1,4 +1,3 @@
-// gossip/wire/columns.cpp – see columns.hpp.
 #include "gossip/wire/columns.hpp"
 
 #include <cstring>
@@ -7,20 +6,12 @@
 #include "gossip/wire/bounds.hpp"
 
 namespace geolru::gossip {
-
-namespace limits = crdt::limits;
-
 namespace {
 
 std::uint8_t flags(const crdt::Outgoing& record) {
   if (record.meta.deleted) return flag_deleted;
   if (!record.block) return record.is_held ? flag_held : 0;
   return crdt::is_large(*record.block) ? flag_large : flag_value;
-}
-
-kj::byte* append(kj::byte* to, std::string_view bytes) {
-  if (!bytes.empty()) std::memcpy(to, bytes.data(), bytes.size());
-  return to + bytes.size();
 }
 
 void fill_times(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
@@ -47,14 +38,11 @@ void fill_origins(const std::vector<crdt::Outgoing>& records, const RecordSizes&
   if (sizes.one_origin()) return;
 
   Of<std::uint16_t> indexes{to.initOriginIndexes(static_cast<unsigned>(sizes.count))};
-  std::size_t index = 0;
+  auto listed = sizes.origins.begin();
   for (const crdt::Outgoing& record : records) {
     const Origin origin = record.meta.stamp.origin;
-    if (sizes.origins[index] != origin) {
-      index = static_cast<std::size_t>(std::lower_bound(sizes.origins.begin(), sizes.origins.end(), origin) -
-                                       sizes.origins.begin());
-    }
-    indexes.add(index);
+    if (*listed != origin) listed = std::ranges::lower_bound(sizes.origins, origin);
+    indexes.add(listed - sizes.origins.begin());
   }
 }
 
@@ -77,7 +65,9 @@ void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes&
     }
     key_sizes.add(record.block->key().size());
     value_sizes.add(record.block->value().size());
-    bytes = append(bytes, record.block->content());
+    const std::string_view content = record.block->content();
+    if (!content.empty()) std::memcpy(bytes, content.data(), content.size());
+    bytes += content.size();
   }
 }
 

@@ -1,5 +1,4 @@
-// gossip/wire/columns.hpp – registers as the columns of a Cap'n Proto message, and what building any message needs.
-// For the codec's own sources. Pure functions.
+// gossip/wire/columns.hpp – encodes records as columns, and computes message sizes. Private to the codec.
 #pragma once
 
 #include <algorithm>
@@ -17,7 +16,7 @@ namespace geolru::gossip {
 
 inline constexpr std::size_t word = sizeof(capnp::word);
 constexpr std::size_t words(std::size_t bytes) { return (bytes + word - 1) / word; }
-constexpr std::size_t text_words(std::string_view text) { return words(text.size() + 1); }  // a zero ends it
+constexpr std::size_t text_words(std::string_view text) { return words(text.size() + 1); }  // Counts the NUL.
 template <typename Element>
 constexpr std::size_t list_words(std::size_t count) {
   return words(count * sizeof(Element));
@@ -25,13 +24,12 @@ constexpr std::size_t list_words(std::size_t count) {
 
 constexpr std::uint64_t to_wire(Origin origin) { return static_cast<std::uint64_t>(origin); }
 
-/// Fills a list from its beginning; a list of one entry is constant and may be given it again and again.
+/// Fills a list in order. A list of one entry is a constant column, and each add() overwrites that entry.
 template <typename List>
 class ColumnWriter {
  public:
   explicit ColumnWriter(typename List::Builder list) : list_{list}, step_{list.size() > 1 ? 1u : 0u} {}
-  template <typename Value>
-  void add(Value value) {
+  void add(auto value) {
     list_.set(at_, static_cast<decltype(list_[0])>(value));
     at_ += step_;
   }
@@ -45,7 +43,7 @@ class ColumnWriter {
 template <typename Element>
 using Of = ColumnWriter<capnp::List<Element>>;
 
-/// A column that may hold for all with one entry: whether it does, so far.
+/// Tracks whether all values of a column are equal, in which case the column is sent as one entry.
 template <typename Value>
 class Constant {
  public:
@@ -64,7 +62,7 @@ class Constant {
   bool constant_ = true;
 };
 
-/// Measures of registers that are needed before they are written.
+/// The column sizes of a batch of records, which must be known before the message is allocated.
 struct RecordSizes {
   explicit RecordSizes(const std::vector<crdt::Outgoing>& records);
   [[nodiscard]] std::size_t message_words() const;
@@ -72,10 +70,10 @@ struct RecordSizes {
 
   std::size_t count = 0;
   std::size_t values = 0;
-  std::size_t large = 0;  // values that travel apart
+  std::size_t large = 0;  // Number of values that are sent in chunks.
   std::size_t bytes = 0;
-  std::size_t as_ofs = 0;       // of records that compete as of another time than their stamp
-  std::vector<Origin> origins;  // ascending
+  std::size_t as_ofs = 0;       // Number of records whose as-of time differs from their stamp.
+  std::vector<Origin> origins;  // The distinct origins, ascending.
   Constant<std::uint8_t> flag;
   Constant<std::uint32_t> ttl;
   Constant<std::size_t> key_size;

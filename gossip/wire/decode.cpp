@@ -1,10 +1,9 @@
-// gossip/wire/decode.cpp – see codec.hpp. Hostile bytes: Cap'n Proto checks every pointer, this file every
-// meaning. What fails a check is thrown as Malformed and leaves decode() as Rejected.
-// Each pointer is followed once, so a traversal limit of the payload's own size stops aliased ones.
+// gossip/wire/decode.cpp – decodes untrusted bytes. Cap'n Proto checks the pointers, and this file checks the
+// values. A failed check throws Malformed, which decode() returns as Rejected. Each pointer is followed once,
+// so a traversal limit of the payload's own size stops amplification by aliased pointers.
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <cstring>
 #include <utility>
 
 #include <capnp/any.h>
@@ -18,9 +17,6 @@
 #include "gossip/wire/rows.hpp"
 
 namespace geolru::gossip {
-
-namespace limits = crdt::limits;
-
 namespace {
 
 constexpr std::size_t word = sizeof(capnp::word);
@@ -33,14 +29,14 @@ void require(bool holds, const char* otherwise) {
   if (!holds) throw Malformed{otherwise};
 }
 
-/// The rules that a message is held to, and whether it says more than this schema has words for.
+/// The state of decoding one message: the rules to enforce, and whether unknown fields were seen.
 struct Reading {
   const DecodeRules& rules;
   bool has_unknown_fields = false;
 
-  /// Structs only grow from version to version: one that is longer than here was filled in by a newer node.
+  /// Returns `from`, and notes if the struct is larger than in this schema, as when a newer node sent it.
   template <typename Reader>
-  Reader look(Reader from) {
+  Reader inspect(Reader from) {
     const capnp::AnyStruct::Reader all = capnp::toAny(from);
     const std::size_t words = all.getDataSection().size() / word + all.getPointerSection().size();
     has_unknown_fields = has_unknown_fields || words > capnp::sizeInWords<capnp::FromReader<Reader>>();
@@ -69,6 +65,10 @@ WallMs wall(std::uint64_t from) {
 std::span<const std::byte> bytes(kj::ArrayPtr<const kj::byte> from) {
   return {reinterpret_cast<const std::byte*>(from.begin()), from.size()};
 }
+
+std::string_view chars(capnp::Data::Reader from) { return {from.asChars().begin(), from.size()}; }
+
+Stamp stamp(schema::OriginStamp::Reader from) { return {Hlc{from.getHlc()}, origin(from.getOrigin())}; }
 
 Stamps stamps(capnp::Data::Reader from) {
   auto to = unpack_stamps(bytes(from));
@@ -116,7 +116,7 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
   Members to{.are_news = from.getAreNews()};
   to.members.reserve(list.size());
   for (const auto entry : list) {
-    const auto member = reading.look(entry);
+    const auto member = reading.inspect(entry);
     to.members.push_back({.origin = origin(member.getOrigin()),
                           .stamp = Hlc{member.getStamp()},
                           .lifetime = Ms{member.getLifetimeMs()},
@@ -133,46 +133,41 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
 Digest decode_one(schema::Digest::Reader from) {
   require(from.getRequest() <= schema::Request::REPORT, "an unknown wish");
   require(from.getRole() <= schema::Role::INGRESS, "an unknown role");
-  Digest to;
   auto known = unpack_times(bytes(from.getKnown()));
   require(known.has_value(), "times that make no sense");
-  to.known = *std::move(known);
-  to.watermarks = stamps(from.getWatermarks());
-  to.gc_horizons = stamps(from.getGcHorizons());
-  to.request = static_cast<Request>(from.getRequest());
-  to.resync_up_to = Hlc{from.getResyncUpTo()};
-  to.members_hash = from.getMembersHash();
-  to.role = static_cast<Role>(from.getRole());
-  to.quarantined = from.getQuarantined();
-  to.begins = from.getBegins();
-  to.resumes = from.getResumes();
-  to.requests = from.getRequests();
-  to.resume_token = resume_token(from.getResumeToken());
-  return to;
+  return {.known = *std::move(known),
+          .watermarks = stamps(from.getWatermarks()),
+          .gc_horizons = stamps(from.getGcHorizons()),
+          .request = static_cast<Request>(from.getRequest()),
+          .resync_up_to = Hlc{from.getResyncUpTo()},
+          .members_hash = from.getMembersHash(),
+          .role = static_cast<Role>(from.getRole()),
+          .quarantined = from.getQuarantined(),
+          .begins = from.getBegins(),
+          .resumes = from.getResumes(),
+          .resume_token = resume_token(from.getResumeToken()),
+          .requests = from.getRequests()};
 }
 
 Heartbeat decode_one(schema::Heartbeat::Reader from) {
-  Heartbeat to;
-  to.stream = from.getStream();
-  to.complete = from.getComplete();
-  to.resync = from.getResync();
-  to.watermarks = stamps(from.getWatermarks());
-  to.gc_horizons = stamps(from.getGcHorizons());
-  to.acknowledged = stamps(from.getAcknowledged());
-  to.answer = from.getAnswer();
-  to.wall = wall(from.getWallMs());
-  to.ping = from.getPing();
-  to.pong = from.getPong();
-  to.held_ms = from.getHeldMs();
-  return to;
+  return {.stream = from.getStream(),
+          .complete = from.getComplete(),
+          .resync = from.getResync(),
+          .watermarks = stamps(from.getWatermarks()),
+          .gc_horizons = stamps(from.getGcHorizons()),
+          .acknowledged = stamps(from.getAcknowledged()),
+          .answer = from.getAnswer(),
+          .wall = wall(from.getWallMs()),
+          .ping = from.getPing(),
+          .pong = from.getPong(),
+          .held_ms = from.getHeldMs()};
 }
 
 Refused decode_one(schema::Refused::Reader from, Reading& reading) {
-  const auto stamp = reading.look(from.getStamp());
-  return {from.getStream(), {Hlc{stamp.getHlc()}, origin(stamp.getOrigin())}, from.getWaitMs()};
+  return {from.getStream(), stamp(reading.inspect(from.getStamp())), from.getWaitMs()};
 }
 
-/// A list with an entry for each of `count`, or with one that holds for all.
+/// Reads a column that has `count` entries, or a single entry that applies to all records.
 template <typename Element>
 class ColumnReader {
  public:
@@ -211,13 +206,10 @@ void read_origins(schema::Records::Reader from, Incomings& to) {
   const std::vector<Origin> known = origins(from.getOrigins(), to.size());
   const auto indexes = from.getOriginIndexes();
   require(indexes.size() == (known.size() > 1 ? to.size() : 0), "a column of another length");
-  if (known.size() == 1) {
-    for (crdt::Incoming& record : to) record.meta.stamp.origin = known.front();
-    return;
-  }
-  for (unsigned i = 0; i < indexes.size(); ++i) {
-    require(indexes[i] < known.size(), "an origin that is not listed");
-    to[i].meta.stamp.origin = known[indexes[i]];
+  for (unsigned i = 0; i < to.size(); ++i) {
+    const std::size_t index = known.size() > 1 ? indexes[i] : std::size_t{0};
+    require(index < known.size(), "an origin that is not listed");
+    to[i].meta.stamp.origin = known[index];
   }
 }
 
@@ -245,16 +237,14 @@ bool is_large(std::uint32_t value_bytes) {
   return value_bytes > limits::whole_value_bytes_max && value_bytes <= limits::value_bytes_max;
 }
 
-/// Reads the flags; returns how many records have a value in here.
+/// Reads the flags and the sizes of large values. Returns the number of records with an inline value.
 std::size_t read_flags(schema::Records::Reader from, Incomings& to) {
   ColumnReader<std::uint8_t> flags{from.getFlags(), to.size()};
   std::size_t values = 0;
   std::vector<crdt::Incoming*> large;
   for (crdt::Incoming& record : to) {
     const std::uint8_t flag = flags.take();
-    require(
-        flag == 0 || flag == flag_deleted || flag == flag_value || flag == flag_large || flag == flag_held,
-        "unknown flags");
+    require(flag <= flag_held && std::popcount(flag) <= 1, "unknown flags");
     record.meta.deleted = flag == flag_deleted;
     record.is_held = flag == flag_held;
     record.has_value = flag == flag_value;
@@ -275,8 +265,7 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, Incomi
   require(hashes.size() == to.size() - values, "a column of another length");
   ColumnReader<std::uint16_t> key_sizes{from.getKeySizes(), values};
   ColumnReader<std::uint32_t> value_sizes{from.getValueSizes(), values};
-  const auto blob = from.getBytes();
-  std::string_view bytes{reinterpret_cast<const char*>(blob.begin()), blob.size()};
+  std::string_view bytes = chars(from.getBytes());
   const auto cut = [&bytes](std::size_t size, std::size_t size_max) {
     require(size <= size_max && size <= bytes.size(), "a size out of bounds");
     const std::string_view part = bytes.substr(0, size);
@@ -323,8 +312,7 @@ Fetch decode_one(schema::Fetch::Reader from) {
   to.wanted.reserve(hashes.size());
   for (unsigned i = 0; i < hashes.size(); ++i) {
     const bool is_any = to.or_newer && origins[i] == 0 && as_ofs[i] == 0;
-    const crdt::Version version =
-        is_any ? crdt::Version{} : crdt::Version{Hlc{as_ofs[i]}, origin(origins[i])};
+    const auto version = is_any ? crdt::Version{} : crdt::Version{Hlc{as_ofs[i]}, origin(origins[i])};
     to.wanted.push_back({crdt::KeyHash{hashes[i]}, version});
   }
   return to;
@@ -336,7 +324,7 @@ ReceivedFetched decode_one(schema::Fetched::Reader from, Reading& reading) {
   ReceivedFetched to{.whole = from.getWhole()};
   to.missing.reserve(missing.size());
   for (const std::uint64_t hash : missing) to.missing.push_back(crdt::KeyHash{hash});
-  to.records = decode_one(reading.look(from.getRecords()), reading.rules).records;
+  to.records = decode_one(reading.inspect(from.getRecords()), reading.rules).records;
   for (const crdt::Incoming& record : to.records)
     require(record.has_value || record.large_bytes != 0 || to.whole, "a value that is none");
   return to;
@@ -351,13 +339,12 @@ ChunkRequest decode_one(schema::ChunkRequest::Reader from) {
 }
 
 ReceivedChunk decode_one(schema::Chunk::Reader from) {
-  const auto bytes = from.getBytes();
   ReceivedChunk to{.wanted = wanted(from),
                    .offset = from.getOffset(),
                    .content_hash = from.getContentHash(),
                    .key_bytes = from.getKeySize(),
                    .value_bytes = from.getValueSize(),
-                   .bytes = {reinterpret_cast<const char*>(bytes.begin()), bytes.size()}};
+                   .bytes = chars(from.getBytes())};
   if (to.bytes.empty()) return to;
   const std::size_t content = std::size_t{to.key_bytes} + to.value_bytes;
   require(to.key_bytes <= limits::key_bytes_max && is_large(to.value_bytes), "a size out of bounds");
@@ -373,9 +360,9 @@ crdt::AuditRange range(schema::AuditRange::Reader from) {
                       .slice_bits = from.getSliceBits(),
                       .slice = from.getSlice(),
                       .part_bits = from.getPartBits()};
-  require(
-      to.slice_bits <= crdt::AuditRange::slice_bits_max && to.part_bits <= crdt::AuditRange::part_bits_max,
-      "a range in too many pieces");
+  using Range = crdt::AuditRange;
+  require(to.slice_bits <= Range::slice_bits_max && to.part_bits <= Range::part_bits_max,
+          "a range in too many pieces");
   require(std::uint64_t{to.slice} >> to.slice_bits == 0, "a slice that is none");
   return to;
 }
@@ -391,7 +378,7 @@ crdt::Parts parts(capnp::List<std::uint16_t>::Reader from, const crdt::AuditRang
 }
 
 Audit decode_one(schema::Audit::Reader from, Reading& reading) {
-  Audit to{.range = range(reading.look(from.getRange())), .key = from.getKey(), .again = from.getAgain()};
+  Audit to{.range = range(reading.inspect(from.getRange())), .key = from.getKey(), .again = from.getAgain()};
   to.parts = parts(from.getParts(), to.range);
   const auto high = from.getSumsHigh();
   const auto low = from.getSumsLow();
@@ -401,9 +388,9 @@ Audit decode_one(schema::Audit::Reader from, Reading& reading) {
 }
 
 ReceivedVersions decode_one(schema::Versions::Reader from, Reading& reading) {
-  ReceivedVersions to{.range = range(reading.look(from.getRange())), .answer = from.getAnswer()};
+  ReceivedVersions to{.range = range(reading.inspect(from.getRange())), .answer = from.getAnswer()};
   to.parts = parts(from.getParts(), to.range);
-  to.records = decode_one(reading.look(from.getRecords()), reading.rules).records;
+  to.records = decode_one(reading.inspect(from.getRecords()), reading.rules).records;
   for (const crdt::Incoming& record : to.records)
     require(!record.has_value && record.large_bytes == 0, "a value where none belongs");
   return to;
@@ -422,10 +409,9 @@ ReceivedClaim decode_one(schema::Claim::Reader from, Reading& reading) {
                    .round_ticket = from.getRoundTicket(),
                    .lease = from.getLease(),
                    .result = static_cast<LoadResult::Kind>(from.getResult())};
-  const auto loaded = from.getLoaded().asChars();
-  require(loaded.size() <= limits::whole_value_bytes_max, "a loaded value too long");
-  to.loaded = {loaded.begin(), loaded.size()};
-  to.records = decode_one(reading.look(from.getRecords()), reading.rules).records;
+  to.loaded = chars(from.getLoaded());
+  require(to.loaded.size() <= limits::whole_value_bytes_max, "a loaded value too long");
+  to.records = decode_one(reading.inspect(from.getRecords()), reading.rules).records;
   require(to.records.size() <= 1, "too many records");
   for (const crdt::Incoming& record : to.records)
     require(record.has_value && record.meta.hash == to.hash, "a record of something else");
@@ -433,56 +419,54 @@ ReceivedClaim decode_one(schema::Claim::Reader from, Reading& reading) {
 }
 
 Received decode_root(schema::Message::Reader root, Reading& reading) {
-  switch (reading.look(root).which()) {
+  switch (reading.inspect(root).which()) {
     case schema::Message::HELLO:
-      return decode_one(reading.look(root.getHello()));
+      return decode_one(reading.inspect(root.getHello()));
     case schema::Message::GOODBYE:
-      return decode_one(reading.look(root.getGoodbye()));
+      return decode_one(reading.inspect(root.getGoodbye()));
     case schema::Message::MEMBERS:
-      return decode_one(reading.look(root.getMembers()), reading);
+      return decode_one(reading.inspect(root.getMembers()), reading);
     case schema::Message::DIGEST:
-      return decode_one(reading.look(root.getDigest()));
+      return decode_one(reading.inspect(root.getDigest()));
     case schema::Message::RECORDS:
-      return decode_one(reading.look(root.getRecords()), reading.rules);
+      return decode_one(reading.inspect(root.getRecords()), reading.rules);
     case schema::Message::HEARTBEAT:
-      return decode_one(reading.look(root.getHeartbeat()));
+      return decode_one(reading.inspect(root.getHeartbeat()));
     case schema::Message::REFUSED:
-      return decode_one(reading.look(root.getRefused()), reading);
+      return decode_one(reading.inspect(root.getRefused()), reading);
     case schema::Message::FETCH:
-      return decode_one(reading.look(root.getFetch()));
+      return decode_one(reading.inspect(root.getFetch()));
     case schema::Message::FETCHED:
-      return decode_one(reading.look(root.getFetched()), reading);
+      return decode_one(reading.inspect(root.getFetched()), reading);
     case schema::Message::AUDIT:
-      return decode_one(reading.look(root.getAudit()), reading);
+      return decode_one(reading.inspect(root.getAudit()), reading);
     case schema::Message::VERSIONS:
-      return decode_one(reading.look(root.getVersions()), reading);
+      return decode_one(reading.inspect(root.getVersions()), reading);
     case schema::Message::RECEIPT:
-      return Receipt{reading.look(root.getReceipt()).getBytes()};
-    case schema::Message::WATERMARK_REQUEST: {
-      const auto write = reading.look(root.getWatermarkRequest());
-      return WatermarkRequest{{Hlc{write.getHlc()}, origin(write.getOrigin())}};
-    }
+      return Receipt{reading.inspect(root.getReceipt()).getBytes()};
+    case schema::Message::WATERMARK_REQUEST:
+      return WatermarkRequest{stamp(reading.inspect(root.getWatermarkRequest()))};
     case schema::Message::CHUNK_REQUEST:
-      return decode_one(reading.look(root.getChunkRequest()));
+      return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:
-      return decode_one(reading.look(root.getChunk()));
+      return decode_one(reading.inspect(root.getChunk()));
     case schema::Message::CLAIM:
-      return decode_one(reading.look(root.getClaim()), reading);
+      return decode_one(reading.inspect(root.getClaim()), reading);
   }
-  throw Skipped{static_cast<std::uint16_t>(root.which())};  // a newer node's
+  throw Skipped{static_cast<std::uint16_t>(root.which())};  // Only a newer node knows this kind.
 }
 
-/// The words of a message of one segment, the only kind there is; its table included.
+/// Returns the words of an unpacked message, including the segment table. Allows only one segment.
 kj::ArrayPtr<const capnp::word> one_segment(std::span<const std::byte> payload) {
   require(payload.size() >= 2 * word, "a payload of no whole message");
-  // The table reads like a frame header: one less than the number of segments, and the size of the first.
+  // The segment table has the layout of a frame header: the number of segments minus one, then a size.
   const auto [segments, segment_words] = read_header(payload);
   require(segments == 0, "more than one segment");
   require(segment_words == payload.size() / word - 1, "a segment of another size than its payload");
   return {reinterpret_cast<const capnp::word*>(payload.data()), payload.size() / word};
 }
 
-/// A packed message begins with what of its table is not 0, any other with the number of its segments.
+/// A packed message starts with a nonzero tag byte. An unpacked one starts with its segment count minus one.
 bool is_packed(std::span<const std::byte> payload) { return payload.front() != std::byte{0}; }
 
 Received decode_packed(std::span<const std::byte> payload, Reading& reading) {
@@ -504,6 +488,14 @@ void check_shape(std::span<const std::byte> payload) {
   require(std::bit_cast<std::uintptr_t>(payload.data()) % word == 0, "a payload out of alignment");
 }
 
+Received decode_any(std::span<const std::byte> payload, Reading& reading) {
+  check_shape(payload);
+  if (is_packed(payload)) return decode_packed(payload, reading);
+  const auto words = one_segment(payload);
+  capnp::FlatArrayMessageReader reader{words, {.traversalLimitInWords = words.size(), .nestingLimit = 8}};
+  return decode_root(reader.getRoot<schema::Message>(), reading);
+}
+
 }  // namespace
 
 bool carries_registers(std::span<const std::byte> payload) {
@@ -520,18 +512,6 @@ bool carries_registers(std::span<const std::byte> payload) {
     return false;
   }
 }
-
-namespace {
-
-Received decode_any(std::span<const std::byte> payload, Reading& reading) {
-  check_shape(payload);
-  if (is_packed(payload)) return decode_packed(payload, reading);
-  const auto words = one_segment(payload);
-  capnp::FlatArrayMessageReader reader{words, {.traversalLimitInWords = words.size(), .nestingLimit = 8}};
-  return decode_root(reader.getRoot<schema::Message>(), reading);
-}
-
-}  // namespace
 
 Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules) {
   try {

@@ -1,9 +1,10 @@
-// gossip/wire/encode.cpp – see codec.hpp. A message is built in place, behind its frame header: sizes are
-// counted first, so that there is one allocation and one copy of every value.
-// Its checks are of what was counted before: a frame that every peer rejects would be sent again for ever.
+// gossip/wire/encode.cpp – encodes messages. Sizes are computed first and the message is built in place
+// behind its frame header, so there is one allocation and one copy of each value. A wrong size fails an
+// assertion, because a frame that every peer rejects would be resent for ever.
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <functional>
 #include <span>
 #include <utility>
 
@@ -18,23 +19,21 @@
 #include "gossip/wire/rows.hpp"
 
 namespace geolru::gossip {
-
-namespace limits = crdt::limits;
-
 namespace {
 
-static_assert(static_cast<int>(schema::Request::NOTHING) == static_cast<int>(Request::nothing));
-static_assert(static_cast<int>(schema::Request::PUSH) == static_cast<int>(Request::push));
-static_assert(static_cast<int>(schema::Request::CATCH_UP) == static_cast<int>(Request::catch_up));
-static_assert(static_cast<int>(schema::Request::RESYNC) == static_cast<int>(Request::resync));
-static_assert(static_cast<int>(schema::Request::STOPPED) == static_cast<int>(Request::stopped));
-static_assert(static_cast<int>(schema::Request::REPORT) == static_cast<int>(Request::report));
+/// Enumerators are converted by a cast, so their values must be equal in the schema and in message.hpp.
+constexpr bool matches(auto wire, auto plain) { return static_cast<int>(wire) == static_cast<int>(plain); }
+static_assert(matches(schema::Request::NOTHING, Request::nothing));
+static_assert(matches(schema::Request::PUSH, Request::push));
+static_assert(matches(schema::Request::CATCH_UP, Request::catch_up));
+static_assert(matches(schema::Request::RESYNC, Request::resync));
+static_assert(matches(schema::Request::STOPPED, Request::stopped));
+static_assert(matches(schema::Request::REPORT, Request::report));
+static_assert(matches(schema::Role::NONE, Role::none));
+static_assert(matches(schema::Role::MEMBER, Role::member));
+static_assert(matches(schema::Role::INGRESS, Role::ingress));
 
-static_assert(static_cast<int>(schema::Role::NONE) == static_cast<int>(Role::none));
-static_assert(static_cast<int>(schema::Role::MEMBER) == static_cast<int>(Role::member));
-static_assert(static_cast<int>(schema::Role::INGRESS) == static_cast<int>(Role::ingress));
-
-/// The segment table: one less than the number of segments, which is 0, and the size of the first.
+/// Writes the segment table into zeroed memory: the segment count minus one (0), then the segment's size.
 void write_table(std::byte* to, std::size_t segment_words) {
   for (unsigned i = 0; i < 4; ++i) to[4 + i] = static_cast<std::byte>(segment_words >> 8 * i);
 }
@@ -47,7 +46,7 @@ class FrameBuilder : public capnp::MessageBuilder {
 
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned minimum_words) override {
     const std::size_t free_words = (frame_->size() - prefix_bytes) / word;
-    GEOLRU_CHECK(!std::exchange(given_, true) && minimum_words <= free_words);
+    GEOLRU_CHECK(!std::exchange(is_allocated_, true) && minimum_words <= free_words);
     return {reinterpret_cast<capnp::word*>(frame_->data() + prefix_bytes), free_words};
   }
 
@@ -63,24 +62,22 @@ class FrameBuilder : public capnp::MessageBuilder {
  private:
   static constexpr std::size_t prefix_bytes = limits::frame_header_bytes + word;
   std::shared_ptr<std::vector<std::byte>> frame_;
-  bool given_ = false;
+  bool is_allocated_ = false;
 };
 
-/// A frame around one message: `struct_words` beyond the root's, filled in by `fill`.
-template <typename Fill>
-Frame build(std::size_t struct_words, Fill fill) {
+/// Returns the frame of a message that `fill` builds, and that needs `struct_words` words beyond the root.
+Frame build(std::size_t struct_words, auto fill) {
   FrameBuilder builder{1 + capnp::sizeInWords<schema::Message>() + struct_words};
   fill(builder.initRoot<schema::Message>());
   return builder.finish();
 }
 
-/// The same, packed, for messages that are not mostly keys and values.
-template <typename Fill>
-Frame build_packed(std::size_t struct_words, Fill fill) {
-  const std::size_t most_words = 1 + capnp::sizeInWords<schema::Message>() + struct_words;
-  std::array<capnp::word, 128> small;  // NOLINT: filled with zeros as far as it is used
-  std::vector<capnp::word> large(most_words > small.size() ? most_words : 0);
-  const std::span<capnp::word> scratch{large.empty() ? small.data() : large.data(), most_words};
+/// Like build(), but packs the message. Used for messages that are not mostly keys and values.
+Frame build_packed(std::size_t struct_words, auto fill) {
+  const std::size_t words_max = 1 + capnp::sizeInWords<schema::Message>() + struct_words;
+  std::array<capnp::word, 128> small;  // NOLINT: the used part is zeroed below
+  std::vector<capnp::word> large(words_max > small.size() ? words_max : 0);
+  const std::span<capnp::word> scratch{large.empty() ? small.data() : large.data(), words_max};
   std::memset(scratch.data(), 0, scratch.size_bytes());
   capnp::MallocMessageBuilder builder{{scratch.data(), scratch.size()},
                                       capnp::AllocationStrategy::FIXED_SIZE};
@@ -88,17 +85,17 @@ Frame build_packed(std::size_t struct_words, Fill fill) {
   const auto segments = builder.getSegmentsForOutput();
   GEOLRU_CHECK(segments.size() == 1);
 
-  // At worst each word takes a byte more, and each run of those a second one.
-  const std::size_t most_bytes = limits::frame_header_bytes + (segments[0].size() + 1) * (word + 2) + word;
+  // In the worst case, packing adds a tag byte to each word and a length byte to each run of words.
+  const std::size_t bytes_max = limits::frame_header_bytes + (segments[0].size() + 1) * (word + 2) + word;
   std::array<std::byte, 1024> short_bytes;  // NOLINT: written before it is read
-  std::vector<std::byte> long_bytes(most_bytes > short_bytes.size() ? most_bytes : 0);
+  std::vector<std::byte> long_bytes(bytes_max > short_bytes.size() ? bytes_max : 0);
   std::byte* const bytes = long_bytes.empty() ? short_bytes.data() : long_bytes.data();
   kj::ArrayOutputStream stream{{reinterpret_cast<kj::byte*>(bytes) + limits::frame_header_bytes,
-                                most_bytes - limits::frame_header_bytes}};
+                                bytes_max - limits::frame_header_bytes}};
   capnp::writePackedMessage(static_cast<kj::BufferedOutputStream&>(stream), segments);
   const std::size_t packed_bytes = stream.getArray().size();
   const std::size_t segment_bytes = segments[0].size() * word;
-  // A payload that unfolds to more than it may is sent as it is.
+  // A message that packs so well that the receiver would reject its expansion is sent unpacked.
   const bool is_packed = unfolds_to_at_most(packed_bytes) >= segment_bytes;
   const std::size_t payload_bytes = is_packed ? words(packed_bytes) * word : word + segment_bytes;
   GEOLRU_CHECK(payload_bytes <= limits::frame_bytes_max);
@@ -128,11 +125,16 @@ std::uint64_t wall_ms(WallMs wall) {
   return static_cast<std::uint64_t>(std::clamp<Ms::rep>(wall.time_since_epoch().count(), 0, wall_ms_max));
 }
 
-/// A list of plain numbers, each made by `number` of an entry of `from`.
-template <typename Element, typename From, typename Number>
-void fill_numbers(typename capnp::List<Element>::Builder to, const From& from, Number number) {
-  Of<Element> column{to};
-  for (const auto& entry : from) column.add(number(entry));
+/// Fills a list with one number for each entry of `from`, which the projection `number` selects.
+template <typename List, typename Number = std::identity>
+void fill_numbers(List to, const auto& from, Number number = {}) {
+  ColumnWriter<typename List::Builds> column{to};
+  for (const auto& entry : from) column.add(std::invoke(number, entry));
+}
+
+void fill_stamp(const Stamp& from, schema::OriginStamp::Builder to) {
+  to.setOrigin(to_wire(from.origin));
+  to.setHlc(from.hlc.raw);
 }
 
 void fill_range(const crdt::AuditRange& from, schema::AuditRange::Builder to) {
@@ -141,15 +143,6 @@ void fill_range(const crdt::AuditRange& from, schema::AuditRange::Builder to) {
   to.setSlice(from.slice);
   to.setSliceBits(static_cast<std::uint8_t>(from.slice_bits));
   to.setPartBits(static_cast<std::uint8_t>(from.part_bits));
-}
-
-constexpr auto same = [](auto entry) { return entry; };
-constexpr auto to_number = [](crdt::KeyHash hash) { return static_cast<std::uint64_t>(hash); };
-
-/// A list of structs has a word of its own before them.
-template <typename Struct>
-std::size_t structs_words(std::size_t count) {
-  return 1 + count * capnp::sizeInWords<Struct>();
 }
 
 Frame encode_one(const Hello& hello) {
@@ -179,19 +172,19 @@ Frame encode_one(const Hello& hello) {
 
 Frame encode_one(const Goodbye& goodbye) {
   const std::string reason = goodbye.reason.substr(0, reason_bytes_max);
-  return build_packed(capnp::sizeInWords<schema::Goodbye>() + text_words(reason),
-                      [&](schema::Message::Builder root) {
-                        auto to = root.initGoodbye();
-                        to.setReason(text(reason));
-                        to.setLeaving(goodbye.leaving);
-                      });
+  const std::size_t size = capnp::sizeInWords<schema::Goodbye>() + text_words(reason);
+  return build_packed(size, [&](schema::Message::Builder root) {
+    auto to = root.initGoodbye();
+    to.setReason(text(reason));
+    to.setLeaving(goodbye.leaving);
+  });
 }
 
 Frame encode_one(const Members& members) {
-  std::size_t size =
-      capnp::sizeInWords<schema::Members>() + structs_words<schema::Member>(members.members.size());
+  std::size_t size = capnp::sizeInWords<schema::Members>() + 1;  // A list of structs starts with a tag word.
   for (const Member& member : members.members) {
-    size += text_words(member.region) + text_words(member.name) + text_words(member.address);
+    size += capnp::sizeInWords<schema::Member>() + text_words(member.region) + text_words(member.name) +
+            text_words(member.address);
   }
   return build_packed(size, [&](schema::Message::Builder root) {
     auto to_all = root.initMembers();
@@ -215,10 +208,11 @@ Frame encode_one(const Members& members) {
 
 Frame encode_one(const Digest& digest) {
   const auto known = pack(digest.known);
-  const auto closed = pack(digest.watermarks);
+  const auto watermarks = pack(digest.watermarks);
   const auto gc_horizons = pack(digest.gc_horizons);
-  const std::size_t size = capnp::sizeInWords<schema::Digest>() + words(known.size()) + words(closed.size()) +
-                           words(gc_horizons.size()) + words(digest.resume_token.size());
+  const std::size_t size = capnp::sizeInWords<schema::Digest>() + words(known.size()) +
+                           words(watermarks.size()) + words(gc_horizons.size()) +
+                           words(digest.resume_token.size());
   return build_packed(size, [&](schema::Message::Builder root) {
     auto to = root.initDigest();
     to.setRequest(static_cast<schema::Request>(digest.request));
@@ -228,7 +222,7 @@ Frame encode_one(const Digest& digest) {
     to.setResyncUpTo(digest.resync_up_to.raw);
     to.setMembersHash(digest.members_hash);
     if (!known.empty()) to.setKnown(data(known));
-    if (!closed.empty()) to.setWatermarks(data(closed));
+    if (!watermarks.empty()) to.setWatermarks(data(watermarks));
     if (!gc_horizons.empty()) to.setGcHorizons(data(gc_horizons));
     to.setResumes(digest.resumes);
     to.setRequests(digest.requests);
@@ -263,9 +257,7 @@ Frame encode_one(const Refused& refused) {
   return build_packed(size, [&](schema::Message::Builder root) {
     auto to = root.initRefused();
     to.setStream(refused.stream);
-    auto stamp = to.initStamp();
-    stamp.setOrigin(to_wire(refused.stamp.origin));
-    stamp.setHlc(refused.stamp.hlc.raw);
+    fill_stamp(refused.stamp, to.initStamp());
     to.setWaitMs(refused.wait_ms);
   });
 }
@@ -277,43 +269,36 @@ Frame encode_one(const Receipt& receipt) {
 
 Frame encode_one(const WatermarkRequest& request) {
   return build_packed(capnp::sizeInWords<schema::OriginStamp>(), [&](schema::Message::Builder root) {
-    auto to = root.initWatermarkRequest();
-    to.setOrigin(to_wire(request.write.origin));
-    to.setHlc(request.write.hlc.raw);
+    fill_stamp(request.write, root.initWatermarkRequest());
   });
 }
 
 Frame encode_one(const Records& records) {
   const RecordSizes sizes{records.records};
-  return build(sizes.message_words() + words(records.resume_token.size()),
-               [&](schema::Message::Builder root) {
-                 auto to = root.initRecords();
-                 to.setStream(records.stream);
-                 to.setResync(records.resync);
-                 to.setLate(records.late);
-                 to.setEarly(records.early);
-                 to.setWantsReceipt(records.wants_receipt);
-                 if (!records.resume_token.empty()) to.setResumeToken(data(records.resume_token));
-                 fill(records.records, sizes, to);
-               });
+  const std::size_t size = sizes.message_words() + words(records.resume_token.size());
+  return build(size, [&](schema::Message::Builder root) {
+    auto to = root.initRecords();
+    to.setStream(records.stream);
+    to.setResync(records.resync);
+    to.setLate(records.late);
+    to.setEarly(records.early);
+    to.setWantsReceipt(records.wants_receipt);
+    if (!records.resume_token.empty()) to.setResumeToken(data(records.resume_token));
+    fill(records.records, sizes, to);
+  });
 }
 
 Frame encode_one(const Fetch& fetch) {
-  const std::size_t count = fetch.wanted.size();
-  return build_packed(capnp::sizeInWords<schema::Fetch>() + 3 * list_words<std::uint64_t>(count),
-                      [&](schema::Message::Builder root) {
-                        auto to = root.initFetch();
-                        to.setWhole(fetch.whole);
-                        to.setOrNewer(fetch.or_newer);
-                        Of<std::uint64_t> hashes{to.initHashes(static_cast<unsigned>(count))};
-                        Of<std::uint64_t> as_ofs{to.initAsOfs(static_cast<unsigned>(count))};
-                        Of<std::uint64_t> origins{to.initOrigins(static_cast<unsigned>(count))};
-                        for (const KeyVersion& wanted : fetch.wanted) {
-                          hashes.add(static_cast<std::uint64_t>(wanted.hash));
-                          as_ofs.add(wanted.version.as_of.raw);
-                          origins.add(to_wire(wanted.version.origin));
-                        }
-                      });
+  const auto count = static_cast<unsigned>(fetch.wanted.size());
+  const std::size_t size = capnp::sizeInWords<schema::Fetch>() + 3 * list_words<std::uint64_t>(count);
+  return build_packed(size, [&](schema::Message::Builder root) {
+    auto to = root.initFetch();
+    to.setWhole(fetch.whole);
+    to.setOrNewer(fetch.or_newer);
+    fill_numbers(to.initHashes(count), fetch.wanted, &KeyVersion::hash);
+    fill_numbers(to.initAsOfs(count), fetch.wanted, [](const auto& key) { return key.version.as_of.raw; });
+    fill_numbers(to.initOrigins(count), fetch.wanted, [](const auto& key) { return key.version.origin; });
+  });
 }
 
 Frame encode_one(const Fetched& fetched) {
@@ -323,8 +308,7 @@ Frame encode_one(const Fetched& fetched) {
   return build(size, [&](schema::Message::Builder root) {
     auto to = root.initFetched();
     to.setWhole(fetched.whole);
-    const auto missing = static_cast<unsigned>(fetched.missing.size());
-    fill_numbers<std::uint64_t>(to.initMissing(missing), fetched.missing, to_number);
+    fill_numbers(to.initMissing(static_cast<unsigned>(fetched.missing.size())), fetched.missing);
     fill(fetched.records, sizes, to.initRecords());
   });
 }
@@ -335,12 +319,12 @@ void fill_wanted(const KeyVersion& from, auto to) {
   to.setOrigin(to_wire(from.version.origin));
 }
 
-Frame encode_one(const ChunkRequest& ask) {
+Frame encode_one(const ChunkRequest& request) {
   return build_packed(capnp::sizeInWords<schema::ChunkRequest>(), [&](schema::Message::Builder root) {
     auto to = root.initChunkRequest();
-    fill_wanted(ask.wanted, to);
-    to.setOffset(ask.offset);
-    to.setBegins(ask.begins);
+    fill_wanted(request.wanted, to);
+    to.setOffset(request.offset);
+    to.setBegins(request.begins);
   });
 }
 
@@ -369,9 +353,9 @@ Frame encode_one(const Audit& audit) {
     fill_range(audit.range, to.initRange());
     to.setKey(audit.key);
     to.setAgain(audit.again);
-    fill_numbers<std::uint16_t>(to.initParts(count), audit.parts, same);
-    fill_numbers<std::uint64_t>(to.initSumsHigh(count), audit.sums, [](const auto& sum) { return sum.high; });
-    fill_numbers<std::uint64_t>(to.initSumsLow(count), audit.sums, [](const auto& sum) { return sum.low; });
+    fill_numbers(to.initParts(count), audit.parts);
+    fill_numbers(to.initSumsHigh(count), audit.sums, &crdt::Fingerprint::high);
+    fill_numbers(to.initSumsLow(count), audit.sums, &crdt::Fingerprint::low);
   });
 }
 
@@ -382,8 +366,7 @@ Frame encode_one(const Versions& versions) {
   return build(size, [&](schema::Message::Builder root) {
     auto to = root.initVersions();
     fill_range(versions.range, to.initRange());
-    fill_numbers<std::uint16_t>(to.initParts(static_cast<unsigned>(versions.parts.size())), versions.parts,
-                                same);
+    fill_numbers(to.initParts(static_cast<unsigned>(versions.parts.size())), versions.parts);
     to.setAnswer(versions.answer);
     fill(versions.records, sizes, to.initRecords());
   });
@@ -393,23 +376,23 @@ Frame encode_one(const Claim& claim) {
   const RecordSizes sizes{claim.records};
   const std::string_view loaded = claim.result.value ? claim.result.value->value() : std::string_view{};
   GEOLRU_CHECK(loaded.size() <= limits::whole_value_bytes_max);
-  return build(capnp::sizeInWords<schema::Claim>() + sizes.message_words() + (loaded.size() + 7) / 8,
-               [&](schema::Message::Builder root) {
-                 auto to = root.initClaim();
-                 to.setHash(static_cast<std::uint64_t>(claim.hash));
-                 to.setKind(static_cast<schema::ClaimKind>(claim.kind));
-                 to.setAsOf(claim.above.as_of.raw);
-                 to.setOrigin(to_wire(claim.above.origin));
-                 to.setOrSame(claim.or_same);
-                 to.setIsHeld(claim.is_held);
-                 to.setIsPassedOn(claim.is_passed_on);
-                 fill(claim.records, sizes, to.initRecords());
-                 to.setTicket(claim.ticket);
-                 to.setRoundTicket(claim.round_ticket);
-                 to.setLease(claim.lease);
-                 to.setResult(static_cast<schema::LoadResult>(claim.result.kind));
-                 if (!loaded.empty()) to.setLoaded(kj::arrayPtr(loaded.data(), loaded.size()).asBytes());
-               });
+  const std::size_t size = capnp::sizeInWords<schema::Claim>() + sizes.message_words() + words(loaded.size());
+  return build(size, [&](schema::Message::Builder root) {
+    auto to = root.initClaim();
+    to.setHash(static_cast<std::uint64_t>(claim.hash));
+    to.setKind(static_cast<schema::ClaimKind>(claim.kind));
+    to.setAsOf(claim.above.as_of.raw);
+    to.setOrigin(to_wire(claim.above.origin));
+    to.setOrSame(claim.or_same);
+    to.setIsHeld(claim.is_held);
+    to.setIsPassedOn(claim.is_passed_on);
+    fill(claim.records, sizes, to.initRecords());
+    to.setTicket(claim.ticket);
+    to.setRoundTicket(claim.round_ticket);
+    to.setLease(claim.lease);
+    to.setResult(static_cast<schema::LoadResult>(claim.result.kind));
+    if (!loaded.empty()) to.setLoaded(kj::arrayPtr(loaded.data(), loaded.size()).asBytes());
+  });
 }
 
 }  // namespace

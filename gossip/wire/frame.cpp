@@ -1,22 +1,18 @@
-// gossip/wire/frame.cpp – see frame.hpp, and FrameReader in codec.hpp.
 #include "gossip/wire/frame.hpp"
 
-#include "crdt/limits.hpp"
+#include "gossip/wire/bounds.hpp"
 #include "gossip/wire/codec.hpp"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 namespace geolru::gossip {
-
-namespace limits = crdt::limits;
-
 namespace {
 
-/// The bytes that a reader keeps between frames; a larger buffer goes back once it is empty, for there are many links.
+/// Maximum capacity of an empty buffer. A larger buffer is freed, because a node may have many links.
 constexpr std::size_t idle_buffer_bytes_max = 4 * limits::records_frame_bytes_target;
 
-/// How a handshake of TLS begins (RFC 8446, 5.1), read as a length. No frame's is like that, as it is a multiple of 8.
+/// The start of a TLS handshake (RFC 8446, 5.1), read as a length. A valid length is a multiple of 8 instead.
 constexpr std::uint32_t tls_handshake = 0x0316;
 
 std::uint32_t load(const std::byte* from) {
@@ -51,7 +47,7 @@ void FrameReader::feed(std::span<const std::byte> bytes) {
     buffer_.clear();
     begin_ = 0;
     if (buffer_.capacity() > idle_buffer_bytes_max) buffer_.shrink_to_fit();
-  } else if (begin_ >= buffer_.size() / 2) {  // so that a byte is moved at most as often as one is consumed
+  } else if (begin_ >= buffer_.size() / 2) {  // Moves no more bytes than were consumed.
     buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(begin_));
     begin_ = 0;
   }
@@ -64,12 +60,10 @@ std::optional<std::span<const std::byte>> FrameReader::next() {
 
   const FrameHeader header = read_header(unread);
   if ((header.payload_bytes & 0xffff) == tls_handshake) return fail(std::string{speaks_tls});
-  if (header.payload_bytes > frame_bytes_max_) {
-    return fail("a frame of " + std::to_string(header.payload_bytes) + " bytes, where " +
-                std::to_string(frame_bytes_max_) + " are admitted");
-  }
-  if (header.payload_bytes % 8 != 0)
-    return fail("a frame of " + std::to_string(header.payload_bytes) + " bytes, no multiple of 8");
+  const auto sized = [&] { return "a frame of " + std::to_string(header.payload_bytes) + " bytes, "; };
+  if (header.payload_bytes > frame_bytes_max_)
+    return fail(sized() + "where " + std::to_string(frame_bytes_max_) + " are admitted");
+  if (header.payload_bytes % 8 != 0) return fail(sized() + "no multiple of 8");
   if (unread.size() - limits::frame_header_bytes < header.payload_bytes) return std::nullopt;
 
   const auto payload = unread.subspan(limits::frame_header_bytes, header.payload_bytes);

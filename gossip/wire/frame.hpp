@@ -1,5 +1,5 @@
-// gossip/wire/frame.hpp – the 8 bytes before every payload: its length, then the low 32 bits of its
-// XXH3, both little-endian. For the codec, tests and fuzzers. Thread-safe.
+// gossip/wire/frame.hpp – the 8-byte header of a frame: the payload's length, then the low 32 bits of the
+// payload's XXH3, both little-endian. Pure functions for the codec, tests and fuzzers.
 #pragma once
 
 #include <cstddef>
@@ -13,10 +13,10 @@ struct FrameHeader {
   std::uint32_t checksum = 0;
 };
 
-/// Reads a header from its limits::frame_header_bytes.
+/// Parses the first limits::frame_header_bytes bytes of `header`.
 [[nodiscard]] FrameHeader read_header(std::span<const std::byte> header);
 
-/// Fills in the header of a frame whose payload, of less than 4 GiB, is in place.
+/// Fills in the header of a frame whose payload is already in place and smaller than 4 GiB.
 void seal_frame(std::span<std::byte> frame);
 
 [[nodiscard]] std::uint32_t checksum(std::span<const std::byte> payload);

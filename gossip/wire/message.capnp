@@ -1,9 +1,10 @@
 # gossip/wire/message.capnp – the wire format of geolru, protocol version 6.
-# One Message is the payload of one frame, in one segment: those with records in them as they are, all others packed
-# (Cap'n Proto's own packing) and filled up with zeros to whole words. Times are hybrid logical times
-# (48 bits of milliseconds since 1970 above a 16-bit counter) unless they say milliseconds. New fields go
-# last and read as zero from an old node; whatever that could make an old node misread raises the version.
-# A message of a kind that a node does not know is skipped, so a kind that may be missed does not raise it.
+# The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
+# unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
+# Times are hybrid logical times (48 bits of milliseconds since 1970, then a 16-bit counter) unless they are
+# marked as milliseconds. rows.hpp describes how stamps are encoded as Data.
+# New fields go last, and read as zero from an old node. A change that an old node could misread raises the
+# version. Nodes skip unknown kinds of messages, so a new optional kind does not raise the version.
 @0x9a973d584e40b7a8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -26,29 +27,29 @@ struct Message {
     chunk @12 :Chunk;
     claim @13 :Claim;
     receipt @14 :Receipt;                    # Since protocol 6.
-    watermarkRequest @15 :OriginStamp;       # Since protocol 6: send a watermark that covers this write.
+    watermarkRequest @15 :OriginStamp;       # Since protocol 6. Requests a watermark covering this write.
   }
 }
 
 struct Hello {
-  # The first message of both sides.
+  # The first message of each side.
 
-  version @0 :UInt32;   # The highest that the sender speaks.
+  version @0 :UInt32;   # The highest protocol version that the sender speaks.
   cluster @1 :Text;
   maxTtlMs @2 :UInt32;
   maxDriftMs @3 :UInt32;
   origin @4 :UInt64;    # Never 0.
   region @5 :Text;
   name @6 :Text;
-  address @7 :Text;     # "host:port"; ":port" at the host that the peer sees; empty: nowhere.
+  address @7 :Text;     # "host:port", ":port" (at the host that the peer sees), or empty for none.
   wallMs @8 :UInt64;    # The sender's wall clock, milliseconds since 1970, below 2^48.
-  seenAs @9 :Text;      # "host:port" at which the sender sees the receiver.
-  memberStamp @10 :UInt64;  # Of the sender's own register of the membership, which is in here; 0: it is not.
-  lifetimeMs @11 :UInt32;   # Of that register.
-  originsHash @12 :UInt64;  # Of the origins that the sender knows of.
-  beganMs @13 :UInt64;  # When the sender's life began, by its own clock; below 2^48.
-  versionLowest @14 :UInt32;  # The lowest that the sender speaks; 0: the highest alone.
-  capacity @15 :UInt64; # Of the sender's store, in bytes.
+  seenAs @9 :Text;      # The "host:port" at which the sender sees the receiver.
+  memberStamp @10 :UInt64;  # Stamp of the sender's membership record, or 0 if the hello carries none.
+  lifetimeMs @11 :UInt32;   # Lifetime of the sender's membership record.
+  originsHash @12 :UInt64;  # Hash of the origins that the sender knows.
+  beganMs @13 :UInt64;  # Start of the sender's incarnation, by its own clock; below 2^48.
+  versionLowest @14 :UInt32;  # The lowest protocol version that the sender speaks. 0 means `version`.
+  capacity @15 :UInt64; # Capacity of the sender's store in bytes.
 }
 
 struct Goodbye {
@@ -61,18 +62,18 @@ struct Goodbye {
 struct Member {
   origin @0 :UInt64;    # Never 0.
   stamp @1 :UInt64;
-  lifetimeMs @2 :UInt32;  # From the stamp on.
+  lifetimeMs @2 :UInt32;  # The record expires this long after `stamp`.
   left @3 :Bool;
   region @4 :Text;
   name @5 :Text;
-  address @6 :Text;     # "host:port"; the host may be a name. Empty: cannot be dialled.
-  beganMs @7 :UInt64;   # When this life began, by its own clock; below 2^48.
-  capacity @8 :UInt64;  # Of its store, in bytes: in proportion to this it keeps keys for its region.
+  address @6 :Text;     # "host:port", whose host may be a name. Empty if the member cannot be dialled.
+  beganMs @7 :UInt64;   # Start of the member's incarnation, by its own clock; below 2^48.
+  capacity @8 :UInt64;  # Capacity of the member's store in bytes, which weights its share of the keys.
 }
 
 struct Members {
   members @0 :List(Member);
-  areNews @1 :Bool;     # They have just changed; else all that the sender knows of.
+  areNews @1 :Bool;     # True for records that have just changed; false for the full list.
 }
 
 struct OriginStamp {
@@ -87,115 +88,97 @@ enum Request {
   push @1;
   catchUp @2;
   resync @3;
-  stopped @4;           # I have stopped streaming to you: ask again.
-  report @5;            # Answer with your digest.
+  stopped @4;           # The sender has stopped its stream. The receiver must request a new catch-up.
+  report @5;            # The receiver answers with its digest.
 }
 
 enum Role {
   # The role of a digest's receiver for its sender.
 
-  none @0;              # Not streamed to.
-  member @1;            # Streamed to, for itself.
-  ingress @2;           # Streamed to, and asked to pass it on inside its region.
+  none @0;              # The sender does not stream to the receiver.
+  member @1;            # The sender streams to the receiver, which does not relay the stream.
+  ingress @2;           # The sender streams to the receiver, which relays the stream in its region.
 }
 
 struct Digest {
-  # Rows that changed since the last digest on this link; the first one has all. rows.hpp says how stamps become Data.
+  # The sender's watermarks and GC horizons. After a link's first digest, only changed rows are sent.
 
   request @0 :Request;
   role @1 :Role;
-  quarantined @2 :Bool;      # The sender streams nothing to anybody just now.
-  begins @3 :UInt32;    # A catch-up of that stream begins: its end closes what digests have told up to this one.
+  quarantined @2 :Bool;  # The sender streams to nobody, because its clock is wrong.
+  begins @3 :UInt32;    # The stream whose catch-up begins, or 0. Its end confirms the watermarks sent so far.
   resyncUpTo @4 :UInt64;
   membersHash @5 :UInt64;
 
   known @6 :Data;
-  # Times only. In the first digest of a side: closed of the origins of its greeting, if both greetings had the same.
+  # Watermarks without their origins, in the order of the origins that Hello.originsHash covers. Sent only in
+  # the first digest, and only if both hellos had the same hash.
 
-  watermarks @7 :Data;      # Stamps.
-  gcHorizons @8 :Data;      # Stamps.
-  resumes @9 :Bool;      # That catch-up begins where an earlier one got to, and closes what that one was to close.
-  resumeToken @10 :Data;       # The receiver's own, from its last records that were all taken: catch up from there.
-  requests @11 :UInt32;     # With `stopped` or `begins`: how many catchUp and resync the sender has had on this link by then.
+  watermarks @7 :Data;  # Stamps.
+  gcHorizons @8 :Data;  # Stamps.
+  resumes @9 :Bool;     # The catch-up continues an earlier one, and covers only that one's watermarks.
+  resumeToken @10 :Data;  # The receiver's token from the last fully merged Records, to resume the catch-up.
+  requests @11 :UInt32;  # With `stopped` or `begins`: the number of catchUp and resync requests received.
 }
 
 struct Records {
-  # Registers of one stream as columns: entry i of each belongs to record i. A column marked "constant"
-  # may have a single entry instead, which then holds for all. There is always a stamp per record.
+  # Writes of one stream, encoded in columns: entry i of each column belongs to record i. A column marked
+  # "Constant" may instead have one entry that applies to all records. Each record has its own stamp.
 
-  stream @0 :UInt32;    # 0: the last that a digest began on this link.
+  stream @0 :UInt32;    # 0 means the stream that a digest announced last on this link.
   resync @1 :Bool;
   stamps @2 :List(UInt64);
 
   flags @3 :List(UInt8);
-  # Constant. At most one of these: 1: deleted; 2: has a value; 4: has one that travels apart; 8: a stub of a value that
-  # the sender holds, and the receiver may hold. None: a stub.
+  # Constant. 0: a stub; 1: deleted; 2: has a value; 4: has a large value, which is sent in chunks;
+  # 8: a stub of a value that the sender holds and the receiver may hold.
 
-  ttlsMs @4 :List(UInt32);
-  # Constant. A record lives from its as-of on.
-
-  origins @5 :List(UInt64);
-  # The origins that occur, ascending. Never 0.
-
-  originIndexes @6 :List(UInt16);
-  # Into `origins`. Empty if there is but one.
-
-  asOfIndexes @7 :List(UInt16);
-  # The records, ascending, that compete as of another time than their stamp.
-
-  asOfs @8 :List(UInt64);
-  # That time, never later than the stamp; an entry for each of `asOfIndexes`.
+  ttlsMs @4 :List(UInt32);         # Constant. A TTL counts from the record's as-of time.
+  origins @5 :List(UInt64);        # The distinct origins of the records, ascending. Never 0.
+  originIndexes @6 :List(UInt16);  # Indexes into `origins`. Empty if there is only one origin.
+  asOfIndexes @7 :List(UInt16);    # Ascending indexes of records whose as-of time is not their stamp.
+  asOfs @8 :List(UInt64);          # The as-of time for each of `asOfIndexes`, never later than the stamp.
 
   hashes @9 :List(UInt64);
-  # Key hashes of the records without a value, in their order. The receiver hashes the other keys itself.
-  # 0 is the register of clear(): deleted.
+  # The key hashes of the records without a value, in order. The receiver hashes the other keys itself.
+  # Hash 0 is the register of clear(), and must be flagged as deleted.
 
-  keySizes @10 :List(UInt16);
-  # Constant. Of the records with a value, in their order.
-
-  valueSizes @11 :List(UInt32);
-  # Constant. Likewise.
-
-  bytes @12 :Data;
-  # Key, value, key, value, … of the records with a value.
-
-  largeSizes @13 :List(UInt32);
-  # Constant. Of the values that travel apart, in the order of their records: more than 256 KiB each.
-
-  resumeToken @14 :Data;
-  # How far the walk has got with these and all before them, in the sender's own terms; at most 520 bytes.
+  keySizes @10 :List(UInt16);      # Constant. The key sizes of the records with a value, in order.
+  valueSizes @11 :List(UInt32);    # Constant. The value sizes of the records with a value, in order.
+  bytes @12 :Data;                 # The key and then the value of each record with a value, concatenated.
+  largeSizes @13 :List(UInt32);    # Constant. The sizes of the large values (over 256 KiB), in order.
+  resumeToken @14 :Data;           # The scan's position after these records. Opaque; at most 520 bytes.
 
   late @15 :Bool;
-  # They were held back until the receiver's clock would admit them. Meanwhile the sender may have told of later writes
-  # that it knows: for these records that does not count.
+  # The records were held back until the receiver's clock admitted them. Watermarks that the sender has
+  # reported in the meantime do not apply to these records.
 
   early @16 :Bool;
-  # Since protocol 6. Live changes that overtake a catch-up. They belong to no stream, so no watermark depends on them.
+  # Since protocol 6. Live changes that overtake a catch-up, outside any stream. No watermark depends on them.
 
-  wantsReceipt @17 :Bool;
-  # Since protocol 6. The receiver answers with a Receipt at once, which paces the catch-up.
+  wantsReceipt @17 :Bool;          # Since protocol 6. Requests an immediate Receipt, which paces a catch-up.
 }
 
 struct Heartbeat {
   stream @0 :UInt32;
   complete @1 :Bool;    # Ends the catch-up.
-  resync @2 :Bool;      # Ends a resync: the floors are those that rose over what it should have sent.
+  resync @2 :Bool;      # Ends a resync. `gcHorizons` has the horizons that rose over writes not yet scanned.
   answer @3 :Bool;      # The sender wants acknowledgements at once.
-  watermarks @4 :Data;      # Stamps; of a catch-up beside those promised at its beginning.
-  gcHorizons @5 :Data;      # Stamps.
+  watermarks @4 :Data;  # Stamps. At the end of a catch-up, they add to the watermarks promised at its start.
+  gcHorizons @5 :Data;  # Stamps.
   acknowledged @6 :Data;  # Stamps.
   wallMs @7 :UInt64;    # The sender's wall clock, milliseconds since 1970, below 2^48.
-  ping @8 :UInt64;      # The sender's steady milliseconds.
-  pong @9 :UInt64;      # The receiver's last ping; 0: none yet.
-  heldMs @10 :UInt32;   # How long that ping lay at the sender.
+  ping @8 :UInt64;      # The sender's steady time in milliseconds.
+  pong @9 :UInt64;      # The receiver's last ping, or 0 if there is none to echo.
+  heldMs @10 :UInt32;   # How long the sender held the echoed ping.
 }
 
 struct Refused {
-  # A stamp too far ahead was met: nothing later of that stream is taken until it is begun again.
+  # Reports a stamp that is too far ahead. The sender of this message ignores the rest of that stream.
 
   stream @0 :UInt32;
   stamp @1 :OriginStamp;
-  waitMs @2 :UInt32;    # From when this is sent, until the stamp is admissible at the sender.
+  waitMs @2 :UInt32;    # Time until the clock of this message's sender admits the stamp.
 }
 
 struct Receipt {
@@ -203,35 +186,35 @@ struct Receipt {
 }
 
 struct Fetch {
-  # Asks for the values of these versions: entry i of each list belongs together.
+  # Requests the values of some versions. Entry i of each list describes version i.
 
   hashes @0 :List(UInt64);
   asOfs @1 :List(UInt64);
-  origins @2 :List(UInt64);  # Never 0, except with `orNewer`: the sender knows no version.
-  whole @3 :Bool;            # The registers, with or without a value: none of them is known here.
-  orNewer @4 :Bool;          # A later version of the same key will do.
+  origins @2 :List(UInt64);  # Never 0, except with `orNewer` if the sender knows no version.
+  whole @3 :Bool;            # Requests records with or without a value, which an audit found missing.
+  orNewer @4 :Bool;          # A later version of the same key is also acceptable.
 }
 
 struct Fetched {
-  # Values that were asked for, and the key hashes of those that cannot be given.
+  # Answers a Fetch with values, and with the hashes of the keys that the sender cannot serve.
 
   missing @0 :List(UInt64);
-  records @1 :Records;  # Of no stream. Each with a value, unless they are whole.
+  records @1 :Records;  # Belongs to no stream. Each record has a value, unless `whole` is set.
   whole @2 :Bool;
 }
 
 struct ChunkRequest {
-  # Asks for the next piece of a value that travels apart.
+  # Requests one chunk of a large value.
 
   hash @0 :UInt64;
   asOf @1 :UInt64;
   origin @2 :UInt64;    # Never 0.
-  offset @3 :UInt32;    # In its content: the key, and the value right behind it.
-  begins @4 :Bool;      # The answer is to tell the hash of the content.
+  offset @3 :UInt32;    # Offset into the concatenation of key and value.
+  begins @4 :Bool;      # Requests `contentHash` in the answer.
 }
 
 struct Chunk {
-  # 64 KiB of a content, or what is left of it from the offset on.
+  # Up to 64 KiB of the concatenated key and value, starting at `offset`.
 
   hash @0 :UInt64;
   asOf @1 :UInt64;
@@ -239,12 +222,12 @@ struct Chunk {
   offset @3 :UInt32;
   valueSize @4 :UInt32;
   keySize @5 :UInt16;
-  contentHash @6 :UInt64;  # XXH3; 0: it was not asked for.
-  bytes @7 :Data;       # Empty: that version is not held any more. The sizes are 0, then.
+  contentHash @6 :UInt64;  # XXH3 of key and value, or 0 if it was not requested.
+  bytes @7 :Data;       # Empty if the sender no longer holds the version. Both sizes are then 0.
 }
 
 struct AuditRange {
-  # Some slots: see crdt/store/audit.hpp.
+  # The keys and stamps that an audit compares. See crdt/store/audit.hpp.
 
   above @0 :UInt64;
   upTo @1 :UInt64;
@@ -254,10 +237,10 @@ struct AuditRange {
 }
 
 struct Audit {
-  # The sender's sums over parts of a range, mod 2^128: entry i of each list belongs together.
+  # The sender's checksums (mod 2^128) over parts of a range. Entry i of each list describes one part.
 
   range @0 :AuditRange;
-  key @1 :UInt64;       # The sums hash with it.
+  key @1 :UInt64;       # The key of the hash function behind the checksums.
   again @2 :Bool;       # These parts differed in the receiver's last audit.
   parts @3 :List(UInt16);  # Ascending, each below 2^partBits.
   sumsHigh @4 :List(UInt64);
@@ -265,12 +248,12 @@ struct Audit {
 }
 
 struct Versions {
-  # All that the sender holds in parts that differed twice, or as many as fit: registers without their values.
+  # The sender's records, without values, in the parts that differed twice, or as many records as fit.
 
   range @0 :AuditRange;
   parts @1 :List(UInt16);
-  answer @2 :Bool;      # The sender wants to know the receiver's.
-  records @3 :Records;  # Of no stream.
+  answer @2 :Bool;      # The sender requests the receiver's versions in the same parts.
+  records @3 :Records;  # Belongs to no stream.
 }
 
 enum ClaimKind {
@@ -280,7 +263,7 @@ enum ClaimKind {
   granted @3;           # The receiver holds the lease.
   queued @4;            # Another node holds the lease, and the receiver waits.
   value @5;             # Offers a stored value.
-  result @6;            # Answers claims with the result of a load. Only sent to a node that has sent a ticket.
+  result @6;            # Answers claims with a load's result. Only sent to nodes that have sent a ticket.
 }
 
 enum LoadResult {
@@ -292,7 +275,7 @@ enum LoadResult {
 }
 
 struct Claim {
-  # About the lease on loading a key, between a node and an owner of the key in the same region.
+  # A message about the lease on loading a key, between a node and an owner of the key in the same region.
 
   hash @0 :UInt64;
   kind @1 :ClaimKind;

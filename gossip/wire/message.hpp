@@ -1,5 +1,4 @@
-// gossip/wire/message.hpp – what nodes say to each other, as plain values. The codec turns them into
-// Cap'n Proto and back; nothing else in the library sees that.
+// gossip/wire/message.hpp – the messages between nodes, as plain values. Only the codec sees Cap'n Proto.
 #pragma once
 
 #include <cstdint>
@@ -23,167 +22,155 @@ using crdt::Stamps;
 using crdt::SteadyMs;
 using crdt::WallMs;
 
-/// How far a walk has got, in its sender's own terms: whoever received it gives it back. Empty: nowhere.
+/// The position of a catch-up scan. It is opaque to the receiver, which returns it to resume the scan.
 using ResumeToken = std::vector<std::byte>;
 
-/// Raised whenever an old node could misread a new one; and the lowest that this node still speaks.
+/// The newest and oldest supported protocol. The version rises whenever an old node could misread a new one.
 inline constexpr std::uint32_t protocol_version = 6;
 inline constexpr std::uint32_t protocol_version_lowest = 4;
-/// From which on nodes keep keys for each other: others are asked for versions that are known, and for nothing else.
+/// The first version with key owners. Older peers are only asked for exact, known versions of a key.
 inline constexpr std::uint32_t protocol_version_of_owners = 5;
 /// The first version whose claims carry tickets and the results of loads.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
-/// First version with early changes, receipts and watermark requests.
+/// The first version with early changes, receipts and watermark requests.
 inline constexpr std::uint32_t protocol_version_of_receipts = 6;
 static_assert(protocol_version_lowest <= protocol_version);
 
-/// The first message of both sides. What must be equal in a cluster, and who is speaking.
+/// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
 struct Hello {
-  std::uint32_t version = protocol_version;  ///< The highest that the sender speaks.
+  std::uint32_t version = protocol_version;  ///< The highest protocol version that the sender speaks.
   std::string cluster;
   Ms max_ttl{};
   Ms max_drift{};
   Origin origin{};
   std::string region;
   std::string name;
-  /// Where others reach it: "host:port"; ":port" at the host that the peer sees; empty: nowhere.
+  /// The sender's address: "host:port", ":port" (at the host that the peer sees), or empty if it has none.
   std::string address;
   WallMs wall{};
-  /// Where the sender sees the receiver, so that it can tell others.
+  /// The receiver's address as the sender sees it. The receiver may advertise that host.
   std::string seen_as;
-  /// Of the sender's own register in the membership; zero: it tells none.
+  /// The stamp of the sender's membership record, or zero if the hello carries no record.
   Hlc member_stamp;
   Ms lifetime{};
-  WallMs began{};                  ///< The sender's life, by its own clock.
-  std::uint64_t origins_hash = 0;  ///< Of the origins that the sender knows of.
+  WallMs began{};                  ///< Start of the sender's incarnation, by the sender's clock.
+  std::uint64_t origins_hash = 0;  ///< Hash of the origins that the sender knows.
   std::uint32_t version_lowest = protocol_version_lowest;
-  std::uint64_t capacity = 0;  ///< Of the sender's store, in bytes.
+  std::uint64_t capacity = 0;  ///< Capacity of the sender's store in bytes.
 };
 
-/// Why the sender hangs up, for both sides' logs. The last message of a link.
+/// The last message of a link. Gives the reason for closing, which both sides log.
 struct Goodbye {
-  static constexpr const char* timed_out =
-      "silent for too long";  ///< A reason: nothing came from the receiver.
-  static constexpr const char* rejected =
-      "rejected: ";  ///< A reason begins so: the receiver broke the protocol.
+  static constexpr const char* timed_out = "silent for too long";  ///< The reason for an idle timeout.
+  static constexpr const char* rejected = "rejected: ";  ///< Prefix of the reason for a protocol violation.
   std::string reason;
   bool leaving = false;  ///< The sender leaves the cluster for good.
 };
 
-/// One register of the membership map: the newest stamp of an origin wins.
+/// The membership record of one origin. The record with the newest stamp wins.
 struct Member {
   Origin origin{};
   Hlc stamp;
-  Ms lifetime{};  ///< From the stamp on.
+  Ms lifetime{};  ///< The record expires this long after `stamp`.
   bool left = false;
-  WallMs began{};  ///< This life, by its own clock.
+  WallMs began{};  ///< Start of the member's incarnation, by the member's clock.
   std::string region;
   std::string name;
-  std::string address;         ///< "host:port"; the host may be a name. Empty: cannot be dialled.
-  std::uint64_t capacity = 0;  ///< Of its store, in bytes.
+  std::string address;         ///< "host:port", or empty if the member cannot be dialled.
+  std::uint64_t capacity = 0;  ///< Capacity of the member's store in bytes.
 
   friend bool operator==(const Member&, const Member&) = default;
 };
 
 struct Members {
   std::vector<Member> members;
-  bool are_news = false;  ///< They have just changed; else the sender tells all that it knows of.
+  bool are_news = false;  ///< True for records that have just changed; false for the full list.
 };
 
 /// The request that a digest makes of its receiver.
 enum class Request : std::uint8_t {
-  nothing,   ///< For your information.
-  push,      ///< Anti-entropy: if I lack much that you hold, send it.
-  catch_up,  ///< Send all that I lack, then stream.
-  resync,    ///< The same, and all as of `resync_up_to` or before; then your floors.
-  stopped,   ///< Nothing; I have stopped streaming to you: ask again when you can be caught up.
-  report,    ///< Answer with your digest: what I know of you is too old to judge by.
+  nothing,   ///< The digest only informs the receiver.
+  push,      ///< Anti-entropy: the receiver pushes a catch-up if the sender lags far behind.
+  catch_up,  ///< The receiver sends every write that the sender lacks, and then streams.
+  resync,    ///< A catch-up that also confirms versions up to `resync_up_to`, and passes on GC horizons.
+  stopped,   ///< The sender has stopped its stream. The receiver must request a new catch-up.
+  report,    ///< The receiver answers with its digest, because the sender's view of it is outdated.
 };
 
 /// The role of a digest's receiver for its sender.
 enum class Role : std::uint8_t {
-  none,    ///< Not streamed to.
-  member,  ///< Streamed to, for itself.
-  ingress,  ///< Streamed to, and asked to pass it on inside its region; also by a neighbour that nobody can dial.
+  none,     ///< The sender does not stream to the receiver.
+  member,   ///< The sender streams to the receiver, which does not relay the stream.
+  ingress,  ///< The receiver relays the stream in its region. A neighbour without an address also uses this.
 };
 
-/// closed(o) and floor(o) of the sender: all of them, or those that changed since its last on this link.
+/// The sender's watermarks and GC horizons. After a link's first digest, only changed rows are sent.
 struct Digest {
-  /// closed(o) of the origins of its greeting, in their order, if both greetings had the same; in its first digest only.
+  /// In the first digest, if both hellos had the same `origins_hash`: those origins' watermarks, in order.
   std::vector<Hlc> known;
   Stamps watermarks;
   Stamps gc_horizons;
   Request request = Request::nothing;
   Hlc resync_up_to;
-  std::uint64_t members_hash = 0;  ///< Of the sender's membership map, to notice that it differs.
+  std::uint64_t members_hash = 0;  ///< Hash of the sender's membership, to detect differences.
   Role role = Role::none;
-  bool quarantined = false;  ///< The sender streams nothing to anybody just now: its clock is wrong.
-  std::uint32_t begins = 0;  ///< A catch-up of that stream begins: its end closes what was told up to here.
-  bool resumes = false;  ///< It begins where an earlier one got to, and closes what that one was to close.
-  ResumeToken resume_token;  ///< Of the receiver's: catch up from there.
-  std::uint32_t requests =
-      0;  ///< Of `stopped` and `begins`: how often the receiver had asked to be caught up.
+  bool quarantined = false;  ///< The sender streams to nobody, because its clock is wrong.
+  std::uint32_t begins = 0;  ///< The stream whose catch-up begins, or 0. Its end confirms the rows so far.
+  bool resumes = false;  ///< The catch-up continues an earlier one, and covers only that one's watermarks.
+  ResumeToken resume_token;    ///< A token from the receiver, from which the catch-up should resume.
+  std::uint32_t requests = 0;  ///< With `stopped` or `begins`: the number of catch-up requests received.
 };
 
-/// Registers of one stream, to be merged in order.
-struct Records {
-  /// Counts the catch-ups of this direction of this link; 0: the last that a digest began, so that one message can go to
-  /// many links.
+/// Writes of one stream, which the receiver merges in order.
+template <typename Record>
+struct BasicRecords {
+  /// The stream's number, which counts the catch-ups in this direction of the link. 0 means the stream that a
+  /// digest announced last, so that one encoding can be sent on many links.
   std::uint32_t stream = 0;
   bool resync = false;
-  bool late = false;   ///< They were held back: the sender has told since that it knows of later writes.
-  bool early = false;  ///< Live changes that overtake a catch-up. They belong to no stream.
+  bool late = false;           ///< The records were held back, so watermarks sent since then do not apply.
+  bool early = false;          ///< Live changes that overtake a catch-up. They belong to no stream.
   bool wants_receipt = false;  ///< The receiver answers with a Receipt at once.
-  std::vector<crdt::Outgoing> records;
-  ResumeToken
-      resume_token;  ///< How far the walk has got with these and all before them; empty: no further than it had.
+  std::vector<Record> records;
+  ResumeToken resume_token;  ///< The scan's position after these records, or empty if it is unchanged.
 };
+using Records = BasicRecords<crdt::Outgoing>;
+using ReceivedRecords = BasicRecords<crdt::Incoming>;  ///< Keys and values point into the frame.
 
-/// The same as it arrives: the views point into the frame.
-struct ReceivedRecords {
-  std::uint32_t stream = 0;
-  bool resync = false;
-  bool late = false;
-  bool early = false;
-  bool wants_receipt = false;
-  std::vector<crdt::Incoming> records;
-  ResumeToken resume_token;
-};
-
-/// "Of every write of these origins up to there you now hold that version or a newer one", and how far
-/// the sender itself has closed what the receiver streams to it.
+/// Tells the receiver that it now has every write up to `watermarks`, or a newer version of the same key.
+/// Also acknowledges the receiver's writes, and measures the round trip.
 struct Heartbeat {
   std::uint32_t stream = 0;
-  bool complete = false;  ///< Ends the catch-up: all origins promised, at once. The stream is live from here.
-  bool resync = false;    ///< Ends a resync: these floors are to be taken over, too.
+  bool complete = false;  ///< Ends the catch-up: all promised watermarks apply at once. The stream is live.
+  bool resync = false;    ///< Ends a resync: the receiver also adopts the GC horizons.
   Stamps watermarks;
   Stamps gc_horizons;
   Stamps acknowledged;
   bool answer = false;  ///< The sender wants acknowledgements at once.
   WallMs wall{};
-  std::uint64_t ping = 0;     ///< The sender's steady milliseconds.
-  std::uint64_t pong = 0;     ///< The receiver's last ping; 0: none yet.
-  std::uint32_t held_ms = 0;  ///< How long that ping lay here.
+  std::uint64_t ping = 0;     ///< The sender's steady time in milliseconds.
+  std::uint64_t pong = 0;     ///< The receiver's last ping, or 0 if there is none to echo.
+  std::uint32_t held_ms = 0;  ///< How long the sender held the echoed ping.
 };
 
-/// A stamp too far ahead was met: nothing later of that stream is taken until it is begun again.
+/// Reports a stamp that is too far ahead. The sender of this message ignores the rest of that stream.
 struct Refused {
   std::uint32_t stream = 0;
   Stamp stamp;
-  std::uint32_t wait_ms = 0;  ///< From when this is sent, until the stamp is admissible here.
+  std::uint32_t wait_ms = 0;  ///< Time until the clock of this message's sender admits the stamp.
 };
 
-/// Tells how much the sender has read on this link. Receipts pace a catch-up, and show that an ingress is alive.
+/// Reports how much the sender has read. Receipts pace a catch-up, and show that an ingress is alive.
 struct Receipt {
   std::uint64_t bytes = 0;  ///< Total size of the frames read, headers included.
 };
 
-/// Asks for a watermark that covers `write`, without waiting for the next round. An ingress forwards it to the writer.
+/// Requests a watermark that covers `write` before the next round. An ingress forwards it to the writer.
 struct WatermarkRequest {
   Stamp write;
 };
 
-/// A version of a key that the sender knows of and holds no value of; the zero one where it knows of none.
+/// A version of a key whose value the sender lacks. The version is zero if the sender knows none.
 struct KeyVersion {
   crdt::KeyHash hash{};
   crdt::Version version;
@@ -191,76 +178,67 @@ struct KeyVersion {
   friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
 };
 
-/// Asks for values, whichever of them the receiver serves. Answered in one or more Fetched.
+/// Requests values. The receiver answers with one or more Fetched messages.
 struct Fetch {
   std::vector<KeyVersion> wanted;
-  bool whole = false;  ///< The registers, with or without a value: an audit found that none of them is known.
-  bool or_newer = false;  ///< A later version of the same key will do.
+  bool whole = false;     ///< Requests records with or without a value, which an audit found missing.
+  bool or_newer = false;  ///< A later version of the same key is also acceptable.
 };
 
-/// Asks for the next piece of a value that travels apart. Answered by a Piece.
+/// Requests one chunk of a large value. The receiver answers with a Chunk.
 struct ChunkRequest {
   KeyVersion wanted;
-  std::uint32_t offset = 0;  ///< In its content: the key, and the value right behind it.
-  bool begins = false;  ///< The first that is asked of this peer: the answer tells the hash of the content.
+  std::uint32_t offset = 0;  ///< Offset into the concatenation of key and value.
+  bool begins = false;       ///< Marks the first request to this peer, whose answer has the content hash.
 };
 
-/// A piece of a key and its value. No part of any stream.
+/// A chunk of the concatenated key and value. It belongs to no stream.
 struct Chunk {
   KeyVersion wanted;
   std::uint32_t offset = 0;
-  std::uint64_t content_hash = 0;  ///< 0: it was not asked for.
-  crdt::BlockRef block;            ///< Of which the piece is sent; none: that version is not held any more.
+  std::uint64_t content_hash = 0;  ///< Hash of key and value, or 0 if it was not requested.
+  crdt::BlockRef block;  ///< The source of the chunk. Null if the sender no longer holds the version.
 };
 
-/// The same as it arrives: the view points into the frame.
+/// A Chunk as it arrives. `bytes` points into the frame.
 struct ReceivedChunk {
   KeyVersion wanted;
   std::uint32_t offset = 0;
   std::uint64_t content_hash = 0;
   std::uint32_t key_bytes = 0;
   std::uint32_t value_bytes = 0;
-  std::string_view bytes;  ///< Empty: that version is not held any more.
+  std::string_view bytes;  ///< Empty if the sender no longer holds the version.
 };
 
-/// Values that were asked for, and those that cannot be given. No part of any stream.
-struct Fetched {
+/// Answers a Fetch with values, and lists the keys that the sender cannot serve. It belongs to no stream.
+template <typename Record>
+struct BasicFetched {
   std::vector<crdt::KeyHash> missing;
-  std::vector<crdt::Outgoing> records;  ///< Each with a value, unless they are whole.
+  std::vector<Record> records;  ///< Each record has a value, unless `whole` is set.
   bool whole = false;
 };
+using Fetched = BasicFetched<crdt::Outgoing>;
+using ReceivedFetched = BasicFetched<crdt::Incoming>;  ///< Keys and values point into the frame.
 
-/// The same as it arrives: the views point into the frame.
-struct ReceivedFetched {
-  std::vector<crdt::KeyHash> missing;
-  std::vector<crdt::Incoming> records;
-  bool whole = false;
-};
-
-/// The sender's sums over some parts of a range: equal ones mean equal slots.
+/// The sender's checksums over parts of a key range. Equal checksums mean equal versions.
 struct Audit {
   crdt::AuditRange range;
-  std::uint64_t key = 0;  ///< The sums hash with it.
+  std::uint64_t key = 0;  ///< The key of the hash function behind the checksums.
   bool again = false;     ///< These parts differed in the receiver's last audit.
   crdt::Parts parts;
-  std::vector<crdt::Fingerprint> sums;  ///< One for each of `parts`; how many slots each has is not sent.
+  std::vector<crdt::Fingerprint> sums;  ///< One checksum for each of `parts`. Slot counts are not sent.
 };
 
-/// The sender's registers in parts whose sums differed twice, as registers without values.
-struct Versions {
+/// Lists the sender's records, without values, in the parts whose checksums differed twice.
+template <typename Record>
+struct BasicVersions {
   crdt::AuditRange range;
   crdt::Parts parts;
-  bool answer = false;  ///< The sender wants to know what the receiver holds there.
-  std::vector<crdt::Outgoing> records;
+  bool answer = false;  ///< The sender requests the receiver's versions in the same parts.
+  std::vector<Record> records;
 };
-
-/// The same as it arrives.
-struct ReceivedVersions {
-  crdt::AuditRange range;
-  crdt::Parts parts;
-  bool answer = false;
-  std::vector<crdt::Incoming> records;
-};
+using Versions = BasicVersions<crdt::Outgoing>;
+using ReceivedVersions = BasicVersions<crdt::Incoming>;
 
 /// How the load under a lease ended.
 struct LoadResult {
@@ -292,13 +270,13 @@ struct LoadResult {
 /// Numbers the claims of one node in the order in which they were made, from 1.
 using Ticket = std::uint64_t;
 
-/// A message about the lease on loading a key, between a node and an owner of the key in the same region. Peers before
-/// `protocol_version_of_rounds` send no ticket, and are sent no ticket, lease number or result.
+/// A message about the lease on loading a key, between a node and an owner of the key in the same region.
+/// Peers before `protocol_version_of_rounds` send no ticket, and are sent no ticket, lease number or result.
 struct Claim {
   enum class Kind : std::uint8_t {
     ask,      ///< The sender wants the value or the lease.
     holds,    ///< The sender holds a lease whose grantor is lost.
-    ends,     ///< The sender ends its lease or stops waiting. Carries the value that it serves, if any.
+    ends,     ///< The sender ends its lease or stops waiting. Carries the value it serves, if any.
     granted,  ///< The receiver holds the lease.
     queued,   ///< Another node holds the lease, and the receiver waits.
     value,    ///< Offers a stored value. A large value is left out and can be fetched.
@@ -306,20 +284,19 @@ struct Claim {
   };
   crdt::KeyHash hash{};
   Kind kind = Kind::ask;
-  crdt::Version above = {};  ///< In `ask`: the sender can only use a later version.
-  bool or_same = false;      ///< In `ask`: the sender can use the version `above` as well.
-  bool is_held = false;      ///< In `ask`: a lost owner said that another node holds the lease.
-  bool is_passed_on =
-      false;  ///< In `value`: another node has just loaded the value. The sender need not hold it.
+  crdt::Version above = {};   ///< In `ask`: the sender can only use a later version.
+  bool or_same = false;       ///< In `ask`: the sender can use the version `above` as well.
+  bool is_held = false;       ///< In `ask`: a lost owner said that another node holds the lease.
+  bool is_passed_on = false;  ///< In `value`: another node has just loaded the value; the sender may lack it.
   std::vector<crdt::Outgoing> records = {};  ///< At most one record, with a value that is not large.
-  /// In `ask`: the sender's newest claim. In `granted`: the claim that is answered. In `value`: the newest claim that
-  /// precedes every lease which the sender has running or will grant.
+  /// In `ask`: the sender's newest claim. In `granted`: the claim that is answered. In `value`: the newest
+  /// claim that precedes every lease which the sender has running or will grant.
   Ticket ticket = 0;
-  /// In `result` and `value`: claims up to this one may return the result or the value without storing it. In `ask`: the
-  /// `ticket` of a `value` that the sender refused, with which those claims join the running round.
+  /// In `result` and `value`: claims up to this ticket may return the outcome without storing it. In `ask`:
+  /// the `ticket` of a `value` that the sender refused; claims up to that ticket join the running round.
   Ticket round_ticket = 0;
   std::uint64_t lease = 0;  ///< In `granted` and `ends`: the owner's number for the lease.
-  /// In `ends` and `result`: how the load ended. In `granted`: Kind::withheld if a load of the key has just ended.
+  /// In `ends` and `result`: how the load ended. In `granted`: Kind::withheld if a load has just ended.
   LoadResult result = {};
 };
 

@@ -1,15 +1,12 @@
-// gossip/wire/rows.cpp – see rows.hpp.
 #include "gossip/wire/rows.hpp"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
-#include "crdt/limits.hpp"
+#include "gossip/wire/bounds.hpp"
 
 namespace geolru::gossip {
-
-namespace limits = crdt::limits;
-
 namespace {
 
 constexpr unsigned counter_bits = 16;
@@ -17,7 +14,7 @@ constexpr std::uint64_t ms_max = ~std::uint64_t{0} >> counter_bits;
 
 class Writer {
  public:
-  explicit Writer(std::size_t rows, std::size_t row_bytes) { bytes_.reserve(6 + rows * row_bytes); }
+  Writer(std::size_t rows, std::size_t row_bytes) { bytes_.reserve(6 + rows * row_bytes); }
 
   void number(std::uint64_t value) {
     for (; value >= 0x80; value >>= 7) bytes_.push_back(static_cast<std::byte>(value | 0x80));
@@ -38,7 +35,7 @@ class Writer {
   std::vector<std::byte> bytes_;
 };
 
-/// Bytes that are not there read as 0, and the reader is not `ok` any more.
+/// Reads encoded rows. After truncated or malformed input, every read returns 0 and ok() is false.
 class Reader {
  public:
   explicit Reader(std::span<const std::byte> bytes) : bytes_{bytes} {}
@@ -46,7 +43,7 @@ class Reader {
   [[nodiscard]] bool ok() const { return ok_; }
   [[nodiscard]] bool at_end() const { return bytes_.empty(); }
 
-  /// Each number has one form: none has needless zeros.
+  /// Reads a LEB128 number up to `most`. Rejects padding with zeros, so that each number has one encoding.
   std::uint64_t number(std::uint64_t most) {
     std::uint64_t value = 0;
     for (unsigned bit = 0; bit < 56 && !bytes_.empty(); bit += 7) {
@@ -85,63 +82,58 @@ class Reader {
   bool ok_ = true;
 };
 
-void see(std::uint64_t& lowest, Hlc hlc) {
-  if (!hlc.is_zero()) lowest = std::min(lowest, hlc.raw >> counter_bits);
+/// A row is either a bare time or an origin with its time.
+using OriginRow = Stamps::value_type;
+Hlc time_of(Hlc row) { return row; }
+Hlc time_of(const OriginRow& row) { return row.second; }
+
+template <typename Row>
+std::vector<std::byte> pack_rows(const std::vector<Row>& rows, std::size_t row_bytes) {
+  if (rows.empty()) return {};
+  std::uint64_t base = ms_max;
+  for (const Row& row : rows) {
+    if (!time_of(row).is_zero()) base = std::min(base, time_of(row).raw >> counter_bits);
+  }
+  Writer writer{rows.size(), row_bytes};
+  writer.number(base);
+  for (const Row& row : rows) {
+    if constexpr (std::is_same_v<Row, OriginRow>) writer.origin(row.first);
+    writer.stamp(time_of(row), base);
+  }
+  return writer.take();
+}
+
+template <typename Row>
+std::optional<std::vector<Row>> unpack_rows(std::span<const std::byte> bytes, std::size_t row_bytes) {
+  std::vector<Row> rows;
+  if (bytes.empty()) return rows;
+  rows.reserve(std::min(bytes.size() / row_bytes, limits::digest_rows_max));
+  Reader reader{bytes};
+  const std::uint64_t base = reader.number(ms_max);
+  while (!reader.at_end()) {
+    if (rows.size() == limits::digest_rows_max) return std::nullopt;
+    if constexpr (std::is_same_v<Row, OriginRow>) {
+      const Origin origin = reader.origin();
+      if (origin <= (rows.empty() ? Origin::none : rows.back().first)) return std::nullopt;
+      rows.emplace_back(origin, reader.stamp(base));
+    } else {
+      rows.push_back(reader.stamp(base));
+    }
+  }
+  if (!reader.ok()) return std::nullopt;
+  return rows;
 }
 
 }  // namespace
 
-std::vector<std::byte> pack(const Stamps& stamps) {
-  if (stamps.empty()) return {};
-  std::uint64_t base = ms_max;
-  for (const auto& [origin, hlc] : stamps) see(base, hlc);
-  Writer writer{stamps.size(), 12};
-  writer.number(base);
-  for (const auto& [origin, hlc] : stamps) {
-    writer.origin(origin);
-    writer.stamp(hlc, base);
-  }
-  return writer.take();
-}
-
-std::vector<std::byte> pack(const std::vector<Hlc>& times) {
-  if (times.empty()) return {};
-  std::uint64_t base = ms_max;
-  for (const Hlc hlc : times) see(base, hlc);
-  Writer writer{times.size(), 4};
-  writer.number(base);
-  for (const Hlc hlc : times) writer.stamp(hlc, base);
-  return writer.take();
-}
+std::vector<std::byte> pack(const Stamps& stamps) { return pack_rows(stamps, 12); }
+std::vector<std::byte> pack(const std::vector<Hlc>& times) { return pack_rows(times, 4); }
 
 std::optional<Stamps> unpack_stamps(std::span<const std::byte> bytes) {
-  Stamps stamps;
-  if (bytes.empty()) return stamps;
-  stamps.reserve(std::min(bytes.size() / 10, limits::digest_rows_max));
-  Reader reader{bytes};
-  const std::uint64_t base = reader.number(ms_max);
-  while (!reader.at_end()) {
-    const Origin origin = reader.origin();
-    const bool is_next = stamps.empty() ? origin != Origin::none : stamps.back().first < origin;
-    if (!is_next || stamps.size() == limits::digest_rows_max) return std::nullopt;
-    stamps.emplace_back(origin, reader.stamp(base));
-  }
-  if (!reader.ok()) return std::nullopt;
-  return stamps;
+  return unpack_rows<OriginRow>(bytes, 10);
 }
-
 std::optional<std::vector<Hlc>> unpack_times(std::span<const std::byte> bytes) {
-  std::vector<Hlc> times;
-  if (bytes.empty()) return times;
-  times.reserve(std::min(bytes.size() / 2, limits::digest_rows_max));
-  Reader reader{bytes};
-  const std::uint64_t base = reader.number(ms_max);
-  while (!reader.at_end()) {
-    if (times.size() == limits::digest_rows_max) return std::nullopt;
-    times.push_back(reader.stamp(base));
-  }
-  if (!reader.ok()) return std::nullopt;
-  return times;
+  return unpack_rows<Hlc>(bytes, 2);
 }
 
 }  // namespace geolru::gossip

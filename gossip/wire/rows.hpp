@@ -1,8 +1,7 @@
-// gossip/wire/rows.hpp – stamps by origin in few bytes, for digests and closes. For the codec's own sources. Pure
-// functions.
-// The lowest milliseconds that occur come first; then, for each row: the origin's 8 bytes, if they are told; one more
-// than its milliseconds above the lowest, or 0 for no stamp; and, if there is one, its counter. Origins are
-// little-endian, all other numbers LEB128.
+// gossip/wire/rows.hpp – compact encoding of the stamps in digests and heartbeats. Private to the codec.
+// The encoding starts with a base, the lowest millisecond value of all stamps. Each row then has the origin
+// (8 bytes, little-endian; omitted in a list of times), the milliseconds above the base plus one (0 for a
+// zero stamp), and the counter of a nonzero stamp. All numbers except origins are LEB128.
 #pragma once
 
 #include <cstddef>
@@ -17,8 +16,7 @@ namespace geolru::gossip {
 [[nodiscard]] std::vector<std::byte> pack(const Stamps& stamps);
 [[nodiscard]] std::vector<std::byte> pack(const std::vector<Hlc>& times);
 
-/// nullopt: bytes that say nothing, more than limits::digest_rows_max rows, an origin of 0, or origins that do not
-/// ascend.
+/// Returns nullopt for malformed bytes, over limits::digest_rows_max rows, or zero or unsorted origins.
 [[nodiscard]] std::optional<Stamps> unpack_stamps(std::span<const std::byte> bytes);
 [[nodiscard]] std::optional<std::vector<Hlc>> unpack_times(std::span<const std::byte> bytes);
 

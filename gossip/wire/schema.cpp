@@ -1,2 +1,2 @@
-// gossip/wire/schema.cpp – compiles the generated code as what it is, a system's: without our warnings.
+// gossip/wire/schema.cpp – compiles the generated code as a system header, exempt from our warnings.
 #include <message.capnp.c++>

@@ -52,14 +52,6 @@ struct ToldClocks {
 
 }  // namespace
 
-TEST_CASE("skew: a message bounds an offset by the time it took", "[skew]") {
-  const WallMs ours{Ms{1'000'000}};
-  CHECK(offset_of(ours, ours, Ms{0}) == exactly(0));
-  // Sent 40 ms ago at the earliest, when this clock showed 40 ms less.
-  CHECK(offset_of(ours - Ms{20}, ours, Ms{40}) == Offset{Ms{-20}, Ms{20}});
-  CHECK(offset_of(ours + Ms{500}, ours, Ms{40}).middle() == Ms{520});
-}
-
 // Swarm seed 44796: a node was frozen for ten seconds, and then read an answer from the middle of that time.
 TEST_CASE("skew: a round trip vouches for no time that a later message excludes", "[skew]") {
   const SteadyMs now{1'000s};
