@@ -34,7 +34,7 @@ class Comparison:
 
 
 def compare(dumps, now_ms, forgetful=()):
-    """Compares {node: {key hash: Slot}} of nodes that have converged; `forgetful` ones dropped stubs for lack of room.
+    """Compares {node: {key hash: Slot}} of nodes that have converged; `forgetful` ones forgot stubs early.
 
     A disagreement is a key of which nodes serve different versions or values, or which one node serves although
     another knows something newer or nothing at all. A value that only some hold is none: a cache may forget.

@@ -1,4 +1,4 @@
-"""The second act of demo/regions: eight small nodes of one region hold together what each of them has no room for."""
+"""The second act of demo/regions: eight small nodes of one region hold together more than any one of them can."""
 import secrets
 import time
 
@@ -15,7 +15,7 @@ class RegionError(Exception):
 
 
 def start(nodes):
-    """Eight nodes that know each other, long enough for each to count the others as keepers."""
+    """Eight nodes that know each other, long enough for each to count the others as owners."""
     seeds = []
     secret = secrets.token_urlsafe(32)
     for name in NAMES:

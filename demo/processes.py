@@ -11,7 +11,7 @@ import time
 
 
 class NodeError(Exception):
-    """A node answered with an error, was silent for too long, or is gone."""
+    """A node answered with an error, timed out, or is gone."""
 
 
 class Node:

@@ -119,7 +119,7 @@ void* Arena::allocate_in_slab(SizeClass size_class, Mode mode) noexcept {
   for (std::size_t i = 0; i < (mode.any_stripe ? stripe_count_ : 1); ++i) {
     Stripe& stripe = stripes_[(own + i) & (stripe_count_ - 1)];
     const Lock lock{stripe.mutex};
-    if (void* const memory = take_roomy(stripe, size_class)) return memory;
+    if (void* const memory = take_from_partial(stripe, size_class)) return memory;
   }
   Stripe& stripe = stripes_[own];
   const Lock lock{stripe.mutex};
@@ -129,7 +129,7 @@ void* Arena::allocate_in_slab(SizeClass size_class, Mode mode) noexcept {
   return take_block(stripe, *slab);
 }
 
-void* Arena::take_roomy(Stripe& stripe, SizeClass size_class) noexcept {
+void* Arena::take_from_partial(Stripe& stripe, SizeClass size_class) noexcept {
   SlabList& partial_slabs = stripe.partial_slabs[size_class.number()];
   while (Slab* const slab = partial_slabs.front()) {
     if (!areas_[area_of(*slab)].is_leaving.load(std::memory_order_relaxed)) return take_block(stripe, *slab);
@@ -299,7 +299,7 @@ void* Arena::allocate_slot(std::size_t bytes, Mode mode) noexcept {
   std::byte* memory = nullptr;
   {
     const Lock lock{mutex_};
-    SlabList& partial_slabs = roomy_paged_[paged_class];
+    SlabList& partial_slabs = partial_paged_[paged_class];
     if (partial_slabs.front() == nullptr) add_paged(paged_class);
     if (Slab* const slab = partial_slabs.front()) {
       const auto at = static_cast<std::size_t>(std::countr_zero(slab->free_slots));
@@ -332,13 +332,13 @@ void Arena::free_slot(void* memory, std::size_t bytes) noexcept {
     const std::uint64_t slot = std::uint64_t{1} << (offset % paged_slab_bytes) / slot_bytes;
     GEOLRU_CHECK((slab.free_slots & slot) == 0);
     slab.free_slots |= slot;
-    if (!slab.is_listed) roomy_paged_[slab.size_class].push(slab);
+    if (!slab.is_listed) partial_paged_[slab.size_class].push(slab);
     is_empty = slab.free_slots == all_slots(slab.size_class);
     if (is_empty) {
       // Where pages are larger than `page_bytes`, two slots may share one, which neither gave back.
       if (range_.is_sparse() || AddressRange::system_page() > page_bytes)
         range_.close(memory_of_paged(slab), paged_slab_bytes);
-      roomy_paged_[slab.size_class].remove(slab);
+      partial_paged_[slab.size_class].remove(slab);
       free_paged_.push(slab);
     }
   }
@@ -359,7 +359,7 @@ void Arena::add_paged(unsigned paged_class) noexcept {
   }
   slab->size_class = static_cast<std::uint8_t>(paged_class);
   slab->free_slots = all_slots(paged_class);
-  roomy_paged_[paged_class].push(*slab);
+  partial_paged_[paged_class].push(*slab);
   holders_.fetch_add(1, std::memory_order_relaxed);
 }
 

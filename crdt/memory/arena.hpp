@@ -148,7 +148,7 @@ class Arena {
 
   [[nodiscard]] void* allocate(std::size_t bytes, Home& home, Mode mode) noexcept;
   [[nodiscard]] void* allocate_in_slab(SizeClass size_class, Mode mode) noexcept;
-  [[nodiscard]] void* take_roomy(Stripe& stripe, SizeClass size_class) noexcept REQUIRES(stripe.mutex);
+  [[nodiscard]] void* take_from_partial(Stripe& stripe, SizeClass size_class) noexcept REQUIRES(stripe.mutex);
   [[nodiscard]] std::byte* next_block(const Slab& slab) const;
   [[nodiscard]] void* take_block(Stripe& stripe, Slab& slab) noexcept REQUIRES(stripe.mutex);
   [[nodiscard]] void* allocate_slot(std::size_t bytes, Mode mode) noexcept;
@@ -213,7 +213,7 @@ class Arena {
   std::size_t first_with_space_ GUARDED_BY(mutex_) = 1;  // No area before has a free slab to hand out.
   std::size_t empty_areas_ GUARDED_BY(mutex_) = 0;       // that are held
   std::size_t given_areas_ GUARDED_BY(mutex_) = 0;       // that are not held any more
-  std::array<SlabList, paged_classes> roomy_paged_ GUARDED_BY(mutex_);
+  std::array<SlabList, paged_classes> partial_paged_ GUARDED_BY(mutex_);
   std::size_t paged_end_ GUARDED_BY(mutex_) = 0;  // No slab from here on was ever used.
   SlabList free_paged_ GUARDED_BY(mutex_);
 

@@ -1,12 +1,13 @@
-// demo/examples/dns_cache.cpp – a resolver's cache: each answer lives as long as the answer itself says.
+// demo/examples/dns_cache.cpp – a resolver's cache, in which each answer has its own time to live.
 //
-// `get_or_load` is told a time to live before the loader runs, and a resolver learns it from the answer. So the answer
-// carries its end, and the codec takes one that is over for no answer: the cache then loads anew and overwrites it. To
-// `set` the answer with its own time instead would be wrong: a `set` that comes after `flush` wins over it, and brings
-// back what was looked up before. A load does not.
+// `get_or_load` takes the TTL before the loader runs, but a resolver learns it from the answer. So each
+// answer carries its expiry, and the codec treats an expired answer as a miss; the cache then loads again and
+// overwrites it. Calling `set` with the answer's TTL would be wrong: a `set` after `flush` wins over the
+// flush, and brings back an answer that was looked up before it. A load does not.
 //
-// Ends are times of day, so an answer may live longer by what the clocks of two nodes differ (docs/guarantees.md). A region
-// that is cut off goes on resolving, and does not hear of a flush: there the old answer lives until its end.
+// Expiries are wall times, so an answer may live longer by the difference between two nodes' clocks
+// (docs/guarantees.md). A region that is cut off keeps resolving but misses a flush, so it serves the old
+// answer until that expires.
 #include <chrono>
 #include <functional>
 #include <iostream>
@@ -28,8 +29,7 @@ using namespace std::chrono_literals;
 using Clock = std::chrono::system_clock;
 
 struct Answer {
-  std::vector<std::string>
-      addresses;  ///< None: there is no such name. That is worth remembering as well (RFC 2308).
+  std::vector<std::string> addresses;  ///< Empty if the name does not exist, which is cached too (RFC 2308).
   Clock::time_point end;
 };
 

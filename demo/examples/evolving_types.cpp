@@ -1,7 +1,7 @@
 // demo/examples/evolving_types.cpp – values that outlive a deployment: two versions of a program share a cache.
 //
 // While a service is deployed, old and new programs run side by side, and each reads what the other wrote. Two rules
-// keep that right, and the codec below follows them:
+// make that safe, and the codec below follows them:
 //   - A new field goes last and has a default. An old program skips it, a new one does without it.
 //   - A field never changes its meaning. What has to change gets a new prefix, "profile2:": old and new values then
 //     never meet.
@@ -93,7 +93,7 @@ void show(std::string_view claim, bool holds) {
 }
 
 int main() {
-  geolru::Cache cache;  // In life each program has one of its own, and they are nodes of one cluster.
+  geolru::Cache cache;  // In production, each program has its own cache, and they form one cluster.
   geolru::TypedCache<old_program::Profile> before{cache, "profile:"};
   geolru::TypedCache<new_program::Profile> after{cache, "profile:"};
 

@@ -115,7 +115,8 @@ int main() {
   if (!mkdtemp(folder.data())) throw std::runtime_error{"cannot make a folder for the bucket"};
   Bucket bucket{folder};
   {
-    // Two nodes of a cluster; in life each is in a service of its own. A part that is on its way is worth waiting for.
+    // Two nodes of a cluster. In production, each runs in its own service. The long `fetch_timeout` gives
+    // large parts time to arrive.
     geolru::Cache europe{{.region = "eu-west", .listen = "127.0.0.1:0", .fetch_timeout = 10s}};
     geolru::Cache america{
         {.region = "us-east", .seeds = {europe.members().front().address}, .fetch_timeout = 10s}};
@@ -134,7 +135,7 @@ int main() {
     show("America replaces the film", america.wait(there.put("film", sequel), 1, 10s));
     show("Europe reads the new one", here.get("film") == sequel && there.get("film") == sequel);
 
-    america.close();  // It goes on as a local cache, as if it were cut off.
+    america.close();  // It continues as a local cache, as if it were cut off.
     here.put("song", "la la");
     show("a region that is cut off goes on with the old song", there.get("song") == "la");
   }

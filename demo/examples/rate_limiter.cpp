@@ -6,7 +6,7 @@
 //   - Nodes hear of each other's requests a network hop late. What they let through meanwhile comes on top.
 //   - A region that is cut off counts alone: a client gets at most `limit` requests in each part of the cluster.
 //   - Windows do not slide: around the end of one a client may make the requests of two.
-//   - A count that was evicted begins anew. Give the cache room for the clients of two windows; watch `Stats::evictions`.
+//   - An evicted count restarts at zero. Size the cache for two windows' clients; watch `Stats::evictions`.
 // Never to let one request too many through takes one place that counts for all, and a way to it for each request.
 #include <chrono>
 #include <cstdint>
@@ -29,7 +29,7 @@ class RateLimiter {
   RateLimiter(geolru::Cache& cache, std::uint32_t limit, std::chrono::seconds window)
       : cache_{cache}, counts_{cache, "rate:"}, limit_{limit}, window_{window} {}
 
-  /// Whether a request of `client` may go on, which counts it.
+  /// Returns whether a request of `client` is allowed, and counts it if so.
   bool allow(std::string_view client, Clock::time_point now = Clock::now()) {
     const std::string window = std::to_string(now.time_since_epoch() / window_);
     // The client comes last, as it may hold any character.
@@ -71,7 +71,7 @@ int allowed(RateLimiter& limiter, int requests, Clock::time_point now) {
 }
 
 int main() {
-  // Two nodes of a cluster; in life each is in a service of its own.
+  // Two nodes of a cluster. In production, each runs in its own service.
   geolru::Cache europe{{.region = "eu-west", .listen = "127.0.0.1:0"}};
   geolru::Cache america{{.region = "us-east", .seeds = {europe.members().front().address}}};
   RateLimiter here{europe, 10, 1min};
@@ -86,7 +86,7 @@ int main() {
   show("other clients are not concerned", there.allow("198.51.100.1", now));
   show("a minute later the client may go on", there.allow("203.0.113.7", now + 1min));
 
-  america.close();  // It goes on as a local cache, as if it were cut off.
+  america.close();  // It continues as a local cache, as if it were cut off.
   show("regions that are cut off let 10 through each",
        allowed(here, 20, now + 2min) == 10 && allowed(there, 20, now + 2min) == 10);
 }

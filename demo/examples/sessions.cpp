@@ -1,4 +1,4 @@
-// demo/examples/sessions.cpp – log in in one region, go on in another, log out everywhere.
+// demo/examples/sessions.cpp – log in in one region, continue in another, log out everywhere.
 //
 // The cache is the only place that has the sessions, so any of them may be forgotten: its user logs in again. What
 // must not happen is that a session that was ended comes back. The last write of a key wins, so a request that wrote
@@ -6,8 +6,8 @@
 //   session:ID  is written once, at the login, and erased at the logout;
 //   active:ID   is written by requests, and means nothing without the other.
 //
-// A region that is cut off hears neither of a login nor of a logout. There a new session is unknown, and one that was
-// ended goes on until the link is back or its time is over; `end` tells whether that may be so.
+// A region that is cut off misses logins and logouts. A new session is unknown there, and an ended session
+// stays valid until the link is back or the session expires. `end` reports whether that may be the case.
 #include <sys/random.h>
 
 #include <array>
@@ -53,8 +53,8 @@ class Sessions {
     return std::string{user->view()};
   }
 
-  /// Ends it here at once. True: a node of every region knows, and its neighbours a hop later. False: a region may go on
-  /// with it.
+  /// Ends the session on this node at once. Returns true if a node of every region has the logout; its
+  /// neighbours get it one hop later. Returns false if some region may still accept the session.
   bool end(const std::string& id) { return reaches_all(cache_.erase("session:" + id)); }
 
  private:
@@ -86,7 +86,7 @@ void show(std::string_view claim, bool holds) {
 }
 
 int main() {
-  // Two nodes of a cluster; in life each is in a service of its own.
+  // Two nodes of a cluster. In production, each runs in its own service.
   geolru::Cache europe{{.region = "eu-west", .listen = "127.0.0.1:0"}};
   geolru::Cache america{{.region = "us-east", .seeds = {europe.members().front().address}}};
   Sessions here{europe, 1, 12h, 30min};

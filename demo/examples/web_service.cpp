@@ -51,7 +51,7 @@ class Database {
   std::unique_ptr<sqlite3, decltype(&sqlite3_close)> connection_{nullptr, sqlite3_close};
 };
 
-/// One node of the service, which serves as long as it lives.
+/// One node of the service. It serves until it is destroyed.
 class Service {
  public:
   Service(Database& database, std::uint16_t port, geolru::Options options)
@@ -85,7 +85,7 @@ class Service {
     return {MHD_HTTP_INTERNAL_SERVER_ERROR, "try again later"};
   }
 
-  /// Called by libmicrohttpd with the headers, with each piece of a body, which is skipped, and at the end.
+  /// Called by libmicrohttpd with the headers, with each part of a body, which is skipped, and at the end.
   static MHD_Result handle(void* self, MHD_Connection* connection, const char* path, const char* method,
                            const char*, const char*, std::size_t* body_bytes, void** begun) {
     if (!std::exchange(*begun, self) || std::exchange(*body_bytes, 0) != 0) return MHD_YES;
@@ -131,7 +131,7 @@ int main(int argc, char** argv) {
     Database database{argv[2]};
     const Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options_from_env(given)};
     int received = 0;
-    return sigwait(&end, &received);  // Unlike sigwaitinfo, it goes on waiting after SIGSTOP and SIGCONT.
+    return sigwait(&end, &received);  // Unlike sigwaitinfo, sigwait keeps waiting after SIGSTOP and SIGCONT.
   }
   Database database{":memory:"};  // both regions use it, as they would one server
   database.run("INSERT INTO users VALUES ('/users/1', 'Ada'), ('/users/2', 'Grace')");
@@ -143,7 +143,7 @@ int main(int argc, char** argv) {
   show("America hears of that", europe.cache.wait(europe.cache.set("hello", ""), 1, 10s));
   show("and reads the new name", ask(america, "GET /users/1") == "200 Lovelace");
   show("America reads another name", ask(america, "GET /users/2") == "200 Grace");
-  america.cache.close();  // It goes on as a local cache, as if it were cut off.
+  america.cache.close();  // It continues as a local cache, as if it were cut off.
   show("Europe changes that as well", ask(europe, "PUT /users/2?name=Hopper") == "200 stored");
   show("a region that is cut off has the old name", ask(america, "GET /users/2") == "200 Grace");
 }

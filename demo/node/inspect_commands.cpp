@@ -212,8 +212,8 @@ Json fingerprint(Node& node, const Arguments&) {
   return {{"fingerprint", hex(sum.high) + hex(sum.low)}, {"slots", sum.slots}, {"live", store.stats().live}};
 }
 
-/// One line for each key known, tab-separated: key hash, version (as_of and origin), state, end of life in ms since
-/// 1970, hash of the value, key. A stub has neither value nor key.
+/// Dumps one line for each known key, tab-separated: key hash, version (as_of and origin), state, expiry in
+/// ms since 1970, hash of the value, key. A stub has neither value nor key.
 Json dump(Node& node, const Arguments& arguments) {
   crdt::Store& store = Inspector::store(node.cache);
   std::vector<Outgoing> slots;

@@ -10,7 +10,7 @@
 
 namespace geolru::demo {
 
-/// It serves as long as it lives.
+/// Serves the page until it is destroyed.
 class PageServer {
  public:
   virtual ~PageServer() = default;

@@ -1,5 +1,6 @@
-// demo/node/probe.hpp – measures how long a write takes to arrive: every node writes its wall time under a key of
-// its own, and every other node looks for it. Thread-safe. Right only where the nodes' clocks agree: one machine.
+// demo/node/probe.hpp – measures how long a write takes to arrive. Every node writes its wall time (a "mark")
+// under a key of its own, and every other node polls that key. Thread-safe. Accurate only if the nodes'
+// clocks agree, as on one machine.
 #pragma once
 
 #include <atomic>

@@ -23,7 +23,8 @@ const region = (name) => colors.get(name) ?? colors.set(name, colorOf(colors.siz
 
 // -- Of the views, one picture ---------------------------------------------------------------------------------------
 
-/// Every node that any view knows, once by its name, as its latest life is: {name, region, isUp, view, member}.
+/// Returns the latest incarnation of every node that any view knows, by name: {name, region, isUp, view,
+/// member}.
 function nodesOf(state) {
   const nodes = new Map();
   for (const view of state.views) {
@@ -114,7 +115,8 @@ function record(state, picture, traffic) {
       }
       note(past.hits, name, at, reads ? hits / reads : null);
     }
-    // One node tells how old its knowledge of each region is; in the demo, each region how old that of all others is.
+    // A single node reports its staleness for each region. In the demo, each region reports its staleness for
+    // all others.
     const ages = isAlone ? [state.views[0].staleness_ms[name]] : views.flatMap((view) => Object.values(view.staleness_ms));
     const known = ages.filter((age) => age !== undefined);
     if (known.length) note(past.staleness, name, at, Math.max(...known));

@@ -151,7 +151,7 @@ class WorldMap {
     });
   }
 
-  /// Below the region, or where there is room for it.
+  /// Places the label below the region, or wherever else it fits.
   placeLabel(label, { x, y, half, high }, taken, width) {
     const long = label.getComputedTextLength(), tall = 15;
     const spots = [[x - long / 2, y + high + 3], [x - long / 2, y - high - 3 - tall], [x + half + 5, y - tall / 2],

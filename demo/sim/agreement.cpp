@@ -54,7 +54,7 @@ bool Checker::is_to_refuse(NodeId node, const Write& write) const {
   if (!is_outvoted(store.self())) return false;
   const WallMs admits = world_.wall(node) + store.options().max_drift;
   if (write.stamp.hlc.ms() > admits) return true;
-  // Behind floors that lie as far ahead it resyncs with nobody.
+  // The node also refuses a resync with a peer whose GC horizons are too far ahead of its clock.
   for (NodeId other = 0; other < world_.size(); ++other) {
     if (!world_.up(other)) continue;
     for (const auto& [origin, gc_horizon] : world_.store(other).gc_horizons()) {
@@ -126,8 +126,9 @@ std::optional<std::string> Checker::unheard(NodeId node, KeyId key, const Write*
 
 std::optional<std::string> Checker::logs_differ(NodeId a, NodeId b) {
   if (is_outvoted(world_.store(a).self()) || is_outvoted(world_.store(b).self())) return std::nullopt;
-  // Up to the later floor either may have forgotten what superseded a slot that the other still has; near the end
-  // of their retention slots go when each node's sweep comes by.
+  // Two kinds of slots are not compared. Up to the highest GC horizon, one node may have forgotten the write
+  // that replaced a slot which the other still has. Near the end of retention, each node drops slots whenever
+  // its sweep reaches them.
   Hlc above = Hlc::at(world_.true_wall() - world_.store(a).options().max_ttl -
                       world_.store(a).options().max_drift + Ms{1'000});
   bool complete = true;
@@ -138,10 +139,11 @@ std::optional<std::string> Checker::logs_differ(NodeId a, NodeId b) {
     }
   }
   crdt::Stamps up_to, from;
-  const crdt::Stamps& closed_b = world_.engine(b).watermarks();
-  for (const auto& [origin, closed] : world_.engine(a).watermarks()) {
-    const Hlc both = std::min(closed, crdt::find_stamp(closed_b, origin));
-    if (both < history_.last_of(origin)) continue;  // it died before it closed
+  const crdt::Stamps& watermarks_b = world_.engine(b).watermarks();
+  for (const auto& [origin, watermark] : world_.engine(a).watermarks()) {
+    const Hlc both = std::min(watermark, crdt::find_stamp(watermarks_b, origin));
+    // The origin died, and no watermark covers its last writes.
+    if (both < history_.last_of(origin)) continue;
     crdt::raise_stamp(up_to, origin, both);
     crdt::raise_stamp(from, origin, above);
   }

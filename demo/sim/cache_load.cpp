@@ -128,7 +128,7 @@ void CacheLoad::fetch_ended(NodeId node, KeyHash hash, bool found) {
   const auto flight = flights_.find({node, hash});
   if (flight == flights_.end() || flight->second.load) return;
   if (found) note_found(node, flight->second);
-  // A watcher changes nothing in the world: the readers go on right after.
+  // A watcher must not change the world, so the readers resume in an event of their own.
   world_.events().after(Us{0}, [this, node, hash, id = flight->second.id] { look_again(node, hash, id); });
 }
 

@@ -10,14 +10,15 @@ namespace {
 
 namespace limits = crdt::limits;
 
-/// A link without room is given no more than the rest of an answer that says what is missing, and a goodbye. Closes and
-/// digests of a few seconds are more.
+/// A link whose window is full may be given only the rest of an answer that lists missing keys, and a
+/// goodbye. A few seconds of heartbeats and digests would exceed this bound.
 constexpr std::size_t overfill_most = 1'024;
-/// A shard that has more stubs than it may forgets the oldest of so many.
+/// A shard with too many stubs forgets the oldest eighth of them.
 constexpr std::size_t stubs_sifted_share = 8;
 /// What a stub beyond `StoreOptions::stub_slots` is charged to the reserve.
 constexpr std::size_t reserve_bytes_per_stub = 24;
-/// Records up to their target, and one value that is not in pieces; with as much again for what is said of them.
+/// The largest frame: records up to their target size, the same again for their metadata, and one value that
+/// is not sent in chunks.
 constexpr std::size_t frame_most =
     limits::records_frame_bytes_target * 2 + limits::whole_value_bytes_max + limits::key_bytes_max;
 
@@ -117,15 +118,15 @@ void Checker::stepped(NodeId node) {
   // It looks at the wall time now and then, and may have come as far with that since.
   const WallMs clock_before = view.clock.ms() + std::chrono::floor<Ms>(world_.now() - view.clock_moved_at);
   check_clock(node, view);
-  check_life(node, view, clock_before);
+  check_incarnation(node, view, clock_before);
   check_audits(node, view);
   std::sort(view.touched.begin(), view.touched.end());
   view.touched.erase(std::unique(view.touched.begin(), view.touched.end()), view.touched.end());
   for (KeyHash hash : view.touched) check_key(node, view, hash);
-  // A clear, or its loss, concerns every key; a close concerns those it covers.
+  // A clear, or its loss, affects every key. A rising watermark affects the keys whose writes it covers.
   const bool cleared = !view.touched.empty() && view.touched.front() == crdt::clear_hash;
   view.touched.clear();
-  check_closed(node, view);
+  check_watermarks(node, view);
   check_bounds(node, stats);
   if (world_.now() - view.invariants_at >= options_.invariants_every) check_invariants(node, view);
   if (cleared || world_.now() - view.looked_at_everything >= options_.everything_every)
@@ -137,13 +138,14 @@ void Checker::note_clock_faults() {
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (!world_.up(node)) continue;
     const Ms error = world_.wall(node) - world_.true_wall();
-    const Ms right = world_.store(node).options().max_drift / 2;
-    if (error > right || error < -right) clock_fault_ = world_.now();
+    const Ms tolerance = world_.store(node).options().max_drift / 2;
+    if (error > tolerance || error < -tolerance) clock_fault_ = world_.now();
   }
 }
 
-/// A node stamps no further ahead than two drifts above its wall time, or begins anew. So once all wall times are right
-/// to half a drift, a write is later than any that was made three drifts before it.
+/// A node never stamps more than 2 × `max_drift` ahead of its wall time, because it restarts instead. So once
+/// all wall times are correct to within `max_drift` / 2, a write beats every write made 3 × `max_drift`
+/// before it.
 void Checker::check_true_time(NodeId node, const Write& write) const {
   const Us grace = 3 * Us{world_.store(node).options().max_drift};
   const bool is_load = write.as_of != write.stamp.hlc;
@@ -201,14 +203,15 @@ void Checker::check_clock(NodeId node, NodeView& view) {
   view.clock = last;
 }
 
-void Checker::check_life(NodeId node, NodeView& view, WallMs clock_before) {
+void Checker::check_incarnation(NodeId node, NodeView& view, WallMs clock_before) {
   const Origin self = world_.store(node).self();
   if (self == view.own.back()) return;
   view.own.push_back(self);
   const std::uint64_t from_nothing = world_.engine(node).stats().lives_from_nothing;
   if (std::exchange(view.lives_from_nothing, from_nothing) != from_nothing) {
     check_emptied(node, clock_before);
-    // Its clock was wrong and is right again. A life begun for another reason keeps what was held.
+    // The node restarted empty after a wrong clock. An incarnation that starts for another reason keeps its
+    // data.
     NodeView anew;
     anew.own = view.own;
     anew.clock = view.clock;
@@ -223,8 +226,8 @@ void Checker::check_life(NodeId node, NodeView& view, WallMs clock_before) {
   write_off(std::nullopt);
 }
 
-/// A node empties itself only where its hybrid clock was more than one drift above its wall time. Clocks may be admitted that
-/// far ahead, so half a drift leaves no doubt.
+/// A node may empty itself only if its hybrid clock was more than `max_drift` ahead of its wall time. The
+/// check fails only at half that distance or less, where the restart was certainly wrong.
 void Checker::check_emptied(NodeId node, WallMs clock_before) const {
   const Ms ahead = clock_before - world_.wall(node);
   if (ahead > world_.store(node).options().max_drift / 2) return;
@@ -232,14 +235,15 @@ void Checker::check_emptied(NodeId node, WallMs clock_before) const {
        "its hybrid clock was " + std::to_string(ahead.count()) + " ms ahead of its wall time");
 }
 
-/// Writes that audits find missing were closed over and not held.
+/// An audit repair means that a watermark covered a write which the node did not hold. Only slots that the
+/// test removed on purpose may cause one.
 void Checker::check_audits(NodeId node, const NodeView& view) const {
   const std::uint64_t repairs = world_.engine(node).stats().audit_repairs;
   if (repairs > view.repairs_expected)
     fail("Audit", node, "it found " + std::to_string(repairs) + " slots missing for no reason");
 }
 
-void Checker::check_closed(NodeId node, NodeView& view) {
+void Checker::check_watermarks(NodeId node, NodeView& view) {
   const gossip::Engine& engine = world_.engine(node);
   const std::uint64_t revision = engine.watermarks_revision();
   if (revision == view.revision) return;
@@ -307,11 +311,11 @@ void Checker::check_served(NodeId node, const NodeView& view, const crdt::Outgoi
     fail("Bounded: served beyond its expiry", node, "key " + history_.name(key));
   const Write* newest = history_.newest(key);
   if (!newest || newest->version() <= held.meta.version()) return;
-  const Hlc closed = crdt::find_stamp(view.watermarks, newest->stamp.origin);
-  if (newest->stamp.hlc > closed) return;
+  const Hlc watermark = crdt::find_stamp(view.watermarks, newest->stamp.origin);
+  if (newest->stamp.hlc > watermark) return;
   fail("No stale read below closed", node,
        "key " + history_.name(key) + " " + describe(node, key) + "; newest is " + text(*newest) +
-           ", closed up to " + when(closed));
+           ", closed up to " + when(watermark));
 }
 
 void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
@@ -345,9 +349,9 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
     fail("Bounded: a link was given more though its window was full", node,
          std::to_string(network.overfill_max()));
   }
-  if (network.deaf_hang_ups() != 0) {
+  if (network.false_timeouts() != 0) {
     fail("Liveness: links were given up over which bytes came", node,
-         std::to_string(network.deaf_hang_ups()));
+         std::to_string(network.false_timeouts()));
   }
   if (network.frame_max() > frame_most) {
     fail("Bounded: a message keeps others waiting for long", node, std::to_string(network.frame_max()));

@@ -43,13 +43,13 @@ class Checker final : public Watcher {
 
   /// Looks at all keys of all nodes now.
   void check_everything();
-  /// Why the cluster does not agree yet, or nullopt: it does. Everything that DESIGN calls agreement, and
-  /// that every node has heard of every write.
+  /// Returns why the cluster does not agree yet, or nullopt if it does. Agreement includes that every node
+  /// has heard of every write.
   [[nodiscard]] std::optional<std::string> disagreement();
-  /// The same, but goes on to find up to `most` reasons.
+  /// Like `disagreement`, but returns up to `most` reasons.
   [[nodiscard]] std::vector<std::string> disagreements(std::size_t most);
-  /// Its clock is an outlier, and rightly so: nodes that agree with each other keep their wall times, and what it
-  /// writes is heard by none of them.
+  /// Returns whether the origin's node is correctly quarantined: other nodes agree on a different wall time,
+  /// so none of them receives its writes.
   [[nodiscard]] bool is_outvoted(Origin origin) const;
   /// Two other clocks lie beyond the limit of an outlier, on one side. That is the least that it takes to be one.
   [[nodiscard]] bool may_be_outvoted(NodeId node) const;
@@ -68,16 +68,16 @@ class Checker final : public Watcher {
   [[nodiscard]] std::string describe(NodeId node, KeyId key) const;
 
  private:
-  /// The checker's memory of one life of one node.
+  /// What the checker remembers about one node, since the node last started with an empty store.
   struct NodeView {
-    std::uint64_t revision = 0;                         // of `closed`, as the engine counts
+    std::uint64_t revision = 0;  // The engine's `watermarks_revision` at the last check.
     std::unordered_map<std::uint64_t, Version> newest;  // by key hash, ever held; never iterated
     crdt::Stamps watermarks;
     std::vector<KeyHash> touched;
     Hlc clock;
     Us clock_moved_at{0};
     Ms wall_lead{};           // of its wall time over the truth, as of the last step
-    std::vector<Origin> own;  // its origins, in this life
+    std::vector<Origin> own;  // The origins that this process has had.
     Us looked_at_everything{0};
     Us invariants_at{0};
     std::unordered_map<std::uint64_t, Version> lost;  // by key hash, until it is held again, or a newer one
@@ -94,9 +94,9 @@ class Checker final : public Watcher {
   void note_clock_faults();
   void check_true_time(NodeId node, const Write& write) const;
   void check_audits(NodeId node, const NodeView& view) const;
-  void check_life(NodeId node, NodeView& view, WallMs clock_before);
+  void check_incarnation(NodeId node, NodeView& view, WallMs clock_before);
   void check_emptied(NodeId node, WallMs clock_before) const;
-  void check_closed(NodeId node, NodeView& view);
+  void check_watermarks(NodeId node, NodeView& view);
   void check_key(NodeId node, NodeView& view, KeyHash hash);
   void check_served(NodeId node, const NodeView& view, const crdt::Outgoing& held, KeyId key,
                     WallMs wall) const;
@@ -109,8 +109,8 @@ class Checker final : public Watcher {
   /// Whether any node that is up, but for one, knows it.
   [[nodiscard]] bool is_known(const Write& write, std::optional<NodeId> without) const;
   void write_off(std::optional<NodeId> without);
-  /// It is an outlier whose clock is behind, rightly so: it refuses what those who agree write, and their floors, until its
-  /// time has come.
+  /// Returns whether the node is correctly quarantined with a clock that is behind, and so refuses the write,
+  /// or the GC horizons of its peers, until its clock catches up.
   [[nodiscard]] bool is_to_refuse(NodeId node, const Write& write) const;
   /// Nodes that are up, but for outliers: these tell nobody what they know, also of the writes of others. By its wrong clock
   /// one may be the last who knows.

@@ -72,7 +72,7 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   mutes_ = std::make_unique<MuteChecker>(*world_, *checker_);
   walls_ = std::make_unique<WallChecker>(*world_, *checker_, is_wide(faults));
   outliers_ = std::make_unique<OutlierChecker>(*world_, *checker_);
-  leases_ = std::make_unique<RightChecker>(*world_, *checker_, is_prompt(faults));
+  leases_ = std::make_unique<LeaseChecker>(*world_, *checker_, is_prompt(faults));
   transcript_ = std::make_unique<Transcript>(*world_, out);
   nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
   users_ = std::make_unique<MixedLoad>(*world_, faults, seeds.next());
@@ -125,7 +125,7 @@ void Cluster::falls_quiet_for(Us time) {
   checker_->fail("Quiet", 0, "nodes that agree go on sending values by anti-entropy, or resync");
 }
 
-Hlc Cluster::latest_floor() {
+Hlc Cluster::highest_gc_horizon() {
   Hlc latest;
   for (NodeId node = 0; node < world_->size(); ++node) {
     if (!world_->up(node)) continue;
@@ -138,7 +138,7 @@ Hlc Cluster::latest_floor() {
 /// Slots that audits look at, and will for as long as that, and that somebody else holds as well. A node that is outvoted
 /// neither audits nor is audited.
 std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
-  const Hlc gc_horizon = latest_floor();
+  const Hlc gc_horizon = highest_gc_horizon();
   const WallMs until = world_->true_wall() + std::chrono::ceil<Ms>(time);
   std::vector<Loss> losses;
   const auto audits = [&](NodeId node) {
@@ -164,12 +164,12 @@ std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
   return losses;
 }
 
-void Cluster::loses_and_mends(unsigned slots) {
+void Cluster::loses_and_repairs(unsigned slots) {
   // An audit takes two rounds of gossip to make sure, and any one may meet a peer that cannot compare just now.
-  const Us patience = Us{faults_.gossip_interval} * 600;
+  const Us timeout = Us{faults_.gossip_interval} * 600;
   Random random{faults_.seed};
   for (unsigned i = 0; i < slots; ++i) {
-    const auto losses = slots_to_lose(patience * 2);
+    const auto losses = slots_to_lose(timeout * 2);
     if (losses.empty()) return;
     const Loss& loss = losses[random.below(losses.size())];
     const crdt::Meta& lost = loss.slot.meta;
@@ -180,20 +180,20 @@ void Cluster::loses_and_mends(unsigned slots) {
       const auto held = world_->store(loss.node).peek(lost.hash);
       return held && held->meta.version() >= lost.version();
     };
-    for (const Us deadline = world_->now() + patience; world_->now() < deadline && !is_back();)
+    for (const Us deadline = world_->now() + timeout; world_->now() < deadline && !is_back();)
       world_->events().run_until(world_->now() + 1s);
-    if (!is_back() && lost.as_of > latest_floor())
+    if (!is_back() && lost.as_of > highest_gc_horizon())
       checker_->fail("Audit", loss.node, "a slot that was lost is not found");
   }
 }
 
 void Cluster::writes_in_real_time() {
-  // A node that has no room for stubs is behind again and again; and two regions that cannot be dialled hear of each other
-  // by anti-entropy alone.
-  const bool are_roomy =
+  // Skip the check if a node has few stubs, because it must resync again and again, or if two regions cannot
+  // be dialled, because they exchange writes only by anti-entropy.
+  const bool have_enough_stubs =
       std::ranges::all_of(faults_.capacities, [](const Capacity& each) { return each.stubs >= 100; });
   const bool are_dialable = faults_.nodes - faults_.dial_only >= faults_.regions;
-  if (!is_wide(faults_) || !are_roomy || !are_dialable || faults_.gossip_interval < Ms{1'000} ||
+  if (!is_wide(faults_) || !have_enough_stubs || !are_dialable || faults_.gossip_interval < Ms{1'000} ||
       checker_->is_any_outvoted())
     return;
   // Into the region of a node that cannot be dialled, by the member there that takes writes in, and on to that node.
@@ -253,9 +253,9 @@ void Cluster::resyncs_beside_erasures() {
   world_->network().set_read_rate(to, 0);
   world_->events().run_until(world_->now() + 5s);
   // Links that each take some hundred kilobytes need a minute or two for all that there is.
-  constexpr Us patience = 300s;
+  constexpr Us timeout = 300s;
   if (remembers(to) && faults_.max_ttl >= Ms{600'000}) {
-    for (unsigned i = 0; i < values; ++i) check_holds_within(patience, to, "v" + std::to_string(i));
+    for (unsigned i = 0; i < values; ++i) check_holds_within(timeout, to, "v" + std::to_string(i));
   }
   world_->network().set_link_bytes(0);
 }
@@ -281,12 +281,12 @@ void Cluster::writes_with_clocks_apart() {
   for (unsigned i = 0; i < writes; ++i) {
     const NodeId node = i % 2;
     const Stamp made = world_->set(node, "a" + std::to_string(i), faults_.max_ttl);
-    world_->events().after(apart_due(), [this, node, made] { check_closed_in_time(node, made); });
+    world_->events().after(apart_due(), [this, node, made] { check_covered_in_time(node, made); });
     world_->events().run_until(world_->now() + pause);
   }
   world_->events().run_until(world_->now() + apart_due() + pause);
   const std::uint64_t sent = world_->total_stats().records_out - before;
-  // Some are offered again where the first that is refused tells how far the clocks are apart.
+  // Some writes are sent twice, until the first refusal tells the sender how far the clocks are apart.
   if (sent > 2 * writes)
     checker_->fail("Cost", 0,
                    std::to_string(sent) + " records were sent for " + std::to_string(writes) + " writes");
@@ -329,12 +329,12 @@ Us Cluster::way() const {
          1'000;
 }
 
-/// How long a write takes at most to be closed over by a clock that is behind.
+/// Returns the longest time until a write is covered by the watermark of a node whose clock is behind.
 Us Cluster::apart_due() const { return Us{faults_.max_drift} / 2 + 4 * way() + 3s; }
 
-/// Replicas may agree while slow links still hold all that they may: what has expired meanwhile, closes, and pieces of large
-/// values. A later write comes after these, whatever the clocks. So first each node has to have closed the other as soon as
-/// it should, for as long as that takes: then nothing else is in the way.
+/// Waits until the links have drained. Replicas may agree while slow links are still full of expired values,
+/// heartbeats and chunks, and a new write would queue behind those. The links count as drained once each
+/// node's watermark of the other has been up to date for `apart_due()`.
 void Cluster::await_up_to_date() {
   Us since = world_->now();
   for (const Us deadline = since + drained_within(); world_->now() - since < apart_due();) {
@@ -349,8 +349,8 @@ bool Cluster::is_up_to_date(NodeId node) const {
   return crdt::find_stamp(world_->engine(node).watermarks(), world_->store(1 - node).self()).ms() >= due;
 }
 
-/// How long a link takes at most for what it holds, and for a large value of each key, of which pieces are yet to be asked
-/// for.
+/// Returns the longest time that a link needs to deliver its buffered bytes, plus one large value per key
+/// whose chunks are still to be requested.
 Us Cluster::drained_within() const {
   const std::uint64_t bytes = crdt::limits::link_unsent_bytes_max + faults_.buffer_bytes +
                               std::uint64_t{faults_.keys} * faults_.value_bytes_max;
@@ -361,11 +361,11 @@ Us Cluster::drained_within() const {
   return Us{static_cast<Us::rep>(by_buffer + by_rate)} + 30s;
 }
 
-void Cluster::check_closed_in_time(NodeId from, const Stamp& stamp) {
+void Cluster::check_covered_in_time(NodeId from, const Stamp& stamp) {
   const NodeId to = 1 - from;
   if (world_->store(from).self() != stamp.origin) return;
-  const Hlc closed = crdt::find_stamp(world_->engine(to).watermarks(), stamp.origin);
-  if (closed < stamp.hlc)
+  const Hlc watermark = crdt::find_stamp(world_->engine(to).watermarks(), stamp.origin);
+  if (watermark < stamp.hlc)
     checker_->fail("Late", to, "a write is not closed over in time, by a clock that is behind the writer's");
 }
 

@@ -1,4 +1,5 @@
-// demo/sim/cluster.hpp – a Faults come to life: a World with users, a Nemesis and a Checker. Serialised.
+// demo/sim/cluster.hpp – runs the scenario that a Faults describes: a World with users, a Nemesis and a
+// Checker. Not thread-safe.
 #pragma once
 
 #include <memory>
@@ -8,11 +9,11 @@
 
 #include "demo/sim/checker.hpp"
 #include "demo/sim/faults.hpp"
+#include "demo/sim/lease_checker.hpp"
 #include "demo/sim/load_checker.hpp"
 #include "demo/sim/mute_checker.hpp"
 #include "demo/sim/nemesis.hpp"
 #include "demo/sim/outlier_checker.hpp"
-#include "demo/sim/right_checker.hpp"
 #include "demo/sim/transcript.hpp"
 #include "demo/sim/wall_checker.hpp"
 #include "demo/sim/workload.hpp"
@@ -34,14 +35,14 @@ class Cluster {
   [[nodiscard]] const std::string& disagreement() const { return disagreement_; }
   /// When it was last seen to agree, after heal().
   [[nodiscard]] Us agreed_after() const { return agreed_after_; }
-  /// After agreement: goes on without writes until anti-entropy has sent no value for that long. Throws a Violation
-  /// if it still does after many times as long: what a dead origin wrote beyond its last close is passed on
-  /// once to each peer, and nothing else.
+  /// Call after agreement. Runs without writes until anti-entropy has sent no value for `time`. Throws a
+  /// Violation if it still sends values after many times as long, because it should only pass a dead origin's
+  /// orphan writes to each peer once.
   void falls_quiet_for(Us time);
 
-  /// After agreement: so many slots vanish behind an engine's back, one after another. Throws a Violation if the
-  /// audits do not find and mend it.
-  void loses_and_mends(unsigned slots);
+  /// Call after agreement. Removes `slots` slots from stores, one after another, without telling the engines.
+  /// Throws a Violation if the audits do not find and repair each loss.
+  void loses_and_repairs(unsigned slots);
 
   /// After agreement: each node writes, and all others have it as soon as the ways there allow. Throws a Violation if one
   /// has to wait for anti-entropy.
@@ -52,12 +53,14 @@ class Cluster {
   /// the others.
   void resyncs_beside_erasures();
 
-  /// After all that, of two nodes: one clock is further ahead than what is admitted. Writes go on, and each is taken and
-  /// closed over when its time has come. Throws a Violation if one takes longer, or if what was taken is sent again.
+  /// Call last; needs two nodes. Sets one clock more than `max_drift` ahead while both nodes write. Each
+  /// write must be accepted and covered by a watermark as soon as the receiver's clock admits it. Throws a
+  /// Violation if a write takes longer, or if accepted writes are sent again.
   void writes_with_clocks_apart();
 
-  /// The same, of three nodes of which two see each other no more: the clock of the third is between theirs, as far from
-  /// each as is admitted. It loads keys that the one behind writes meanwhile, for the LoadChecker to judge.
+  /// Call last; needs three nodes. Cuts two nodes off from each other, and sets their clocks almost
+  /// `max_drift` ahead of and behind the third. The third node loads keys while the node that is behind
+  /// writes them. The LoadChecker judges the results.
   void loads_between_clocks();
 
   [[nodiscard]] World& world() { return *world_; }
@@ -74,13 +77,13 @@ class Cluster {
     crdt::Outgoing slot;
   };
   [[nodiscard]] std::vector<Loss> slots_to_lose(Us time);
-  [[nodiscard]] Hlc latest_floor();
+  [[nodiscard]] Hlc highest_gc_horizon();
   void await_up_to_date();
   [[nodiscard]] bool is_up_to_date(NodeId node) const;
   [[nodiscard]] Us way() const;
   [[nodiscard]] Us drained_within() const;
   [[nodiscard]] Us apart_due() const;
-  void check_closed_in_time(NodeId from, const Stamp& stamp);
+  void check_covered_in_time(NodeId from, const Stamp& stamp);
   void check_holds_within(Us time, NodeId node, const std::string& key);
 
   Faults faults_;
@@ -90,7 +93,7 @@ class Cluster {
   std::unique_ptr<MuteChecker> mutes_;
   std::unique_ptr<WallChecker> walls_;
   std::unique_ptr<OutlierChecker> outliers_;
-  std::unique_ptr<RightChecker> leases_;
+  std::unique_ptr<LeaseChecker> leases_;
   std::unique_ptr<Transcript> transcript_;
   std::unique_ptr<Nemesis> nemesis_;
   std::unique_ptr<MixedLoad> users_;

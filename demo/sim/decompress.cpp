@@ -46,9 +46,9 @@ std::string from_gzip(std::string_view packed) {
   std::array<char, unpack_chunk_bytes> chunk;
   for (int status = Z_OK; status != Z_STREAM_END || !packed.empty();) {
     if (status == Z_STREAM_END) inflateReset(&stream);  // Concatenated gzip files form one file.
-    const std::size_t offered = std::min(packed.size(), chunk.size());
+    const std::size_t available = std::min(packed.size(), chunk.size());
     stream.next_in = reinterpret_cast<const Bytef*>(packed.data());
-    stream.avail_in = static_cast<uInt>(offered);
+    stream.avail_in = static_cast<uInt>(available);
     stream.next_out = reinterpret_cast<Bytef*>(chunk.data());
     stream.avail_out = static_cast<uInt>(chunk.size());
     status = inflate(&stream, Z_NO_FLUSH);
@@ -57,7 +57,7 @@ std::string from_gzip(std::string_view packed) {
       throw std::runtime_error(std::string{"the gzip data is damaged: "} +
                                (stream.msg != nullptr ? stream.msg : zError(status)));
     }
-    packed.remove_prefix(offered - stream.avail_in);
+    packed.remove_prefix(available - stream.avail_in);
     plain.append(chunk.data(), chunk.size() - stream.avail_out);
   }
   return plain;

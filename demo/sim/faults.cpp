@@ -93,7 +93,8 @@ void grow(Faults& f, Random& r) {
   f.operations_per_s = std::min(f.operations_per_s, 20u);
 }
 
-/// Values that take longer over their link than a link may be silent, and some that travel in pieces.
+/// Sometimes chooses large values: some take longer to send than the link timeout, and some are sent in
+/// chunks.
 void weigh(Faults& f, Random& r) {
   if (!r.chance(150)) return;
   f.value_bytes_max = r.pick({250'000u, 700'000u});
@@ -151,7 +152,8 @@ Faults Faults::swarm(std::uint64_t seed) {
   f.by_name = r.chance(150);
   f.balancer = r.chance(150);
   struggle(f, r);
-  // Where a stub is dropped floors rise, and closes may be withheld until a resync. So there is to be one for each key.
+  // Forgetting a stub raises a GC horizon, and watermarks may then be withheld until a resync. So the check
+  // with two clocks apart needs a stub budget that covers every key.
   const unsigned stubs = f.keys + further_keys;
   const bool has_stubs =
       std::ranges::all_of(f.capacities, [&](const Capacity& c) { return c.stubs >= stubs; });

@@ -61,7 +61,7 @@ struct Faults {
   unsigned crashes = 0, leaves = 0, pauses = 0, slow_readers = 0, clock_changes = 0;
   unsigned blips =
       0;  ///< The clocks of one node, of several or of all step for a moment or a minute, and back.
-  unsigned freezes = 0;  ///< A machine and its clocks stand still, and the system's clock is put right later.
+  unsigned freezes = 0;  ///< A machine and its clocks stand still. The system clock is corrected later.
   unsigned detours = 0;  ///< One direction is slow for a while: what goes by other nodes overtakes it.
   unsigned floods = 0;   ///< A node writes many keys at once, which press values and stubs out.
   Ms cut_max{8'000};
@@ -76,11 +76,11 @@ struct Faults {
   std::size_t link_bytes = 0;
   /// After all that the clocks of two nodes are too far apart, while both write.
   bool clocks_apart = false;
-  Us active_for{60'000'000};  ///< How long users and faults go on.
+  Us active_for{60'000'000};  ///< How long users and faults are active.
   unsigned slots_lost =
-      0;  ///< After agreement: slots that vanish behind an engine's back, for audits to find.
-  /// Per mille of the messages with registers that get lost while the closes after them arrive. No network does
-  /// that: it shows that the checker notices.
+      0;  ///< Number of slots to remove after agreement without telling the engine, for audits to find.
+  /// Per mille of the `records` messages that are lost, while the heartbeats after them arrive. No real
+  /// network does that; it tests that the checker notices.
   unsigned records_lost = 0;
 
   static constexpr std::size_t large_value_bytes = 300'000;

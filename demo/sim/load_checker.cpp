@@ -29,7 +29,7 @@ void LoadChecker::crashing(NodeId node) { nodes_[node] = {.ahead = ahead(node)};
 
 // -- What came to whom -------------------------------------------------------------------------------
 
-/// Registers that the engine has given to its store.
+/// Returns the number of records that the engine has passed to its store.
 std::uint64_t LoadChecker::records_taken(NodeId node) const {
   const gossip::EngineStats& stats = world_.engine(node).stats();
   return stats.records_stored + stats.records_unchanged + stats.records_stubbed + stats.records_forgettable;

@@ -90,9 +90,9 @@ void Meter::poll_heal(std::size_t index) {
   HealReport& heal = heals_[index];
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (!world_.up(node)) continue;
-    const crdt::Stamps& closed = world_.engine(node).watermarks();
+    const crdt::Stamps& watermarks = world_.engine(node).watermarks();
     for (const auto& [origin, written] : known_at_heal_[index]) {
-      if (crdt::find_stamp(closed, origin) >= written) continue;
+      if (crdt::find_stamp(watermarks, origin) >= written) continue;
       world_.events().after(1ms, [this, index] { poll_heal(index); });
       return;
     }

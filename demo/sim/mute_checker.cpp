@@ -16,7 +16,7 @@ void MuteChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   const auto [it, is_first] = unanswered_.try_emplace({from, to}, Unanswered{.since = world_.now()});
   Unanswered& asked = it->second;
   if (is_first || world_.now() - asked.since <= due_after) return;
-  if (asked.late != 0 && world_.now() - asked.counted_at <= patience_max) return;
+  if (asked.late != 0 && world_.now() - asked.counted_at <= mute_after) return;
   asked.counted_at = world_.now();
   if (++asked.late <= late_max) return;
   checker_.fail("Mute: a peer that does not answer is asked again", from,

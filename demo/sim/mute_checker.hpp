@@ -43,8 +43,8 @@ class MuteChecker final : public Watcher {
   /// One for each link that the two nodes may have beside each other: a link of which nothing was asked is not known to be
   /// mute.
   static constexpr unsigned late_max = 2;
-  /// So long a link is waited for before it is known to be mute; what is asked of it meanwhile counts once.
-  static constexpr Us patience_max{250'000};
+  /// Time until an unanswered link counts as mute. All fetches sent on it during that time count as one.
+  static constexpr Us mute_after{250'000};
   /// A fetch of one key is smaller.
   static constexpr std::size_t frame_bytes_max = 512;
 

@@ -13,15 +13,15 @@ namespace {
 constexpr std::array<Us, 4> knock_again{1s, 2s, 4s, 8s};
 /// How often a reader hears of a frame that takes long to arrive.
 constexpr Us hear_every{1s};
-/// Nearly as long as a link may be silent.
+/// Slightly less than the timeout of a link that receives no bytes.
 constexpr Us long_frame{9s};
 
 Us time_for(std::size_t bytes, std::size_t bytes_per_s) {
   return bytes_per_s == 0 ? Us{0} : Us{static_cast<std::int64_t>(bytes * 1'000'000 / bytes_per_s)};
 }
 
-/// Whether the last words of a link are that its peer was silent.
-bool says_silent(const Frame& last) {
+/// Returns whether the last frame of a link is a goodbye that reports a timeout.
+bool reports_timeout(const Frame& last) {
   if (!last) return false;
   const auto decoded = gossip::decode(std::span{*last}.subspan(crdt::limits::frame_header_bytes), {});
   const auto* received = std::get_if<gossip::Received>(&decoded);
@@ -117,8 +117,8 @@ void Network::send(NodeId from, LinkId link, const Frame& frame) {
   const auto [id, side, is_open] = end_of(from, link);
   if (!is_open) return;
   Pipe& pipe = connections_[id]->pipes[side];
-  const bool has_room = pipe.unsent < crdt::limits::link_window_bytes;
-  pipe.overfill = has_room ? 0 : pipe.overfill + frame->size();
+  const bool can_send = pipe.unsent < crdt::limits::link_window_bytes;
+  pipe.overfill = can_send ? 0 : pipe.overfill + frame->size();
   pipe.unsent += frame->size();
   unsent_max_ = std::max(unsent_max_, pipe.unsent);
   overfill_max_ = std::max(overfill_max_, pipe.overfill);
@@ -134,8 +134,8 @@ void Network::disconnect(NodeId from, LinkId link) {
   auto& outbound = connections_[id]->pipes[side].items;
   const Us now = events_.now();
   if (inbound.departed > 0 && now - inbound.items.front().begins >= long_frame &&
-      now - inbound.told_at <= 2 * hear_every && !outbound.empty() && says_silent(outbound.back().frame))
-    ++deaf_hang_ups_;
+      now - inbound.told_at <= 2 * hear_every && !outbound.empty() && reports_timeout(outbound.back().frame))
+    ++false_timeouts_;
   outbound.push_back({});
   pump(id, side);
   close_end(id, side);
@@ -231,11 +231,11 @@ void Network::arrive(ConnectionId id, unsigned side) {
   Connection* connection = connections_[id].get();
   if (!connection) return;
   Pipe& pipe = connection->pipes[side];
-  if (pipe.arrival != events_.now()) return;  // it was put off, or came earlier
+  if (pipe.arrival != events_.now()) return;  // The arrival was rescheduled.
   pipe.arrival.reset();
   const NodeId from = connection->ends[side].node;
   const End& reader = connection->ends[1 - side];
-  if (is_cut(from, reader.node)) return;  // heal() goes on
+  if (is_cut(from, reader.node)) return;  // heal() resumes the delivery.
   const Us ready =
       hosts_.incarnation(reader.node) == reader.incarnation ? hosts_.ready_at(reader.node) : events_.now();
   if (ready > events_.now()) return schedule_arrival(id, side, ready);
@@ -261,8 +261,9 @@ void Network::deliver(ConnectionId id, unsigned side, const Item& item) {
   const NodeId from = connection.ends[side].node;
   const End reader = connection.ends[1 - side];
   if (!alive(reader)) {
-    // A new process where the reader was answers with a reset; a machine that is gone says nothing; an end
-    // that hung up has sent its end of stream, which must not be overtaken.
+    // If the reader's process was replaced, the new process answers with a reset. A machine that is down
+    // sends nothing. An end that has disconnected has already sent its end of stream, which must not be
+    // overtaken.
     const auto incarnation = hosts_.incarnation(reader.node);
     if (item.frame && incarnation && incarnation != reader.incarnation)
       tell_gone(id, side, events_.now() + delay(reader.node, from), "connection reset");

@@ -74,7 +74,8 @@ class Network {
   void set_link_bytes(std::size_t most) { link_bytes_ = most; }
   /// Resets the n-th open connection, counted round. False if there is none.
   bool reset_one(std::uint64_t n);
-  /// A node has stopped. Its peers learn at once, or only when they say something to its next life.
+  /// Called when a node has stopped. Its peers learn of it at once if `peers_learn` is set, and otherwise
+  /// only when they send something to its next incarnation.
   void host_gone(NodeId node, bool peers_learn);
   /// Bytes a node reads per second and connection; 0: as they come.
   void set_read_rate(NodeId node, std::size_t bytes_per_s);
@@ -85,11 +86,12 @@ class Network {
   };
   [[nodiscard]] std::map<std::pair<NodeId, NodeId>, Traffic> traffic() const;
   [[nodiscard]] std::uint64_t frames_delivered() const { return frames_delivered_; }
-  /// The most bytes any connection had been given and not yet taken; and the most that it was given while it had no room.
+  /// `unsent_max` is the most unsent bytes that any connection has held. `overfill_max` is the most bytes
+  /// that any connection was given while its window was full.
   [[nodiscard]] std::size_t unsent_max() const { return unsent_max_; }
   [[nodiscard]] std::size_t overfill_max() const { return overfill_max_; }
-  /// How often a node hung up on a peer as silent of whose one frame it had been told for long, and still was.
-  [[nodiscard]] std::uint64_t deaf_hang_ups() const { return deaf_hang_ups_; }
+  /// Number of times that a node timed a peer out although a long frame from that peer was still arriving.
+  [[nodiscard]] std::uint64_t false_timeouts() const { return false_timeouts_; }
   /// Bytes of the largest frame.
   [[nodiscard]] std::size_t frame_max() const { return frame_max_; }
   [[nodiscard]] std::optional<NodeId> peer(NodeId from, LinkId link) const;
@@ -162,7 +164,7 @@ class Network {
   [[nodiscard]] LinkEnd& end_of(NodeId node, LinkId link);
   std::vector<std::vector<LinkEnd>> links_;                    // by node and link, which engines count from 1
   std::map<std::pair<NodeId, NodeId>, Traffic> past_traffic_;  // of connections that are over
-  std::uint64_t frames_delivered_ = 0, deaf_hang_ups_ = 0;
+  std::uint64_t frames_delivered_ = 0, false_timeouts_ = 0;
   std::size_t unsent_max_ = 0, overfill_max_ = 0, frame_max_ = 0, link_bytes_ = 0;
 };
 

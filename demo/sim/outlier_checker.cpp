@@ -25,7 +25,9 @@ struct LatestOf {
       return {};
     }
   }
-  Hlc operator()(const gossip::Heartbeat& close) const { return crdt::find_stamp(close.watermarks, origin); }
+  Hlc operator()(const gossip::Heartbeat& heartbeat) const {
+    return crdt::find_stamp(heartbeat.watermarks, origin);
+  }
   Hlc operator()(const gossip::Digest& digest) const { return crdt::find_stamp(digest.watermarks, origin); }
   Hlc operator()(const gossip::Members& members) const {
     Hlc latest;

@@ -33,7 +33,7 @@ class OutlierChecker final : public Watcher {
 
   /// A node looks at the clocks of its peers several times within this.
   static constexpr Us notices_within{1'000'000};
-  /// More often than a node whose clock is right again needs before it sends.
+  /// Shorter than the time that a node stays quarantined after its clock is correct again.
   static constexpr Us looks_every{100'000};
 
   World& world_;

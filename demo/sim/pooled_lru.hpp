@@ -27,7 +27,7 @@ class PooledLru {
   void resize(std::size_t capacity);
 
   [[nodiscard]] std::size_t capacity() const { return capacity_; }
-  /// Expired entries count until their room is needed.
+  /// Includes expired entries until they are evicted.
   [[nodiscard]] std::size_t size() const { return by_use_.size(); }
 
  private:

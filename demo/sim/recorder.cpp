@@ -15,7 +15,7 @@ bool is_important(std::string_view line) {
   return line.starts_with("** ") || line.find(": started as ") != line.npos || line.ends_with(": stopped");
 }
 
-/// How many lines of its kind a sample has room for, in units of `few`. Reads say least.
+/// Returns how many lines of this kind a sample may hold, in units of `few`. Reads are the least informative.
 std::size_t weight(std::string_view line) {
   if (is_important(line)) return 8;
   return line.find(": get ") == line.npos ? 4 : 1;
@@ -85,7 +85,7 @@ void Recorder::sample() {
   if (all_.samples.size() > samples_max) thin_out();
 }
 
-/// How old the knowledge of a node is, of the place that it knows least of.
+/// Returns the node's staleness for the region that it lags most.
 Ms Recorder::staleness(NodeId node) const {
   Ms worst{0};
   if (!world_->up(node)) return worst;

@@ -27,8 +27,8 @@ struct RegionReport {
   Delays fetched_near, fetched_far;
   /// Loaders that ran; and of them, those that began while another one of the region was loading that key.
   std::uint64_t loads = 0, duplicate_loads = 0;
-  /// The same requests at one exact LRU with the room of all nodes of the region that are up, at the end so many entries;
-  /// 0: there is none, for a node is bounded by bytes alone.
+  /// The result of the same requests at one exact LRU with the combined capacity of the region's running
+  /// nodes: its final number of entries, and its hits. Both are 0 if a node is bounded by bytes alone.
   std::uint64_t pooled_entries = 0, pooled_hits = 0;
   std::uint64_t bytes_inside = 0;  ///< Of frames between two nodes of the region.
   unsigned nodes = 0;
@@ -53,14 +53,14 @@ struct LinkReport {
 
 /// Traffic from one region into another in good times.
 struct CrossingReport {
-  std::uint64_t records = 0;  ///< Registers, whether or not they were news there.
+  std::uint64_t records = 0;  ///< Records, whether or not they were new to the receiver.
   std::uint64_t writes = 0;   ///< Of these, the first of its write into that region.
-  std::uint64_t bytes = 0;    ///< Of all frames, digests and closes included.
+  std::uint64_t bytes = 0;    ///< Bytes of all frames, including digests and heartbeats.
 };
 
 struct HealReport {
   Us at{0};               ///< Since the load began.
-  Us caught_up_after{0};  ///< Until all nodes had closed all that was written before the heal.
+  Us caught_up_after{0};  ///< Time until all nodes' watermarks covered every write made before the heal.
   bool caught_up = false;
 };
 

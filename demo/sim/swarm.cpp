@@ -79,7 +79,7 @@ Tally tally_of(Cluster& cluster) {
 }
 
 /// How long a healed cluster may take, by how slow its links and how wrong its clocks were.
-Us patience(const Faults& f) {
+Us agreement_timeout(const Faults& f) {
   // A connection carries one buffer per delay, and no more than its bandwidth.
   const Us delay = (f.regions > 1 ? f.delay_far : f.delay_near) * (1'000 + f.jitter_per_mille) / 1'000;
   std::size_t bytes_per_s = f.buffer_bytes * 1'000'000 / static_cast<std::size_t>(delay.count());
@@ -88,7 +88,7 @@ Us patience(const Faults& f) {
   const std::size_t value = f.large_values != 0 ? Faults::large_value_bytes : f.value_bytes_max;
   const std::size_t everything = std::size_t{f.keys} * (value + 100) * f.nodes;
   const std::size_t bytes = 2 * crdt::limits::link_window_bytes + everything;
-  // A wall time is slow to follow a clock that was put right.
+  // A node's wall time is slow to follow a system clock that was corrected.
   return 60s + Us{f.max_drift} * 10 + Us{f.jump_max} * 2 + Us{f.gossip_interval} * 6 +
          Us{static_cast<std::int64_t>(bytes * 1'000'000 / bytes_per_s)};
 }
@@ -162,13 +162,13 @@ std::string kind_of(const Outcome& outcome) {
   return line.substr(0, line.find(':'));
 }
 
-/// Nodes that hold their clock to be wrong, and so send nothing.
-std::vector<NodeId> silent_in(World& world) {
-  std::vector<NodeId> silent;
+/// Returns the nodes that are quarantined.
+std::vector<NodeId> quarantined_in(World& world) {
+  std::vector<NodeId> quarantined;
   for (NodeId node = 0; node < world.size(); ++node) {
-    if (world.up(node) && world.engine(node).clock_is_wrong()) silent.push_back(node);
+    if (world.up(node) && world.engine(node).clock_is_wrong()) quarantined.push_back(node);
   }
-  return silent;
+  return quarantined;
 }
 
 std::vector<gossip::EngineStats> stats_by_node(World& world) {
@@ -201,9 +201,9 @@ void check_only_outliers_flap(Cluster& cluster, const std::vector<gossip::Engine
   if (!does_any_flap) checker.fail("Agreement", 0, "some node was silent for no reason until just now");
 }
 
-/// A healed cluster comes to agree, falls quiet and mends what it loses. A clock that was put right is followed after a wait
-/// of its own: its node may empty itself, or end its silence, long after all agreed. Then all this has to happen again.
-/// False: all agree, but some node is an outlier on and off.
+/// Checks that a healed cluster agrees, falls quiet and repairs lost slots. A node follows a corrected clock
+/// only after a delay, so it may empty itself or leave quarantine long after all nodes agreed. The checks are
+/// then repeated. Returns false if all nodes agree, but one keeps entering and leaving quarantine.
 bool settle(Cluster& cluster, Us quiet_for) {
   constexpr unsigned rounds_max = 32;
   const Faults& faults = cluster.faults();
@@ -217,17 +217,17 @@ bool settle(Cluster& cluster, Us quiet_for) {
   for (unsigned round = 0; round < rounds_max && !is_at_rest; ++round) {
     if (round == rounds_max / 2) halfway = stats_by_node(world);
     const std::uint64_t upsets_before = upsets();
-    if (!cluster.agrees_within(patience(faults)))
+    if (!cluster.agrees_within(agreement_timeout(faults)))
       cluster.checker().fail("Agreement", 0, "still no agreement: " + cluster.disagreement());
-    const std::vector<NodeId> silent = silent_in(world);
+    const std::vector<NodeId> quarantined = quarantined_in(world);
     cluster.falls_quiet_for(std::max(quiet_for, Us{faults.gossip_interval} * 6));
-    cluster.loses_and_mends(faults.slots_lost);
-    const bool is_excused = silent.empty() || cluster.checker().is_any_outvoted();
-    is_at_rest = upsets() == upsets_before && silent_in(world) == silent && is_excused;
+    cluster.loses_and_repairs(faults.slots_lost);
+    const bool is_excused = quarantined.empty() || cluster.checker().is_any_outvoted();
+    is_at_rest = upsets() == upsets_before && quarantined_in(world) == quarantined && is_excused;
   }
   if (!is_at_rest) check_only_outliers_flap(cluster, halfway);
   // Audits may have found a write of a dead member only now, and it is on its way to all.
-  if (cluster.checker().disagreement() && !cluster.agrees_within(patience(faults)))
+  if (cluster.checker().disagreement() && !cluster.agrees_within(agreement_timeout(faults)))
     cluster.checker().fail("Agreement", 0, "lost again: " + cluster.disagreement());
   return is_at_rest;
 }

@@ -79,7 +79,7 @@ void Transcript::wrote(NodeId node, const Write& w) {
   mix(static_cast<std::uint64_t>(world_.now().count()));
   mix(w.stamp.hlc.raw);
   mix(w.as_of.raw ^ w.id);
-  // A node that has begun a new life by itself writes as another origin.
+  // A node that has started a new incarnation by itself writes under another origin.
   auto& named = origins_[static_cast<std::uint64_t>(w.stamp.origin)];
   if (named.empty()) named = world_.name(node) + "'";
   if (!out_) return;
@@ -129,7 +129,8 @@ void Transcript::crashing(NodeId node) {
 void Transcript::started(NodeId node) {
   const auto self = static_cast<std::uint64_t>(world_.store(node).self());
   mix(self);
-  origins_[self] = world_.name(node) + (world_.lives(node) > 1 ? std::to_string(world_.lives(node)) : "");
+  origins_[self] =
+      world_.name(node) + (world_.incarnations(node) > 1 ? std::to_string(world_.incarnations(node)) : "");
   if (out_) line() << world_.name(node) << ": started as " << origins_[self] << "\n";
 }
 

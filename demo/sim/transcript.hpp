@@ -40,7 +40,7 @@ class Transcript final : public Watcher {
   [[nodiscard]] std::string describe(const gossip::Received& received) const;
   [[nodiscard]] std::string describe(const std::vector<crdt::Incoming>& records) const;
   [[nodiscard]] std::string describe(const gossip::Digest& digest) const;
-  [[nodiscard]] std::string describe(const gossip::Heartbeat& close) const;
+  [[nodiscard]] std::string describe(const gossip::Heartbeat& heartbeat) const;
 
   World& world_;
   std::ostream* out_;

@@ -24,7 +24,8 @@ void WallChecker::stepped(NodeId node) {
     note_system(view, now.steady, system, near);
   const Ms moved = std::chrono::abs(wall - view.wall);
   const bool is_step = view.is_known && moved > near;
-  // The node may have begun to count where the system's clock was close to both of its last two places.
+  // The node may have started its settling time at an offset that is near both of the system clock's last two
+  // offsets.
   gossip::SteadyMs since = view.system_since;
   if (!view.left.empty() && std::chrono::abs(view.system - view.left.back().system) <= 2 * near)
     since = std::min(since, view.left.back().since);
@@ -81,8 +82,8 @@ void WallChecker::note_system(NodeView& view, gossip::SteadyMs now, Ms system, M
   view.system_since = before == view.left.end() ? now : before->since;
 }
 
-/// A node that is frozen goes on by what it knew of others' clocks before, and does not know how long ago that was. Others
-/// go on by what it said before.
+/// Detects that a node was frozen. After the thaw, the node acts on its old view of the other clocks without
+/// knowing how old that view is, and its peers act on the times that it sent before.
 void WallChecker::note_freeze(NodeId node, gossip::SteadyMs now) {
   NodeView& view = views_[node];
   const Us behind = world_.now() - Us{now.time_since_epoch()};

@@ -36,7 +36,7 @@ class WallChecker final : public Watcher {
     Ms wall{}, system{};
     Ms error{};                       // of the wall time
     gossip::SteadyMs system_since{};  // when the system's clock was first seen there
-    Us behind{};                      // of its steady clock, for which time stands still while it is frozen
+    Us behind{};  // How far the node's steady clock lags, because it stands still during freezes.
     Us frozen_for{};
     gossip::SteadyMs thawed_at{};
     std::optional<Us> agreed_since;  // with all others, two at least, until the last look
@@ -58,7 +58,8 @@ class WallChecker final : public Watcher {
   void note_past(NodeId node, Us until);
   [[nodiscard]] bool is_near_another(NodeId node) const;
   void look_at_others(NodeId node);
-  /// Whether `wall` is close to the wall time of all other nodes, of which it knows two at least.
+  /// Returns whether `wall` is near the wall time of all other nodes, and the node knows at least two of
+  /// their clocks.
   [[nodiscard]] bool agrees_with_all(NodeId node, WallMs wall) const;
 
   /// So long it takes to know all peers' clocks.

@@ -92,14 +92,14 @@ void MixedLoad::begin_load(NodeId node, const std::string& key, std::optional<go
   const auto draw = random_.below(10);
   const Kind kind = draw < 2 ? Kind::nothing : draw < 3 ? Kind::failed : Kind::value;
   world_.events().after(Us{static_cast<std::int64_t>(takes)}, [this, node, key, load, ttl, lease, kind,
-                                                               incarnation = world_.lives(node)] {
+                                                               incarnation = world_.incarnations(node)] {
     gossip::LoadResult result{.kind = kind};
     if (kind != Kind::value) {
       world_.give_up_load(node, load);
     } else {
       result = end_load(node, load, ttl) ? world_.last_loaded() : gossip::LoadResult{.kind = Kind::failed};
     }
-    const bool is_there = world_.up(node) && world_.lives(node) == incarnation && !world_.paused(node);
+    const bool is_there = world_.up(node) && world_.incarnations(node) == incarnation && !world_.paused(node);
     if (lease && is_there) world_.end_claim(node, key, *lease, result);
   });
 }

@@ -24,7 +24,7 @@ class Zipf {
 class MixedLoad {
  public:
   MixedLoad(World& world, const Faults& faults, std::uint64_t seed);
-  /// Begins, or goes on after stop().
+  /// Starts the workload, or resumes it after stop().
   void run();
   void stop() {
     running_ = false;

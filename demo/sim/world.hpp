@@ -82,7 +82,7 @@ class Watcher {
   /// Called for every output of an engine, before it is carried out.
   virtual void decided(NodeId, const gossip::Output&) {}
   virtual void sending(NodeId /*from*/, NodeId /*to*/, const Frame&) {}
-  /// Whether it wants to know of every message what it says; else only of those that carry registers.
+  /// Returns whether the watcher needs every message decoded, rather than only those that carry records.
   [[nodiscard]] virtual bool reads_all() const { return false; }
   /// Before the engine gets it; null: the codec rejects it, or no watcher cares.
   virtual void delivering(NodeId /*to*/, NodeId /*from*/, const gossip::Received*, const Frame&) {}
@@ -149,14 +149,14 @@ class World : private Hosts {
   void set_clock(NodeId node, Us skew, int drift_ppm);
   /// The same, and the node's wall time with it, as if the node had begun so.
   void set_wall(NodeId node, Us skew, int drift_ppm);
-  /// Like pause(), but the machine's clocks stand still as well, as those of a virtual machine do that is suspended:
-  /// afterwards the system's clock is behind, until set_clock() puts it right.
+  /// Like pause(), but the machine's clocks stand still as well, as in a suspended virtual machine.
+  /// Afterwards the system clock is behind, until set_clock() corrects it.
   void freeze(NodeId node, Us until);
   void cut_regions(std::size_t a, std::size_t b, bool both_ways = true);
   void heal_regions(std::size_t a, std::size_t b);
   void happened(const std::string& what);
-  /// Breaks the network's promise, so that the checker can be seen to notice: loses so many per mille of the
-  /// messages that carry registers, and delivers the closes after them.
+  /// Drops `per_mille` of the messages that carry records, but delivers the heartbeats after them. No real
+  /// network does that; it tests that the checker notices.
   void lose_records(unsigned per_mille) { records_lost_ = per_mille; }
 
   // -- What users do ---------------------------------------------------------------------------------
@@ -176,8 +176,8 @@ class World : private Hosts {
   std::optional<std::string> look_up_fetched(NodeId node, const std::string& key);
   /// Asks others for the value, until Watcher::fetch_ended() tells the outcome. False: this world has no fetches.
   bool fetch(NodeId node, const std::string& key);
-  /// Asks for the right to load a key, and goes on with the answer unless the node is down or paused by then. False: in this
-  /// world nobody shares keys.
+  /// Claims the lease on a key, and calls `then` with the answer unless the node is down or paused by then.
+  /// Returns false if nodes in this world do not share keys.
   bool claim(NodeId node, const std::string& key, std::function<void(const gossip::Claimed&)> then);
   void end_claim(NodeId node, const std::string& key, gossip::ClaimId claim,
                  const gossip::LoadResult& result);
@@ -203,7 +203,7 @@ class World : private Hosts {
   [[nodiscard]] Us one_way(std::size_t from, std::size_t to) const {
     return options_.network.one_way[from][to];
   }
-  [[nodiscard]] std::uint32_t lives(NodeId node) const { return nodes_[node]->incarnation; }
+  [[nodiscard]] std::uint32_t incarnations(NodeId node) const { return nodes_[node]->incarnation; }
   /// Only while it is up.
   [[nodiscard]] crdt::Store& store(NodeId node) { return *nodes_[node]->store; }
   [[nodiscard]] gossip::Engine& engine(NodeId node) { return *nodes_[node]->engine; }

@@ -101,7 +101,7 @@ void World::carry_out(NodeId id, gossip::Output& output) {
   for (Watcher* w : watchers_) w->said(id, log.severity, log.text);
 }
 
-/// An output changes nothing by itself: the users who wait go on right after it.
+/// Handling an output must not change the world, so the waiting users resume in an event of their own.
 void World::answer_claim(NodeId id, const gossip::Claimed& claimed) {
   for (Watcher* w : watchers_) w->claimed(id, claimed);
   auto waiting = nodes_[id]->claims.extract(claimed.id);

@@ -327,7 +327,7 @@ TEST_CASE("checker: a second right to load a key is seen, and a wait past load_w
   Cluster cluster{faults};
   World& world = cluster.world();
   world.events().run_until(6s);
-  RightChecker checker{world, cluster.checker(), true};
+  LeaseChecker checker{world, cluster.checker(), true};
   const KeyHash key = world.hash("k");
   const auto gets_right = [&](NodeId node) {
     const geolru::gossip::ClaimId id{node};
@@ -352,7 +352,7 @@ TEST_CASE("checker: a wait for a third load is seen, and a shared result that is
   Cluster cluster{faults};
   World& world = cluster.world();
   world.events().run_until(6s);
-  RightChecker checker{world, cluster.checker(), true};
+  LeaseChecker checker{world, cluster.checker(), true};
   const KeyHash key = world.hash("k");
   const auto takes_result = [&](std::uint64_t id) {
     return violated([&] { checker.claimed(1, {key, Claimed::Answer::shared, ClaimId{id}}); });

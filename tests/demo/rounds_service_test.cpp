@@ -1,4 +1,4 @@
-// Whole regions that miss a few keys, with loaders that find nothing, throw or are overtaken. The RightChecker judges them.
+// Whole regions that miss a few keys, with loaders that find nothing, throw or are overtaken. The LeaseChecker judges them.
 #include "demo/sim/cluster.hpp"
 #include "tests/support/catch.hpp"
 

@@ -1,4 +1,4 @@
-// demo/sim/right_checker.hpp – checks the leases on loading a key. Serialised.
+// demo/sim/lease_checker.hpp – checks the leases on loading a key. Serialised.
 // Always: no claim waits past `load_wait`, and a result that is shared comes from a load that began after the claim was made.
 // In a healthy region also: one node holds the lease at a time, and no claim waits for more than two loads.
 #pragma once
@@ -14,10 +14,10 @@
 
 namespace geolru::sim {
 
-class RightChecker final : public Watcher {
+class LeaseChecker final : public Watcher {
  public:
   /// `is_prompt`: messages within a region take 20 ms at most. Only then can the region count as healthy.
-  RightChecker(World& world, const Checker& checker, bool is_prompt)
+  LeaseChecker(World& world, const Checker& checker, bool is_prompt)
       : world_{world}, checker_{checker}, is_prompt_{is_prompt}, waits_(0) {
     world_.watch(*this);
   }

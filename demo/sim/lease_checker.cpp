@@ -1,5 +1,5 @@
-// demo/sim/right_checker.cpp – see right_checker.hpp.
-#include "demo/sim/right_checker.hpp"
+// demo/sim/lease_checker.cpp – see lease_checker.hpp.
+#include "demo/sim/lease_checker.hpp"
 
 #include <algorithm>
 
@@ -13,7 +13,7 @@ std::optional<std::string> loaded_bytes(const crdt::BlockRef& value) {
 
 }  // namespace
 
-void RightChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
+void LeaseChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
   if (waits_.size() <= node) waits_.resize(node + 1);
   waits_[node].push_back({.hash = hash,
                           .id = id,
@@ -22,7 +22,7 @@ void RightChecker::claims(NodeId node, KeyHash hash, gossip::ClaimId id) {
                           .membership = is_prompt_ ? membership(world_.region(node)) : std::nullopt});
 }
 
-void RightChecker::claimed(NodeId node, const gossip::Claimed& claimed) {
+void LeaseChecker::claimed(NodeId node, const gossip::Claimed& claimed) {
   if (waits_.size() <= node) return;
   const auto found = std::ranges::find(waits_[node], claimed.id, &Wait::id);
   if (found == waits_[node].end()) return;
@@ -36,7 +36,7 @@ void RightChecker::claimed(NodeId node, const gossip::Claimed& claimed) {
   if (claimed.answer == gossip::Claimed::Answer::shared) check_shared(node, wait, claimed.value);
 }
 
-void RightChecker::check_grant(NodeId node, const Wait& wait) {
+void LeaseChecker::check_grant(NodeId node, const Wait& wait) {
   auto& holders = leases_of(node, wait.hash).holders;
   for (const Holder& holder : holders) {
     const bool is_over = world_.now() - holder.since >= Us{load_wait - late_most};
@@ -48,14 +48,14 @@ void RightChecker::check_grant(NodeId node, const Wait& wait) {
   holders.push_back({node, wait.id, world_.now(), wait.membership});
 }
 
-void RightChecker::check_shared(NodeId node, const Wait& wait, const crdt::BlockRef& value) {
+void LeaseChecker::check_shared(NodeId node, const Wait& wait, const crdt::BlockRef& value) {
   const auto& results = leases_of(node, wait.hash).results;
   const auto result = results.find(loaded_bytes(value));
   if (result == results.end() || result->second < wait.at)
     checker_.fail("Shared results", node, "a reader was given a result that no load after its call has had");
 }
 
-void RightChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
+void LeaseChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
                               const gossip::LoadResult& result) {
   Leases& leases = leases_of(node, hash);
   const auto holder = std::ranges::find(leases.holders, id, &Holder::id);
@@ -71,7 +71,7 @@ void RightChecker::ends_claim(NodeId node, KeyHash hash, gossip::ClaimId id,
 }
 
 /// Counts a load that ends now for the claims that have waited for it.
-void RightChecker::count_load(const Holder& holder, KeyHash hash) {
+void LeaseChecker::count_load(const Holder& holder, KeyHash hash) {
   for (NodeId node = 0; node < waits_.size(); ++node) {
     if (world_.region(node) != world_.region(holder.node)) continue;
     for (Wait& wait : waits_[node]) {
@@ -80,7 +80,7 @@ void RightChecker::count_load(const Holder& holder, KeyHash hash) {
   }
 }
 
-void RightChecker::stepped(NodeId node) {
+void LeaseChecker::stepped(NodeId node) {
   if (waits_.size() <= node || waits_[node].empty()) return;
   const Wait& first = waits_[node].front();
   const Ms waited = world_.now_at(node).steady - first.since;
@@ -93,13 +93,13 @@ void RightChecker::stepped(NodeId node) {
   waits_[node].pop_front();
 }
 
-void RightChecker::crashing(NodeId node) {
+void LeaseChecker::crashing(NodeId node) {
   if (waits_.size() > node) waits_[node].clear();
   for (auto& [key, leases] : leases_)
     std::erase_if(leases.holders, [&](const Holder& holder) { return holder.node == node; });
 }
 
-std::optional<std::size_t> RightChecker::membership(std::size_t region) {
+std::optional<std::size_t> LeaseChecker::membership(std::size_t region) {
   std::optional<std::vector<Origin>> all;
   std::size_t changes = 0;
   for (NodeId node = 0; node < world_.size(); ++node) {
@@ -109,7 +109,7 @@ std::optional<std::size_t> RightChecker::membership(std::size_t region) {
     if (members.empty() || (all && members != *all)) return std::nullopt;
     all = std::move(members);
     const gossip::EngineStats& stats = world_.engine(node).stats();
-    changes += stats.links_opened + stats.links_lost + 1'000'003 * world_.lives(node);
+    changes += stats.links_opened + stats.links_lost + 1'000'003 * world_.incarnations(node);
   }
   return all ? std::optional{changes} : std::nullopt;
 }
