@@ -170,7 +170,7 @@ TEST_CASE("walk: after it and a drain the receiver holds all, or was told what i
     for (std::uint64_t i = s.random.below(300); i > 0; --i) s.step();
     if (s.random.one_in(2)) s.catch_up_out_of_band();
     for (std::uint64_t i = s.random.below(100); i > 0; --i) s.step();
-    ScanFilter filter{.watermarks = s.watermarks};
+    ScanFilter filter{.watermarks = s.closed};
     if (s.random.one_in(3)) filter.resync_up_to = hlc(s.now - static_cast<std::int64_t>(s.random.below(100)));
 
     const auto start = held_by(s.store);
