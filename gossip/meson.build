@@ -25,6 +25,7 @@ engine_sources = files(
   'replication/catch_up_client.cpp',
   'replication/catch_up_resync.cpp',
   'replication/digests.cpp',
+  'replication/push_history.cpp',
   'replication/receiver.cpp',
   'replication/replica.cpp',
   'replication/resume_token.cpp',

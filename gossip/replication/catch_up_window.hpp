@@ -1,4 +1,5 @@
-// gossip/replication/catch_up_window.hpp – paces a catch-up by the peer's receipts. Serialised by the engine.
+// gossip/replication/catch_up_window.hpp – paces a catch-up by the peer's receipts.
+// Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <algorithm>

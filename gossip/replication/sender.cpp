@@ -1,4 +1,4 @@
-// gossip/replication/sender.cpp – streams changes as they are made, and holds back what a peer's clock would refuse. Serialised.
+// gossip/replication/sender.cpp – streams changes to peers, and holds back records that a peer's clock would refuse.
 #include "gossip/replication/sender.hpp"
 
 #include <algorithm>
@@ -25,8 +25,7 @@ void Sender::end_stream(Link& link) {
   link.streams.become_idle();
   streams_[link].held.clear();
   streams_[link].pending.reset();
-  if (pushes_[link].pushed_at == SteadyMs::max()) pushes_[link].pushed_at.reset();
-  if (pushes_[link].orphans.ended_at == SteadyMs::max()) pushes_[link].orphans = {};
+  pushes_.on_stopped(link);
   streams_[link].pass_watermarks.reset();
   heartbeats_[link].round_due = false;
 }
@@ -52,16 +51,14 @@ void Sender::send_stopped(Now now, Link& link) {
 }
 
 void Sender::on_refused(Now now, Link& link, const Refused& refused) {
-  // Also where it is of an offer whose answer is under way: that comes after this.
-  pushes_[link].pushed.clear();
-  pushes_[link].orphans = {};
-  // It may be the end of a catch-up that is refused: then nothing is streamed any more.
+  pushes_.on_refused(link);
+  // The stream number decides, not the state: the stream may be idle when the end of its catch-up is refused.
   if (refused.stream != streams_[link].id) return;
   ++stats_.refused_by_peers;
   const WallMs admits = refused.stamp.hlc.ms() - Ms{refused.wait_ms};
   outbox_.log(now, Severity::warning, Topic::stamp_refused_by, link, name_of(link),
               " refuses a stamp that is ", refused.stamp.hlc.ms() - admits, " too far ahead of its clock");
-  // From now on what lies too far ahead of that clock is held back here until its time comes there.
+  // The refusal reveals the peer's clock. From now on, records too far ahead of that clock are held back.
   link.clock.on_refused(now.steady, admits - store_.clock().drift_max());
   end_stream(link);
   streams_[link].resume_at = now.steady + timing::refusal_retry.after(streams_[link].refusals++);
@@ -79,8 +76,8 @@ void Sender::on_tick(Now now, Link& link) {
     stop_stream(now, link);  // The peer then requests a catch-up with a fresh digest.
   } else if (heartbeats_[link].report_requested_at &&
              now.steady - *heartbeats_[link].report_requested_at >= timing::report_wait) {
-    heartbeats_[link]
-        .report_requested_at.reset();  // The answer is lost or slow, so the next round goes by what is known.
+    // The digest is lost or slow, so the next round may request another.
+    heartbeats_[link].report_requested_at.reset();
   }
 }
 
@@ -95,11 +92,6 @@ bool Sender::relay_if_due(Now now) {
   return true;
 }
 
-void Sender::forget(Now now, Link& link) {
-  abandon_scan(link);
-  keep_orphans(now, link);
-}
-
 void Sender::pump(Now now, Link& link) {
   if (!link.is_established()) return;
   if (!streams_[link].held.empty() || streams_[link].pending) release_held(now, link);
@@ -110,7 +102,7 @@ void Sender::pump(Now now, Link& link) {
 
 void Sender::pump_all(Now now) {
   scan_looks_ = 0;
-  const std::uint64_t dirty = store_.take_dirty();  // A write after this asks for a new wake-up.
+  const std::uint64_t dirty = store_.take_dirty();  // Any later write wakes the engine again.
   heads_.resize(store_.shard_count());
   for (std::size_t shard = 0; shard < heads_.size(); ++shard)
     heads_[shard] = store_.head(shard, (dirty >> shard & 1) != 0);
@@ -124,14 +116,14 @@ void Sender::pump_all(Now now) {
   batches_.clear();
 }
 
-/// The highest stamp that the peer admits when it is sent now, as far as its clock is known; nullopt: it is not.
+/// Returns the highest stamp that the peer would accept now, or nullopt if the peer's clock is not known.
 std::optional<Hlc> Sender::admitted_by(Now now, const Link& link) const {
   const auto theirs = link.clock.peer().estimate(now.steady);
   if (!theirs) return std::nullopt;
   return Hlc::end_of(*theirs + store_.clock().drift_max() - timing::rounding);
 }
 
-/// Takes out the records that the peer would refuse as yet.
+/// Moves the records that are too far ahead of the peer's clock from `records` to the link's held-back queue.
 void Sender::hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records) {
   const auto admitted = admitted_by(now, link);
   if (!admitted) return;
@@ -152,26 +144,25 @@ void Sender::await_held(Now now, const Link& link) {
                       now.steady + std::max(streams_[link].held.first().ms() - admitted->ms(), Ms{1}));
 }
 
-/// Sends the records whose time has come, and the close that waited for them.
+/// Sends the held-back records that the peer's clock now accepts, and then the heartbeat that waited for them.
 void Sender::release_held(Now now, Link& link) {
+  OutboundStream& stream = streams_[link];
   const auto admitted = admitted_by(now, link);
   std::vector<crdt::Outgoing> records;
   while (admitted && outbox_.can_send(link, Priority::data)) {
-    streams_[link].held.take(*admitted, limits::records_frame_bytes_target, records);
+    stream.held.take(*admitted, limits::records_frame_bytes_target, records);
     if (records.empty()) break;
     const bool resyncing = link.streams.out() == Link::Out::scanning
                                ? !scans_[link].resync_up_to.is_zero()
-                               : streams_[link].pending && streams_[link].pending->heartbeat.resync;
+                               : stream.pending && stream.pending->heartbeat.resync;
     send_records(now, link, records, {.resync = resyncing, .late = true});
   }
   await_held(now, link);
-  if (!streams_[link].pending || !streams_[link].held.none_before(streams_[link].pending->turn)) return;
+  if (!stream.pending || !stream.held.none_before(stream.pending->turn)) return;
   if (!outbox_.can_send(link, Priority::control)) return;
-  Heartbeat heartbeat = std::move(std::exchange(streams_[link].pending, std::nullopt)->heartbeat);
+  Heartbeat heartbeat = std::move(std::exchange(stream.pending, std::nullopt)->heartbeat);
   if (heartbeat.complete) {
-    // The answer to another close of the same millisecond would look the same.
-    pushes_[link].orphans.ended_at = now.steady + (link.clock.last_ping_at() == now.steady ? Ms{1} : Ms{0});
-    if (heartbeat.answer) note_push(now, link);
+    pushes_.on_end_sent(now, link);
     send_heartbeat(now, link, std::move(heartbeat));
   } else {
     send_round_heartbeat(now, link, std::move(heartbeat.watermarks));
@@ -181,7 +172,7 @@ void Sender::release_held(Now now, Link& link) {
 void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, RecordsHeader header) {
   hold_back(now, link, records);
   if (records.empty()) return;
-  // A mark says that all was sent up to there; and it says so once.
+  // A resume token promises that all earlier records were sent, so none goes out while records are held back.
   if (!streams_[link].held.empty() || header.resume_token == scans_[link].sent_token)
     header.resume_token.clear();
   if (!header.resume_token.empty()) scans_[link].sent_token = header.resume_token;
@@ -212,43 +203,46 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
     link.receipts.on_records_sent(now.steady, link.activity.bytes_out());
 }
 
+/// Sets the end of the next pass over the change rings. Returns false if that pass would send nothing.
 bool Sender::begin_pass(Link& link) {
-  // One close waits at a time: the next round closes what this pass sends as well.
-  const bool watermarks = heartbeats_[link].round_due && !streams_[link].pending;
+  OutboundStream& stream = streams_[link];
+  // Only one heartbeat is pending at a time. A later round's watermark covers this pass as well.
+  const bool watermarks = heartbeats_[link].round_due && !stream.pending;
   bool has_news = false;
   for (std::size_t shard = 0; shard < store_.shard_count(); ++shard) {
-    // Links that are pumped together go up to the same place, and what is encoded for one is for all of them.
+    // Links that are pumped together stop at the same position, so that they can share the encoded batches.
     const std::uint64_t head = watermarks   ? round_.heads[shard]
                                : pumps_all_ ? heads_[shard]
                                             : store_.head(shard);
-    streams_[link].cursor.end[shard] = std::max(head, streams_[link].cursor.next[shard]);
-    has_news = has_news || !streams_[link].cursor.finished(shard);
+    stream.cursor.end[shard] = std::max(head, stream.cursor.next[shard]);
+    has_news = has_news || !stream.cursor.finished(shard);
   }
   if (watermarks) {
     heartbeats_[link].round_due = false;
-    streams_[link].pass_watermarks = link.is_near() ? round_.watermarks : Stamps{{store_.self(), round_.at}};
+    stream.pass_watermarks = link.is_near() ? round_.watermarks : Stamps{{store_.self(), round_.at}};
     return true;
   }
   return has_news;
 }
 
+/// Sends the changes of the current pass. Returns true if all of them were sent.
 bool Sender::drain_pass(Now now, Link& link) {
+  OutboundStream& stream = streams_[link];
   const auto changes = link.is_near() ? crdt::Changes::own_and_relayed : crdt::Changes::own;
-  const bool is_alone = link.relays_neighbour();
+  const bool is_unshared = link.relays_neighbour();
   std::size_t next = 0;
   for (;;) {
-    if (!outbox_.can_send(link, Priority::data) || !streams_[link].held.has_room()) return false;
-    if (streams_[link].cursor.next == streams_[link].cursor.end)
-      return true;  // A pass of an idle round only closes.
-    Batch* batch = is_alone ? nullptr : find_batch(link, changes, next);
+    if (!outbox_.can_send(link, Priority::data) || !stream.held.has_room()) return false;
+    if (stream.cursor.next == stream.cursor.end) return true;
+    Batch* batch = is_unshared ? nullptr : find_batch(link, changes, next);
     std::optional<Batch> own;
     if (batch == nullptr) {
       own = drain_batch(link, changes);
       batch = &*own;
-      if (pumps_all_ && !is_alone && batches_.size() < limits::shared_batches_max)
+      if (pumps_all_ && !is_unshared && batches_.size() < limits::shared_batches_max)
         batch = &batches_.emplace_back(*std::move(own));
     }
-    streams_[link].cursor = batch->to;
+    stream.cursor = batch->to;
     send_batch(now, link, *batch);
     if (batch->drained == crdt::Drained::done) return true;
     if (batch->drained == crdt::Drained::more) continue;
@@ -258,7 +252,7 @@ bool Sender::drain_pass(Now now, Link& link) {
   }
 }
 
-/// Links that are alike make the same steps one after another.
+/// Returns a cached batch that begins at the link's cursor, or null. Batches are used in order, so the search begins at `next`.
 Batch* Sender::find_batch(const Link& link, crdt::Changes which, std::size_t& next) {
   for (; next < batches_.size(); ++next) {
     const Batch& batch = batches_[next];
@@ -267,7 +261,7 @@ Batch* Sender::find_batch(const Link& link, crdt::Changes which, std::size_t& ne
   return nullptr;
 }
 
-/// As much as one message takes.
+/// Reads as many changes from the link's cursor as fit into one message.
 Batch Sender::drain_batch(Link& link, crdt::Changes which) {
   Batch batch{.which = which, .from = streams_[link].cursor, .to = streams_[link].cursor};
   std::vector<crdt::Outgoing>& records = batch.records;
@@ -286,7 +280,7 @@ Batch Sender::drain_batch(Link& link, crdt::Changes which) {
   return batch;
 }
 
-/// The message of these records, made for the first link that is sent it.
+/// Returns the encoded message of `records`. Encodes it into `frame` on first use.
 const Frame& Sender::frame_of(Frame& frame, std::vector<crdt::Outgoing>& records) {
   if (frame) return frame;
   Message message{Records{.records = std::move(records)}};
@@ -303,7 +297,7 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
   }
   const bool is_whole = batch.for_full.empty() || !link.roles.is_full();
   if (!is_whole) {
-    // All in one message, since there is room for one.
+    // The send window has space for one message only, so the loads that this peer owns travel with the rest.
     std::vector<crdt::Outgoing> own = batch.for_owner(link.peer().origin);
     if (!own.empty()) return send_records(now, link, own, {});
   }

@@ -1,9 +1,10 @@
-// gossip/replication/sender.hpp – the outbound half of links: a peer is caught up by a walk through the store, then it is streamed every
-// change, and told up to where it holds them all. Serialised by the engine.
-// sender_walks.cpp catches up, sender.cpp streams, sender_closes.cpp closes.
+// gossip/replication/sender.hpp – the outbound half of replication. Not thread-safe: the engine serialises all calls.
+//
+// A stream to a peer begins with a catch-up, which scans the store for writes above the peer's watermarks
+// (sender_scans.cpp). The stream then goes live and carries every change (sender.cpp). Its heartbeats carry watermarks,
+// which tell the peer up to which stamp it has all writes of an origin (sender_heartbeats.cpp).
 #pragma once
 
-#include <map>
 #include <optional>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "gossip/link/context.hpp"
 #include "gossip/replication/batch.hpp"
 #include "gossip/replication/digests.hpp"
+#include "gossip/replication/push_history.hpp"
 #include "gossip/replication/sender_state.hpp"
 
 namespace geolru::gossip {
@@ -28,93 +30,88 @@ class Sender : Component {
 
   // -- Changes ---------------------------------------------------------------------------------------
 
-  /// Sends a link what it has room for.
+  /// Sends pending records and heartbeats on the link, until its send window is full.
   void pump(Now now, Link& link);
-  /// Sends all links what was changed since this was last called, or what has become due.
+  /// Pumps every link, if the store has changed since the last call or a heartbeat has become due.
   void pump_all(Now now);
-  /// The next pump_all() looks at all links, whether anything was changed or not.
+  /// Makes the next pump_all() visit every link, even if the store has not changed.
   void hasten() { pump_due_ = true; }
-  /// Changes that the last pump_all() found.
+  /// Returns the number of new changes that the last pump_all() found in the store.
   [[nodiscard]] std::uint64_t changes_found() const { return changes_found_; }
   /// Called when the handshake is complete and the link's role is set.
   void on_established(Now now, Link& link);
-  /// Called when the peer reports how much it has read.
+  /// Called when the peer reports how many bytes of the link it has read.
   void on_receipt(Now now, Link& link, const Receipt& receipt);
-  /// The peer is to ask anew.
+  /// Ends the stream and tells the peer, which then requests a new catch-up.
   void stop_stream(Now now, Link& link);
   void send_stopped(Now now, Link& link);
-  /// No change is streamed any more. The end of the catch-up before is sent all the same, where it waits for the peer's
-  /// clock: the peer may resync by it, and waits for nothing else.
+  /// Stops streaming changes. If the last heartbeat of a catch-up still waits for the peer's clock, it is sent later all
+  /// the same, because the peer may need it to finish a resync.
   void end_live(Link& link);
+  /// Called when the peer rejects a stamp that is too far ahead of its clock. Pauses the stream, with back-off.
   void on_refused(Now now, Link& link, const Refused& refused);
   /// Called when the peer acknowledges more of this node's writes.
   void on_ack(const Link& link) { streams_[link].refusals = 0; }
   /// Called when the peer echoes the heartbeat that was sent at `sent_at`, and so has read everything before it.
-  void on_pong(Now now, Link& link, SteadyMs sent_at);
+  void on_pong(Now now, Link& link, SteadyMs sent_at) { pushes_.on_pong(now, link, sent_at); }
   /// Called every round. Retries a refused stream, and stops waiting for a digest that does not come.
   void on_tick(Now now, Link& link);
   /// Called when records have arrived that must be relayed.
   void schedule_relay() { is_relay_due_ = true; }
-  /// Sends those records. Returns false if there were none.
+  /// Sends the records that wait to be relayed. Returns false if there were none.
   bool relay_if_due(Now now);
   /// Returns true while the link has records or a heartbeat left to send.
   [[nodiscard]] bool is_draining(const Link& link) const;
   /// Returns true until the peer has answered the last anti-entropy push.
-  [[nodiscard]] bool awaits_push_answer(const Link& link) const {
-    return pushes_[link].pushed_at.has_value();
-  }
+  [[nodiscard]] bool awaits_push_answer(const Link& link) const { return pushes_.awaits_answer(link); }
   [[nodiscard]] const crdt::RingCursor& cursor(const Link& link) const { return streams_[link].cursor; }
   [[nodiscard]] const HeldBack& held_back(const Link& link) const { return streams_[link].held; }
-  /// Wakes this node when the peer admits the first record that is held back, as far as its clock is known now.
+  /// Sets a timer for the time at which the peer's clock will accept the first held-back record.
   void await_held(Now now, const Link& link);
-  /// The link is gone. Its peer goes on holding what it has taken.
-  void forget(Now now, Link& link);
-  /// This node begins a new life.
-  void start_over() { taken_by_peer_.clear(); }
+  /// Called when the link is closed.
+  void forget(Link& link) { abandon_scan(link); }
+  /// Called when this node begins a new incarnation.
+  void start_over() { pushes_.clear(); }
 
   // -- Catch-ups -------------------------------------------------------------------------------------
 
-  /// Sends what the peer has not closed, from its mark on; and up to `resync_up_to` everything that is held, if that is not zero.
+  /// Starts sending every write above the peer's watermarks, from `resume_token` on. A non-zero `resync_up_to` makes
+  /// the catch-up a resync, which also lists every entry up to that stamp, so that the peer can drop the unlisted ones.
   void start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
                       const ResumeToken& resume_token = {});
-  /// The peer's digest allows to offer it something: what lags there, and nobody else may stream.
+  /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lags behind this node.
   void consider_push(Now now, Link& link);
   /// Called when the peer requests a catch-up or a resync.
   void on_catch_up_request(Now now, Link& link, Hlc resync_up_to, const ResumeToken& resume_token);
 
-  // -- Closes ----------------------------------------------------------------------------------------
+  // -- Heartbeats ------------------------------------------------------------------------------------
 
-  /// Closes up to now, on all links. `answer`: peers are to acknowledge at once.
+  /// Advances this node's own watermark to now, and schedules heartbeats. With `answer`, peers acknowledge at once.
   void begin_round(Now now, bool answer);
   /// Makes the next round send this link a watermark, even if nothing has changed.
   void request_watermark(const Link& link);
-  /// Every round closes, as this node leaves.
+  /// Called when this node starts to leave. From then on every round sends a heartbeat and asks for an answer.
   void leave() { is_leaving_ = true; }
   void send_heartbeat(Now now, Link& link, Heartbeat heartbeat);
-  /// The peer has told by a fresh digest where it stands.
+  /// Called when the peer sends the fresh digest that request_report() asked for.
   void on_report(Now now, Link& link);
-  /// From now on what arrives from this peer is passed on.
+  /// Called when this node starts to relay the peer's writes to the other nodes of its region.
   void begin_relaying(const Link& from);
 
  private:
-  /// The header of a message of records.
+  /// The header fields of a Records message.
   struct RecordsHeader {
     bool resync = false;
     bool late = false;
     bool is_paced = false;  // Counts against the link's CatchUpWindow.
     ResumeToken resume_token;
   };
+  /// The position of the store at the start of the last gossip round.
   struct Round {
     Hlc at;
     std::vector<std::uint64_t> heads;
-    std::uint64_t changes = 0;  // ever made, as the heads count them
-    Stamps watermarks;          // of this node and of those it relays
-  };
-  /// The writes that a peer holds, over whatever links they came.
-  struct Taken {
-    Stamps up_to;          // of offers
-    OrphanWrites orphans;  // over the last link, since that was lost
-    SteadyMs at{};
+    std::uint64_t changes = 0;  // Total number of changes made until then.
+    Stamps watermarks;          // This node's watermark, and those of the origins that it relays.
   };
 
   void end_stream(Link& link);
@@ -132,21 +129,15 @@ class Sender : Component {
   void release_held(Now now, Link& link);
 
   void skip_changes(Link& link);
-  void review_early(Now now, Link& link);
+  void update_early(Now now, Link& link);
   void pump_early(Now now, Link& link);
 
   void abandon_scan(Link& link);
   void pump_scan(Now now, Link& link);
   void finish_scan(Now now, Link& link);
-  void note_orphans(Now now, Link& link);
-  void leave_out_orphans(const Link& link, Stamps& held_there);
-  void keep_orphans(Now now, Link& link);
-  void recall_orphans(Link& link);
-  void note_push(Now now, Link& link);
-  void note_pushed(Now now, Link& link);
+  [[nodiscard]] PushHistory::Orphans orphans(Now now) const;
+  void leave_out_delivered(const Link& link, Stamps& held_there);
   [[nodiscard]] bool takes_push(const Link& link) const;
-  void leave_out_pushed(const Link& link, Stamps& held_there);
-  [[nodiscard]] Taken& taken_by(Now now, Origin peer);
 
   void acknowledge(Now now, Link& link);
   void heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat);
@@ -163,19 +154,18 @@ class Sender : Component {
   Ownership& ownership_;
   bool is_leaving_ = false;
   Round round_;
-  std::vector<Batch> batches_;        // of the pumping of all links that is under way
-  std::vector<std::uint64_t> heads_;  // when it began
+  std::vector<Batch> batches_;        // Encoded during the current pump_all(), for reuse by other links.
+  std::vector<std::uint64_t> heads_;  // The head of each change ring when pump_all() began.
   bool pumps_all_ = false;
-  bool pump_due_ = false;             // some have more to say than the changes since all were last pumped
-  std::uint64_t pumped_changes_ = 0;  // ever made when they were
-  std::uint64_t changes_found_ = 0;   // then, since the time before
-  std::size_t scan_looks_ = 0;        // slots that all walks have looked at since the last pump_all() began
-  std::map<Origin, Taken> taken_by_peer_;
-  bool is_relay_due_ = false;  // Records have arrived that must be relayed.
+  bool pump_due_ = false;             // The next pump_all() runs even if the store has not changed.
+  std::uint64_t pumped_changes_ = 0;  // The store's total number of changes at the last pump_all().
+  std::uint64_t changes_found_ = 0;
+  std::size_t scan_looks_ = 0;  // Slots visited by all scans since the last pump_all() began.
+  bool is_relay_due_ = false;   // Records have arrived that must be relayed.
   PerLink<OutboundStream> streams_{links_};
   PerLink<WatermarkState> heartbeats_{links_};
   PerLink<CatchUpScan> scans_{links_};
-  PerLink<AntiEntropyState> pushes_{links_};
+  PushHistory pushes_{links_};
 };
 
 }  // namespace geolru::gossip

@@ -1,4 +1,4 @@
-// gossip/replication/sender_heartbeats.cpp – tells peers up to where they hold all writes, of this node and of those that it relays. Serialised.
+// gossip/replication/sender_heartbeats.cpp – sends heartbeats, with the watermarks of this node and of relayed origins.
 #include <algorithm>
 #include <numeric>
 #include <utility>
@@ -9,7 +9,7 @@
 namespace geolru::gossip {
 
 void Sender::begin_round(Now now, bool answer) {
-  // Ticked before the shards are visited: each write stamped before is at or below the heads found.
+  // The clock ticks before the ring heads are read, so the heads include every write with an earlier stamp.
   round_.at = store_.clock().tick(now.wall);
   ownership_.review_room();
   round_.watermarks = relayed_watermarks();
@@ -18,7 +18,7 @@ void Sender::begin_round(Now now, bool answer) {
   replica_.advance_own_to(now, round_.at);
   crdt::raise_stamp(round_.watermarks, store_.self(), round_.at);
   for (Link& link : links_) {
-    review_early(now, link);
+    update_early(now, link);
     if (link.streams.out() != Link::Out::live || streams_[link].pending) acknowledge(now, link);
     if (link.streams.out() != Link::Out::live) continue;
     const bool has_news = round_.changes != heartbeats_[link].sent_changes;
@@ -37,9 +37,9 @@ void Sender::request_watermark(const Link& link) {
   heartbeats_[link].sent_changes = 0;
 }
 
-/// Tells a peer to which nothing can be closed how far its own stream has come, and what time it is: also where one of the two
-/// fell silent for its clock, where each stands behind the other's floors, and where a close waits for what is held back for
-/// the peer's clock. By a wrong clock it may do so for long, and by what was known of a clock that has been moved since.
+/// Sends a heartbeat without watermarks, which carries only acknowledgements and the time. It keeps clock estimates fresh
+/// while no watermark can be sent: when either node is quarantined, when each is behind the other's GC horizons, or when
+/// a heartbeat waits for held-back records. With a stale estimate those states could last long after a clock is fixed.
 void Sender::acknowledge(Now now, Link& link) {
   const bool is_idle = link.roles.role() == Role::none && link.roles.peer_role() == Role::none &&
                        link.streams.in() == Link::In::unrequested && !clock_watch_.is_wrong() &&
@@ -51,7 +51,7 @@ void Sender::acknowledge(Now now, Link& link) {
   send_heartbeat(now, link, Heartbeat{});
 }
 
-/// Sends a close, or lets it wait for the records before it that are held back.
+/// Sends a heartbeat as soon as all records that were held back before it have been sent.
 void Sender::heartbeat_in_turn(Now now, Link& link, Heartbeat heartbeat) {
   streams_[link].pending = OutboundStream::Pending{std::move(heartbeat), streams_[link].held.turn()};
   release_held(now, link);
@@ -71,15 +71,15 @@ void Sender::send_round_heartbeat(Now now, Link& link, Stamps watermarks) {
 }
 
 void Sender::request_report(Now now, Link& link) {
-  // News of the peer may just be old: it reports, and if it really is behind, it is caught up.
+  // The peer's known watermarks may only be out of date. A fresh digest shows whether it needs a catch-up.
   if (heartbeats_[link].report_requested_at) return;
   heartbeats_[link].report_requested_at = now.steady;
   digests_.send_note(link, Request::report);
 }
 
-/// Up to where the peer may hold what was seen overwritten and forgotten here, once it is told that this node's own
-/// writes are closed up to `own`. These were all sent: had any been forgotten before, the stream would be lost. Of what is
-/// relayed, some may have been forgotten where it came from.
+/// Returns the highest GC horizon of this node that the peer has not reached, or zero. Up to that stamp the peer may hold
+/// values whose overwrites are forgotten here. This node's own writes up to `own` count as delivered, because the stream
+/// would have been stopped had one been forgotten unsent. Relayed writes have no such guarantee.
 Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
   Hlc highest;
   for (const auto& [origin, gc_horizon] : replica_.gc_horizons()) {
@@ -95,7 +95,7 @@ void Sender::on_report(Now now, Link& link) {
   heartbeats_[link].report_requested_at.reset();
   const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();
   if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
-  // The peer has not asked for this catch-up, so it is an offer: on a slow link a report may be older than the last one.
+  // This catch-up follows the rules of a push, since on a slow link the digest may predate the last catch-up.
   Stamps watermarks = relayed_watermarks();
   if (link.streams.out() == Link::Out::live && takes_push(link) && hold_back_uncovered(link, watermarks))
     start_catch_up(now, link, {}, true);
@@ -116,7 +116,7 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
 }
 
 void Sender::begin_relaying(const Link& from) {
-  // Writes that this node has closed it may have had from others than this stream, and not passed on.
+  // The writes under this node's current watermark may have arrived by other routes, and were then not relayed.
   const Origin origin = from.peer().origin;
   const Hlc start = watermarks_.of(origin);
   for (Link& link : links_) {
@@ -135,7 +135,7 @@ Stamps Sender::relayed_watermarks() const {
   return watermarks;
 }
 
-/// Takes out closes that would pass over what the peer may lack. True if there were any.
+/// Removes the watermarks of origins whose relaying began above what the peer has. Returns true if any was removed.
 bool Sender::hold_back_uncovered(Link& link, Stamps& watermarks) {
   std::erase_if(heartbeats_[link].relayed_from,
                 [&](const auto& row) { return link.progress.watermarks().find(row.first) >= row.second; });

@@ -135,7 +135,7 @@ void Sessions::close_link(Now now, Link& link, Ended ended) {
 
 /// Notifies the components, and destroys the link.
 void Sessions::forget_link(Now now, Link& link, Ended ended) {
-  replication_.sender.forget(now, link);
+  replication_.sender.forget(link);
   fetcher_.forget(link.id);
   leases_.forget(link.id);
   replication_.transfers.forget(link);

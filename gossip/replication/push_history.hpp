@@ -1,0 +1,65 @@
+// gossip/replication/push_history.hpp – remembers what catch-ups delivered to each peer beyond its watermarks.
+// Not thread-safe: the engine serialises all calls.
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "crdt/store/scan.hpp"
+#include "gossip/link/links.hpp"
+
+namespace geolru::gossip {
+
+/// A peer can hold writes that its watermarks never show. Orphan writes, which a dead node made after its last watermark,
+/// are one kind. Writes from a sender whose clock the peer distrusts are another. This class records such deliveries,
+/// so that anti-entropy pushes each write to each peer only once.
+class PushHistory {
+ public:
+  using Orphans = std::map<Origin, crdt::OrphanSummary>;
+
+  /// The writes that a peer has confirmed, over any link.
+  struct Delivered {
+    Stamps up_to;     ///< The peer holds each origin's writes up to this stamp.
+    Orphans orphans;  ///< The orphan writes of the peer's last catch-up.
+    SteadyMs at{};    ///< Time of the last confirmation.
+  };
+
+  explicit PushHistory(Links& links) : links_{links} {}
+
+  /// Called when a catch-up begins. It carries `orphans`, and if it is a push, all writes up to `pushed`.
+  void on_begin(const Link& link, Orphans orphans, Stamps pushed, bool is_push);
+  /// Called just before the last heartbeat of the catch-up is sent.
+  void on_end_sent(Now now, const Link& link);
+  /// Called when the stream is stopped. A catch-up whose end was not sent has delivered nothing for certain.
+  void on_stopped(const Link& link);
+  /// Called when the peer refuses a record. The record may belong to any catch-up that the peer has not confirmed.
+  void on_refused(const Link& link);
+  /// Called when the peer echoes the heartbeat that was sent at `sent_at`, which confirms everything sent before it.
+  void on_pong(Now now, const Link& link, SteadyMs sent_at);
+  void clear() { delivered_.clear(); }
+
+  /// Returns true from the start of a push until the peer has answered its end.
+  [[nodiscard]] bool awaits_answer(const Link& link) const { return in_flight_[link].is_push; }
+  /// Returns true if exactly these orphan writes of `origin` were sent to the peer, confirmed or not.
+  [[nodiscard]] bool has_sent(const Link& link, Origin origin, const crdt::OrphanSummary& summary) const;
+  /// Returns what the peer has confirmed, or null. Drops the entries that the peer's watermarks now cover.
+  [[nodiscard]] const Delivered* delivered_to(const Link& link);
+
+ private:
+  /// The last catch-up on a link, until the peer confirms it.
+  struct InFlight {
+    Orphans orphans;
+    Stamps pushed;
+    bool is_push = false;
+    std::optional<SteadyMs> ended_at{};  // When the last heartbeat was sent.
+    bool shares_ping = false;            // An earlier heartbeat was sent in the same millisecond.
+  };
+
+  void evict_to_fit();
+
+  Links& links_;
+  PerLink<InFlight> in_flight_{links_};
+  std::map<Origin, Delivered> delivered_;
+};
+
+}  // namespace geolru::gossip
