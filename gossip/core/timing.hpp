@@ -33,11 +33,10 @@ inline constexpr Ms behind_before_resync{5'000};  ///< Time to find a safe peer 
 inline constexpr Ms catch_up_stall{1'000};        ///< A catch-up that stalls this long gets a second source.
 inline constexpr Ms lag_worth_pushing{3'000};  ///< Watermark lag from which anti-entropy pushes a catch-up.
 inline constexpr Ms report_wait{1'000};        ///< Timeout for a digest that was requested from a peer.
-inline constexpr Ms stopped_wait{200};         ///< Pause before a catch-up that the peer aborted is retried.
-inline constexpr Ms stops_apart{50};           ///< Two stream aborts within this time trigger `stopped_wait`.
+inline constexpr Ms stops_apart{50};  ///< A stream that stops twice within this time counts as failing.
 inline constexpr Backoff refusal_retry{Ms{100}, Ms{12'800}};  ///< Pause before a refused stream restarts.
-inline constexpr Backoff resync_retry{Ms{200}, Ms{51'200}};   ///< Pause between resyncs with the same peer.
-inline constexpr Ms defer_max{5'000};     ///< A catch-up request waits this long while another peer sends.
+inline constexpr Backoff request_retry{Ms{200}, Ms{51'200}};  ///< Pause after a failed catch-up or resync.
+inline constexpr Ms defer_max{10'000};    ///< A catch-up request waits this long while another peer sends.
 inline constexpr Ms cut_off_wait{2'000};  ///< Wait for the source of a broken catch-up to reconnect.
 /// Bounds on the wait for the source of a broken resync to reconnect.
 inline constexpr Ms resync_kept{10'000}, resync_kept_most{60'000};

@@ -1,4 +1,4 @@
-// gossip/replication/catch_up_client.cpp – whom this node asks to catch it up, and how far that has come, over however many links. Serialised.
+// gossip/replication/catch_up_client.cpp – requests catch-ups, and tracks their progress across links.
 #include "gossip/replication/catch_up_client.hpp"
 
 #include <algorithm>
@@ -16,72 +16,76 @@ void CatchUpClient::on_begin(Link& link, const Digest& digest) {
                                       .first_gc_horizons = link.progress.gc_horizons()};
     if (resyncs_with(link)) forget_confirmed();
   } else if (requests_[link].resumed_from && digest.requests == requests_[link].count) {
-    // It closes what it was to close before: what came to the sender since, by other ways than this node is told of, it
-    // may have passed by already.
+    // A resumed catch-up keeps the watermarks of its first start. Writes that reached the sender later may lie in slots
+    // that its scan had already passed.
     requests_[link].current = requests_[link].resumed_from;
   } else {
-    requests_[link].current = CatchUp{};  // from a mark that was given up: its end closes nothing
+    requests_[link].current = CatchUp{};  // The resume token is outdated, so the end advances no watermark.
   }
   requests_[link].current->stream = digest.begins;
   link.streams.on_announced(digest.begins);
   learn_stamps(requests_[link].current->gc_horizons, link.progress.gc_horizons());
 }
 
-/// The link of a catch-up is lost: what was taken of it need not come again.
+/// Saves the catch-up of a lost link with its resume token, so that the received part is not sent again.
 void CatchUpClient::keep_catch_up(Now now, Link& link) {
-  if (!requests_[link].current || requests_[link].current->resume_token.empty()) return;
-  // One that does not serve this node is asked for nothing but a resync.
-  if (link.roles.peer_role() == Role::none && !requests_[link].current->resync) return;
-  // A peer that has sent nothing new is not waited for again.
-  const bool has_moved = !requests_[link].resumed_from ||
-                         requests_[link].current->resume_token != requests_[link].resumed_from->resume_token;
-  if (has_moved) requests_[link].current->lost_at = now.steady;
-  cut_off_.insert_or_assign(link.peer().origin, *std::exchange(requests_[link].current, std::nullopt));
+  CatchUpRequest& state = requests_[link];
+  if (!state.current || state.current->resume_token.empty()) return;
+  // A peer that does not stream to this node is asked only for resyncs, so its catch-up would never resume.
+  if (link.roles.peer_role() == Role::none && !state.current->resync) return;
+  // The peer is likely to reconnect soon and resume. It stays the source only if this link has made progress.
+  const bool has_moved =
+      !state.resumed_from || state.current->resume_token != state.resumed_from->resume_token;
+  if (has_moved) {
+    state.current->lost_at = now.steady;
+    claim_source(now, link, timing::cut_off_wait);
+  }
+  cut_off_.insert_or_assign(link.peer().origin, *std::exchange(state.current, std::nullopt));
   if (cut_off_.size() <= crdt::limits::catch_ups_kept_max) return;
   cut_off_.erase(std::ranges::min_element(cut_off_, {}, [](const auto& one) { return one.second.lost_at; }));
 }
 
 void CatchUpClient::note_resume_token(Link& link, const ReceivedRecords& received) {
-  const bool is_promised = requests_[link].current && requests_[link].current->stream == received.stream;
-  if (!is_promised || received.resume_token.empty() || requests_[link].current->resync != received.resync)
-    return;
-  requests_[link].current->resume_token = received.resume_token;
+  CatchUpRequest& state = requests_[link];
+  const bool is_promised = state.current && state.current->stream == received.stream;
+  if (!is_promised || received.resume_token.empty() || state.current->resync != received.resync) return;
+  state.current->resume_token = received.resume_token;
   if (received.resync && resyncs_with(link) && !resync_->ending) confirm_up_to_token();
 }
 
 void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
   const bool is_served = link.roles.peer_role() != Role::none;
-  const bool goes_on = is_served && link.relays() == is_relayed;
-  // One that began before the peer's role changed: the peer was asked anew at that, and has yet to answer.
-  const bool is_asked_anew = is_served && link.streams.in() == Link::In::requested &&
-                             link.relays() == link.streams.is_relay_requested();
-  if (goes_on) {
+  const bool becomes_live = is_served && link.relays() == is_relayed;
+  // If the peer's role changed during this catch-up, a second catch-up was requested and is still to come.
+  const bool is_requested_again = is_served && link.streams.in() == Link::In::requested &&
+                                  link.relays() == link.streams.is_relay_requested();
+  if (becomes_live) {
     link.streams.on_caught_up();
-  } else if (!is_asked_anew) {
+  } else if (!is_requested_again) {
     link.streams.on_inbound_ended();
   }
-  requests_[link].progress_at = now.steady;
+  claim_source(now, link, Ms{0});
   ever_caught_up_ = true;
   is_due_ = true;
 }
 
 void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
-  if (digest.requests < requests_[link].count) return;  // It was asked anew before it heard of that.
+  if (digest.requests < requests_[link].count)
+    return;  // The peer stopped before it saw this node's last request.
   link.streams.on_inbound_ended();
-  // By its floors this node lacks more than a catch-up brings, which this node may not see: by a clock far ahead these
-  // floors are over. Or this node refused the end of a resync.
-  const bool was_in_vain = link.streams.in_stream() < link.streams.announced_stream() || resyncs_with(link);
-  // A peer that forgets writes before it has relayed them loses its stream with each of them.
-  const bool stops_again =
-      requests_[link].stopped_at && now.steady - *requests_[link].stopped_at < timing::stops_apart;
-  if (was_in_vain || stops_again) requests_[link].not_before = now.steady + timing::stopped_wait;
-  requests_[link].stopped_at = now.steady;
+  claim_source(now, link, Ms{0});
+  // A stream that did its work is requested again at once. One that delivered nothing, or that stopped right after the
+  // previous one, will probably fail again: for example while two clocks disagree, or a relay has no space for stubs.
+  const bool was_useless = link.streams.in_stream() < link.streams.announced_stream() || resyncs_with(link);
+  const SteadyMs stopped_before = std::exchange(requests_[link].stopped_at, now.steady);
+  if (was_useless || now.steady < stopped_before + timing::stops_apart) back_off(now, link);
   if (resyncs_with(link)) suspend_resync(now);
   link.streams.on_announced(0);
 }
 
 void CatchUpClient::forget(Now now, Link& link) {
   if (resyncs_with(link)) suspend_resync(now);
+  claim_source(now, link, Ms{0});
   keep_catch_up(now, link);
 }
 
@@ -95,7 +99,7 @@ void CatchUpClient::on_role_changed(Now now, Link& link) {
   if (link.roles.peer_role() == Role::none) {
     link.streams.on_inbound_ended();
   } else if (link.streams.in() != Link::In::unrequested) {
-    // Writes that must now be relayed have to come again: those that came before were only stored.
+    // Earlier writes were stored but not relayed, so a new ingress must receive them again.
     request(now, link, Request::catch_up);
   }
 }
@@ -125,89 +129,77 @@ bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
 }
 
 void CatchUpClient::review(Now now) {
-  if (std::exchange(is_due_, false)) consider_requests(now);
-}
-
-void CatchUpClient::consider_requests(Now now) {
+  if (!std::exchange(is_due_, false)) return;
   review_suspended_resync(now);
-  // For much that it lacks a node asks one peer at a time, so that it is not sent everything by all; first of all one that
-  // has sent a part of it.
-  bool is_served = false;
-  for (Link& link : links_) {
-    const bool is_moving = now.steady - requests_[link].progress_at < timing::catch_up_stall;
-    if (link.is_established() && link.streams.in() == Link::In::requested && is_moving) is_served = true;
-  }
-  Link* least = nullptr;
+  Link* least = nullptr;  // Of the peers that offer a resync, the one that would drop the fewest values.
   Hlc least_behind;
   for (Link& link : links_) {
     if (!link.is_established()) continue;
+    CatchUpRequest& state = requests_[link];
+    const bool is_unrequested = link.streams.in() == Link::In::unrequested;
     const Hlc behind = replica_.behind(link.progress.gc_horizons());
     if (behind.is_zero()) {
-      requests_[link].behind_since.reset();
-      requests_[link].resyncs = 0;
-      if (link.roles.peer_role() == Role::none || link.streams.in() != Link::In::unrequested) continue;
-      if (awaits_resync_with(link)) abandon_resync();  // others have told what was missed
-      if (now.steady < requests_[link].not_before) continue;
-      if (lacks_much(link) && is_deferred(now, link, is_served)) continue;
-      requests_[link].deferred_at.reset();
+      state.behind_since.reset();
+      state.resyncs = 0;
+      if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
+      if (awaits_resync_with(link)) abandon_resync();  // Other peers have delivered the missed writes.
+      if (now.steady < state.not_before || is_deferred(now, link)) continue;
+      state.deferred_at.reset();
       request(now, link, Request::catch_up);
-      is_served = true;
-      continue;
-    }
-    if (awaits_resync_with(link) && link.streams.in() == Link::In::unrequested &&
-        !link.progress.is_quarantined() && now.steady >= requests_[link].not_before) {
+    } else if (awaits_resync_with(link) && is_unrequested && !link.progress.is_quarantined() &&
+               now.steady >= state.not_before) {
       resume_resync(now, link);
-      is_served = true;
-      continue;
-    }
-    if (!requests_[link].behind_since) requests_[link].behind_since = now.steady;
-    // While it resyncs more may be forgotten at the peer, which a stream then tells.
-    const bool has_resynced = now.steady - resynced_at_ < 2 * timing::behind_before_resync;
-    const bool has_waited = !ever_caught_up_ ||
-                            now.steady - *requests_[link].behind_since >= timing::behind_before_resync ||
-                            (!has_resynced && !may_hear_from_others(link));
-    if (link.streams.in() == Link::In::live || !has_waited || link.progress.is_quarantined() ||
-        now.steady < requests_[link].not_before)
-      continue;
-    if (least == nullptr || behind < least_behind) {
+    } else if (is_resync_due(now, link) && (least == nullptr || behind < least_behind)) {
       least = &link;
       least_behind = behind;
     }
   }
-  if (least != nullptr && !resync_ && (ever_caught_up_ || !is_served))
+  if (least != nullptr && !resync_ && (ever_caught_up_ || !has_other_source(now, *least)))
     begin_resync(now, *least, least_behind);
 }
 
-/// More than a moment's writes, also of others than this peer.
+/// Called while this node is behind the peer's GC horizons. A resync drops values, so it first waits for the missed writes
+/// to arrive by other routes: from another peer, or just after a resync, from the stream that follows it.
+bool CatchUpClient::is_resync_due(Now now, const Link& link) {
+  CatchUpRequest& state = requests_[link];
+  if (!state.behind_since) state.behind_since = now.steady;
+  const bool has_resynced = now.steady - resynced_at_ < 2 * timing::behind_before_resync;
+  const bool has_waited = !ever_caught_up_ ||
+                          now.steady - *state.behind_since >= timing::behind_before_resync ||
+                          (!has_resynced && !may_hear_from_others(link));
+  return has_waited && link.streams.in() != Link::In::live && !link.progress.is_quarantined() &&
+         now.steady >= state.not_before;
+}
+
+/// Returns true if a catch-up from this peer would be large, and would carry writes that other peers also have.
 bool CatchUpClient::lacks_much(const Link& link) const {
   return !ever_caught_up_ || std::ranges::any_of(watermarks_.all(), [&](const auto& row) {
-    const auto& [origin, closed] = row;
+    const auto& [origin, ours] = row;
     return origin != store_.self() && origin != link.peer().origin &&
-           link.progress.watermarks().find(origin).ms() - closed.ms() > timing::lag_worth_pushing;
+           link.progress.watermarks().find(origin).ms() - ours.ms() > timing::lag_worth_pushing;
   });
 }
 
-/// For a while others are not asked for the same. A node that holds nothing yet goes by whether it is sent anything; others
-/// would not hear of this peer's writes, so they ask one more from time to time.
-bool CatchUpClient::is_deferred(Now now, Link& link, bool is_served) {
-  if (is_served || awaits_another(now, link)) {
-    if (!requests_[link].deferred_at) requests_[link].deferred_at = now.steady;
-    const Ms waited = now.steady - *requests_[link].deferred_at;
-    const bool is_next = waited >= timing::defer_max && now.steady - much_asked_at_ >= timing::catch_up_stall;
-    if (!ever_caught_up_ || (!is_next && waited < 2 * timing::defer_max)) return true;
-  }
-  much_asked_at_ = now.steady;
-  return false;
+/// Returns true if the request to this peer must wait for the current source. A node that already serves data waits for a
+/// limited time only, because this peer may have writes that the source lacks.
+bool CatchUpClient::is_deferred(Now now, const Link& link) {
+  if (!has_other_source(now, link) || !lacks_much(link)) return false;
+  std::optional<SteadyMs>& since = requests_[link].deferred_at;
+  if (!since) since = now.steady;
+  return !ever_caught_up_ || now.steady - *since < timing::defer_max;
 }
 
-/// A peer whose catch-up was cut off just now is likely to be linked again soon, and goes on where it was.
-bool CatchUpClient::awaits_another(Now now, const Link& link) const {
-  return !cut_off_.contains(link.peer().origin) && std::ranges::any_of(cut_off_, [&](const auto& one) {
-    return now.steady - one.second.lost_at < timing::cut_off_wait;
-  });
+/// Makes this peer the source for the next `span`, unless another peer is the source. A span of zero releases the role.
+void CatchUpClient::claim_source(Now now, const Link& link, Ms span) {
+  if (!has_other_source(now, link)) source_ = {.peer = link.peer().origin, .until = now.steady + span};
 }
 
-/// Whether some peer that has forgotten nothing that this node lacks holds all that `forgetful` has forgotten.
+/// Delays the next request to this peer, after a catch-up or a resync that did not help.
+void CatchUpClient::back_off(Now now, const Link& link) {
+  requests_[link].not_before = now.steady + timing::request_retry.after(requests_[link].resyncs);
+}
+
+/// Returns true if another peer can supply, by an ordinary catch-up, all the writes that `forgetful` has forgotten.
 bool CatchUpClient::may_hear_from_others(const Link& forgetful) const {
   for (const auto& [origin, other] : links_.established()) {
     if (replica_.behind(other->progress.gc_horizons()).is_zero() &&
@@ -219,7 +211,7 @@ bool CatchUpClient::may_hear_from_others(const Link& forgetful) const {
 
 void CatchUpClient::request(Now now, Link& link, Request what) {
   link.streams.on_requested(link.relays());
-  requests_[link].progress_at = now.steady;
+  claim_source(now, link, timing::catch_up_stall);
   if (auto kept = cut_off_.extract(link.peer().origin); kept && !requests_[link].current)
     requests_[link].current = std::move(kept.mapped());
   send_request(now, link, what);
@@ -230,19 +222,19 @@ void CatchUpClient::request_again(Now now, Link& link) {
     send_request(now, link, resyncs_with(link) ? Request::resync : Request::catch_up);
 }
 
-/// The digest that asks, from the mark of what was taken before, if it may go on from there.
+/// Sends the digest that requests a catch-up or a resync, with a resume token if an earlier one can be resumed.
 void CatchUpClient::send_request(Now now, Link& link, Request what) {
+  CatchUpRequest& state = requests_[link];
   if (!outbox_.can_send(link, Priority::control)) return Digests::defer(link, what);
-  // Writes that are to be relayed have to come again, if they were not relayed when they came.
-  const bool goes_on = requests_[link].current &&
-                       requests_[link].current->resync == (what == Request::resync) &&
-                       (requests_[link].current->relayed || !link.streams.is_relay_requested());
-  if (!goes_on) requests_[link].current.reset();
+  // A catch-up that was not relayed cannot resume as one that is, because the region would miss its first part.
+  const bool resumes = state.current && state.current->resync == (what == Request::resync) &&
+                       (state.current->relayed || !link.streams.is_relay_requested());
+  if (!resumes) state.current.reset();
   Digest digest = digests_.without_rows(link, what);
   if (what == Request::resync) digest.resync_up_to = resync_->up_to;
-  if (goes_on) digest.resume_token = requests_[link].current->resume_token;
-  requests_[link].resumed_from = requests_[link].current;
-  ++requests_[link].count;
+  if (resumes) digest.resume_token = state.current->resume_token;
+  state.resumed_from = state.current;
+  ++state.count;
   digests_.complete(now, link, digest);
 }
 

@@ -1,5 +1,8 @@
-// gossip/replication/catch_up_client.hpp – gets this node caught up: it asks one peer after another for what it may lack, and resyncs with one where
-// others have forgotten that. Serialised by the engine.
+// gossip/replication/catch_up_client.hpp – requests catch-ups from peers, and a resync where a peer has forgotten writes
+// that this node lacks. Not thread-safe: the engine serialises all calls.
+//
+// Two rules pace the requests. A request that failed is retried after a back-off. A large catch-up is taken from one
+// source at a time, so that the same data does not arrive from every peer.
 #pragma once
 
 #include <map>
@@ -10,16 +13,16 @@
 
 namespace geolru::gossip {
 
-/// A catch-up as the node that is caught up knows it. It may go on over another link with the same sender.
+/// The receiver's state of one catch-up. The catch-up can resume on a later link to the same sender.
 struct CatchUp {
   std::uint32_t stream = 0;
   bool resync = false;
-  bool relayed = false;      // Its records were passed on.
-  Stamps watermarks;         // promised when it first began: its end closes them
-  Stamps first_gc_horizons;  // the sender's then: the end of a resync closes them, too,
-  Stamps gc_horizons;        // and takes over those of each time that it went on
-  ResumeToken resume_token;  // the sender's, of the last records that were all taken
-  SteadyMs lost_at{};        // when it last lost a link by which something had come
+  bool relayed = false;      ///< This node has relayed the records to its region.
+  Stamps watermarks;         ///< The sender's watermarks at the first start. They are adopted at the end.
+  Stamps first_gc_horizons;  ///< The sender's GC horizons at the first start. A resync's end covers them.
+  Stamps gc_horizons;        ///< The sender's GC horizons at every resumption. A resync's end adopts them.
+  ResumeToken resume_token;  ///< From the last message whose records were all accepted.
+  SteadyMs lost_at{};        ///< When a link was last lost after it had advanced the catch-up.
 };
 
 class CatchUpClient : Component {
@@ -28,27 +31,30 @@ class CatchUpClient : Component {
                 Sender& sender)
       : Component{context}, digests_{digests}, replica_{replica}, watermarks_{watermarks}, sender_{sender} {}
 
-  /// Something was learned that may let this node ask.
+  /// Called after any event that may allow a request. The next review() then looks at all links.
   void hasten() { is_due_ = true; }
-  /// Asks whom there is to ask, if that is due.
+  /// Sends the requests for catch-ups and resyncs that are allowed now, if hasten() was called.
   void review(Now now);
   void request(Now now, Link& link, Request what);
-  /// There is room now for the ask that was owed.
+  /// Sends the request that was deferred because the send window was full.
   void request_again(Now now, Link& link);
-  /// This node has been caught up once in this life.
+  /// Returns true once any catch-up has completed since the store was last emptied.
   [[nodiscard]] bool ever_caught_up() const { return ever_caught_up_; }
   /// Called every gossip round. Sends a random peer this node's digest, which invites an anti-entropy push.
   void gossip(Now now);
 
   // -- The catch-up under way ------------------------------------------------------------------------
 
-  /// The peer's digest says that a stream begins, or that it has stopped.
+  /// Called when the peer's digest announces the start of a catch-up.
   void on_begin(Link& link, const Digest& digest);
+  /// Called when the peer's digest reports that the peer has stopped its stream.
   void on_stopped(Now now, Link& link, const Digest& digest);
   /// Called when the peer starts or ceases to stream to this node, or to use it as its ingress.
   void on_role_changed(Now now, Link& link);
   /// Called when records of the peer's stream arrive.
-  void on_records(Now now, const Link& link) { requests_[link].progress_at = now.steady; }
+  void on_records(Now now, const Link& link) {
+    if (link.streams.in() == Link::In::requested) claim_source(now, link, timing::catch_up_stall);
+  }
   /// Returns the catch-up that is under way on this stream, if any.
   [[nodiscard]] std::optional<CatchUp> catch_up_of(const Link& link, std::uint32_t stream) const {
     const std::optional<CatchUp>& current = requests_[link].current;
@@ -58,20 +64,20 @@ class CatchUpClient : Component {
   [[nodiscard]] bool is_receiving(const Link& link) const {
     return requests_[link].current && requests_[link].current->stream == link.streams.announced_stream();
   }
-  /// Called when the end of a catch-up does not count, and when it does.
+  /// Called when the last heartbeat of a catch-up is refused. The next catch-up starts from the beginning.
   void discard_catch_up(const Link& link) { requests_[link].current.reset(); }
   void on_end_accepted(const Link& link) {
     requests_[link].current = requests_[link].resumed_from = std::nullopt;
   }
-  /// All of these records were taken.
+  /// Called when every record of a message was accepted. Keeps its resume token.
   void note_resume_token(Link& link, const ReceivedRecords& received);
-  /// The records have all come, and were passed on or were not.
+  /// Called when all records of the catch-up have arrived. `is_relayed` says whether this node relayed them.
   void complete_catch_up(Now now, Link& link, bool is_relayed);
-  /// The link is gone.
+  /// Called when the link is closed. Keeps an unfinished catch-up, so that it can resume.
   void forget(Now now, Link& link);
-  /// A new life: nothing goes on.
+  /// Called when this node begins a new incarnation. Abandons all catch-ups and the resync.
   void start_over();
-  /// … and it holds nothing.
+  /// Called when this node has emptied its store, and so needs a full copy again.
   void start_from_nothing() { ever_caught_up_ = false; }
 
   // -- The resync under way --------------------------------------------------------------------------
@@ -80,60 +86,69 @@ class CatchUpClient : Component {
   [[nodiscard]] bool ends_resync_with(const Link& link) const {
     return resyncs_with(link) && resync_->ending;
   }
-  /// Records of the resync are confirmed by this.
+  /// Returns the tag with which the store marks the entries that the resync peer confirms.
   [[nodiscard]] crdt::Confirming confirming() const { return resync_->confirming; }
-  /// All has come: what nobody confirmed goes, and then its closes are true.
+  /// Called when all records of the resync have arrived. Starts to drop the values that the peer did not confirm.
   void begin_ending(Now now, CatchUp promised, std::uint32_t stream);
-  /// Closes that came meanwhile.
+  /// Keeps watermarks that arrive while unconfirmed values are being dropped, and applies them afterwards.
   void advance_at_end(const Stamps& watermarks) { learn_stamps(resync_->ending->watermarks, watermarks); }
-  /// Empty, or the invariant that does not hold.
+  /// Returns the description of a broken invariant, or an empty string.
   [[nodiscard]] std::string_view check() const {
     return !resync_ || !resync_->ending || timers_.runs(Timer::resync) ? std::string_view{}
                                                                        : "a resync that ends goes on";
   }
-  /// Some at a time, since there may be millions; nothing is closed before all of it is gone.
+  /// Drops a bounded number of unconfirmed values. The last call advances the watermarks and ends the resync.
   void drop_some_unconfirmed(Now now);
 
  private:
   /// The state of the requests to one peer.
   struct CatchUpRequest {
     std::uint32_t count = 0;               // Number of requests sent.
-    SteadyMs progress_at{};                // Time of the last request, or of the last records.
     SteadyMs not_before{};                 // Earliest time of the next request.
-    std::optional<SteadyMs> stopped_at;    // When the peer last stopped a stream.
+    SteadyMs stopped_at{};                 // When the peer last stopped a stream.
     std::optional<SteadyMs> behind_since;  // Since when this node is behind the peer's GC horizons.
-    unsigned resyncs = 0;                  // Number of resyncs with the peer since then.
-    std::optional<SteadyMs> deferred_at;   // Since when the request waits for the catch-up from another peer.
+    unsigned resyncs = 0;                  // Resyncs that have left this node behind the same peer.
+    std::optional<SteadyMs> deferred_at;   // Since when the request has waited for the current source.
     std::optional<CatchUp> resumed_from;   // The catch-up that the last request asked to resume.
     std::optional<CatchUp> current;        // The catch-up that is under way.
+  };
+
+  /// The peer from which this node is taking a catch-up. Large catch-ups from other peers wait until `until`.
+  struct Source {
+    Origin peer = Origin::none;
+    SteadyMs until{};
   };
 
   struct Resync {
     Origin peer = Origin::none;
     std::string peer_name, peer_region;  // For the log, since the link may be gone by the end.
     SteadyMs begun_at{};
-    LinkId with{};         // none: the link was lost
-    SteadyMs lost_at{};    // when it last lost a link by which something had come
-    bool gets_on = false;  // Something has come by this link.
-    Hlc up_to;             // how far the peer confirms
-    crdt::ConfirmingRanges confirmed;
-    crdt::Confirming confirming{};  // since the last mark
+    LinkId with{};                     // Empty while the link to the peer is lost.
+    SteadyMs lost_at{};                // When a link was last lost after it had advanced the resync.
+    bool has_advanced = false;         // The current link has delivered a resume token.
+    Hlc up_to;                         // The peer confirms the entries with stamps up to here.
+    crdt::ConfirmingRanges confirmed;  // Tags of the confirmations that a resume token covers.
+    crdt::Confirming confirming{};     // Tag of the confirmations since the last resume token.
     struct Ending {
       std::uint32_t stream = 0;
       Stamps watermarks, gc_horizons;
-      Hlc doubt;  // of these floors
+      Hlc unsafe_up_to;  // Unconfirmed values up to this stamp are dropped.
       crdt::ScanPoint at;
       std::uint64_t dropped = 0;  // Number of values dropped so far.
     };
-    std::optional<Ending> ending;  // Invariant: Timer::resync is due while there is one.
+    std::optional<Ending> ending;  // Set while values are being dropped. Timer::resync then runs.
   };
 
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
-  void consider_requests(Now now);
+  [[nodiscard]] bool is_resync_due(Now now, const Link& link);
   [[nodiscard]] bool may_hear_from_others(const Link& forgetful) const;
   [[nodiscard]] bool lacks_much(const Link& link) const;
-  [[nodiscard]] bool awaits_another(Now now, const Link& link) const;
-  [[nodiscard]] bool is_deferred(Now now, Link& link, bool is_served);
+  [[nodiscard]] bool is_deferred(Now now, const Link& link);
+  [[nodiscard]] bool has_other_source(Now now, const Link& link) const {
+    return now.steady < source_.until && source_.peer != link.peer().origin;
+  }
+  void claim_source(Now now, const Link& link, Ms span);
+  void back_off(Now now, const Link& link);
   void send_request(Now now, Link& link, Request what);
   void keep_catch_up(Now now, Link& link);
   void begin_resync(Now now, Link& link, Hlc behind);
@@ -153,9 +168,9 @@ class CatchUpClient : Component {
   Sender& sender_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
-  SteadyMs much_asked_at_{};           // when a peer was last asked for much
-  SteadyMs resynced_at_{};             // when the last resync ended
-  std::map<Origin, CatchUp> cut_off_;  // by sender: they lost their links, and go on from their marks
+  Source source_;
+  SteadyMs resynced_at_{};             // When the last resync ended.
+  std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.
   std::optional<Resync> resync_;
   PerLink<CatchUpRequest> requests_{links_};
 };

@@ -1,11 +1,11 @@
-// gossip/replication/catch_up_resync.cpp – what a node does that is behind a peer's floors: it drops what that peer does not confirm, and
-// takes the floors over. Serialised.
+// gossip/replication/catch_up_resync.cpp – resyncs with a peer that has forgotten writes which this node lacks.
 //
-//   ask: resync up to here, from this mark    the peer's values and stubs, "held" for values that this node may hold
-//   each mark: what came until then counts    its end: the floors that rose over what it had yet to send
+// The peer sends the entries that this node lacks, and confirms the older ones that it holds. This node then drops every
+// older value that was not confirmed, because a forgotten write may have overwritten it, and adopts the peer's GC horizons.
 //
-// A resync outlives its link. Its end takes over all of these floors, and closes those of its first beginning only: of
-// what was forgotten since, this node may hold what the peer had confirmed before.
+// A resync can resume on a later link. Confirmations up to the last resume token are kept, and later ones are repeated.
+// The end adopts the GC horizons of every resumption, but advances the watermarks only to those of the first start: the
+// peer may have confirmed a value, and then forgotten the write that replaced it.
 #include <algorithm>
 #include <utility>
 
@@ -17,7 +17,8 @@ namespace limits = crdt::limits;
 
 void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
   for (const auto& [origin, gc_horizon] : link.progress.gc_horizons()) {
-    if (!store_.clock().admit(gc_horizon, now.wall)) return;  // too far ahead: later
+    if (!store_.clock().admit(gc_horizon, now.wall))
+      return;  // Too far ahead of the clock; a later round tries again.
   }
   resync_ = Resync{.peer = link.peer().origin,
                    .peer_name = link.peer().name,
@@ -35,13 +36,13 @@ void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
   request(now, link, Request::resync);
 }
 
-/// This link is with the peer whose link was lost during the resync.
+/// Returns true if a resync with this link's peer is suspended, and waits to be resumed.
 bool CatchUpClient::awaits_resync_with(const Link& link) const {
   return resync_ && resync_->with == LinkId{} && !resync_->ending && resync_->peer == link.peer().origin;
 }
 
-/// With room above what is behind, since the other's floors may rise while it sends; but stubs that young are kept. What it
-/// confirms in vain costs a few bytes each.
+/// Returns the highest stamp that the peer's GC horizons can reach for now, since younger stubs are never forgotten. The
+/// resync asks for confirmations up to there, because the horizons may rise while it runs. Each costs only a few bytes.
 Hlc CatchUpClient::settled(Now now) const {
   return Hlc::at(store_.clock().now(now.wall) - store_.options().stub_age_min);
 }
@@ -49,16 +50,16 @@ Hlc CatchUpClient::settled(Now now) const {
 void CatchUpClient::resume_resync(Now now, Link& link) {
   resync_->with = link.id;
   resync_->up_to = std::max(resync_->up_to, settled(now));
-  // Slots that were confirmed since the mark come again, unless it was overwritten and forgotten meanwhile.
+  // Confirmations after the last resume token are discarded. The peer repeats those that still hold.
   resync_->confirming = store_.begin_confirming();
   replica_.expect_gc_horizons(link.progress.gc_horizons());
   outbox_.log(now, Severity::info, Topic::resync, link, "go on with the resync with ", name_of(link));
   request(now, link, Request::resync);
 }
 
-/// All up to a mark has come.
+/// Called when all records up to a resume token have arrived. The confirmations so far then survive a lost link.
 void CatchUpClient::confirm_up_to_token() {
-  resync_->gets_on = true;
+  resync_->has_advanced = true;
   crdt::ConfirmingRanges& confirmed = resync_->confirmed;
   const auto before = static_cast<std::uint32_t>(resync_->confirming) - 1;
   if (!confirmed.empty() && static_cast<std::uint32_t>(confirmed.back().second) == before) {
@@ -69,28 +70,28 @@ void CatchUpClient::confirm_up_to_token() {
   resync_->confirming = store_.begin_confirming();
 }
 
-/// The peer begins anew: what it had confirmed may have been overwritten, and forgotten, before that.
+/// Called when the peer restarts its scan. Values that it confirmed earlier may have been overwritten since.
 void CatchUpClient::forget_confirmed() {
   if (resync_->ending) return;
   resync_->confirmed.clear();
   resync_->confirming = store_.begin_confirming();
 }
 
-/// The link is lost, or the peer has stopped: the same peer is asked to go on from the mark, once it can be.
+/// Called when the link is lost or the peer stops the stream. Keeps the resync, if it can resume from a token.
 void CatchUpClient::suspend_resync(Now now) {
-  if (resync_->ending) return;  // all has come
+  if (resync_->ending) return;  // All records have arrived, so the link is not needed.
   if (resync_->confirmed.empty() || resync_->confirmed.size() >= limits::resync_parts_max)
     return abandon_resync();
   resync_->with = LinkId{};
-  if (std::exchange(resync_->gets_on, false)) resync_->lost_at = now.steady;
+  if (std::exchange(resync_->has_advanced, false)) resync_->lost_at = now.steady;
 }
 
 void CatchUpClient::review_suspended_resync(Now now) {
   if (!resync_ || resync_->with != LinkId{} || resync_->ending) return;
   // A resync that has taken long is worth a longer wait.
-  const Ms patience =
+  const Ms timeout =
       std::clamp((resync_->lost_at - resync_->begun_at) / 10, timing::resync_kept, timing::resync_kept_most);
-  if (now.steady - resync_->lost_at >= patience) abandon_resync();
+  if (now.steady - resync_->lost_at >= timeout) abandon_resync();
 }
 
 void CatchUpClient::begin_ending(Now now, CatchUp promised, std::uint32_t stream) {
@@ -98,10 +99,10 @@ void CatchUpClient::begin_ending(Now now, CatchUp promised, std::uint32_t stream
   Resync::Ending ending{.stream = stream,
                         .watermarks = std::move(promised.watermarks),
                         .gc_horizons = std::move(promised.gc_horizons)};
-  ending.doubt = replica_.behind(ending.gc_horizons);
+  ending.unsafe_up_to = replica_.behind(ending.gc_horizons);
   learn_stamps(ending.watermarks, std::move(promised.first_gc_horizons));
   replica_.expect_gc_horizons(ending.gc_horizons);
-  store_.set_pending_gc_horizon(ending.doubt);
+  store_.set_pending_gc_horizon(ending.unsafe_up_to);
   resync_->ending = std::move(ending);
   timers_.now(Timer::resync);
   drop_some_unconfirmed(now);
@@ -111,10 +112,10 @@ void CatchUpClient::drop_some_unconfirmed(Now now) {
   GEOLRU_CHECK(resync_ && resync_->ending);
   Resync::Ending& ending = *resync_->ending;
   const std::uint64_t before = ending.dropped;
-  const bool is_through = store_.drop_unconfirmed(ending.doubt, resync_->confirmed, ending.at,
-                                                  limits::slots_per_turn_max, &ending.dropped);
+  const bool is_done = store_.drop_unconfirmed(ending.unsafe_up_to, resync_->confirmed, ending.at,
+                                               limits::slots_per_turn_max, &ending.dropped);
   stats_.values_dropped_by_resync += ending.dropped - before;
-  if (!is_through) return;
+  if (!is_done) return;
   if (ending.dropped != 0) log_dropped(now, ending.dropped);
   Link* link = links_.find(resync_->with);
   const Resync::Ending ended = std::move(ending);
@@ -122,9 +123,11 @@ void CatchUpClient::drop_some_unconfirmed(Now now) {
   ever_caught_up_ = true;
   store_.adopt_gc_horizons(ended.gc_horizons);
   abandon_resync();
-  // One that leaves this node behind the same peer would be as much in vain the next time.
-  if (link != nullptr)
-    requests_[*link].not_before = now.steady + timing::resync_retry.after(requests_[*link].resyncs++);
+  if (link != nullptr) {
+    // If this node is still behind the same peer, the next resync would probably fail in the same way.
+    back_off(now, *link);
+    ++requests_[*link].resyncs;
+  }
   if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
   replica_.advance_watermarks(now, ended.watermarks);
   if (link != nullptr && link->streams.in_stream() == ended.stream &&
