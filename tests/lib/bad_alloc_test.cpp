@@ -164,12 +164,10 @@ TEST_CASE("bad_alloc: a replica that failed to copy the floors copies them at th
   crdt::Store store{{.shards = 1}, crdt::Origin{7}};
   gossip::Watermarks watermarks;
   const gossip::Membership membership{500ms};
-  gossip::Links links;
-  gossip::EngineStats stats;
-  gossip::Outbox outbox{stats};
-  gossip::OriginEvictor room{store, watermarks, membership, links};
-  const gossip::ClockWatch clock_watch{500ms, links, outbox};
-  gossip::Replica replica{store, watermarks, room, clock_watch};
+  gossip::Context context{{}, store};
+  gossip::OriginEvictor room{context, watermarks, membership};
+  const gossip::ClockWatch clock_watch{context};
+  gossip::Replica replica{context, watermarks, room, clock_watch};
 
   store.adopt_gc_horizons({{crdt::Origin{1}, store.clock().tick(crdt::WallMs{1'000h})}});
   REQUIRE(throws_when_failing(0, [&] { return replica.gc_horizons().size(); }));
