@@ -34,10 +34,11 @@ struct Link {
   /// Returns true for a neighbour whose writes this node relays, and must not send back to that neighbour.
   [[nodiscard]] bool relays_neighbour() const { return is_near() && relays(); }
   /// Returns the time from which the peer counts as a stuck ingress, unless it is heard from. A link that
-  /// is still carrying bytes in either direction is slow, not stuck, and has no such deadline.
+  /// is still moving bytes in either direction is only slow, so every such byte postpones the deadline.
   [[nodiscard]] SteadyMs receipt_overdue_at() const {
-    if (window.unsent() != 0 || activity.heard_at() != activity.framed_at()) return SteadyMs::max();
-    return receipts.overdue_at(activity.heard_at(), clock.round_trip());
+    if (activity.heard_at() != activity.framed_at()) return SteadyMs::max();  // A frame is half received.
+    const SteadyMs taken_at = window.unsent() == 0 ? SteadyMs{} : activity.taken_at();
+    return receipts.overdue_at(std::max(activity.heard_at(), taken_at), clock.round_trip());
   }
 
   const LinkId id;
