@@ -68,8 +68,8 @@ void Connector::dial(Now now) {
 void Connector::reset_budgets(Now now) {
   std::size_t dialling = 0, presumed_dead = 0, unknown = 0;
   for (const Link& link : links_) {
-    unknown += link.session.dialled().expected == Origin::none;
     if (!link.session.is_dialled() || link.is_established()) continue;
+    unknown += link.session.dialled().expected == Origin::none;
     ++dialling;
     presumed_dead += link.session.dialled().presumed_dead;
   }

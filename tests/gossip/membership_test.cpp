@@ -455,6 +455,8 @@ TEST_CASE("membership: of many addresses behind a seed a lone node dials sixteen
   };
   std::vector<Address> addresses;
   for (int i = 1; i <= 60; ++i) addresses.push_back("10.0.0." + std::to_string(i) + ":7400");
+  // Accepted connections that say nothing must not use up the dials.
+  for (int silent = GENERATE(0, 16); silent > 0; --silent) (void)engine.accepted(now(), "10.9.9.9:1");
   wake();
   engine.resolved(now(), "cache.internal:7400", addresses, "");
   wake();
