@@ -1,10 +1,10 @@
 // demo/examples/web_service.cpp – a web service in several regions: HTTP in front, SQLite behind the cache.
 //   GET /users/ID              reads the name by `get_or_load`: one query, however many ask
 //   PUT /users/ID?name=NAME    commits the name, then erases the key in all regions
-// In this order a query that began before the commit cannot leave the old name in the cache: the erase wins over it. A
-// region that is cut off answers the old name until the link is back, and for `stale_max` at most. So do all regions
-// where a writer dies between its commit and its erase.
-// Without arguments two regions show this and end. With them it serves until SIGTERM: packaging/kubernetes runs it so.
+//   GET /ready                 answers 200 once the cache has caught up and the database answers
+// The erase wins over any query that began before the commit. A region that is cut off may return the old
+// name for up to `stale_max`, as may all regions if a writer dies between its commit and its erase.
+// Without arguments, two regions show this and exit. With arguments, one node serves until SIGTERM.
 #include <arpa/inet.h>
 #include <microhttpd.h>
 #include <signal.h>
@@ -63,12 +63,12 @@ class Service {
   }
 
   std::uint16_t port() const { return MHD_get_daemon_info(http_.get(), MHD_DAEMON_INFO_BIND_PORT)->port; }
-
   geolru::Cache cache;
 
  private:
   /// The status and the text of the answer.
   std::pair<int, std::string> reply(std::string_view verb, const std::string& path, const char* name) try {
+    if (path == "/ready" && !cache.health().ready) return {MHD_HTTP_SERVICE_UNAVAILABLE, "catching up"};
     if (path == "/ready") return {MHD_HTTP_OK, database_.run("SELECT 'ready'").value()};
     if (!path.starts_with("/users/")) return {MHD_HTTP_NOT_FOUND, "try /users/ID"};
     if (verb == "GET") {
@@ -98,8 +98,7 @@ class Service {
   }
 
   Database& database_;
-  // The last member, as it has to end first.
-  std::unique_ptr<MHD_Daemon, decltype(&MHD_stop_daemon)> http_{nullptr, MHD_stop_daemon};
+  std::unique_ptr<MHD_Daemon, decltype(&MHD_stop_daemon)> http_{nullptr, MHD_stop_daemon};  // Stops first.
 };
 
 /// Asks a service of this machine. Returns the status and the text, such as "200 Ada".
@@ -138,6 +137,7 @@ int main(int argc, char** argv) {
   Service europe{database, 0, {.region = "eu-west", .listen = "127.0.0.1:0"}};
   Service america{database, 0, {.region = "us-east", .seeds = {europe.cache.members().front().address}}};
 
+  show("America is ready", america.cache.wait_ready(10s) && ask(america, "GET /ready") == "200 ready");
   show("America reads a name", ask(america, "GET /users/1") == "200 Ada");
   show("Europe changes it", ask(europe, "PUT /users/1?name=Lovelace") == "200 stored");
   show("America hears of that", europe.cache.wait(europe.cache.set("hello", ""), 1, 10s));

@@ -100,7 +100,7 @@ spec:
               containerPort: 8080
             - name: geolru
               containerPort: 7400
-          # Ready: the database answers. An empty cache is no reason to wait, it only loads more.
+          # Ready: the cache has caught up, or found no peer, and the database answers. A cut does not end readiness.
           readinessProbe:
             httpGet:
               path: /ready
