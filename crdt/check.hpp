@@ -1,5 +1,5 @@
-// crdt/check.hpp – GEOLRU_CHECK(claim): an invariant that is cheap enough to be checked in release, too. Where it does not hold
-// memory is not what it should be: the process says what, and ends. Thread-safe.
+// crdt/check.hpp – GEOLRU_CHECK(claim): an invariant that is cheap enough to be checked in release, too.
+// Where it does not hold memory is not what it should be: the process says what, and ends. Thread-safe.
 #pragma once
 
 #include <cstdio>

@@ -26,8 +26,8 @@ class HybridClock {
  public:
   explicit HybridClock(Ms drift_max) : drift_max_{drift_max} {}
 
-  /// A new time, greater than every one ticked, admitted, lifted to or read before. Even: the odd ones are for loads
-  /// (`load_time_after`).
+  /// A new time, greater than every one ticked, admitted, lifted to or read before. Even: the odd ones are
+  /// for loads (`load_time_after`).
   [[nodiscard]] Hlc tick(WallMs wall);
 
   /// Notes a remote time. Refuses, changing nothing, one more than `drift_max` ahead of `wall`: one
@@ -51,7 +51,8 @@ class HybridClock {
     last_ms_.store(Hlc::at(wall).ms(), std::memory_order_release);
   }
 
-  /// How far this clock runs ahead of `wall`. A tick that is under way during `restart` may leave `now` alone ahead.
+  /// How far this clock runs ahead of `wall`. A tick that is under way during `restart` may leave `now` alone
+  /// ahead.
   [[nodiscard]] Ms ahead_of(WallMs wall) const {
     return std::max(last().ms(), last_ms_.load(std::memory_order_acquire)) - wall;
   }
@@ -64,8 +65,8 @@ class HybridClock {
  private:
   void lift_ms(WallMs to);
 
-  // Invariant: neither ever decreases, but by restart(). Apart, since every write changes the one and every read looks
-  // at the other.
+  // Invariant: neither ever decreases, but by restart(). Apart, since every write changes the one and every
+  // read looks at the other.
   alignas(64) std::atomic<std::uint64_t> last_{0};
   alignas(64) std::atomic<WallMs> last_ms_{WallMs{}};  // of `last_`, or later
   Ms drift_max_;

@@ -8,8 +8,8 @@ namespace geolru::crdt {
 /// By which SplitMix64 moves on from one state to the next.
 inline constexpr std::uint64_t mix_step = 0x9e3779b97f4a7c15;
 
-/// The finaliser of SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", 2014): a bijection
-/// in which each bit depends on all. Zero stays zero.
+/// The finaliser of SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators",
+/// 2014): a bijection in which each bit depends on all. Zero stays zero.
 [[nodiscard]] constexpr std::uint64_t spread(std::uint64_t z) {
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9;
   z = (z ^ (z >> 27)) * 0x94d049bb133111eb;

@@ -1,5 +1,5 @@
-// crdt/mutex.hpp – locks, as clang's thread-safety analysis sees them: a member names the lock that guards it, a function
-// the lock that its caller holds. Other compilers see nothing. Thread-safe.
+// crdt/mutex.hpp – locks, as clang's thread-safety analysis sees them: a member names the lock that guards
+// it, a function the lock that its caller holds. Other compilers see nothing. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -25,9 +25,9 @@
 
 namespace geolru::crdt {
 
-/// A mutex for critical sections of microseconds. A waiting thread spins at first, since the kernel takes longer to wake it,
-/// and then sleeps, since the holder may have lost its core. Without contention it is one atomic operation each way, in
-/// line: Drepper, "Futexes Are Tricky", 2011, mutex 2.
+/// A mutex for critical sections of microseconds. A waiting thread spins at first, since the kernel takes
+/// longer to wake it, and then sleeps, since the holder may have lost its core. Without contention it is one
+/// atomic operation each way, in line: Drepper, "Futexes Are Tricky", 2011, mutex 2.
 class CAPABILITY("mutex") AdaptiveMutex {
  public:
   void lock() ACQUIRE() NOT_CHECKED {

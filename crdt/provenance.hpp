@@ -30,7 +30,8 @@ enum class Absence : std::uint8_t {
   evicted_unread,
 };
 
-/// A time span in eight bits: exact below 32 ms, then within a sixteenth, up to 508 s, which stands for all longer.
+/// A time span in eight bits: exact below 32 ms, then within a sixteenth, up to 508 s, which stands for all
+/// longer.
 class CoarseMs {
  public:
   CoarseMs() = default;

@@ -52,11 +52,13 @@ struct Stamp {
   friend constexpr auto operator<=>(const Stamp&, const Stamp&) = default;
 };
 
-/// The least hybrid time after `hlc` that a load may compete as of. Loads compete as of odd times and writes are stamped
-/// with even ones (`HybridClock::tick`), so the two are never equal: between a load and a write, one came first.
+/// The least hybrid time after `hlc` that a load may compete as of. Loads compete as of odd times and writes
+/// are stamped with even ones (`HybridClock::tick`), so the two are never equal: between a load and a write,
+/// one came first.
 [[nodiscard]] constexpr Hlc load_time_after(Hlc hlc) { return {(hlc.raw + 1) | 1}; }
 
-/// The order in which writes of a key win: by their stamp, or the `as_of` of a load (load.hpp), and then by origin.
+/// The order in which writes of a key win: by their stamp, or the `as_of` of a load (load.hpp), and then by
+/// origin.
 struct Version {
   Hlc as_of;
   Origin origin = Origin::none;

@@ -7,7 +7,8 @@
 
 namespace geolru::text {
 
-/// Removes white space from both ends: spaces, tabs, line ends, no-break and zero-width spaces, and byte-order marks.
+/// Removes white space from both ends: spaces, tabs, line ends, no-break and zero-width spaces, and
+/// byte-order marks.
 [[nodiscard]] std::string_view trim(std::string_view text);
 
 /// Converts ASCII letters to lower case.
@@ -23,8 +24,8 @@ namespace geolru::text {
 /// Removes the first line from `text` and returns it without its line end, which is LF, CRLF or CR.
 std::string_view take_line(std::string_view& text);
 
-/// Returns the content of a text file without its byte-order mark. UTF-16 with a mark, which Windows PowerShell
-/// writes, is converted to UTF-8. Any other content stays as it is.
+/// Returns the content of a text file without its byte-order mark. UTF-16 with a mark, which Windows
+/// PowerShell writes, is converted to UTF-8. Any other content stays as it is.
 [[nodiscard]] std::string decode_file(std::string bytes);
 
 /// Quotes input for an error message: control characters are escaped, and long input is cut short.

@@ -1,8 +1,10 @@
-// crdt/units.hpp – the one parser for counts, sizes and durations, shared by the library and the tools. Pure functions.
+// crdt/units.hpp – the one parser for counts, sizes and durations, shared by the library and the tools. Pure
+// functions.
 //
-// A number is decimal, also with leading zeros, and may have a fraction, an exponent and `_` or `'` between its digits.
-// After "0x" it is hexadecimal. It is never negative. Units ignore case, and white space may surround numbers and
-// units. Every function throws std::invalid_argument, which quotes the input and names the cause.
+// A number is decimal, also with leading zeros, and may have a fraction, an exponent and `_` or `'` between
+// its digits. After "0x" it is hexadecimal. It is never negative. Units ignore case, and white space may
+// surround numbers and units. Every function throws std::invalid_argument, which quotes the input and names
+// the cause.
 #pragma once
 
 #include <chrono>
@@ -22,8 +24,8 @@ namespace geolru::text {
 /// Parses a number of bytes, such as "4096", "256MB" or "1.5 GiB". All units are powers of 1,024.
 [[nodiscard]] std::size_t parse_size(std::string_view input);
 
-/// Parses a duration, such as "250ms", "10 min" or "1h30m", and rounds it to a microsecond. A number without a unit
-/// counts in `default_unit`. Without a default unit, only 0 may lack a unit.
+/// Parses a duration, such as "250ms", "10 min" or "1h30m", and rounds it to a microsecond. A number without
+/// a unit counts in `default_unit`. Without a default unit, only 0 may lack a unit.
 [[nodiscard]] std::chrono::microseconds parse_duration(
     std::string_view input, std::optional<std::chrono::microseconds> default_unit = std::nullopt);
 

@@ -1,4 +1,3 @@
-// gossip/engine.cpp – constructs the components, dispatches inputs to them, and runs their timers.
 #include "gossip/engine.hpp"
 
 #include <algorithm>
@@ -24,8 +23,8 @@ Engine::State::State(EngineOptions engine_options, crdt::Store& engine_store, No
       fetcher{*this, replication.replica, cluster.ownership, leases, replication.transfers},
       sessions{*this, now, cluster, replication, leases, fetcher},
       incarnation{*this, now, cluster, replication, sessions} {
-  replication.backlog.review_acknowledged(now);
-  replication.backlog.review_streamed(now);
+  replication.backlog.update_acknowledged(now);
+  replication.backlog.update_streamed(now);
   timers.set(Timer::round, now.steady);
   timers.set(Timer::gossip, now.steady + options.gossip_interval);
 }
@@ -97,7 +96,7 @@ void Engine::receive(Now now, LinkId from, std::span<const std::byte> payload) {
   State& s = *state_;
   Link* const link = s.links.find(from);
   if (link == nullptr) return;
-  const std::size_t bytes = payload.size() + crdt::limits::frame_header_bytes;
+  const std::size_t bytes = payload.size() + limits::frame_header_bytes;
   link->activity.on_frame(now.steady, bytes);
   s.stats.bytes_in += bytes;
   ++s.stats.frames_in;
@@ -117,7 +116,7 @@ void Engine::wake(Now now) {
   const auto is_due = [&](Timer timer) { return s.timers.is_due(timer, now.steady); };
   if (is_due(Timer::pump)) {
     s.timers.stop(Timer::pump);
-    r.sender.hasten();
+    r.sender.schedule_pump();
   }
   s.sessions.dial(now);
   if (is_due(Timer::hedge)) {
@@ -130,7 +129,7 @@ void Engine::wake(Now now) {
   if (is_due(Timer::fetches)) s.fetcher.on_tick(now);
   if (is_due(Timer::claims)) s.leases.on_claims_tick(now);
   if (is_due(Timer::leases)) s.leases.on_leases_tick(now);
-  if (now.steady >= s.outbox.log_due()) s.outbox.review_log(now, false);
+  if (now.steady >= s.outbox.log_due()) s.outbox.flush_log_if_due(now, false);
   if (is_due(Timer::resync)) r.catch_up_client.drop_some_unconfirmed(now);
   if (is_due(Timer::audits)) r.auditor.resume(now);
   r.sender.pump_all(now);
@@ -141,16 +140,16 @@ void Engine::wake(Now now) {
 void Engine::State::on_round(Now now) {
   timers.set(Timer::round, now.steady + timing::round_interval);
   sessions.check_timeouts(now);
-  incarnation.review_clock(now);
+  incarnation.check_clock(now);
   replication.replica.apply_early_watermarks(now);
   replication.replica.keep_uncovered(now);
-  replication.backlog.review_acknowledged(now);
+  replication.backlog.update_acknowledged(now);
   cluster.roster.spread_news();
   replication.sender.begin_round(now, false);
   replication.receiver.on_tick();
   replication.transfers.on_tick(now);
   cluster.topology.on_tick(now);
-  replication.catch_up_client.hasten();
+  replication.catch_up_client.schedule_requests();
   sessions.settle(now);
 }
 
@@ -164,7 +163,7 @@ void Engine::State::on_gossip_round(Now now) {
   cluster.freshness.on_members_lost(now, cluster.roster.forget_members(now));
   sessions.connector().forget_addresses(now);
   replication.replica.refresh_gc_horizons();
-  if (!sessions.departure().has_begun()) cluster.roster.review_self(now);
+  if (!sessions.departure().has_begun()) cluster.roster.renew_self_if_due(now);
   links.forget_before(horizon);
   replication.auditor.begin_round(now);
   replication.catch_up_client.gossip(now);

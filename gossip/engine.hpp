@@ -51,7 +51,7 @@ class Engine {
   void starved(Now now, const std::string& problem);
   /// Called when deadline() has passed or the store has changed. Early or repeated calls are harmless.
   void wake(Now now);
-  /// Reports a step that WallTime::review() returned. If the step was followed, `now` already includes it.
+  /// Reports a step that WallTime::on_tick() returned. If the step was followed, `now` already includes it.
   void clock_stepped(Now now, const ClockStep& step);
   /// Returns the number of new store changes that the last check for outgoing records found.
   [[nodiscard]] std::uint64_t changes_found() const;
@@ -110,7 +110,7 @@ class Engine {
   [[nodiscard]] const EngineStats& stats() const;
   /// Returns how far the median of the peers' clocks was ahead at the last review. Negative means behind.
   [[nodiscard]] Ms clock_offset() const;
-  /// Returns the current median of the peers' clock offsets, for WallTime::review().
+  /// Returns the current median of the peers' clock offsets, for WallTime::on_tick().
   [[nodiscard]] PeerMedian peers_clock(Now now) const;
   /// Returns the number of peers whose clocks certainly differ from this node's by more than max_drift.
   [[nodiscard]] std::size_t clocks_apart() const;

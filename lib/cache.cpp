@@ -29,7 +29,8 @@ Cache::Cache(Options options) {
   Setup setup = prepare(options);
   ForkRegistration::require_handlers();
   impl_ = std::make_unique<Impl>(std::move(setup), std::move(options));
-  // In a forked child this object becomes empty, and the state that it shares with the parent is never destroyed.
+  // In a forked child this object becomes empty, and the state that it shares with the parent is never
+  // destroyed.
   impl_->fork_registration.emplace(
       [](void* cache) {
         Impl* const impl = static_cast<Cache*>(cache)->impl_.release();

@@ -1,4 +1,5 @@
-// lib/cache_impl.hpp – the parts of a Cache: the store, the loop that replicates it, and the calls that wait for them.
+// lib/cache_impl.hpp – the parts of a Cache: the store, the loop that replicates it, and the calls that wait
+// for them.
 // Thread-safe.
 #pragma once
 
@@ -69,8 +70,8 @@ struct Cache::Impl {
     return token;
   }
   void keep_up();
-  /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies `bytes_of(i)` bytes.
-  /// Returns the token of the last write.
+  /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies
+  /// `bytes_of(i)` bytes. Returns the token of the last write.
   template <typename KeyOf, typename BytesOf, typename Write>
   WriteToken write_many(std::size_t count, KeyOf key_of, BytesOf bytes_of, Write write) {
     WriteToken token;
@@ -102,8 +103,8 @@ struct Cache::Impl {
     return token;
   }
 
-  /// Waits until `holds` returns true. Calls `hurry` at once and then at intervals, since a message may be lost with its
-  /// link. Returns false after `timeout`, or when the cache is closed.
+  /// Waits until `holds` returns true. Calls `hurry` at once and then at intervals, since a message may be
+  /// lost with its link. Returns false after `timeout`, or when the cache is closed.
   [[nodiscard]] bool wait_for_engine(const std::function<bool(gossip::Engine&, gossip::Now)>& holds,
                                      const std::function<void()>& hurry, crdt::Ms timeout);
   void note_progress();

@@ -1,5 +1,5 @@
-// lib/cache_read.cpp – the reading calls of a Cache. A hit is handled in this file alone, so that the compiler can inline all
-// of it. Misses go to the Loader.
+// lib/cache_read.cpp – the reading calls of a Cache. A hit is handled in this file alone, so that the
+// compiler can inline all of it. Misses go to the Loader.
 #include <algorithm>
 #include <array>
 

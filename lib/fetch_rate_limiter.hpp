@@ -1,4 +1,5 @@
-// lib/fetch_rate_limiter.hpp – limits the background fetches of a key that is missed again and again. Thread-safe.
+// lib/fetch_rate_limiter.hpp – limits the background fetches of a key that is missed again and again.
+// Thread-safe.
 #pragma once
 
 #include <array>
@@ -11,7 +12,8 @@ namespace geolru {
 
 class FetchRateLimiter {
  public:
-  /// Returns false if the key was fetched within the last second. The table is small and lossy, so a key may pass earlier.
+  /// Returns false if the key was fetched within the last second. The table is small and lossy, so a key may
+  /// pass earlier.
   [[nodiscard]] bool may_ask(crdt::KeyHash hash, crdt::SteadyMs now);
 
  private:

@@ -14,8 +14,8 @@ constinit crdt::Mutex waits_mutex;  // Guards Flight::waits_for_ of all flights.
 constinit thread_local const Leading* innermost = nullptr;
 static_assert(std::is_trivially_destructible_v<crdt::Mutex>);
 
-/// Returns the exception that is being handled. A thread that exits or is cancelled unwinds without a C++ exception, so its
-/// followers get one that says so.
+/// Returns the exception that is being handled. A thread that exits or is cancelled unwinds without a C++
+/// exception, so its followers get one that says so.
 std::exception_ptr current_error() noexcept {
   if (std::exception_ptr error = std::current_exception()) return error;
   try {
@@ -31,8 +31,8 @@ Leading::Leading() : outer_{innermost} { innermost = this; }
 
 Leading::~Leading() { innermost = outer_; }
 
-/// Records, for its lifetime, that the flights which the calling thread leads wait for another flight. A thread that leads
-/// no flight cannot be part of a cycle, and records nothing.
+/// Records, for its lifetime, that the flights which the calling thread leads wait for another flight. A
+/// thread that leads no flight cannot be part of a cycle, and records nothing.
 class Waiting {
  public:
   explicit Waiting(const Flight& flight) {

@@ -1,8 +1,9 @@
-// lib/flights.hpp – lets the callers that miss the same key share one load, called a flight. The first caller leads the
-// flight and the others follow it. Thread-safe; no lock is held while a loader runs.
+// lib/flights.hpp – lets the callers that miss the same key share one load, called a flight. The first caller
+// leads the flight and the others follow it. Thread-safe; no lock is held while a loader runs.
 //
-// A caller joins a flight only while the store says that no write has overtaken it. So no caller gets a result that was
-// loaded before a write which this node had applied when the call began, however that write arrived.
+// A caller joins a flight only while the store says that no write has overtaken it. So no caller gets a
+// result that was loaded before a write which this node had applied when the call began, however that write
+// arrived.
 #pragma once
 
 #include <array>
@@ -29,8 +30,9 @@ inline constexpr crdt::Ms wait_max = std::chrono::hours{24 * 365};
 /// The load of one key, as its followers see it.
 class Flight {
  public:
-  /// Waits for the outcome, no longer than `at_most` if given. Returns false on a timeout. Throws std::logic_error if the
-  /// wait would never end, because the leader waits for the calling thread, directly or through other flights.
+  /// Waits for the outcome, no longer than `at_most` if given. Returns false on a timeout. Throws
+  /// std::logic_error if the wait would never end, because the leader waits for the calling thread, directly
+  /// or through other flights.
   [[nodiscard]] bool wait(std::optional<crdt::Ms> at_most);
   /// Returns the result of a flight that has ended, or throws its exception.
   [[nodiscard]] std::optional<Value> outcome();
@@ -52,8 +54,8 @@ class Flight {
   std::exception_ptr error_ GUARDED_BY(mutex_);
 };
 
-/// Records, for its lifetime, the flights whose loader the calling thread runs. Flight::wait uses these records to detect
-/// deadlocks. They cover the whole process, since a loader may use other caches.
+/// Records, for its lifetime, the flights whose loader the calling thread runs. Flight::wait uses these
+/// records to detect deadlocks. They cover the whole process, since a loader may use other caches.
 class Leading {
  public:
   Leading();
@@ -86,12 +88,13 @@ class Flights {
     std::optional<crdt::Load> load;  ///< The leader's load in the store.
   };
 
-  /// Joins the flight of `key`, or begins one. If the store has a value other than `rejected` by now, no flight begins, and
-  /// `held` is set instead.
+  /// Joins the flight of `key`, or begins one. If the store has a value other than `rejected` by now, no
+  /// flight begins, and `held` is set instead.
   [[nodiscard]] Seat join(std::string_view key, const Value* rejected, crdt::WallMs now,
                           std::optional<Value>& held);
-  /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew, so that writes
-  /// during the wait do not void it. Returns the stored value instead, if there is one other than `rejected`.
+  /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew,
+  /// so that writes during the wait do not void it. Returns the stored value instead, if there is one other
+  /// than `rejected`.
   [[nodiscard]] std::optional<Value> restart(std::string_view key, const Value* rejected, crdt::WallMs now,
                                              Seat& seat);
 

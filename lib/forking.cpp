@@ -21,13 +21,15 @@ namespace {
 // These are never destroyed, because other threads may still use caches and fork while the process exits.
 constinit crdt::Mutex mutex;  // The first of the locks that are held during a fork.
 constinit ForkRegistration* first GUARDED_BY(mutex) = nullptr;
-// The registrations of this process's ancestors. They stay reachable, so that leak checkers do not report them.
+// The registrations of this process's ancestors. They stay reachable, so that leak checkers do not report
+// them.
 constinit ForkRegistration* inherited GUARDED_BY(mutex) = nullptr;
 
 }  // namespace
 
-// The handlers are installed when the library is loaded. With lazy installation, a child that is forked while another thread
-// makes the first cache would wait for that thread. The system removes the handlers when the library is unloaded.
+// The handlers are installed when the library is loaded. With lazy installation, a child that is forked while
+// another thread makes the first cache would wait for that thread. The system removes the handlers when the
+// library is unloaded.
 const int ForkRegistration::install_error_ = pthread_atfork(before, after_in_parent, after_in_child);
 
 void ForkRegistration::require_handlers() {

@@ -13,7 +13,8 @@ class ForkRegistration {
   /// Throws std::bad_alloc if the library's fork handlers could not be installed.
   static void require_handlers();
 
-  /// A child calls `disown(object)` once, before fork() returns there. The child must not destroy the registration.
+  /// A child calls `disown(object)` once, before fork() returns there. The child must not destroy the
+  /// registration.
   ForkRegistration(void (*disown)(void* object), void* object);
   ~ForkRegistration();
   ForkRegistration(const ForkRegistration&) = delete;

@@ -1,5 +1,5 @@
-// lib/loader.cpp – see loader.hpp. A call first leads the flights that it begins, and only then follows those of other
-// callers. So two calls that want each other's keys never wait for each other.
+// lib/loader.cpp – see loader.hpp. A call first leads the flights that it begins, and only then follows those
+// of other callers. So two calls that want each other's keys never wait for each other.
 #include "lib/loader.hpp"
 
 #include <algorithm>
@@ -104,7 +104,8 @@ void Loader::load_many(std::vector<Miss> misses, const LoadMany& loader, const C
   follow(requests, call.wait_at_most);
 }
 
-/// Joins the flight of each key, and ends the flights that this call has begun. `takes_lease` requires a single request.
+/// Joins the flight of each key, and ends the flights that this call has begun. `takes_lease` requires a
+/// single request.
 void Loader::lead(std::span<Request> requests, const Source& source, crdt::Ms ttl, bool takes_lease) {
   const AbandonOnFork abandon_on_fork{cache_.inherited, requests};
   Lease lease{*this};
@@ -122,7 +123,8 @@ void Loader::lead(std::span<Request> requests, const Source& source, crdt::Ms tt
     }
     throw;
   }
-  // The lease ends first. Otherwise the next caller would find it held by this node, and load outside the rounds.
+  // The lease ends first. Otherwise the next caller would find it held by this node, and load outside the
+  // rounds.
   lease.end();
   for (Request& each : requests) {
     if (each.seat.leads) flights_.complete(each.miss.key, each.seat, *each.miss.value);
@@ -176,7 +178,8 @@ crdt::BlockRef Loader::store_result(Request& request, crdt::Ms ttl) {
   return crdt::BlockRef{crdt::Block::make({}, value)};
 }
 
-/// Takes the outcomes of the flights that other callers lead. After a timeout, takes the stored value instead.
+/// Takes the outcomes of the flights that other callers lead. After a timeout, takes the stored value
+/// instead.
 void Loader::follow(std::span<Request> requests, std::optional<crdt::Ms> wait_at_most) {
   std::optional<gossip::SteadyMs> deadline;
   if (wait_at_most) deadline = gossip::steady_now() + std::clamp(*wait_at_most, crdt::Ms::zero(), wait_max);
@@ -211,7 +214,8 @@ void Loader::add_counters(Counters& counters) {
                                           .loads_not_stored = loads_not_stored_};
   const std::uint64_t undecodable = undecodable_hits_;
   counters.misses += undecodable;
-  // A read is a hit until its value has failed to decode. A counter must not fall, so a hit that was reported stays.
+  // A read is a hit until its value has failed to decode. A counter must not fall, so a hit that was reported
+  // stays.
   const std::uint64_t hits = counters.hits - std::min(counters.hits, undecodable);
   std::uint64_t reported = hits_reported_;
   while (reported < hits && !hits_reported_.compare_exchange_weak(reported, hits)) {

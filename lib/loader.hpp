@@ -1,4 +1,5 @@
-// lib/loader.hpp – handles the misses of a cache: fetches values from other nodes, and calls the application's loaders.
+// lib/loader.hpp – handles the misses of a cache: fetches values from other nodes, and calls the
+// application's loaders.
 // Thread-safe. loader.cpp runs loads; loader_fetch.cpp waits for other nodes.
 #pragma once
 
@@ -42,7 +43,8 @@ class Loader {
   using LoadMany =
       std::function<std::vector<std::pair<std::string, std::string>>(std::span<const std::string_view>)>;
 
-  /// The parts of the cache that a Loader uses. The constructor does not use them, so they need not be constructed yet.
+  /// The parts of the cache that a Loader uses. The constructor does not use them, so they need not be
+  /// constructed yet.
   struct Parts {
     crdt::Store& store;
     gossip::NodeClock& clock;

@@ -24,8 +24,8 @@ void Loader::Lease::end() noexcept {
   if (id && !loader_.cache_.inherited) loader_.cache_.loop.end_claim(hash_, *id, result_);
 }
 
-/// Claims the lease of a key if the region shares its keys, and fetches the key. Returns true if that has answered the
-/// request, and false if the loader has to run.
+/// Claims the lease of a key if the region shares its keys, and fetches the key. Returns true if that has
+/// answered the request, and false if the loader has to run.
 bool Loader::ask_other_nodes(Request& request, Lease& lease) {
   const Miss& miss = request.miss;
   gossip::Claimed claimed;
@@ -99,7 +99,8 @@ std::vector<Miss> Loader::fetch_batch(std::span<const Miss> misses, gossip::Stea
   return wanted;
 }
 
-/// Fills in the stored value, without counting another hit or use. Returns false if there is none that the caller accepts.
+/// Fills in the stored value, without counting another hit or use. Returns false if there is none that the
+/// caller accepts.
 bool Loader::take_stored(const Miss& miss) {
   const crdt::BlockRef held = cache_.store.get_unused(miss.key, cache_.clock.now());
   if (!held || (miss.rejected != nullptr && miss.rejected->view() == held->value())) return false;

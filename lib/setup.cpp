@@ -122,8 +122,8 @@ void check_names(const Options& options) {
   check_name("name", options.name);
 }
 
-/// Trims the addresses, and splits seeds that were given as a list in one string. Text that is all blank stays, to be
-/// refused later: an empty address would silently turn the node into a local cache.
+/// Trims the addresses, and splits seeds that were given as a list in one string. Text that is all blank
+/// stays, to be refused later: an empty address would silently turn the node into a local cache.
 Options with_tidy_addresses(Options options) {
   for (std::string* address : {&options.listen, &options.advertise}) {
     if (const std::string_view trimmed = text::trim(*address); !trimmed.empty())
@@ -216,7 +216,8 @@ void check_files(const TlsFiles& tls) {
 /// Returns the first option that leads beyond loopback, with its address, in the words of an error message.
 std::optional<std::string> find_remote_address(const Options& options) {
   std::vector<std::pair<const char*, std::string_view>> addresses{{"listen", options.listen}};
-  // ":port" is a host that peers see: if that were another machine's, they would have come by way of `listen`.
+  // ":port" is a host that peers see: if that were another machine's, they would have come by way of
+  // `listen`.
   if (!options.advertise.starts_with(':')) addresses.emplace_back("advertise", options.advertise);
   for (const std::string& seed : options.seeds) addresses.emplace_back("seeds", seed);
   for (const auto& [member, address] : addresses) {
@@ -346,7 +347,8 @@ Setup prepare(const Options& given) {
 }
 
 std::uint64_t draw_unique() {
-  // A restored virtual machine or a container may repeat its entropy: clock, process and count differ all the same.
+  // A restored virtual machine or a container may repeat its entropy: clock, process and count differ all the
+  // same.
   static std::atomic<std::uint64_t> count{0};
   std::random_device device;
   std::uint64_t drawn = (std::uint64_t{device()} << 32) ^ device();

@@ -71,7 +71,7 @@ std::string to_hexadecimal(crdt::Origin origin) {
 std::vector<Staleness> Cache::staleness() const {
   std::map<std::string, gossip::RegionStaleness> ages;
   if (!impl().closed.load(std::memory_order_acquire)) {
-    impl().loop.ask([&](gossip::Engine& engine, gossip::Now now) { ages = engine.staleness(now); });
+    impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { ages = engine.staleness(now); });
   }
   std::vector<Staleness> regions;
   regions.reserve(ages.size());
@@ -85,7 +85,7 @@ std::vector<Member> Cache::members() const {
     return {{.name = impl().name, .region = impl().region, .self = true, .lag_known = true}};
   }
   std::vector<gossip::MemberView> views;
-  impl().loop.ask([&](gossip::Engine& engine, gossip::Now now) { views = engine.members(now); });
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { views = engine.members(now); });
   std::vector<Member> members;
   members.reserve(views.size());
   for (gossip::MemberView& view : views) members.push_back(to_member(std::move(view)));
@@ -95,7 +95,7 @@ std::vector<Member> Cache::members() const {
 Health Cache::health() const {
   Health health{.ready = true, .caught_up = true};
   if (!impl().replicated || impl().closed.load(std::memory_order_acquire)) return health;
-  impl().loop.ask([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
   // The engine sees a failed TLS handshake only as a connection that has ended.
   const TlsCounters tls = impl().loop.tls_stats();
   const auto isolated = std::ranges::find(health.problems, "seed_unreachable", &Problem::code);
@@ -116,7 +116,7 @@ Stats Cache::stats() const {
   stats.writes_delayed = impl().throttle.delayed();
   impl().loader.add_counters(stats);
   static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
-  impl().loop.ask([&](gossip::Engine& engine, gossip::Now) {
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now) {
     static_cast<ReplicationCounters&>(stats) = engine.stats();
     stats.clock_offset = engine.clock_offset();
     stats.clock_is_wrong = engine.clock_is_wrong();

@@ -30,7 +30,7 @@ bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, goss
     }
     const Steady::time_point now = Steady::now();
     bool is_done = false;
-    loop.ask([&](gossip::Engine& engine, gossip::Now at) { is_done = holds(engine, at); });
+    loop.with_engine([&](gossip::Engine& engine, gossip::Now at) { is_done = holds(engine, at); });
     if (is_done) return true;
     if (now >= deadline) return false;
     if (now >= next_hurry) {
@@ -70,12 +70,13 @@ bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
     return engine.has_applied(now, write);
   };
   const auto request = [&] {
-    cache.loop.ask([&](gossip::Engine& engine, gossip::Now) { engine.request_watermark(write); });
+    cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now) { engine.request_watermark(write); });
   };
   if (cache.wait_for_engine(is_applied, request, timeout)) return true;
   // A closed cache waits for nothing, but still knows what it has applied.
   bool has_applied = false;
-  cache.loop.ask([&](gossip::Engine& engine, gossip::Now now) { has_applied = is_applied(engine, now); });
+  cache.loop.with_engine(
+      [&](gossip::Engine& engine, gossip::Now now) { has_applied = is_applied(engine, now); });
   return has_applied;
 }
 

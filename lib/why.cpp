@@ -74,7 +74,7 @@ Why Cache::why(std::string_view key) const {
     }
   }
   if (impl().closed.load(std::memory_order_acquire)) return why;
-  impl().loop.ask([&](gossip::Engine& engine, gossip::Now now) {
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
     const auto refusal = engine.refusal(impl().store.hash(key));
     if (refusal && refusal->version > version) why.refused_from = refusal->from;
     if (why.origin.empty() || !why.writer.empty()) return;

@@ -1,6 +1,6 @@
-// crdt/eviction/hand.hpp – a position that goes round the groups of an index, and meets each once in a round. Values.
-// It strides by about the golden section of the table (Knuth, TAOCP 3, 6.4), so any part of a round is spread evenly. A hand
-// that emptied one end of the table would leave the other overfull.
+// crdt/eviction/hand.hpp – a position that goes round the groups of an index, and meets each once in a round.
+// Values. It strides by about the golden section of the table (Knuth, TAOCP 3, 6.4), so any part of a round
+// is spread evenly. A hand that emptied one end of the table would leave the other overfull.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,6 @@
-// crdt/eviction/lru.cpp – LRU by samples: of the entries that the hand meets, those not used for longest wait in a small
-// sorted pool, as in Redis (Sanfilippo, "Random notes on improving the Redis LRU algorithm", 2016).
+// crdt/eviction/lru.cpp – LRU by samples: of the entries that the hand meets, those not used for longest wait
+// in a small sorted pool, as in Redis (Sanfilippo, "Random notes on improving the Redis LRU algorithm",
+// 2016).
 #include "crdt/eviction/policy.hpp"
 
 #include "crdt/eviction/pool.hpp"

@@ -1,5 +1,5 @@
-// crdt/eviction/pool.hpp – the entries of one kind that the hand has met and a policy may choose of. Serialised by the
-// shard's lock.
+// crdt/eviction/pool.hpp – the entries of one kind that the hand has met and a policy may choose of.
+// Serialised by the shard's lock.
 #pragma once
 
 #include <algorithm>
@@ -38,8 +38,8 @@ class Pool {
     all_[at] = candidate;
     prefetch(candidate.block, line_bytes);  // Its key gives the place of its stub.
   }
-  /// Removes and returns the next candidate that still holds and is not `spare`. Drops candidates that no longer hold.
-  /// None: the pool has no such, or fewer than `among` candidates are left.
+  /// Removes and returns the next candidate that still holds and is not `spare`. Drops candidates that no
+  /// longer hold. None: the pool has no such, or fewer than `among` candidates are left.
   [[nodiscard]] Index::Cell take(const Block* spare, bool unread_only, std::size_t among = 1) {
     for (std::size_t i = 0; i < size_;) {
       const Candidate each = all_[i];
@@ -53,8 +53,8 @@ class Pool {
     }
     return {};
   }
-  /// Returns the block of the candidate that `take` would come to first, or null. Drops the candidates before it that no
-  /// longer hold, or they would keep others out.
+  /// Returns the block of the candidate that `take` would come to first, or null. Drops the candidates before
+  /// it that no longer hold, or they would keep others out.
   [[nodiscard]] const Block* peek(const Block* spare, bool unread_only) {
     for (std::size_t i = 0; i < size_;) {
       const Candidate each = all_[i];

@@ -1,5 +1,5 @@
-// crdt/eviction/sieve.cpp – SIEVE (Zhang et al., NSDI 2024) in the order of the table: the hand takes away that an entry
-// was read, and one that was not read since goes. A scan does not flush what is read.
+// crdt/eviction/sieve.cpp – SIEVE (Zhang et al., NSDI 2024) in the order of the table: the hand takes away
+// that an entry was read, and one that was not read since goes. A scan does not flush what is read.
 #include "crdt/eviction/policy.hpp"
 
 #include "crdt/eviction/pool.hpp"
@@ -24,7 +24,8 @@ class Sieve : public EvictionPolicy {
   }
   Index::Cell choose(MayGo which, const Block* spare, Sampling) override {
     const Index::Cell first = unvisited_.take(spare, false);
-    // If the first was passed over, it waits for the hand's next round, so that it does not hide the others from `peek`.
+    // If the first was passed over, it waits for the hand's next round, so that it does not hide the others
+    // from `peek`.
     return which == MayGo::any ? first : unread_.take(spare, true);
   }
   const Block* peek(MayGo which, const Block* spare) override {
@@ -36,9 +37,11 @@ class Sieve : public EvictionPolicy {
   }
 
  private:
-  /// Reads have odd ticks. The hand clears only this bit, so the tick still tells how long the entry has been idle.
+  /// Reads have odd ticks. The hand clears only this bit, so the tick still tells how long the entry has been
+  /// idle.
   static constexpr std::uint32_t visited = 1;
-  /// Entries in a row that are spared, at most. Where all were read, one write would otherwise go round the shard.
+  /// Entries in a row that are spared, at most. Where all were read, one write would otherwise go round the
+  /// shard.
   static constexpr unsigned spared_max = 1'024;
 
   /// The first that the hand met goes first.

@@ -1,6 +1,6 @@
 // crdt/eviction/tick_history.hpp – relates the ticks of a shard to time. Serialised by the shard's lock.
-// An entry only records the tick of its last use, so that readers need no clock for it. The history tells from the tick
-// whether the entry has been idle for a given time.
+// An entry only records the tick of its last use, so that readers need no clock for it. The history tells
+// from the tick whether the entry has been idle for a given time.
 #pragma once
 
 #include <algorithm>
@@ -25,7 +25,8 @@ class TickHistory {
   /// Must be called when time goes back.
   void clear() { size_ = 0; }
 
-  /// Returns true if the use at `tick` is known to be at least `span` old. The history reaches back 16 s or more.
+  /// Returns true if the use at `tick` is known to be at least `span` old. The history reaches back 16 s or
+  /// more.
   [[nodiscard]] bool is_older(std::uint32_t tick, Ms span, WallMs now) const {
     for (std::size_t back = 0; back < size_; ++back) {
       const Point& point = newest(back);

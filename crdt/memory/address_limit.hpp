@@ -1,5 +1,5 @@
-// crdt/memory/address_limit.hpp – the limit on the process's address space (RLIMIT_AS, `ulimit -v`). Thread-safe.
-// The exceptions are std::bad_alloc, with a message that names the limit.
+// crdt/memory/address_limit.hpp – the limit on the process's address space (RLIMIT_AS, `ulimit -v`).
+// Thread-safe. The exceptions are std::bad_alloc, with a message that names the limit.
 #pragma once
 
 #include <cstddef>

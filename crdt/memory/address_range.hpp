@@ -1,7 +1,9 @@
-// crdt/memory/address_range.hpp – addresses that are an arena's alone, with or without memory behind them. Thread-safe.
+// crdt/memory/address_range.hpp – addresses that are an arena's alone, with or without memory behind them.
+// Thread-safe.
 //
-// A range is normally reserved as a whole, which costs nothing. Under `ulimit -v` a reservation would count against the
-// limit, so the range is then sparse: it lies far from where the kernel puts mappings, and only its open parts are mapped.
+// A range is normally reserved as a whole, which costs nothing. Under `ulimit -v` a reservation would count
+// against the limit, so the range is then sparse: it lies far from where the kernel puts mappings, and only
+// its open parts are mapped.
 #pragma once
 
 #include <cstddef>
@@ -13,8 +15,8 @@ inline constexpr std::size_t huge_page_bytes = 2 * 1024 * 1024;
 
 class AddressRange {
  public:
-  /// 2^`log2` addresses that begin at a multiple of that, with the first page open. The range is empty if `log2` is 0, or
-  /// if there is no place for a sparse one. Throws std::bad_alloc.
+  /// 2^`log2` addresses that begin at a multiple of that, with the first page open. The range is empty if
+  /// `log2` is 0, or if there is no place for a sparse one. Throws std::bad_alloc.
   explicit AddressRange(unsigned log2);
   /// The owner of a sparse range must have closed all that it opened.
   ~AddressRange();
@@ -28,10 +30,11 @@ class AddressRange {
   [[nodiscard]] std::size_t size() const { return begin_ != nullptr ? std::size_t{1} << log2_ : 0; }
   [[nodiscard]] bool is_sparse() const { return is_sparse_; }
 
-  /// Lets some of it be used: the system gives memory as it is touched, a huge page at a time if `in_huge_pages` and it
-  /// has such. False: it gives no more.
+  /// Lets some of it be used: the system gives memory as it is touched, a huge page at a time if
+  /// `in_huge_pages` and it has such. False: it gives no more.
   [[nodiscard]] bool open(void* first, std::size_t bytes, bool in_huge_pages) const noexcept;
-  /// Gives back the memory of an open part, and in a sparse range its addresses too. Open it before using it again.
+  /// Gives back the memory of an open part, and in a sparse range its addresses too. Open it before using it
+  /// again.
   void close(void* first, std::size_t bytes) const noexcept;
   /// Gives back the memory of those pages that lie wholly within. They can be used again, and are zero then.
   static void give_back(void* first, std::size_t bytes) noexcept;

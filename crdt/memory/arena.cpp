@@ -158,7 +158,8 @@ void* Arena::take_block(Stripe& stripe, Slab& slab) noexcept {
   stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) + size_class.bytes(),
                          std::memory_order_relaxed);
   unpoison(memory, size_class.bytes());
-  // The next block was last used long ago, and a lock that is taken after the copy waits for all of its lines.
+  // The next block was last used long ago, and a lock that is taken after the copy waits for all of its
+  // lines.
   if (const Slab* const next = stripe.partial_slabs[slab.size_class].front())
     prefetch(next_block(*next), std::min(size_class.bytes() - 1, prefetched_bytes_max));
   return memory;

@@ -1,9 +1,11 @@
 // crdt/memory/arena.hpp – memory in which the blocks of one cache live. Thread-safe.
-// A cache can move or drop any block, so its memory can be compacted: what is held stays near what is allocated, also when
-// the sizes of values change. Three kinds of blocks:
-// - up to 16 KiB: in slabs of 64 KiB, each of one size class, as in Bonwick 1994. Slabs lie in areas of up to a huge page,
+// A cache can move or drop any block, so its memory can be compacted: what is held stays near what is
+// allocated, also when the sizes of values change. Three kinds of blocks:
+// - up to 16 KiB: in slabs of 64 KiB, each of one size class, as in Bonwick 1994. Slabs lie in areas of up to
+//   a huge page,
 //   which are given back to the system whole; compaction empties the emptiest areas.
-// - up to 256 KiB: in slots of whole pages, which are given back one by one. Only addresses are lost between them.
+// - up to 256 KiB: in slots of whole pages, which are given back one by one. Only addresses are lost between
+//   them.
 // - larger ones are mapped by themselves.
 #pragma once
 
@@ -41,8 +43,9 @@ class Arena {
 
   /// Memory for `bytes`, aligned to eight. Throws std::bad_alloc, changing nothing.
   [[nodiscard]] void* allocate(std::size_t bytes, Home& home);
-  /// Takes back what `allocate` gave for so many bytes, on any thread, also after `abandon`. In a child process it frees
-  /// nothing of the parent's: another thread of the parent may have held a lock of the arena's at the fork.
+  /// Takes back what `allocate` gave for so many bytes, on any thread, also after `abandon`. In a child
+  /// process it frees nothing of the parent's: another thread of the parent may have held a lock of the
+  /// arena's at the fork.
   static void free(void* memory, Home home, std::size_t bytes) noexcept;
   /// Called in a child process before it calls anything else here.
   static void after_fork_in_child() noexcept { process_.fetch_add(1, std::memory_order_relaxed); }
@@ -59,7 +62,8 @@ class Arena {
   /// Bytes of areas that could not be emptied, since callers still refer to blocks in them.
   [[nodiscard]] std::size_t pinned_bytes() const { return pinned_.load(std::memory_order_relaxed); }
 
-  // -- Compaction: the owner asks whether it is wanted, begins a round, goes over all its blocks, moves or drops those that
+  // -- Compaction: the owner asks whether it is wanted, begins a round, goes over all its blocks, moves or
+  // drops those that
   //    are leaving, and ends the round. Serialised by the owner, but for `is_leaving` and `allocate_to_move`. ------------
 
   /// Returns whether the arena's memory plus `held_beside`, which the owner uses for other things, exceeds

@@ -8,8 +8,8 @@ namespace geolru::crdt {
 
 namespace {
 
-// A round begins where more than so much of what is allocated is held beyond it, and aims at half as much. Where little is
-// allocated, so much of the capacity counts instead.
+// A round begins where more than so much of what is allocated is held beyond it, and aims at half as much.
+// Where little is allocated, so much of the capacity counts instead.
 constexpr std::size_t excess_part = 12;
 constexpr std::size_t excess_part_of_capacity = 32;
 /// Of a smaller one, the slabs that are partly used make up too much.

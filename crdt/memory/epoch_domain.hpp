@@ -1,7 +1,8 @@
-// crdt/memory/epoch_domain.hpp – lets threads look at memory without a lock: memory that they can no longer reach is freed
-// only when all readers that may have reached it are done (epochs: Fraser, "Practical lock-freedom", 2004). Thread-safe.
-// A reader writes only to a line of its own and, where the system can fence all threads at once, waits for nothing: the
-// memory accesses of one look-up overlap those of the next. No call takes a lock, waits for another thread, or fails.
+// crdt/memory/epoch_domain.hpp – lets threads look at memory without a lock: memory that they can no longer
+// reach is freed only when all readers that may have reached it are done (epochs: Fraser, "Practical
+// lock-freedom", 2004). Thread-safe. A reader writes only to a line of its own and, where the system can
+// fence all threads at once, waits for nothing: the memory accesses of one look-up overlap those of the next.
+// No call takes a lock, waits for another thread, or fails.
 #pragma once
 
 #include <array>
@@ -32,8 +33,8 @@ class EpochDomain {
   enum class Entered : std::uint8_t { own_slot, nested, shared_0, shared_1 };
 
  public:
-  /// Makes every thread of the process run a full memory fence before it returns. False: the system refuses, and enough
-  /// time has passed for all that the threads had written to reach memory.
+  /// Makes every thread of the process run a full memory fence before it returns. False: the system refuses,
+  /// and enough time has passed for all that the threads had written to reach memory.
   using FenceAll = bool (*)();
 
   /// Without `fence_all`, and from the first time on that it fails, every reader fences itself.
@@ -57,8 +58,8 @@ class EpochDomain {
         return;
       }
       slot_.epoch.store(domain.epoch_.load(std::memory_order_acquire), std::memory_order_release);
-      // The other half of the fence in advance(): either advance() sees this line, or this thread sees what was made
-      // unreachable before it.
+      // The other half of the fence in advance(): either advance() sees this line, or this thread sees what
+      // was made unreachable before it.
       if (domain.readers_fence_.load(std::memory_order_relaxed)) {
         std::atomic_thread_fence(std::memory_order_seq_cst);
       } else {
@@ -88,21 +89,22 @@ class EpochDomain {
     Entered entry_ = Entered::own_slot;
   };
 
-  /// Takes an object of `bytes` that new readers cannot reach any more, to free it when no reader can have reached it.
-  /// Allocates nothing. Frees by itself only if a thousand were retired without a reclaim().
+  /// Takes an object of `bytes` that new readers cannot reach any more, to free it when no reader can have
+  /// reached it. Allocates nothing. Frees by itself only if a thousand were retired without a reclaim().
   void retire(Retired& what, Kind kind, std::size_t bytes) noexcept {
     Participant& own = own_participant();
     own.limbo.add(what, kind, bytes, &own != &unnumbered_);
     if (own.limbo.is_overdue()) [[unlikely]]
       own.limbo.reclaim(*this);
   }
-  /// Frees some of this thread's retired objects that no reader can reach. Best called after each change, without a lock.
+  /// Frees some of this thread's retired objects that no reader can reach. Best called after each change,
+  /// without a lock.
   void reclaim() noexcept {
     Limbo& own = own_participant().limbo;
     if (own.is_due()) own.reclaim(*this);
   }
-  /// Frees the retired objects of all threads that no reader can reach. For periodic upkeep, since idle and ended threads
-  /// free nothing. Skips objects that another thread is freeing at the same time.
+  /// Frees the retired objects of all threads that no reader can reach. For periodic upkeep, since idle and
+  /// ended threads free nothing. Skips objects that another thread is freeing at the same time.
   void reclaim_all() noexcept;
 
   [[nodiscard]] std::uint64_t hits() const noexcept;
@@ -115,7 +117,8 @@ class EpochDomain {
   }
   void count_freed(std::size_t bytes) noexcept { retired_bytes_.fetch_sub(bytes, std::memory_order_relaxed); }
 
-  /// Ends an epoch and returns it: readers that begin later cannot reach what was made unreachable before this call.
+  /// Ends an epoch and returns it: readers that begin later cannot reach what was made unreachable before
+  /// this call.
   [[nodiscard]] std::uint64_t end_epoch() noexcept { return epoch_.fetch_add(1, std::memory_order_acq_rel); }
   /// No reader is left in the epochs below this one.
   [[nodiscard]] std::uint64_t first_in_use() const noexcept {
@@ -128,12 +131,12 @@ class EpochDomain {
 
  private:
   static constexpr std::uint64_t idle = 0;
-  /// In the line of the place for threads that have none of their own: it is never idle, so that a guard takes the rare
-  /// path by the comparison that it makes anyway.
+  /// In the line of the place for threads that have none of their own: it is never idle, so that a guard
+  /// takes the rare path by the comparison that it makes anyway.
   static constexpr std::uint64_t shared = ~std::uint64_t{0};
 
-  // Places are found by the number of their thread. The first ones are part of this object; then come chunks, each twice
-  // as long as the one before, made when the first thread needs them.
+  // Places are found by the number of their thread. The first ones are part of this object; then come chunks,
+  // each twice as long as the one before, made when the first thread needs them.
   static constexpr unsigned first_count = 64;
   static constexpr unsigned chunks_max = 10;
   static constexpr unsigned chunk_size(unsigned chunk) { return 2 * first_count << chunk; }

@@ -86,8 +86,8 @@ void Limbo::append(const Batch& batch) noexcept {
   youngest = {batch.epoch, batch.first, youngest.items + batch.items, youngest.bytes + batch.bytes};
 }
 
-/// Unlinks up to `count` objects of the oldest batch, if nobody reads it any more, and subtracts them from `count`. Null
-/// if there are none.
+/// Unlinks up to `count` objects of the oldest batch, if nobody reads it any more, and subtracts them from
+/// `count`. Null if there are none.
 Retired* Limbo::take(std::uint64_t first_in_use, std::size_t& count) noexcept {
   Batch& oldest = batches_.front();
   if (batch_count_ == 0 || oldest.epoch >= first_in_use) return nullptr;

@@ -1,6 +1,6 @@
 // crdt/memory/limbo.hpp – objects that were made unreachable and wait until no reader can be looking at them.
-// Thread-safe: its owner adds to it and frees from it, and any other thread may free when the owner does not. No call
-// waits or fails.
+// Thread-safe: its owner adds to it and frees from it, and any other thread may free when the owner does not.
+// No call waits or fails.
 #pragma once
 
 #include <array>
@@ -16,13 +16,15 @@ namespace geolru::crdt {
 
 class EpochDomain;
 
-/// Objects that one thread retired. They are freed little by little, about as fast as more are added: the allocations
-/// of the thread then reuse memory that it has just freed, and no call takes long.
+/// Objects that one thread retired. They are freed little by little, about as fast as more are added: the
+/// allocations of the thread then reuse memory that it has just freed, and no call takes long.
 class alignas(64) Limbo {
  public:
-  /// Bound of the bytes in one limbo after reclaim(), while there are no readers. A reader that stays suspends the bound.
+  /// Bound of the bytes in one limbo after reclaim(), while there are no readers. A reader that stays
+  /// suspends the bound.
   static constexpr std::size_t resting_bytes_max = (64 + 64 + 16) * 1024;
-  /// reclaim() frees at most so many objects for each that was added since its last call, unless `bytes_max` are ready.
+  /// reclaim() frees at most so many objects for each that was added since its last call, unless `bytes_max`
+  /// are ready.
   static constexpr std::size_t freed_per_added = 2;
 
   Limbo() = default;
@@ -40,7 +42,8 @@ class alignas(64) Limbo {
 
   /// Frees some of the objects that no reader can reach; all of them if they are large.
   void reclaim(EpochDomain& readers) noexcept;
-  /// Ends the epoch of the objects added so far. Returns whether any wait. Does nothing if another thread is at it.
+  /// Ends the epoch of the objects added so far. Returns whether any wait. Does nothing if another thread is
+  /// at it.
   bool end_batch(EpochDomain& readers) noexcept;
   /// Frees up to `count` objects that no reader can reach.
   void free_finished(EpochDomain& readers, std::size_t count) noexcept;

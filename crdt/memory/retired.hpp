@@ -1,5 +1,5 @@
-// crdt/memory/retired.hpp – memory that was made unreachable and waits in a list through its own first bytes, so that
-// retiring allocates nothing.
+// crdt/memory/retired.hpp – memory that was made unreachable and waits in a list through its own first bytes,
+// so that retiring allocates nothing.
 #pragma once
 
 #include <array>
@@ -12,7 +12,8 @@ namespace geolru::crdt {
 enum class Kind : std::uint8_t { block, table };
 inline constexpr std::size_t kind_count = 2;
 
-/// The first member of every type that can be retired. Readers that may still look at a retired object never read it.
+/// The first member of every type that can be retired. Readers that may still look at a retired object never
+/// read it.
 class alignas(8) Retired {
  public:
   /// The object that was retired before this one; null if there is none.

@@ -1,6 +1,7 @@
-// crdt/memory/shared_readers.hpp – counts readers that have no line of their own, however many they are. Thread-safe; no call
-// waits. Two counts take turns, as in sleepable RCU (McKenney): new readers go to one while the other drains, so that
-// readers who overlap without end hold back only what was retired since the turn before last.
+// crdt/memory/shared_readers.hpp – counts readers that have no line of their own, however many they are.
+// Thread-safe; no call waits. Two counts take turns, as in sleepable RCU (McKenney): new readers go to one
+// while the other drains, so that readers who overlap without end hold back only what was retired since the
+// turn before last.
 #pragma once
 
 #include <array>
@@ -22,14 +23,15 @@ class SharedReaders {
   }
   void leave(unsigned turn) noexcept { counts_[turn].fetch_sub(1, std::memory_order_release); }
 
-  /// No reader here can reach an object that was retired in an epoch below the one returned, which is at most `now`.
-  /// The caller has read the epoch `now`, and has then made all threads run a full fence.
+  /// No reader here can reach an object that was retired in an epoch below the one returned, which is at most
+  /// `now`. The caller has read the epoch `now`, and has then made all threads run a full fence.
   [[nodiscard]] std::uint64_t first_in_use(std::uint64_t now) noexcept {
     if (is_empty(0) && is_empty(1)) return now;
     if (!turn_.try_lock()) return 0;
     const unsigned newest = newest_.load(std::memory_order_relaxed);
     if (is_empty(1 - newest)) {
-      // All readers left are in the newest count, which was empty at the last change of turns: they came after it.
+      // All readers left are in the newest count, which was empty at the last change of turns: they came
+      // after it.
       first_in_use_ = changed_at_;
       changed_at_ = now;
       newest_.store(1 - newest, std::memory_order_relaxed);

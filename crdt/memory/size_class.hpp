@@ -1,5 +1,6 @@
-// crdt/memory/size_class.hpp – the sizes in which a slab's memory is handed out: steps of 8 up to 256 bytes, eight to a
-// doubling up to 4 KiB, then all of which a slab holds a whole number; so little of a slab is left over. Values.
+// crdt/memory/size_class.hpp – the sizes in which a slab's memory is handed out: steps of 8 up to 256 bytes,
+// eight to a doubling up to 4 KiB, then all of which a slab holds a whole number; so little of a slab is left
+// over. Values.
 #pragma once
 
 #include <algorithm>

@@ -29,8 +29,8 @@ struct Slab {
 
 using Slabs = std::unique_ptr<Slab[], void (*)(void*)>;
 
-/// Records of all the slabs that an arena could have. They are zero, and a page of them costs nothing until it is used.
-/// Throws std::bad_alloc.
+/// Records of all the slabs that an arena could have. They are zero, and a page of them costs nothing until
+/// it is used. Throws std::bad_alloc.
 inline Slabs make_slabs(std::size_t count) {
   Slabs slabs{static_cast<Slab*>(std::calloc(count + 1, sizeof(Slab))), std::free};
   if (!slabs) throw std::bad_alloc{};

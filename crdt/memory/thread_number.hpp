@@ -1,6 +1,7 @@
-// crdt/memory/thread_number.hpp – a small number for every thread that uses the library. Thread-safe; nothing waits.
-// A key of pthreads gives the number back when its thread ends. Unlike the destructor of a thread_local object, a key
-// can be given up when the library is unloaded and threads that have used it live on.
+// crdt/memory/thread_number.hpp – a small number for every thread that uses the library. Thread-safe; nothing
+// waits. A key of pthreads gives the number back when its thread ends. Unlike the destructor of a
+// thread_local object, a key can be given up when the library is unloaded and threads that have used it live
+// on.
 #pragma once
 
 #include <cstddef>
@@ -16,9 +17,9 @@ class ThreadNumber {
   /// Larger than any number.
   static constexpr unsigned none = NumberPool<count_max>::none;
 
-  /// The calling thread's number, which no other thread has at the same time. Gives it the smallest free one when it
-  /// first asks. `none` where pthreads have no key or no memory for it, or no number is left, or the library is being
-  /// unloaded.
+  /// The calling thread's number, which no other thread has at the same time. Gives it the smallest free one
+  /// when it first asks. `none` where pthreads have no key or no memory for it, or no number is left, or the
+  /// library is being unloaded.
   [[nodiscard]] static unsigned get() noexcept { return own_ != none ? own_ : take(); }
   /// The same, but `none` until the thread has called get().
   [[nodiscard]] static unsigned known() noexcept { return own_; }
@@ -27,8 +28,9 @@ class ThreadNumber {
   /// Threads that have a number.
   [[nodiscard]] static std::size_t count() noexcept;
 
-  /// Held by each object that other threads may use until its destructor has returned. Threads have numbers once there
-  /// is such an object. When the library is unloaded, or the process ends, and there is none, the key is given up.
+  /// Held by each object that other threads may use until its destructor has returned. Threads have numbers
+  /// once there is such an object. When the library is unloaded, or the process ends, and there is none, the
+  /// key is given up.
   class User {
    public:
     User() noexcept;
@@ -44,8 +46,8 @@ class ThreadNumber {
   friend struct ThreadKey;
   [[nodiscard]] static unsigned take() noexcept;
 
-  // The faster initial-exec model is not an option. It would force all thread-local data of a plugin that links this
-  // library into the few bytes of static TLS that dlopen has to spare.
+  // The faster initial-exec model is not an option. It would force all thread-local data of a plugin that
+  // links this library into the few bytes of static TLS that dlopen has to spare.
   static constinit thread_local unsigned own_;
 };
 

@@ -23,7 +23,8 @@ struct StoreOptions {
       stub_slots;  ///< Stub budget as a number of stubs; unset: an eighth of the bytes.
   /// Younger stubs are kept even if values must be evicted for them.
   Ms stub_age_min = limits::stub_age_min;
-  /// Maximum memory beyond the capacity, for stubs that peers have not acknowledged and values that were not streamed.
+  /// Maximum memory beyond the capacity, for stubs that peers have not acknowledged and values that were not
+  /// streamed.
   std::size_t reserve_bytes = 0;
   Eviction eviction = Eviction::lru;
   EpochDomain::FenceAll fence_all = nullptr;  ///< Null: each reader fences itself.

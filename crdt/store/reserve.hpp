@@ -1,5 +1,5 @@
-// crdt/store/reserve.hpp – counts the memory that a store uses beyond its capacity, for writes that other nodes do not have
-// yet. All shards share one reserve. Thread-safe.
+// crdt/store/reserve.hpp – counts the memory that a store uses beyond its capacity, for writes that other
+// nodes do not have yet. All shards share one reserve. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -9,8 +9,8 @@ namespace geolru::crdt {
 
 class Reserve {
  public:
-  /// A lost value costs a miss, but a lost stub can make peers drop all their values. Values therefore leave an eighth of
-  /// the reserve free, and give way as stubs take it.
+  /// A lost value costs a miss, but a lost stub can make peers drop all their values. Values therefore leave
+  /// an eighth of the reserve free, and give way as stubs take it.
   enum class For { values, stubs };
 
   explicit Reserve(std::size_t limit) : limit_{limit} {}

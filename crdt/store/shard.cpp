@@ -108,7 +108,8 @@ std::uint32_t Shard::push_event(Place place, Hlc stamp, std::uint16_t origin, St
 }
 
 void Shard::shrink_index() noexcept {
-  // During a resync a rebuild is made all at once, and would hold up writers. A table that is too large can wait.
+  // During a resync a rebuild is made all at once, and would hold up writers. A table that is too large can
+  // wait.
   if (!confirmed_.empty()) return;
   if (!index_.is_sparse() && !index_.is_rebuilding()) return;
   try {

@@ -1,7 +1,7 @@
 // crdt/store/shard_forgetting.cpp – which stubs a shard forgets when it has too many.
 //
-// A peer that lacks a forgotten write has to drop every older value that this node cannot confirm. So the shard tries these
-// steps in order, and forgets the oldest stubs first within each:
+// A peer that lacks a forgotten write has to drop every older value that this node cannot confirm. So the
+// shard tries these steps in order, and forgets the oldest stubs first within each:
 //
 //   1. Forget stubs that all peers have acknowledged. That harms nobody.
 //   2. Borrow memory from the store's reserve, and forget nothing.
@@ -63,8 +63,8 @@ Shard::StubSample Shard::sample_stubs(Forgets which, Hlc old) const {
   return sample;
 }
 
-/// Forgets the oldest `share` stubs of a sample and all that are as old, but none stamped after `at_most`. Returns false if
-/// that would forget nothing.
+/// Forgets the oldest `share` stubs of a sample and all that are as old, but none stamped after `at_most`.
+/// Returns false if that would forget nothing.
 bool Shard::forget_oldest(StubSample& sample, std::size_t share, Forgets which, Hlc at_most) {
   if (sample.count == 0) return false;
   Hlc* const first = sample.stamps.data();
@@ -134,7 +134,8 @@ bool Shard::borrow(std::size_t bytes) {
   return true;
 }
 
-/// Gives back the part of the loan that the stubs no longer fill, so this never moves bytes into the capacity.
+/// Gives back the part of the loan that the stubs no longer fill, so this never moves bytes into the
+/// capacity.
 void Shard::repay_loan() {
   if (loan_ == 0) return;
   const std::size_t excess = options_.stubs.excess(stubs_.bytes(), stubs_.size());
@@ -195,7 +196,8 @@ bool Shard::relieve_stubs(WallMs now) {
   return std::exchange(risen_, {});
 }
 
-/// Time and acknowledgements may have freed stubs without any write, so the next `trim_stubs` looks at them again.
+/// Time and acknowledgements may have freed stubs without any write, so the next `trim_stubs` looks at them
+/// again.
 void Shard::reconsider_stubs(WallMs now) {
   if (std::exchange(reconsidered_at_, now) == now) return;  // One sweep comes to a shard many times.
   next_sample_at_ = 0;

@@ -179,7 +179,8 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
   Debt debt;
   {
     Hold shard{*this, index};
-    // Stamped under the lock: a thread that visits every shard after a tick has then met every write before that tick.
+    // Stamped under the lock: a thread that visits every shard after a tick has then met every write before
+    // that tick.
     written.stamp = {clock_.tick(wall), self()};
     const Meta meta{key.hash, written.stamp, written.stamp.hlc, static_cast<std::uint32_t>(ttl.count()),
                     deletes};
@@ -209,7 +210,8 @@ void Store::spread_clear(Version version) {
 bool Store::note_change(std::size_t shard) {
   if (!options_.replicated) return false;
   const std::uint64_t bit = std::uint64_t{1} << shard;
-  // If the bit is set, the loop will clear it and then take the lock that is held here, so it will meet this change.
+  // If the bit is set, the loop will clear it and then take the lock that is held here, so it will meet this
+  // change.
   if (dirty_.load(std::memory_order_acquire) & bit) return false;
   return dirty_.fetch_or(bit, std::memory_order_acq_rel) == 0;
 }
@@ -236,7 +238,8 @@ void Store::sweep(std::size_t slots, WallMs wall) {
     {
       Hold shard{*this, sweep_shard_};
       const std::size_t stubs = shard->stubs();
-      // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind while stubs are sifted.
+      // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind while stubs are
+      // sifted.
       const std::size_t looks =
           std::max(step, shard->is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
       const bool is_swept = shard->sweep(now, looks);

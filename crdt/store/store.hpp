@@ -100,8 +100,8 @@ class Store {
   std::optional<Loaded> finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
                                     WallMs wall);
 
-  /// Returns whether a load is under way and nothing has overtaken it: no write of its key, clear, resync or new incarnation.
-  /// Only then may a new caller take its result.
+  /// Returns whether a load is under way and nothing has overtaken it: no write of its key, clear, resync or
+  /// new incarnation. Only then may a new caller take its result.
   [[nodiscard]] bool is_current(const Load::Begun& load);
 
   /// Voids the running loads of a record's key. Called for a record that arrived but is not stored, because
@@ -172,8 +172,8 @@ class Store {
   /// Sets this node's watermarks. When stubs must be forgotten, those above their origin's watermark go last.
   /// Null means that there are no watermarks, and every stub counts as covered.
   void keep_uncovered(const std::shared_ptr<const Stamps>& watermarks);
-  /// Sets, for each origin, the stamp up to which all peers have its writes. Later stubs are forgotten last, and may use the
-  /// reserve. Null: there are no peers to wait for.
+  /// Sets, for each origin, the stamp up to which all peers have its writes. Later stubs are forgotten last,
+  /// and may use the reserve. Null: there are no peers to wait for.
   void keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged);
   [[nodiscard]] StubPressure stub_pressure();
   /// Sets how far all links have streamed in each shard. If a value that was written or relayed later is
@@ -216,7 +216,8 @@ class Store {
 
   /// Reclaims expired values and slots past retention, looking at up to `slots` slots. Call it often.
   void sweep(std::size_t slots, WallMs wall);
-  /// Bytes of replaced and evicted blocks that are not freed yet. They do not count against the capacity. Cheap.
+  /// Bytes of replaced and evicted blocks that are not freed yet. They do not count against the capacity.
+  /// Cheap.
   [[nodiscard]] std::size_t retired_bytes() const { return epochs_.retired_bytes(); }
   /// Frees the retired blocks that no reader can see.
   void free_retired() noexcept { epochs_.reclaim_all(); }

@@ -68,7 +68,8 @@ Load Store::begin_load(const LockedKey& locked, WallMs wall) {
     begun.ends_by = begun.as_of.ms() + options_.max_ttl;
     if (begun.as_of > later) begun.ends_by = std::min(begun.ends_by, overwritten.ms() + options_.max_drift);
   } else {
-    // Every write of the key comes here and voids the load, so that no other time is needed than this clock's.
+    // Every write of the key comes here and voids the load, so that no other time is needed than this
+    // clock's.
     static_cast<void>(clock_.now(wall));
     begun.as_of = load_time_after(clock_.last());
     begun.ends_by = begun.as_of.ms() + options_.max_ttl;

@@ -16,7 +16,8 @@
 
 namespace geolru::crdt {
 
-/// How far all links have come in the change ring of one shard. Each field is the first event that some link still needs.
+/// How far all links have come in the change ring of one shard. Each field is the first event that some link
+/// still needs.
 struct Streamed {
   static constexpr std::uint64_t everything = ~std::uint64_t{0};
 
@@ -32,8 +33,8 @@ class UnsentValues {
  public:
   explicit UnsentValues(Reserve& reserve) : reserve_{reserve} {}
 
-  /// Keeps the value of an entry that is being evicted, unless `event`, its last change, was streamed. If the reserve is
-  /// full, the oldest values of this shard are dropped for it. Without memory it keeps nothing.
+  /// Keeps the value of an entry that is being evicted, unless `event`, its last change, was streamed. If the
+  /// reserve is full, the oldest values of this shard are dropped for it. Without memory it keeps nothing.
   void keep(Place place, std::uint64_t event, const Block& block) noexcept {
     if (!streamed_.covers(event, block)) add(place, event, block);
   }
@@ -46,7 +47,8 @@ class UnsentValues {
 
   /// Releases the values that no link needs any more.
   void set_streamed(Streamed streamed) noexcept;
-  /// Drops the oldest values until `bytes` more fit into the share of the reserve that values may use, or none is left.
+  /// Drops the oldest values until `bytes` more fit into the share of the reserve that values may use, or
+  /// none is left.
   void evict_to_fit(std::size_t bytes) noexcept;
   void clear() noexcept;
 

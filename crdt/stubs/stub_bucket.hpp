@@ -1,7 +1,8 @@
-// crdt/stubs/stub_bucket.hpp – the stubs of one range of places, packed into rows of bits. Serialised by the shard's lock.
-// A row holds each field as its distance from a base, in as many bits as the bucket needs ("frame of reference": Goldstein,
-// Ramakrishnan and Shaft 1998). Rows are in no order, so that a change moves one row at most. A search goes over 16 bits of
-// each place, the tag, which lie apart from the rows (Oukid et al., "FPTree", 2016).
+// crdt/stubs/stub_bucket.hpp – the stubs of one range of places, packed into rows of bits. Serialised by the
+// shard's lock. A row holds each field as its distance from a base, in as many bits as the bucket needs
+// ("frame of reference": Goldstein, Ramakrishnan and Shaft 1998). Rows are in no order, so that a change
+// moves one row at most. A search goes over 16 bits of each place, the tag, which lie apart from the rows
+// (Oukid et al., "FPTree", 2016).
 #pragma once
 
 #include <array>
@@ -46,7 +47,8 @@ class StubBucket {
   void erase(std::size_t row);
   /// Gives back memory if `spare` more rows would fit into less. Throws std::bad_alloc, changing nothing.
   void shrink(Arena& arena, std::size_t spare);
-  /// Moves out of an area that compaction empties, and returns the bytes moved. Throws std::bad_alloc, changing nothing.
+  /// Moves out of an area that compaction empties, and returns the bytes moved. Throws std::bad_alloc,
+  /// changing nothing.
   std::size_t move_if_leaving(Arena& arena);
 
  private:

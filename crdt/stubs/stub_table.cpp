@@ -7,7 +7,8 @@
 
 namespace geolru::crdt {
 
-/// A binary search without branches: places are random, so each branch would be mispredicted half of the time.
+/// A binary search without branches: places are random, so each branch would be mispredicted half of the
+/// time.
 std::size_t StubTable::bucket_of(Place place) const {
   std::size_t b = 0;
   for (std::size_t left = buckets_.size(); left > 1; left -= left / 2) {

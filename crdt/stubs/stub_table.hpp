@@ -1,4 +1,5 @@
-// crdt/stubs/stub_table.hpp – a shard's stubs, in buckets that divide the places into ranges. Serialised by the shard's lock.
+// crdt/stubs/stub_table.hpp – a shard's stubs, in buckets that divide the places into ranges. Serialised by
+// the shard's lock.
 #pragma once
 
 #include <cstddef>
@@ -41,7 +42,8 @@ class StubTable {
   void erase(const Spot& spot);
   /// Erases the last bucket of a table that is not empty. Returns the number of its stubs.
   std::size_t pop_bucket() noexcept;
-  /// Moves the buckets of a range out of the areas that compaction empties, as far as there is memory. Returns their bytes.
+  /// Moves the buckets of a range out of the areas that compaction empties, as far as there is memory.
+  /// Returns their bytes.
   std::size_t move_leaving(PlaceRange range) noexcept;
 
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -64,8 +66,8 @@ class StubTable {
     }
   }
 
-  /// Calls `visit(stub)` for the first `sample_max` stubs or fewer, and returns their number. It takes whole buckets: places
-  /// are random, so these are a uniform sample.
+  /// Calls `visit(stub)` for the first `sample_max` stubs or fewer, and returns their number. It takes whole
+  /// buckets: places are random, so these are a uniform sample.
   template <typename Visit>
   std::size_t sample(Visit visit) const {
     std::size_t count = 0;
@@ -76,8 +78,8 @@ class StubTable {
   }
   static constexpr std::size_t sample_max = 2 * StubBucket::rows_max;
 
-  /// Erases the stubs of one bucket, that of `from`, for which `may_go(stamp)` holds, and then `goes(stub)`. Returns the end
-  /// of that bucket.
+  /// Erases the stubs of one bucket, that of `from`, for which `may_go(stamp)` holds, and then `goes(stub)`.
+  /// Returns the end of that bucket.
   template <typename MayGo, typename Goes>
   Place sift(Place from, MayGo may_go, Goes goes) {
     if (size_ == 0) return Place{};

@@ -62,8 +62,8 @@ void Index::erase_from(Table& t, const Cell& cell, Place place) {
   }
 }
 
-/// The entries that a smaller table is made for. A resync drops entries in the order of their places, and may be given up
-/// halfway. The others then crowd the end, so the table goes by the load there.
+/// The entries that a smaller table is made for. A resync drops entries in the order of their places, and may
+/// be given up halfway. The others then crowd the end, so the table goes by the load there.
 [[gnu::noinline]] std::size_t Index::size_to_hold() const {
   std::size_t at_end = 4;  // for the error of so small a sample
   for (const Group* group = table().end() - groups_kept; group != table().end(); ++group)

@@ -1,7 +1,7 @@
-// crdt/table/index.hpp – finds the live entries of a shard: open addressing over groups of one cache line, probed
-// linearly. Serialised by the shard's lock, but for `probe_for` and `look_up`.
-// A group counts the entries that passed by it on their way from where they belong: a probe ends where none did. So a
-// reader knows of a miss without a lock. Entries never move within a table.
+// crdt/table/index.hpp – finds the live entries of a shard: open addressing over groups of one cache line,
+// probed linearly. Serialised by the shard's lock, but for `probe_for` and `look_up`. A group counts the
+// entries that passed by it on their way from where they belong: a probe ends where none did. So a reader
+// knows of a miss without a lock. Entries never move within a table.
 #pragma once
 
 #include <algorithm>
@@ -27,8 +27,8 @@ class Index {
   struct alignas(64) Group {
     std::atomic<std::uint64_t> tags{
         0};  // A byte for each cell, from the low end; zero: it is free. Above: who passed by.
-    /// The address of a block, and above it the highest bits of its place. With the tag's, they say where it belongs in a
-    /// larger table without a look at the block. Zero: the cell is free.
+    /// The address of a block, and above it the highest bits of its place. With the tag's, they say where it
+    /// belongs in a larger table without a look at the block. Zero: the cell is free.
     std::array<std::atomic<std::uint64_t>, group_cells> links{};
 
     /// The high bit of the tag of each cell that has an entry.
@@ -94,8 +94,8 @@ class Index {
     return probe;
   }
 
-  /// The block of `key`; null: there was none at some moment since the way was asked for. Neither a block nor the table
-  /// must be freed meanwhile.
+  /// The block of `key`; null: there was none at some moment since the way was asked for. Neither a block nor
+  /// the table must be freed meanwhile.
   [[nodiscard]] static const Block* look_up(const Probe& probe, Place place, std::string_view key) {
     const Group* group = probe.group_;
     do {
@@ -193,7 +193,8 @@ class Index {
     return std::unique_ptr<Table>{table_.exchange(empty.release(), std::memory_order_acq_rel)};
   }
 
-  /// Adds an entry that is not there yet. An index that is full or rebuilding takes a step of its rebuild first.
+  /// Adds an entry that is not there yet. An index that is full or rebuilding takes a step of its rebuild
+  /// first.
   Cell insert(Place place, Block* block) {
     ++size_;
     const Cell cell = put(table(), home_of(place), tag_of(place), link_to(block, place));
@@ -249,7 +250,8 @@ class Index {
   [[nodiscard]] std::size_t home_of(Place place) const { return home(place, groups()); }
   /// Returns the first place that belongs to a group, or Place{} for the group after the last.
   [[nodiscard]] Place begin_of(std::size_t group) const;
-  /// Calls `visit(cell)` once for each entry in a range, and for some that lie beside these. Prefetches their keys.
+  /// Calls `visit(cell)` once for each entry in a range, and for some that lie beside these. Prefetches their
+  /// keys.
   template <typename Visit>
   void visit_range(PlaceRange range, Visit visit) const {
     const Table& t = table();
@@ -301,8 +303,8 @@ class Index {
   static constexpr std::uint64_t passed_max = 0xff;  // A count that got there stays.
 
   static std::uint64_t passed_by(std::uint64_t tags) { return tags >> passed_shift; }
-  /// The bits of the place below those in a link, and one that is set in every tag. In a table of more than 65,536 groups,
-  /// the first of them also say where, and tell less.
+  /// The bits of the place below those in a link, and one that is set in every tag. In a table of more than
+  /// 65,536 groups, the first of them also say where, and tell less.
   static std::uint64_t tag_of(Place place) {
     return (static_cast<std::uint64_t>(place) >> tag_shift & 0x7f) | 0x80;
   }
@@ -327,7 +329,8 @@ class Index {
   static Block* block_at(std::uint64_t link) {
     return reinterpret_cast<Block*>(BlockLink::address(link));  // NOLINT(performance-no-int-to-ptr)
   }
-  /// Spares the look at a block that belongs to another group. A probe of a full, old table meets many of those.
+  /// Spares the look at a block that belongs to another group. A probe of a full, old table meets many of
+  /// those.
   static bool may_be_at(std::uint64_t link, Place place) { return BlockLink::may_be_at(link, place); }
   /// Each group is a word of tags, and a word for each cell.
   static std::size_t number_in(const Table& t, Cell cell) {

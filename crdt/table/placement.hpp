@@ -1,5 +1,5 @@
-// crdt/table/placement.hpp – where a process places a key: the hash by which all nodes know it, mixed with a secret of
-// the process, so that chosen keys cannot be made to lie together. Values and pure functions.
+// crdt/table/placement.hpp – where a process places a key: the hash by which all nodes know it, mixed with a
+// secret of the process, so that chosen keys cannot be made to lie together. Values and pure functions.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,8 @@ namespace geolru::crdt {
 /// The order of a shard's keys, and where they lie: a bijection of their hashes.
 enum class Place : std::uint64_t {};
 
-/// A key to look up. If `key` is known, it is compared itself, and the block that is found need not be hashed.
+/// A key to look up. If `key` is known, it is compared itself, and the block that is found need not be
+/// hashed.
 struct LookupKey {
   KeyHash hash{};
   Place place{};

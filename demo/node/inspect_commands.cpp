@@ -145,7 +145,7 @@ Json stats(Node& node, const Arguments&) {
 
 Json links(Node& node, const Arguments&) {
   Json rows = Json::array();
-  loop_of(node).ask([&](Engine& engine, Now) {
+  loop_of(node).with_engine([&](Engine& engine, Now) {
     for (const Engine::LinkView& link : engine.links()) {
       rows.push_back({{"link", static_cast<std::uint64_t>(link.id)},
                       {"peer", link.peer},
@@ -185,7 +185,7 @@ Json view(Node& node, const Arguments&) {
 
 Json closed(Node& node, const Arguments&) {
   Json rows = Json::array();
-  loop_of(node).ask([&](Engine& engine, Now now) {
+  loop_of(node).with_engine([&](Engine& engine, Now now) {
     std::map<crdt::Origin, const gossip::MemberView*> known;
     const auto views = engine.members(now);
     for (const gossip::MemberView& view : views) known.emplace(view.origin, &view);
@@ -204,7 +204,7 @@ Json closed(Node& node, const Arguments&) {
 /// Over everything of the origins that are known here, up to whatever they wrote.
 Json fingerprint(Node& node, const Arguments&) {
   crdt::Stamps everything;
-  loop_of(node).ask([&](Engine& engine, Now) { everything = engine.watermarks(); });
+  loop_of(node).with_engine([&](Engine& engine, Now) { everything = engine.watermarks(); });
   crdt::Store& store = Inspector::store(node.cache);
   crdt::raise_stamp(everything, store.self(), crdt::Hlc{1});
   for (auto& [origin, hlc] : everything) hlc = crdt::Hlc{~std::uint64_t{0}};
@@ -241,7 +241,7 @@ Json dump(Node& node, const Arguments& arguments) {
 }
 
 void cut_off(Node& node, const std::set<std::string>& regions) {
-  loop_of(node).ask([&](Engine& engine, Now now) { engine.cut(now, regions); });
+  loop_of(node).with_engine([&](Engine& engine, Now now) { engine.cut(now, regions); });
 }
 
 Json cut(Node& node, const Arguments& arguments) {

@@ -74,7 +74,7 @@ bool WallChecker::agrees_with_all(NodeId node, WallMs wall) const {
 void WallChecker::note_system(NodeView& view, gossip::SteadyMs now, Ms system, Ms near) {
   if (view.is_known) view.left.push_back({view.system, view.system_since, now});
   std::erase_if(view.left, [&](const Place& place) {
-    return now - place.until > gossip::WallTime::review_period + late_most;
+    return now - place.until > gossip::WallTime::tick_interval + late_most;
   });
   const auto before = std::ranges::find_if(
       view.left, [&](const Place& place) { return std::chrono::abs(system - place.system) <= near; });

@@ -79,9 +79,10 @@ Us World::clock_error(NodeId id) const {
 gossip::Now World::now_at(NodeId node) const { return {steady(node), wall(node)}; }
 
 /// As a driver does before each turn.
-void World::review_clock(NodeId id) {
+void World::check_clock(NodeId id) {
   Node& node = *nodes_[id];
-  const auto step = node.wall_time->review(steady(id), system_wall(id), node.engine->peers_clock(now_at(id)));
+  const auto step =
+      node.wall_time->on_tick(steady(id), system_wall(id), node.engine->peers_clock(now_at(id)));
   if (step) node.engine->clock_stepped(now_at(id), *step);
 }
 

@@ -256,7 +256,7 @@ class World : private Hosts {
 
   [[nodiscard]] WallMs wall_at(Us error) const;
   [[nodiscard]] gossip::SteadyMs steady(NodeId node) const;
-  void review_clock(NodeId node);
+  void check_clock(NodeId node);
   void begin_wall(NodeId node);
   void carry_out(NodeId node, gossip::Output& output);
   std::optional<std::string> show(NodeId node, const std::string& key, const crdt::BlockRef& block);

@@ -154,7 +154,7 @@ void World::keep_up(NodeId id, std::uint32_t incarnation) {
   Node& node = *nodes_[id];
   if (!node.store || node.incarnation != incarnation) return;
   if (!paused(id)) {
-    review_clock(id);
+    check_clock(id);
     if (node.engine->has_output()) drain(id);
     node.store->sweep(slots_per_sweep, wall(id));
     for (Watcher* w : watchers_) w->stepped(id);
@@ -172,7 +172,7 @@ void World::wake(NodeId id, std::uint32_t incarnation) {
     return;
   }
   node.wake_at = Us::max();
-  review_clock(id);
+  check_clock(id);
   node.engine->wake(now_at(id));
   drain(id);
 }

@@ -1,7 +1,4 @@
-// gossip/cluster/clock_watch.cpp – see clock_watch.hpp.
 #include "gossip/cluster/clock_watch.hpp"
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -61,7 +58,7 @@ ClockWatch::Change ClockWatch::on_tick(Now now) {
 void ClockWatch::warn_if_apart(Now now, const Link& link, Offset ahead) {
   if (ahead.least <= drift_max_ && ahead.most >= -drift_max_) return;
   ++clocks_apart_;
-  if (warned_at_[link] && now.steady - *warned_at_[link] < timing::apart_told) return;
+  if (warned_at_[link] && now.steady - *warned_at_[link] < timing::offset_warning_interval) return;
   warned_at_[link] = now.steady;
   outbox_.log(now, Severity::warning, Topic::clocks_apart, link, "the clock of this node is ",
               behind_by(ahead.middle()), " that of ", name_of(link),

@@ -1,10 +1,8 @@
-// gossip/cluster/dialer.cpp – see dialer.hpp.
 #include "gossip/cluster/dialer.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "crdt/limits.hpp"
 #include "gossip/core/address.hpp"
 
 namespace geolru::gossip {
@@ -77,7 +75,7 @@ void Dialer::note_lost(SteadyMs now, const std::string& address) {
     ++kept;
     if (target.kept_until < oldest->kept_until) oldest = &target;
   }
-  if (kept > crdt::limits::lost_addresses_max) oldest->kept_until = {};
+  if (kept > limits::lost_addresses_max) oldest->kept_until = {};
 }
 
 void Dialer::keep_only(SteadyMs now, const std::set<std::string>& members) {
@@ -202,7 +200,7 @@ void Dialer::postpone(SteadyMs until, const std::string& target) {
   targets_[target].next = until;
 }
 
-void Dialer::hurry(SteadyMs now, const std::string& target) {
+void Dialer::dial_soon(SteadyMs now, const std::string& target) {
   const auto it = targets_.find(target);
   if (it == targets_.end() || it->second.link || dns_.is_pending(target)) return;
   it->second.next = std::min(it->second.next, std::max(now, it->second.backoff_until));

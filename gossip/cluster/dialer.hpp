@@ -64,7 +64,7 @@ class Dialer {
   [[nodiscard]] std::optional<Address> place_of(SteadyMs now, const std::string& target);
   void postpone(SteadyMs until, const std::string& target);
   /// Makes the target due at once, or as soon as the back-off after its last failure has ended.
-  void hurry(SteadyMs now, const std::string& target);
+  void dial_soon(SteadyMs now, const std::string& target);
   [[nodiscard]] SteadyMs deadline() const;
   /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const;
@@ -75,7 +75,7 @@ class Dialer {
     std::string seed;               // The seed name that last resolved to this address.
     SteadyMs kept_until{};          // End of the time for which an expired member's address is dialled.
     SteadyMs next{};                // Time of the next dial.
-    SteadyMs backoff_until{};       // Earliest time to which hurry() may advance the next dial.
+    SteadyMs backoff_until{};       // Earliest time to which dial_soon() may advance the next dial.
     SteadyMs dead_backoff_until{};  // End of the longer back-off for a member that is presumed dead.
     unsigned failures = 0;
     unsigned misled = 0;    // Number of consecutive dials that reached the wrong node.

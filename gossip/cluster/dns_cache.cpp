@@ -1,9 +1,6 @@
-// gossip/cluster/dns_cache.cpp – see dns_cache.hpp.
 #include "gossip/cluster/dns_cache.hpp"
 
 #include <algorithm>
-
-#include "crdt/limits.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -27,7 +24,7 @@ void DnsCache::resolved(SteadyMs now, const std::string& name, const std::vector
     known.next = now + (addresses.empty() ? lookup_retry.jittered(known.failures, random) : seed_refresh);
   }
   if (in_flight_.erase(name) == 0) return;
-  const std::size_t count = std::min(addresses.size(), crdt::limits::addresses_per_seed_max);
+  const std::size_t count = std::min(addresses.size(), limits::addresses_per_seed_max);
   untried_[name].assign(addresses.begin(), addresses.begin() + static_cast<std::ptrdiff_t>(count));
 }
 
@@ -58,7 +55,7 @@ std::vector<std::string> DnsCache::take(SteadyMs now) {
     names.push_back(name);
   }
   std::erase_if(in_flight_, [&](const auto& lookup) { return lookup.second <= now; });
-  while (!queued_.empty() && in_flight_.size() < crdt::limits::lookups_max) {
+  while (!queued_.empty() && in_flight_.size() < limits::lookups_max) {
     in_flight_.emplace(queued_.front(), now + lookup_expiry);
     names.push_back(std::move(queued_.front()));
     queued_.pop_front();
@@ -70,7 +67,7 @@ SteadyMs DnsCache::deadline() const {
   SteadyMs next = SteadyMs::max();
   for (const auto& [name, seed] : seeds_) next = std::min(next, seed.next);
   if (queued_.empty()) return next;
-  if (in_flight_.size() < crdt::limits::lookups_max) return SteadyMs{};
+  if (in_flight_.size() < limits::lookups_max) return SteadyMs{};
   for (const auto& [name, until] : in_flight_) next = std::min(next, until);
   return next;
 }

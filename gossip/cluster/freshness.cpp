@@ -1,9 +1,6 @@
-// gossip/cluster/freshness.cpp – see freshness.hpp.
 #include "gossip/cluster/freshness.hpp"
 
 #include <algorithm>
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 
@@ -108,7 +105,7 @@ void Freshness::on_members_lost(Now now, std::vector<Member> lost) {
            has_ended(member, holders);
   });
   // Truncation keeps the members that were lost first, because they have the greatest lags.
-  if (lost_.size() > crdt::limits::members_max) lost_.resize(crdt::limits::members_max);
+  if (lost_.size() > limits::members_max) lost_.resize(limits::members_max);
 }
 
 }  // namespace geolru::gossip

@@ -1,4 +1,3 @@
-// gossip/cluster/ingress.cpp – see ingress.hpp.
 #include "gossip/cluster/ingress.hpp"
 
 #include <algorithm>

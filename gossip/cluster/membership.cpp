@@ -1,4 +1,3 @@
-// gossip/cluster/membership.cpp – see membership.hpp.
 #include "gossip/cluster/membership.hpp"
 
 #include <algorithm>

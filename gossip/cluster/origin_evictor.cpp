@@ -1,13 +1,9 @@
-// gossip/cluster/origin_evictor.cpp – see origin_evictor.hpp.
 #include "gossip/cluster/origin_evictor.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
-
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 crdt::RetentionPriority OriginEvictor::priority_of(Now now, Origin origin) const {
   using enum crdt::RetentionPriority;

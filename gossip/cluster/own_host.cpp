@@ -1,4 +1,3 @@
-// gossip/cluster/own_host.cpp – see own_host.hpp.
 #include "gossip/cluster/own_host.hpp"
 
 #include <algorithm>

@@ -1,10 +1,7 @@
-// gossip/cluster/ownership.cpp – see ownership.hpp.
 #include "gossip/cluster/ownership.hpp"
 
 #include <algorithm>
 #include <utility>
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -71,7 +68,7 @@ std::vector<const Link*> Ownership::owners_by_rank(crdt::KeyHash hash) const {
   return owners;
 }
 
-void Ownership::review_room() {
+void Ownership::update_fullness() {
   if (!owners_) return;
   const crdt::StoreStats held = store_.stats();
   const std::size_t entries = store_.options().capacity_entries;

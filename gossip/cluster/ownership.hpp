@@ -20,7 +20,7 @@ class Ownership : Component {
   /// Recomputes the owners. Called when links, members or their liveness may have changed.
   void update(Now now);
   /// Recomputes is_full() from the store's statistics.
-  void review_room();
+  void update_fullness();
 
   /// Returns the assignment of keys to owners, or null if every node owns every key.
   [[nodiscard]] const crdt::Owners* owners() const { return owners_.get(); }

@@ -1,4 +1,3 @@
-// gossip/cluster/roster.cpp – see roster.hpp.
 #include "gossip/cluster/roster.hpp"
 
 #include <algorithm>
@@ -8,10 +7,8 @@
 #include "crdt/text.hpp"
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/core/address.hpp"
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 void Roster::on_members(Now now, const Link& link, const Members& members) {
   bool has_peer_changed = false;
@@ -171,7 +168,7 @@ void Roster::new_incarnation(Now now) {
   write_self(now, false);
 }
 
-void Roster::review_self(Now now) {
+void Roster::renew_self_if_due(Now now) {
   if (now.steady >= self_due_at_ || membership_.find(store_.self()) == nullptr) write_self(now, false);
 }
 

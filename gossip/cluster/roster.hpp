@@ -31,7 +31,7 @@ class Roster : Component {
   /// Writes and announces this node's membership record. Does nothing during quarantine.
   void write_self(Now now, bool left);
   /// Renews this node's membership record if the renewal is due or the record is missing.
-  void review_self(Now now);
+  void renew_self_if_due(Now now);
   /// Returns the address at which other nodes can dial this node, or an empty string if none is known.
   [[nodiscard]] std::string own_address() const;
   /// Called when a link is established. The peer's hello reports the host at which the peer sees this node.

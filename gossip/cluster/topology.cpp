@@ -1,10 +1,7 @@
-// gossip/cluster/topology.cpp – see topology.hpp.
 #include "gossip/cluster/topology.hpp"
 
 #include <algorithm>
 #include <utility>
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 

@@ -1,12 +1,9 @@
-// gossip/cluster/watermarks.cpp – see watermarks.hpp.
 #include "gossip/cluster/watermarks.hpp"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include <utility>
-
-#include "crdt/limits.hpp"
 
 namespace geolru::gossip {
 
@@ -76,7 +73,7 @@ void Watermarks::keep_rows(Stays stays) {
   std::erase_if(ahead_, [&](const auto& row) { return !index_of(row.first); });
 }
 
-bool Watermarks::is_full() const { return stamps_.size() >= crdt::limits::digest_rows_max; }
+bool Watermarks::is_full() const { return stamps_.size() >= limits::digest_rows_max; }
 
 void Watermarks::note_member(Origin origin) {
   if (const auto index = index_of(origin)) rows_[*index].was_member = true;

@@ -108,7 +108,7 @@ void LogBook::begin_window(SteadyMs now, Topic topic, Budget& budget, std::vecto
   if (!grows) budget.subjects.clear();  // Kept subjects are not logged again, but only counted.
 }
 
-void LogBook::review(SteadyMs now, bool flush, std::vector<Log>& output) {
+void LogBook::on_tick(SteadyMs now, bool flush, std::vector<Log>& output) {
   for (std::size_t i = 0; i < budgets_.size(); ++i) {
     Budget& budget = budgets_[i];
     if (budget.folded > 0 && (flush || now >= budget.ends))

@@ -30,7 +30,7 @@ enum class Topic : std::uint8_t {
   connected,
   lost,
   dial_failed,
-  hung_up,            // This node closed a link.
+  disconnected,       // This node closed a link.
   peer_disconnected,  // The peer closed a link.
   node_refused,       // This node refused a peer's hello.
   refused_by,         // A peer refused this node.
@@ -110,8 +110,8 @@ class LogBook {
            std::vector<Log>& output);
 
   /// Appends to `output` the summaries of the windows that have ended, or of all windows if `flush` is set.
-  void review(SteadyMs now, bool flush, std::vector<Log>& output);
-  /// Returns the time at which review() must next be called.
+  void on_tick(SteadyMs now, bool flush, std::vector<Log>& output);
+  /// Returns the time at which on_tick() must next be called.
   [[nodiscard]] SteadyMs due() const;
 
   static constexpr Ms window{60'000};

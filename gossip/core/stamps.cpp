@@ -4,8 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "crdt/limits.hpp"
-
 namespace geolru::gossip {
 
 Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks, Origin excluded) {
@@ -21,13 +19,13 @@ Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks, Origi
 }
 
 void learn_stamp(Stamps& stamps, Origin origin, Hlc to) {
-  if (stamps.size() >= crdt::limits::digest_rows_max && crdt::find_stamp(stamps, origin).is_zero()) return;
+  if (stamps.size() >= limits::digest_rows_max && crdt::find_stamp(stamps, origin).is_zero()) return;
   crdt::raise_stamp(stamps, origin, to);
 }
 
 void learn_stamps(Stamps& stamps, Stamps updates) {
   const std::size_t total = stamps.size() + updates.size();
-  if (updates.size() <= stamps.size() || total > crdt::limits::digest_rows_max) {
+  if (updates.size() <= stamps.size() || total > limits::digest_rows_max) {
     for (const auto& [origin, to] : updates) learn_stamp(stamps, origin, to);
     return;
   }

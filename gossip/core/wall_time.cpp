@@ -4,9 +4,9 @@
 
 namespace geolru::gossip {
 
-std::optional<ClockStep> WallTime::review(SteadyMs now, WallMs system, const PeerMedian& peers) {
+std::optional<ClockStep> WallTime::on_tick(SteadyMs now, WallMs system, const PeerMedian& peers) {
   const Ms passed = now - reviewed_at_;
-  if (follows_ == Follows::nothing || passed < review_period) return std::nullopt;
+  if (follows_ == Follows::nothing || passed < tick_interval) return std::nullopt;
   reviewed_at_ = now;
   // With a small max_drift, one review allows less than 1 ms of slew, so the allowance accumulates.
   const Ms forward_max = std::min(tolerance_, tolerance_ * (now - slewed_at_).count() / follow_time.count());

@@ -1,6 +1,6 @@
 // gossip/core/wall_time.hpp – a node's wall time: a steady clock that counts through suspension, plus an
 // offset that follows the system clock as far as that clock can be trusted. Reads no clock itself.
-// at() and offset() are thread-safe and lock-free. Calls of review() must be serialised.
+// at() and offset() are thread-safe and lock-free. Calls of on_tick() must be serialised.
 #pragma once
 
 #include <atomic>
@@ -26,7 +26,7 @@ class WallTime {
  public:
   enum class Follows : std::uint8_t {
     nothing,           ///< For a cache without peers, whose TTLs run on the steady clock alone.
-    the_system_clock,  ///< The wall time follows the system clock as review() describes.
+    the_system_clock,  ///< The wall time follows the system clock as on_tick() describes.
   };
 
   WallTime(Follows follows, Ms drift_max, SteadyMs now, WallMs system)
@@ -48,12 +48,12 @@ class WallTime {
   /// median, known only to within the round trips, allows the wall time and excludes the system clock.
   /// Returns a step when it is followed. After `report_after`, returns a step that is not followed once for
   /// each reason, and the log shows at most one such line a minute.
-  std::optional<ClockStep> review(SteadyMs now, WallMs system, const PeerMedian& peers);
+  std::optional<ClockStep> on_tick(SteadyMs now, WallMs system, const PeerMedian& peers);
 
   static constexpr Ms follow_time{10'000};
   static constexpr Ms step_settles{10'000};
   static constexpr Ms report_after{1'000};
-  static constexpr Ms review_period{100};  ///< More frequent calls of review() do nothing.
+  static constexpr Ms tick_interval{100};  ///< More frequent calls of on_tick() do nothing.
 
  private:
   /// A step of the system clock that has not been followed yet.
@@ -68,7 +68,7 @@ class WallTime {
 
   const Follows follows_;
   const Ms tolerance_;
-  std::atomic<Ms::rep> offset_;  // Only review() writes the offset.
+  std::atomic<Ms::rep> offset_;  // Only on_tick() writes the offset.
   SteadyMs reviewed_at_;
   SteadyMs slewed_at_;  // Start of the time from which the next forward slew is computed.
   std::optional<Step> step_;

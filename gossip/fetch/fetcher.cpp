@@ -1,14 +1,10 @@
-// gossip/fetch/fetcher.cpp – see fetcher.hpp.
 #include "gossip/fetch/fetcher.hpp"
 
 #include <algorithm>
 #include <tuple>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
-
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 namespace {
 

@@ -33,7 +33,7 @@ class Fetcher : Component {
   /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const bool can_end = fetching_.empty() || timers_.runs(Timer::fetches);
-    return fetching_.size() <= crdt::limits::fetches_max && can_end ? "" : "fetches are bounded, and end";
+    return fetching_.size() <= limits::fetches_max && can_end ? "" : "fetches are bounded, and end";
   }
   void on_tick(Now now);
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.

@@ -50,8 +50,8 @@ class Leases : Component {
   void end_transfer(crdt::KeyHash hash);
   /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
-    const bool is_bounded = std::max(claiming_.size(), leases_.size()) <= crdt::limits::claims_max;
-    return is_bounded ? "" : "claims and rights are bounded";
+    const bool is_bounded = std::max(claiming_.size(), leases_.size()) <= limits::claims_max;
+    return is_bounded ? "" : "claims and leases are bounded";
   }
   void on_claim(Now now, Link& link, const ReceivedClaim& claim);
   void on_claims_tick(Now now);

@@ -5,7 +5,6 @@
 #include "gossip/fetch/leases.hpp"
 
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 namespace {
 

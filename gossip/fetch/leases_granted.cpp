@@ -5,7 +5,6 @@
 #include "gossip/fetch/leases.hpp"
 
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 void Leases::on_claim(Now now, Link& link, const ReceivedClaim& claim) {
   if (!link.is_near()) return;

@@ -4,6 +4,7 @@
 #include "crdt/store/store.hpp"
 #include "gossip/core/random.hpp"
 #include "gossip/core/timers.hpp"
+#include "gossip/core/timing.hpp"
 #include "gossip/link/outbox.hpp"
 
 namespace geolru::gossip {

@@ -4,11 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "crdt/limits.hpp"
 #include "gossip/core/address.hpp"
 
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 std::optional<Output> Outbox::poll() {
   if (outputs_.empty()) return std::nullopt;
@@ -100,9 +98,9 @@ void Outbox::log_words(Now now, Severity severity, Topic topic, std::string_view
   for (Log& line : lines) add(std::move(line));
 }
 
-void Outbox::review_log(Now now, bool flush) {
+void Outbox::flush_log_if_due(Now now, bool flush) {
   std::vector<Log> lines;
-  log_book_.review(now.steady, flush, lines);
+  log_book_.on_tick(now.steady, flush, lines);
   for (Log& line : lines) add(std::move(line));
 }
 

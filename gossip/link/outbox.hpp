@@ -68,8 +68,8 @@ class Outbox {
     log_words(now, severity, topic, subject_of(link), Words{parts...});
   }
   /// Logs the summaries of rate-limited lines that are due, or all summaries if `flush` is set.
-  void review_log(Now now, bool flush);
-  /// Returns the time at which review_log() must next be called.
+  void flush_log_if_due(Now now, bool flush);
+  /// Returns the time at which flush_log_if_due() must next be called.
   [[nodiscard]] SteadyMs log_due() const { return log_book_.due(); }
 
  private:

@@ -12,10 +12,7 @@
 #include <bit>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
-
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 namespace {
 

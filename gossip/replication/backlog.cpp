@@ -1,11 +1,8 @@
-// gossip/replication/backlog.cpp – see backlog.hpp.
 #include "gossip/replication/backlog.hpp"
 
 #include <algorithm>
 #include <set>
 #include <utility>
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -91,7 +88,7 @@ void Backlog::forget_ended(Now now) {
   });
   const WallMs horizon = store_.clock().now(now.wall) - store_.options().retention();
   const auto forget_expired = [&](auto& rows, bool all) {
-    all = all || rows.size() > crdt::limits::members_max;
+    all = all || rows.size() > limits::members_max;
     std::erase_if(rows, [&](const auto& row) {
       const Awaited& each = row.second;
       return !each.is_member && !each.is_linked && (all || each.acknowledged.ms() < horizon);
@@ -142,7 +139,7 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
   return all;
 }
 
-void Backlog::review_acknowledged(Now now) {
+void Backlog::update_acknowledged(Now now) {
   using Level = crdt::StubPressure::Level;
   if (!links_.established().empty()) unlinked_since_.reset();
   note_members();
@@ -170,7 +167,7 @@ void Backlog::review_acknowledged(Now now) {
 
 // -- Values ------------------------------------------------------------------------------------------
 
-void Backlog::review_streamed(Now now) {
+void Backlog::update_streamed(Now now) {
   // A peer that is catching up has no ring cursor, and may need every value that was unsent when it began.
   bool is_blocked = links_.established().empty() && awaits_first_link(now, options_.connect_timeout);
   bool serves_chunks = false;

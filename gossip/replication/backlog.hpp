@@ -26,12 +26,12 @@ class Backlog : Component {
           Digests& digests, const Sender& sender);
 
   /// Tells the store which stubs all peers have. Called every round.
-  void review_acknowledged(Now now);
+  void update_acknowledged(Now now);
   /// Tells the store which changes all links have sent. Called every round, and when links or roles change.
-  void review_streamed(Now now);
+  void update_streamed(Now now);
   /// Called after links have sent changes. Frees the evicted values that were kept only to be sent.
   void release_streamed(Now now) {
-    if (store_.has_unsent_values()) review_streamed(now);
+    if (store_.has_unsent_values()) update_streamed(now);
   }
 
  private:

@@ -1,4 +1,3 @@
-// gossip/replication/batch.cpp – see batch.hpp.
 #include "gossip/replication/batch.hpp"
 
 namespace geolru::gossip {

@@ -1,10 +1,7 @@
-// gossip/replication/catch_up_client.cpp – requests catch-ups, and tracks their progress across links.
 #include "gossip/replication/catch_up_client.hpp"
 
 #include <algorithm>
 #include <utility>
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 
@@ -16,8 +13,8 @@ void CatchUpClient::on_begin(Link& link, const Digest& digest) {
                                       .first_gc_horizons = link.progress.gc_horizons()};
     if (resyncs_with(link)) forget_confirmed();
   } else if (requests_[link].resumed_from && digest.requests == requests_[link].count) {
-    // A resumed catch-up keeps the watermarks of its first start. Writes that reached the sender later may lie in slots
-    // that its scan had already passed.
+    // A resumed catch-up keeps the watermarks of its first start. Writes that reached the sender later may
+    // lie in slots that its scan had already passed.
     requests_[link].current = requests_[link].resumed_from;
   } else {
     requests_[link].current = CatchUp{};  // The resume token is outdated, so the end advances no watermark.
@@ -41,7 +38,7 @@ void CatchUpClient::keep_catch_up(Now now, Link& link) {
     claim_source(now, link, timing::cut_off_wait);
   }
   cut_off_.insert_or_assign(link.peer().origin, *std::exchange(state.current, std::nullopt));
-  if (cut_off_.size() <= crdt::limits::catch_ups_kept_max) return;
+  if (cut_off_.size() <= limits::catch_ups_kept_max) return;
   cut_off_.erase(std::ranges::min_element(cut_off_, {}, [](const auto& one) { return one.second.lost_at; }));
 }
 
@@ -74,8 +71,9 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
     return;  // The peer stopped before it saw this node's last request.
   link.streams.on_inbound_ended();
   claim_source(now, link, Ms{0});
-  // A stream that did its work is requested again at once. One that delivered nothing, or that stopped right after the
-  // previous one, will probably fail again: for example while two clocks disagree, or a relay has no space for stubs.
+  // A stream that did its work is requested again at once. One that delivered nothing, or that stopped right
+  // after the previous one, will probably fail again: for example while two clocks disagree, or a relay has
+  // no space for stubs.
   const bool was_useless = link.streams.in_stream() < link.streams.announced_stream() || resyncs_with(link);
   const SteadyMs stopped_before = std::exchange(requests_[link].stopped_at, now.steady);
   if (was_useless || now.steady < stopped_before + timing::stops_apart) back_off(now, link);
@@ -128,16 +126,16 @@ bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
   return kept != cut_off_.end() && now.steady - kept->second.lost_at < timing::resync_kept;
 }
 
-void CatchUpClient::review(Now now) {
+void CatchUpClient::request_if_due(Now now) {
   if (!std::exchange(is_due_, false)) return;
-  review_suspended_resync(now);
+  expire_suspended_resync(now);
   Link* least = nullptr;  // Of the peers that offer a resync, the one that would drop the fewest values.
   Hlc least_behind;
   for (Link& link : links_) {
     if (!link.is_established()) continue;
     CatchUpRequest& state = requests_[link];
     const bool is_unrequested = link.streams.in() == Link::In::unrequested;
-    const Hlc behind = replica_.behind(link.progress.gc_horizons());
+    const Hlc behind = replica_.unsafe_up_to(link.progress.gc_horizons());
     if (behind.is_zero()) {
       state.behind_since.reset();
       state.resyncs = 0;
@@ -158,8 +156,9 @@ void CatchUpClient::review(Now now) {
     begin_resync(now, *least, least_behind);
 }
 
-/// Called while this node is behind the peer's GC horizons. A resync drops values, so it first waits for the missed writes
-/// to arrive by other routes: from another peer, or just after a resync, from the stream that follows it.
+/// Called while this node is behind the peer's GC horizons. A resync drops values, so it first waits for the
+/// missed writes to arrive by other routes: from another peer, or just after a resync, from the stream that
+/// follows it.
 bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   CatchUpRequest& state = requests_[link];
   if (!state.behind_since) state.behind_since = now.steady;
@@ -171,7 +170,8 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
          now.steady >= state.not_before;
 }
 
-/// Returns true if a catch-up from this peer would be large, and would carry writes that other peers also have.
+/// Returns true if a catch-up from this peer would be large, and would carry writes that other peers also
+/// have.
 bool CatchUpClient::lacks_much(const Link& link) const {
   return !ever_caught_up_ || std::ranges::any_of(watermarks_.all(), [&](const auto& row) {
     const auto& [origin, ours] = row;
@@ -180,8 +180,8 @@ bool CatchUpClient::lacks_much(const Link& link) const {
   });
 }
 
-/// Returns true if the request to this peer must wait for the current source. A node that already serves data waits for a
-/// limited time only, because this peer may have writes that the source lacks.
+/// Returns true if the request to this peer must wait for the current source. A node that already serves data
+/// waits for a limited time only, because this peer may have writes that the source lacks.
 bool CatchUpClient::is_deferred(Now now, const Link& link) {
   if (!has_other_source(now, link) || !lacks_much(link)) return false;
   std::optional<SteadyMs>& since = requests_[link].deferred_at;
@@ -189,7 +189,8 @@ bool CatchUpClient::is_deferred(Now now, const Link& link) {
   return !ever_caught_up_ || now.steady - *since < timing::defer_max;
 }
 
-/// Makes this peer the source for the next `span`, unless another peer is the source. A span of zero releases the role.
+/// Makes this peer the source for the next `span`, unless another peer is the source. A span of zero releases
+/// the role.
 void CatchUpClient::claim_source(Now now, const Link& link, Ms span) {
   if (!has_other_source(now, link)) source_ = {.peer = link.peer().origin, .until = now.steady + span};
 }
@@ -199,10 +200,11 @@ void CatchUpClient::back_off(Now now, const Link& link) {
   requests_[link].not_before = now.steady + timing::request_retry.after(requests_[link].resyncs);
 }
 
-/// Returns true if another peer can supply, by an ordinary catch-up, all the writes that `forgetful` has forgotten.
+/// Returns true if another peer can supply, by an ordinary catch-up, all the writes that `forgetful` has
+/// forgotten.
 bool CatchUpClient::may_hear_from_others(const Link& forgetful) const {
   for (const auto& [origin, other] : links_.established()) {
-    if (replica_.behind(other->progress.gc_horizons()).is_zero() &&
+    if (replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
         unsafe_up_to(forgetful.progress.gc_horizons(), other->progress.watermarks()).is_zero())
       return true;
   }
@@ -222,11 +224,13 @@ void CatchUpClient::request_again(Now now, Link& link) {
     send_request(now, link, resyncs_with(link) ? Request::resync : Request::catch_up);
 }
 
-/// Sends the digest that requests a catch-up or a resync, with a resume token if an earlier one can be resumed.
+/// Sends the digest that requests a catch-up or a resync, with a resume token if an earlier one can be
+/// resumed.
 void CatchUpClient::send_request(Now now, Link& link, Request what) {
   CatchUpRequest& state = requests_[link];
   if (!outbox_.can_send(link, Priority::control)) return Digests::defer(link, what);
-  // A catch-up that was not relayed cannot resume as one that is, because the region would miss its first part.
+  // A catch-up that was not relayed cannot resume as one that is, because the region would miss its first
+  // part.
   const bool resumes = state.current && state.current->resync == (what == Request::resync) &&
                        (state.current->relayed || !link.streams.is_relay_requested());
   if (!resumes) state.current.reset();

@@ -1,8 +1,8 @@
-// gossip/replication/catch_up_client.hpp – requests catch-ups from peers, and a resync where a peer has forgotten writes
-// that this node lacks. Not thread-safe: the engine serialises all calls.
+// gossip/replication/catch_up_client.hpp – requests catch-ups from peers, and a resync where a peer has
+// forgotten writes that this node lacks. Not thread-safe: the engine serialises all calls.
 //
-// Two rules pace the requests. A request that failed is retried after a back-off. A large catch-up is taken from one
-// source at a time, so that the same data does not arrive from every peer.
+// Two rules pace the requests. A request that failed is retried after a back-off. A large catch-up is taken
+// from one source at a time, so that the same data does not arrive from every peer.
 #pragma once
 
 #include <map>
@@ -31,10 +31,10 @@ class CatchUpClient : Component {
                 Sender& sender)
       : Component{context}, digests_{digests}, replica_{replica}, watermarks_{watermarks}, sender_{sender} {}
 
-  /// Called after any event that may allow a request. The next review() then looks at all links.
-  void hasten() { is_due_ = true; }
-  /// Sends the requests for catch-ups and resyncs that are allowed now, if hasten() was called.
-  void review(Now now);
+  /// Called after any event that may allow a request. The next request_if_due() then looks at all links.
+  void schedule_requests() { is_due_ = true; }
+  /// Sends the requests for catch-ups and resyncs that are allowed now, if schedule_requests() was called.
+  void request_if_due(Now now);
   void request(Now now, Link& link, Request what);
   /// Sends the request that was deferred because the send window was full.
   void request_again(Now now, Link& link);
@@ -88,7 +88,8 @@ class CatchUpClient : Component {
   }
   /// Returns the tag with which the store marks the entries that the resync peer confirms.
   [[nodiscard]] crdt::Confirming confirming() const { return resync_->confirming; }
-  /// Called when all records of the resync have arrived. Starts to drop the values that the peer did not confirm.
+  /// Called when all records of the resync have arrived. Starts to drop the values that the peer did not
+  /// confirm.
   void begin_ending(Now now, CatchUp promised, std::uint32_t stream);
   /// Keeps watermarks that arrive while unconfirmed values are being dropped, and applies them afterwards.
   void advance_at_end(const Stamps& watermarks) { learn_stamps(resync_->ending->watermarks, watermarks); }
@@ -159,7 +160,7 @@ class CatchUpClient : Component {
   void confirm_up_to_token();
   void forget_confirmed();
   void suspend_resync(Now now);
-  void review_suspended_resync(Now now);
+  void expire_suspended_resync(Now now);
   void abandon_resync();
 
   Digests& digests_;

@@ -1,19 +1,19 @@
-// gossip/replication/catch_up_resync.cpp – resyncs with a peer that has forgotten writes which this node lacks.
+// gossip/replication/catch_up_resync.cpp – resyncs with a peer that has forgotten writes which this node
+// lacks.
 //
-// The peer sends the entries that this node lacks, and confirms the older ones that it holds. This node then drops every
-// older value that was not confirmed, because a forgotten write may have overwritten it, and adopts the peer's GC horizons.
+// The peer sends the entries that this node lacks, and confirms the older ones that it holds. This node then
+// drops every older value that was not confirmed, because a forgotten write may have overwritten it, and
+// adopts the peer's GC horizons.
 //
-// A resync can resume on a later link. Confirmations up to the last resume token are kept, and later ones are repeated.
-// The end adopts the GC horizons of every resumption, but advances the watermarks only to those of the first start: the
-// peer may have confirmed a value, and then forgotten the write that replaced it.
+// A resync can resume on a later link. Confirmations up to the last resume token are kept, and later ones are
+// repeated. The end adopts the GC horizons of every resumption, but advances the watermarks only to those of
+// the first start: the peer may have confirmed a value, and then forgotten the write that replaced it.
 #include <algorithm>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
 #include "gossip/replication/catch_up_client.hpp"
 
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
   for (const auto& [origin, gc_horizon] : link.progress.gc_horizons()) {
@@ -41,8 +41,9 @@ bool CatchUpClient::awaits_resync_with(const Link& link) const {
   return resync_ && resync_->with == LinkId{} && !resync_->ending && resync_->peer == link.peer().origin;
 }
 
-/// Returns the highest stamp that the peer's GC horizons can reach for now, since younger stubs are never forgotten. The
-/// resync asks for confirmations up to there, because the horizons may rise while it runs. Each costs only a few bytes.
+/// Returns the highest stamp that the peer's GC horizons can reach for now, since younger stubs are never
+/// forgotten. The resync asks for confirmations up to there, because the horizons may rise while it runs.
+/// Each costs only a few bytes.
 Hlc CatchUpClient::settled(Now now) const {
   return Hlc::at(store_.clock().now(now.wall) - store_.options().stub_age_min);
 }
@@ -57,7 +58,8 @@ void CatchUpClient::resume_resync(Now now, Link& link) {
   request(now, link, Request::resync);
 }
 
-/// Called when all records up to a resume token have arrived. The confirmations so far then survive a lost link.
+/// Called when all records up to a resume token have arrived. The confirmations so far then survive a lost
+/// link.
 void CatchUpClient::confirm_up_to_token() {
   resync_->has_advanced = true;
   crdt::ConfirmingRanges& confirmed = resync_->confirmed;
@@ -77,7 +79,8 @@ void CatchUpClient::forget_confirmed() {
   resync_->confirming = store_.begin_confirming();
 }
 
-/// Called when the link is lost or the peer stops the stream. Keeps the resync, if it can resume from a token.
+/// Called when the link is lost or the peer stops the stream. Keeps the resync, if it can resume from a
+/// token.
 void CatchUpClient::suspend_resync(Now now) {
   if (resync_->ending) return;  // All records have arrived, so the link is not needed.
   if (resync_->confirmed.empty() || resync_->confirmed.size() >= limits::resync_parts_max)
@@ -86,7 +89,7 @@ void CatchUpClient::suspend_resync(Now now) {
   if (std::exchange(resync_->has_advanced, false)) resync_->lost_at = now.steady;
 }
 
-void CatchUpClient::review_suspended_resync(Now now) {
+void CatchUpClient::expire_suspended_resync(Now now) {
   if (!resync_ || resync_->with != LinkId{} || resync_->ending) return;
   // A resync that has taken long is worth a longer wait.
   const Ms timeout =
@@ -99,7 +102,7 @@ void CatchUpClient::begin_ending(Now now, CatchUp promised, std::uint32_t stream
   Resync::Ending ending{.stream = stream,
                         .watermarks = std::move(promised.watermarks),
                         .gc_horizons = std::move(promised.gc_horizons)};
-  ending.unsafe_up_to = replica_.behind(ending.gc_horizons);
+  ending.unsafe_up_to = replica_.unsafe_up_to(ending.gc_horizons);
   learn_stamps(ending.watermarks, std::move(promised.first_gc_horizons));
   replica_.expect_gc_horizons(ending.gc_horizons);
   store_.set_pending_gc_horizon(ending.unsafe_up_to);

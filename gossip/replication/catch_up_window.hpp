@@ -5,24 +5,25 @@
 #include <algorithm>
 #include <deque>
 
-#include "crdt/limits.hpp"
 #include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 
-/// Limits the bytes of a catch-up that the peer has not read yet. Socket buffers can hold seconds of a bulk copy, and
-/// live changes would wait behind it. The window is the measured delivery rate times the shortest round trip plus
-/// `queue_time`, so a live change waits about `queue_time` at any bandwidth (compare BBR, Cardwell et al. 2016).
+/// Limits the bytes of a catch-up that the peer has not read yet. Socket buffers can hold seconds of a bulk
+/// copy, and live changes would wait behind it. The window is the measured delivery rate times the shortest
+/// round trip plus `queue_time`, so a live change waits about `queue_time` at any bandwidth (compare BBR,
+/// Cardwell et al. 2016).
 class CatchUpWindow {
  public:
   static constexpr Ms queue_time{250};
 
   [[nodiscard]] bool is_open() const { return in_flight_ < size_ && frames_.size() < frames_max; }
-  /// Returns the size of the next frame. Frames are smaller on a slow link, because nothing overtakes a frame.
+  /// Returns the size of the next frame. Frames are smaller on a slow link, because nothing overtakes a
+  /// frame.
   [[nodiscard]] std::size_t frame_bytes() const {
     // The first frame is small, so that its receipt measures the round trip and not the bandwidth.
     if (delivered_.bytes == 0) return size_min / 4;
-    return std::min(size_ / 2, crdt::limits::records_frame_bytes_target);
+    return std::min(size_ / 2, limits::records_frame_bytes_target);
   }
 
   /// Called for a frame of the catch-up that occupies the bytes from `begin` to `end` of the link.
@@ -66,7 +67,7 @@ class CatchUpWindow {
   std::deque<Sent> frames_;  // Frames without a receipt, oldest first.
   Progress delivered_;
   std::size_t in_flight_ = 0;
-  std::size_t size_ = 2 * crdt::limits::records_frame_bytes_target;
+  std::size_t size_ = 2 * limits::records_frame_bytes_target;
   Ms shortest_ = timing::round_trip_max;
 };
 

@@ -1,4 +1,3 @@
-// gossip/replication/digests.cpp – see digests.hpp.
 #include "gossip/replication/digests.hpp"
 
 #include <span>

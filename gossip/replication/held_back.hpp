@@ -9,7 +9,6 @@
 #include <string_view>
 #include <vector>
 
-#include "crdt/limits.hpp"
 #include "gossip/wire/message.hpp"
 
 namespace geolru::gossip {
@@ -49,7 +48,7 @@ class HeldBack {
   /// Returns the lowest stamp held. Requires !empty().
   [[nodiscard]] Hlc first() const { return records_.begin()->first; }
   /// Returns true if another frame of records may be added. Otherwise the stream must pause.
-  [[nodiscard]] bool has_room() const { return bytes_ < crdt::limits::held_back_bytes_max; }
+  [[nodiscard]] bool has_space() const { return bytes_ < limits::held_back_bytes_max; }
   void clear() { *this = HeldBack{}; }
   /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {

@@ -1,4 +1,3 @@
-// gossip/replication/push_history.cpp – remembers what catch-ups delivered to each peer beyond its watermarks.
 #include "gossip/replication/push_history.hpp"
 
 #include <utility>
@@ -56,9 +55,10 @@ const PushHistory::Delivered* PushHistory::delivered_to(const Link& link) {
   return &it->second;
 }
 
-/// Keeps every linked peer and a bounded number of others. The unlinked peer with the oldest confirmation goes first.
+/// Keeps every linked peer and a bounded number of others. The unlinked peer with the oldest confirmation
+/// goes first.
 void PushHistory::evict_to_fit() {
-  if (delivered_.size() < links_.size() + crdt::limits::catch_ups_kept_max) return;
+  if (delivered_.size() < links_.size() + limits::catch_ups_kept_max) return;
   delivered_.erase(std::ranges::min_element(delivered_, {}, [&](const auto& row) {
     return std::pair{links_.with(row.first) != nullptr, row.second.at};
   }));

@@ -1,4 +1,5 @@
-// gossip/replication/push_history.hpp – remembers what catch-ups delivered to each peer beyond its watermarks.
+// gossip/replication/push_history.hpp – remembers what catch-ups delivered to each peer beyond its
+// watermarks.
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
@@ -10,9 +11,9 @@
 
 namespace geolru::gossip {
 
-/// A peer can hold writes that its watermarks never show. Orphan writes, which a dead node made after its last watermark,
-/// are one kind. Writes from a sender whose clock the peer distrusts are another. This class records such deliveries,
-/// so that anti-entropy pushes each write to each peer only once.
+/// A peer can hold writes that its watermarks never show. Orphan writes, which a dead node made after its
+/// last watermark, are one kind. Writes from a sender whose clock the peer distrusts are another. This class
+/// records such deliveries, so that anti-entropy pushes each write to each peer only once.
 class PushHistory {
  public:
   using Orphans = std::map<Origin, crdt::OrphanSummary>;
@@ -32,9 +33,11 @@ class PushHistory {
   void on_end_sent(Now now, const Link& link);
   /// Called when the stream is stopped. A catch-up whose end was not sent has delivered nothing for certain.
   void on_stopped(const Link& link);
-  /// Called when the peer refuses a record. The record may belong to any catch-up that the peer has not confirmed.
+  /// Called when the peer refuses a record. The record may belong to any catch-up that the peer has not
+  /// confirmed.
   void on_refused(const Link& link);
-  /// Called when the peer echoes the heartbeat that was sent at `sent_at`, which confirms everything sent before it.
+  /// Called when the peer echoes the heartbeat that was sent at `sent_at`, which confirms everything sent
+  /// before it.
   void on_pong(Now now, const Link& link, SteadyMs sent_at);
   void clear() { delivered_.clear(); }
 

@@ -1,4 +1,3 @@
-// gossip/replication/receiver.cpp – see receiver.hpp.
 #include "gossip/replication/receiver.hpp"
 
 #include <algorithm>
@@ -15,7 +14,7 @@ constexpr std::size_t prefetch_batch = 16;
 }  // namespace
 
 Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
-  catch_up_client_.hasten();
+  catch_up_client_.schedule_requests();
   if (link.roles.peer_role() != digest.role) {
     link.roles.set_peer_role(digest.role);
     catch_up_client_.on_role_changed(now, link);
@@ -77,7 +76,7 @@ void Receiver::send_refused(Link& link, const Refused& refused) {
 
 void Receiver::refuse_record(Now now, Link& link, const ReceivedRecords& received, const crdt::Meta& meta) {
   std::erase_if(refusals_, [&](const Refusal& each) { return each.hash == meta.hash; });
-  if (refusals_.size() >= crdt::limits::refusals_max) refusals_.pop_front();
+  if (refusals_.size() >= limits::refusals_max) refusals_.pop_front();
   refusals_.push_back({.hash = meta.hash, .version = meta.version(), .from = link.peer().name});
   store_.void_loads(meta);
   // Early changes belong to no stream. The stream repeats them, and is refused then.

@@ -1,7 +1,4 @@
-// gossip/replication/replica.cpp – see replica.hpp.
 #include "gossip/replication/replica.hpp"
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 
@@ -19,8 +16,8 @@ bool Replica::is_stalled(Now now, Origin origin) const {
 
 Hlc Replica::unsafe_for(const Link& link, bool is_late) {
   const auto unsafe_by = [&](const Stamps& gc_horizons) {
-    return is_late ? unsafe_up_to(gc_horizons, Stamps{})
-                   : unsafe_up_to(gc_horizons, link.progress.watermarks());
+    return is_late ? gossip::unsafe_up_to(gc_horizons, Stamps{})
+                   : gossip::unsafe_up_to(gc_horizons, link.progress.watermarks());
   };
   if (expected_gc_horizons_.empty()) return unsafe_by(gc_horizons());
   Stamps all = gc_horizons();

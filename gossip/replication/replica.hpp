@@ -29,8 +29,8 @@ class Replica : Component {
   void forget_expected_gc_horizons() { expected_gc_horizons_.clear(); }
   /// Returns the highest of these GC horizons that exceeds this node's watermark for its origin, or zero.
   /// Ignores this node's origin: the node has all its own writes, though its watermark advances once a round.
-  [[nodiscard]] Hlc behind(const Stamps& gc_horizons) const {
-    return unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
+  [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons) const {
+    return gossip::unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
   }
   /// Returns true if another origin's watermark has not advanced for timing::suspect_after.
   [[nodiscard]] bool is_stalled(Now now, Origin origin) const;
@@ -39,8 +39,9 @@ class Replica : Component {
   [[nodiscard]] std::string_view check() const {
     if (store_.gc_horizons_revision() != gc_horizons_revision_) return {};
     // The cache may still hold GC horizons that have expired in the store.
-    const bool ok = unsafe_up_to(store_.gc_horizons(), Stamps{}) <= unsafe_up_to(gc_horizons_, Stamps{});
-    return ok ? "" : "the engine knows the store's floors";
+    const bool ok =
+        gossip::unsafe_up_to(store_.gc_horizons(), Stamps{}) <= gossip::unsafe_up_to(gc_horizons_, Stamps{});
+    return ok ? "" : "the engine knows the GC horizons of the store";
   }
 
   // -- Records of peers ------------------------------------------------------------------------------

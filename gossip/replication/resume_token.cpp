@@ -1,7 +1,4 @@
-// gossip/replication/resume_token.cpp – see resume_token.hpp. All numbers are little-endian.
 #include "gossip/replication/resume_token.hpp"
-
-#include "crdt/limits.hpp"
 
 namespace geolru::gossip {
 namespace {
@@ -12,7 +9,7 @@ using Last = Visited::Last;
 constexpr std::size_t origin_at = 0, next_at = 8, last_at = 16, heads_at = 17;
 /// Size of an encoded ring head. No change ring ever reaches 2^56 events.
 constexpr std::size_t head_bytes = 7;
-static_assert(heads_at + crdt::limits::shards_max * head_bytes <= crdt::limits::resume_token_bytes_max);
+static_assert(heads_at + limits::shards_max * head_bytes <= limits::resume_token_bytes_max);
 
 void append(ResumeToken& to, std::uint64_t number, std::size_t bytes) {
   for (std::size_t i = 0; i < bytes; ++i) to.push_back(static_cast<std::byte>(number >> 8 * i));

@@ -1,4 +1,3 @@
-// gossip/replication/sender.cpp – streams changes to peers, and holds back records that a peer's clock would refuse.
 #include "gossip/replication/sender.hpp"
 
 #include <algorithm>
@@ -6,10 +5,7 @@
 #include <span>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
-
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 namespace {
 
@@ -144,7 +140,8 @@ void Sender::await_held(Now now, const Link& link) {
                       now.steady + std::max(streams_[link].held.first().ms() - admitted->ms(), Ms{1}));
 }
 
-/// Sends the held-back records that the peer's clock now accepts, and then the heartbeat that waited for them.
+/// Sends the held-back records that the peer's clock now accepts, and then the heartbeat that waited for
+/// them.
 void Sender::release_held(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
   const auto admitted = admitted_by(now, link);
@@ -232,7 +229,7 @@ bool Sender::drain_pass(Now now, Link& link) {
   const bool is_unshared = link.relays_neighbour();
   std::size_t next = 0;
   for (;;) {
-    if (!outbox_.can_send(link, Priority::data) || !stream.held.has_room()) return false;
+    if (!outbox_.can_send(link, Priority::data) || !stream.held.has_space()) return false;
     if (stream.cursor.next == stream.cursor.end) return true;
     Batch* batch = is_unshared ? nullptr : find_batch(link, changes, next);
     std::optional<Batch> own;
@@ -252,7 +249,8 @@ bool Sender::drain_pass(Now now, Link& link) {
   }
 }
 
-/// Returns a cached batch that begins at the link's cursor, or null. Batches are used in order, so the search begins at `next`.
+/// Returns a cached batch that begins at the link's cursor, or null. Batches are used in order, so the search
+/// begins at `next`.
 Batch* Sender::find_batch(const Link& link, crdt::Changes which, std::size_t& next) {
   for (; next < batches_.size(); ++next) {
     const Batch& batch = batches_[next];

@@ -1,8 +1,9 @@
-// gossip/replication/sender.hpp – the outbound half of replication. Not thread-safe: the engine serialises all calls.
+// gossip/replication/sender.hpp – the outbound half of replication. Not thread-safe: the engine serialises
+// all calls.
 //
 // A stream to a peer begins with a catch-up, which scans the store for writes above the peer's watermarks
-// (sender_scans.cpp). The stream then goes live and carries every change (sender.cpp). Its heartbeats carry watermarks,
-// which tell the peer up to which stamp it has all writes of an origin (sender_heartbeats.cpp).
+// (sender_scans.cpp). The stream then goes live and carries every change (sender.cpp). Its heartbeats carry
+// watermarks, which tell the peer up to which stamp it has all writes of an origin (sender_heartbeats.cpp).
 #pragma once
 
 #include <optional>
@@ -35,7 +36,7 @@ class Sender : Component {
   /// Pumps every link, if the store has changed since the last call or a heartbeat has become due.
   void pump_all(Now now);
   /// Makes the next pump_all() visit every link, even if the store has not changed.
-  void hasten() { pump_due_ = true; }
+  void schedule_pump() { pump_due_ = true; }
   /// Returns the number of new changes that the last pump_all() found in the store.
   [[nodiscard]] std::uint64_t changes_found() const { return changes_found_; }
   /// Called when the handshake is complete and the link's role is set.
@@ -45,14 +46,16 @@ class Sender : Component {
   /// Ends the stream and tells the peer, which then requests a new catch-up.
   void stop_stream(Now now, Link& link);
   void send_stopped(Now now, Link& link);
-  /// Stops streaming changes. If the last heartbeat of a catch-up still waits for the peer's clock, it is sent later all
-  /// the same, because the peer may need it to finish a resync.
+  /// Stops streaming changes. If the last heartbeat of a catch-up still waits for the peer's clock, it is
+  /// sent later all the same, because the peer may need it to finish a resync.
   void end_live(Link& link);
-  /// Called when the peer rejects a stamp that is too far ahead of its clock. Pauses the stream, with back-off.
+  /// Called when the peer rejects a stamp that is too far ahead of its clock. Pauses the stream, with
+  /// back-off.
   void on_refused(Now now, Link& link, const Refused& refused);
   /// Called when the peer acknowledges more of this node's writes.
   void on_ack(const Link& link) { streams_[link].refusals = 0; }
-  /// Called when the peer echoes the heartbeat that was sent at `sent_at`, and so has read everything before it.
+  /// Called when the peer echoes the heartbeat that was sent at `sent_at`, and so has read everything before
+  /// it.
   void on_pong(Now now, Link& link, SteadyMs sent_at) { pushes_.on_pong(now, link, sent_at); }
   /// Called every round. Retries a refused stream, and stops waiting for a digest that does not come.
   void on_tick(Now now, Link& link);
@@ -75,22 +78,26 @@ class Sender : Component {
 
   // -- Catch-ups -------------------------------------------------------------------------------------
 
-  /// Starts sending every write above the peer's watermarks, from `resume_token` on. A non-zero `resync_up_to` makes
-  /// the catch-up a resync, which also lists every entry up to that stamp, so that the peer can drop the unlisted ones.
+  /// Starts sending every write above the peer's watermarks, from `resume_token` on. A non-zero
+  /// `resync_up_to` makes the catch-up a resync, which also lists every entry up to that stamp, so that the
+  /// peer can drop the unlisted ones.
   void start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
                       const ResumeToken& resume_token = {});
-  /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lags behind this node.
+  /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lags behind this
+  /// node.
   void consider_push(Now now, Link& link);
   /// Called when the peer requests a catch-up or a resync.
   void on_catch_up_request(Now now, Link& link, Hlc resync_up_to, const ResumeToken& resume_token);
 
   // -- Heartbeats ------------------------------------------------------------------------------------
 
-  /// Advances this node's own watermark to now, and schedules heartbeats. With `answer`, peers acknowledge at once.
+  /// Advances this node's own watermark to now, and schedules heartbeats. With `answer`, peers acknowledge at
+  /// once.
   void begin_round(Now now, bool answer);
   /// Makes the next round send this link a watermark, even if nothing has changed.
   void request_watermark(const Link& link);
-  /// Called when this node starts to leave. From then on every round sends a heartbeat and asks for an answer.
+  /// Called when this node starts to leave. From then on every round sends a heartbeat and asks for an
+  /// answer.
   void leave() { is_leaving_ = true; }
   void send_heartbeat(Now now, Link& link, Heartbeat heartbeat);
   /// Called when the peer sends the fresh digest that request_report() asked for.

@@ -1,11 +1,11 @@
 // gossip/replication/sender_early.cpp – sends live changes to a peer whose stream is not live yet.
 //
 // A catch-up may take minutes, or wait while another node copies its store to the peer. The peer serves reads
-// meanwhile, so it must hear of invalidations. Early changes are best effort: merging is idempotent, the stream sends
-// them again, and no watermark depends on them. So a change that is lost or too far ahead is simply skipped.
+// meanwhile, so it must hear of invalidations. Early changes are best effort: merging is idempotent, the
+// stream sends them again, and no watermark depends on them. So a change that is lost or too far ahead is
+// simply skipped.
 #include <utility>
 
-#include "gossip/core/timing.hpp"
 #include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
@@ -25,8 +25,8 @@ void Sender::skip_changes(Link& link) {
   stream.cursor.end = stream.cursor.next;
 }
 
-/// Decides whether new writes are sent ahead of the catch-up. That begins only after one gossip round, because most
-/// catch-ups have ended by then, and the writes would be sent twice for nothing.
+/// Decides whether new writes are sent ahead of the catch-up. That begins only after one gossip round,
+/// because most catch-ups have ended by then, and the writes would be sent twice for nothing.
 void Sender::update_early(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
   if (!link.is_established() || !link.speaks_receipts()) return;

@@ -1,9 +1,9 @@
-// gossip/replication/sender_heartbeats.cpp – sends heartbeats, with the watermarks of this node and of relayed origins.
+// gossip/replication/sender_heartbeats.cpp – sends heartbeats, with the watermarks of this node and of
+// relayed origins.
 #include <algorithm>
 #include <numeric>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
 #include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
@@ -11,7 +11,7 @@ namespace geolru::gossip {
 void Sender::begin_round(Now now, bool answer) {
   // The clock ticks before the ring heads are read, so the heads include every write with an earlier stamp.
   round_.at = store_.clock().tick(now.wall);
-  ownership_.review_room();
+  ownership_.update_fullness();
   round_.watermarks = relayed_watermarks();
   store_.read_heads(round_.heads);
   round_.changes = std::accumulate(round_.heads.begin(), round_.heads.end(), std::uint64_t{0});
@@ -37,9 +37,10 @@ void Sender::request_watermark(const Link& link) {
   heartbeats_[link].sent_changes = 0;
 }
 
-/// Sends a heartbeat without watermarks, which carries only acknowledgements and the time. It keeps clock estimates fresh
-/// while no watermark can be sent: when either node is quarantined, when each is behind the other's GC horizons, or when
-/// a heartbeat waits for held-back records. With a stale estimate those states could last long after a clock is fixed.
+/// Sends a heartbeat without watermarks, which carries only acknowledgements and the time. It keeps clock
+/// estimates fresh while no watermark can be sent: when either node is quarantined, when each is behind the
+/// other's GC horizons, or when a heartbeat waits for held-back records. With a stale estimate those states
+/// could last long after a clock is fixed.
 void Sender::acknowledge(Now now, Link& link) {
   const bool is_idle = link.roles.role() == Role::none && link.roles.peer_role() == Role::none &&
                        link.streams.in() == Link::In::unrequested && !clock_watch_.is_wrong() &&
@@ -77,9 +78,10 @@ void Sender::request_report(Now now, Link& link) {
   digests_.send_note(link, Request::report);
 }
 
-/// Returns the highest GC horizon of this node that the peer has not reached, or zero. Up to that stamp the peer may hold
-/// values whose overwrites are forgotten here. This node's own writes up to `own` count as delivered, because the stream
-/// would have been stopped had one been forgotten unsent. Relayed writes have no such guarantee.
+/// Returns the highest GC horizon of this node that the peer has not reached, or zero. Up to that stamp the
+/// peer may hold values whose overwrites are forgotten here. This node's own writes up to `own` count as
+/// delivered, because the stream would have been stopped had one been forgotten unsent. Relayed writes have
+/// no such guarantee.
 Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
   Hlc highest;
   for (const auto& [origin, gc_horizon] : replica_.gc_horizons()) {
@@ -116,7 +118,8 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
 }
 
 void Sender::begin_relaying(const Link& from) {
-  // The writes under this node's current watermark may have arrived by other routes, and were then not relayed.
+  // The writes under this node's current watermark may have arrived by other routes, and were then not
+  // relayed.
   const Origin origin = from.peer().origin;
   const Hlc start = watermarks_.of(origin);
   for (Link& link : links_) {
@@ -135,7 +138,8 @@ Stamps Sender::relayed_watermarks() const {
   return watermarks;
 }
 
-/// Removes the watermarks of origins whose relaying began above what the peer has. Returns true if any was removed.
+/// Removes the watermarks of origins whose relaying began above what the peer has. Returns true if any was
+/// removed.
 bool Sender::hold_back_uncovered(Link& link, Stamps& watermarks) {
   std::erase_if(heartbeats_[link].relayed_from,
                 [&](const auto& row) { return link.progress.watermarks().find(row.first) >= row.second; });

@@ -1,13 +1,12 @@
-// gossip/replication/sender_scans.cpp – sends catch-ups, resyncs and anti-entropy pushes, by scanning the store.
+// gossip/replication/sender_scans.cpp – sends catch-ups, resyncs and anti-entropy pushes, by scanning the
+// store.
 #include <algorithm>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
 #include "gossip/replication/resume_token.hpp"
 #include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 void Sender::abandon_scan(Link& link) {
   if (link.streams.out() != Link::Out::scanning) return;
@@ -38,8 +37,8 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   const crdt::Visited visited = read_resume_token(resume_token, store_.self());
   const bool is_resumed = !visited.heads.empty();
   if (is_resumed) ++stats_.catch_ups_resumed;
-  // A full scan sends all earlier writes of relayed origins. A resumed scan skips slots, and those slots may have
-  // received writes since that were not relayed.
+  // A full scan sends all earlier writes of relayed origins. A resumed scan skips slots, and those slots may
+  // have received writes since that were not relayed.
   heartbeats_[link].relayed_from.clear();
   if (is_resumed) {
     for (const auto& [origin, watermark] : relayed_watermarks())
@@ -56,8 +55,9 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
                    is_push ? watermarks_.all() : Stamps{}, is_push);
   catch_up.scan = store_.begin_scan({std::move(held_there), catch_up.resync_up_to}, visited);
   link.streams.become_scanning();
-  // The digest is built after the scan is registered, so that the scan reports every later rise of a GC horizon. It is
-  // built before the scan visits a slot, so that all writes under its watermarks are already stored.
+  // The digest is built after the scan is registered, so that the scan reports every later rise of a GC
+  // horizon. It is built before the scan visits a slot, so that all writes under its watermarks are already
+  // stored.
   Digest digest = digests_.without_rows(link, Request::nothing);
   digest.begins = streams_[link].id;
   digest.resumes = is_resumed;
@@ -76,13 +76,13 @@ void Sender::pump_scan(Now now, Link& link) {
   const bool resyncing = !catch_up.resync_up_to.is_zero();
   std::vector<crdt::Outgoing> records;
   bool done = false;
-  // All scans share one budget of slots for each turn of the loop, and the oldest link goes first. If the scans advanced
-  // evenly, the change rings could overrun before any of them ended.
+  // All scans share one budget of slots for each turn of the loop, and the oldest link goes first. If the
+  // scans advanced evenly, the change rings could overrun before any of them ended.
   while (!done && scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
-         streams_[link].held.has_room() && catch_up.window.is_open()) {
-    // If this node is behind its own GC horizons, it may hold values that forgotten writes have overwritten. A resync
-    // must not confirm such values, because the peer is going to adopt these horizons.
-    const Hlc unsafe = resyncing ? replica_.behind(replica_.gc_horizons()) : Hlc{};
+         streams_[link].held.has_space() && catch_up.window.is_open()) {
+    // If this node is behind its own GC horizons, it may hold values that forgotten writes have overwritten.
+    // A resync must not confirm such values, because the peer is going to adopt these horizons.
+    const Hlc unsafe = resyncing ? replica_.unsafe_up_to(replica_.gc_horizons()) : Hlc{};
     const std::size_t bytes =
         link.speaks_receipts() ? catch_up.window.frame_bytes() : limits::records_frame_bytes_target;
     done = store_.scan(catch_up.scan, bytes, now.wall, records, unsafe);
@@ -109,8 +109,8 @@ void Sender::finish_scan(Now now, Link& link) {
   }
   streams_[link].sends_early = false;
   const bool resyncing = !scans_[link].resync_up_to.is_zero();
-  // If a stub was forgotten before the scan reached it, the peer may have missed an overwrite. The watermarks must not
-  // cover that write, except in a resync, where the peer drops every value that was not confirmed.
+  // If a stub was forgotten before the scan reached it, the peer may have missed an overwrite. The watermarks
+  // must not cover that write, except in a resync, where the peer drops every value that was not confirmed.
   if (!resyncing && !unsafe_up_to(missed, link.progress.watermarks()).is_zero()) {
     ++stats_.closes_withheld;
     stop_stream(now, link);
@@ -121,7 +121,8 @@ void Sender::finish_scan(Now now, Link& link) {
   heartbeat_in_turn(now, link, std::move(end));
 }
 
-/// Returns a summary of the writes that stalled origins made after their last watermark. No watermark will cover them.
+/// Returns a summary of the writes that stalled origins made after their last watermark. No watermark will
+/// cover them.
 PushHistory::Orphans Sender::orphans(Now now) const {
   PushHistory::Orphans all;
   for (const Origin origin : store_.origins_held()) {  // Includes origins that never sent a watermark.
@@ -132,7 +133,8 @@ PushHistory::Orphans Sender::orphans(Now now) const {
   return all;
 }
 
-/// Raises `held_there`, the stamps up to which a push skips writes, over the writes that the peer has confirmed earlier.
+/// Raises `held_there`, the stamps up to which a push skips writes, over the writes that the peer has
+/// confirmed earlier.
 void Sender::leave_out_delivered(const Link& link, Stamps& held_there) {
   const PushHistory::Delivered* delivered = pushes_.delivered_to(link);
   if (delivered == nullptr) return;
@@ -143,8 +145,8 @@ void Sender::leave_out_delivered(const Link& link, Stamps& held_there) {
   }
 }
 
-/// Returns true if the peer has answered the last push, and no resync is about to end. Until that answer the peer's digests
-/// do not reflect what it was sent, so on a slow link the pushes would never end.
+/// Returns true if the peer has answered the last push, and no resync is about to end. Until that answer the
+/// peer's digests do not reflect what it was sent, so on a slow link the pushes would never end.
 bool Sender::takes_push(const Link& link) const {
   return !pushes_.awaits_answer(link) &&
          !(streams_[link].pending && streams_[link].pending->heartbeat.resync);
@@ -158,7 +160,8 @@ void Sender::consider_push(Now now, Link& link) {
   if (!takes_push(link)) return;
   // A peer that is behind this node's GC horizons needs a resync. A push would not help it.
   if (!unsafe_up_to(replica_.gc_horizons(), link.progress.watermarks()).is_zero()) return;
-  // A peer ignores relayed watermarks from a node whose clock is more than twice the allowed drift ahead of its own.
+  // A peer ignores relayed watermarks from a node whose clock is more than twice the allowed drift ahead of
+  // its own.
   const auto peer_clock = link.clock.peer().offset(now.steady, now.wall);
   const bool is_believed = !peer_clock || peer_clock->most >= -2 * store_.clock().drift_max();
   for (const auto& [origin, ours] : watermarks_.all()) {

@@ -40,8 +40,8 @@ struct WatermarkState {
   std::uint64_t sent_changes = 0;  ///< The store's change count when a heartbeat was last scheduled.
   std::optional<SteadyMs> report_requested_at;  ///< Set while watermarks wait for a fresh digest of the peer.
   Hlc acknowledged;                             ///< How far the peer's own writes were last acknowledged.
-  /// For each relayed origin, the stamp at which relaying began. That origin's watermark is withheld until the peer has
-  /// reached this stamp by other means, because the earlier writes were not relayed.
+  /// For each relayed origin, the stamp at which relaying began. That origin's watermark is withheld until
+  /// the peer has reached this stamp by other means, because the earlier writes were not relayed.
   Stamps relayed_from;
 };
 

@@ -54,8 +54,7 @@ class ChunkWindow {
   void note(Ms took) {
     shortest_ = std::min(shortest_, took);
     const bool is_prompt = took <= shortest_ + delay_max;
-    chunks_ =
-        std::clamp<std::size_t>(is_prompt ? chunks_ + 1 : chunks_ / 2, 1, crdt::limits::chunks_requested_max);
+    chunks_ = std::clamp<std::size_t>(is_prompt ? chunks_ + 1 : chunks_ / 2, 1, limits::chunks_requested_max);
   }
 
  private:

@@ -5,10 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/core/timing.hpp"
-
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 namespace {
 

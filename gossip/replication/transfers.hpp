@@ -42,7 +42,7 @@ class Transfers : Component {
   void resume(Now now, Link& link);
   /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
-    const bool is_bounded = transfers_.size() <= crdt::limits::transfers_waiting_max;
+    const bool is_bounded = transfers_.size() <= limits::transfers_waiting_max;
     return is_bounded ? "" : "large values on their way are bounded";
   }
   void on_tick(Now now);

@@ -1,9 +1,6 @@
-// gossip/replication/watermark_requests.cpp – see watermark_requests.hpp.
 #include "gossip/replication/watermark_requests.hpp"
 
 #include <utility>
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 

@@ -1,4 +1,3 @@
-// gossip/session/connector.cpp – see connector.hpp.
 #include "gossip/session/connector.hpp"
 
 #include <algorithm>
@@ -6,10 +5,8 @@
 #include <string_view>
 
 #include "gossip/core/address.hpp"
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
-namespace limits = crdt::limits;
 
 namespace {
 

@@ -1,4 +1,3 @@
-// gossip/session/departure.cpp – see departure.hpp.
 #include "gossip/session/departure.hpp"
 
 #include <set>
@@ -43,7 +42,7 @@ bool Departure::reach_members(Now now) {
       continue;
     has_reached_all = false;
     if (link == nullptr && member.region == options_.region && !options_.advertise.empty())
-      dialer_.hurry(now.steady, member.address);
+      dialer_.dial_soon(now.steady, member.address);
   }
   return has_reached_all;
 }

@@ -1,10 +1,7 @@
-// gossip/session/health.cpp – see health.hpp.
 #include "gossip/session/health.hpp"
 
 #include <algorithm>
 #include <utility>
-
-#include "gossip/core/timing.hpp"
 
 namespace geolru::gossip {
 namespace {

@@ -1,4 +1,3 @@
-// gossip/session/incarnation.cpp – see incarnation.hpp.
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {
@@ -50,7 +49,7 @@ void Incarnation::check_own_clock(Now now) {
                   Keep::nothing);
 }
 
-void Incarnation::review_clock(Now now) {
+void Incarnation::check_clock(Now now) {
   const ClockWatch::Change change = cluster_.clock_watch.on_tick(now);
   if (change == ClockWatch::Change::quarantined) enter_quarantine(now);
   if (change == ClockWatch::Change::recovered) end_quarantine(now);

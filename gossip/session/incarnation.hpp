@@ -21,7 +21,7 @@ class Incarnation : Component {
   /// Restarts with an empty store if the hybrid clock is more than twice `max_drift` ahead of the wall time.
   void check_own_clock(Now now);
   /// Compares this node's clock with its peers', and enters or ends quarantine. Called every round.
-  void review_clock(Now now);
+  void check_clock(Now now);
   /// Called when the system's clock has taken a large step.
   void on_clock_step(Now now, const ClockStep& step);
 

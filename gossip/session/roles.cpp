@@ -7,7 +7,7 @@ void Sessions::settle(Now now) {
   // A leaving node cannot wait for the next round to choose its ingresses.
   if (departure_.has_begun() && cluster_.topology.rank_small_cluster()) cluster_.topology.schedule_review();
   if (cluster_.topology.take_review(now) && !departure_.is_closing()) update_roles(now);
-  if (!departure_.has_begun()) replication_.catch_up_client.review(now);
+  if (!departure_.has_begun()) replication_.catch_up_client.request_if_due(now);
   if (replication_.catch_up_client.ever_caught_up()) health_.on_caught_up();
   if (replication_.sender.relay_if_due(now)) replication_.backlog.release_streamed(now);
   replication_.watermark_requests.answer_due(now);
@@ -21,7 +21,7 @@ void Sessions::update_roles(Now now) {
   stats_.ingress_hedges = ingresses.hedges();
   for (const Origin origin : ingresses.chosen()) {
     const Member* member = cluster_.membership.find(origin);
-    if (member != nullptr && !links_.with(origin)) cluster_.dialer.hurry(now.steady, member->address);
+    if (member != nullptr && !links_.with(origin)) cluster_.dialer.dial_soon(now.steady, member->address);
   }
   for (Link* each : links_.each()) {
     Link& link = *each;
@@ -40,7 +40,7 @@ void Sessions::update_roles(Now now) {
     drop_if_unneeded(now, link);
   }
   cluster_.ownership.update(now);
-  replication_.backlog.review_streamed(now);
+  replication_.backlog.update_streamed(now);
   cluster_.topology.on_reviewed(now);
 }
 
@@ -53,7 +53,7 @@ void Sessions::drop_if_unneeded(Now now, Link& link) {
       cluster_.clock_watch.is_wrong();
   if (is_needed) link.activity.on_needed(now.steady);
   if (now.steady - link.activity.needed_at() < timing::unneeded_max) return;
-  outbox_.log(now, Severity::debug, Topic::hung_up, link, "hang up on ", name_of(link),
+  outbox_.log(now, Severity::debug, Topic::disconnected, link, "hang up on ", name_of(link),
               ": the link is not needed");
   outbox_.send(link, Goodbye{.reason = "the link is not needed"});
   close_link(now, link);

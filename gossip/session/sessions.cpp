@@ -1,4 +1,3 @@
-// gossip/session/sessions.cpp – opens and closes links, and resumes sending when a send window has space.
 #include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
@@ -32,7 +31,7 @@ LinkId Sessions::on_accepted(Now now, const Address& remote) {
     if (Link* surplus = connector_.link_to_drop(remote))
       disconnect(now, *surplus, "there are too many connections, and most are of its host");
     if (Link* oldest = connector_.handshake_to_drop(now, remote)) close_link(now, *oldest);
-    if (links_.size() < crdt::limits::links_max) return links_.add(id, {now.steady, remote}).id;
+    if (links_.size() < limits::links_max) return links_.add(id, {now.steady, remote}).id;
     outbox_.log(now, Severity::warning, Topic::turned_away, std::string_view{},
                 "turn away a connection from ", remote, ": there are ", links_.size(), " connections");
   }
@@ -112,7 +111,8 @@ void Sessions::check_timeouts(Now now) {
 
 void Sessions::disconnect(Now now, Link& link, const std::string& reason) {
   if (link.is_established()) {
-    outbox_.log(now, Severity::warning, Topic::hung_up, link, "hang up on ", name_of(link), ": ", reason);
+    outbox_.log(now, Severity::warning, Topic::disconnected, link, "hang up on ", name_of(link), ": ",
+                reason);
     ++stats_.links_lost;
     outbox_.send(link, Goodbye{.reason = reason});
   } else {
@@ -170,7 +170,7 @@ void Sessions::finish_leaving(Now now) {
     }
     close_link(now, *link);
   }
-  if (links_.empty()) outbox_.review_log(now, true);
+  if (links_.empty()) outbox_.flush_log_if_due(now, true);
 }
 
 }  // namespace geolru::gossip

@@ -26,7 +26,8 @@ class PlainLink {
 };
 
 /// Both alternatives have these methods:
-/// - is_open() returns true after the handshake. Until then, call TlsLink::feed() and shake(), not open().
+/// - is_open() returns true after the handshake. Until then, call TlsLink::feed() and advance_handshake(),
+///   not open().
 /// - next(queue) returns the bytes to write to the socket. TLS removes the frames it encrypts from `queue`.
 /// - on_written(queue, wire_bytes) consumes written bytes, and returns how many plaintext bytes they carried.
 ///   TLS reports the plaintext of a batch of records only once the whole batch is written.

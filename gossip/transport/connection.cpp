@@ -76,7 +76,7 @@ bool Connection::has_received() const {
 std::optional<TlsProblem> Connection::advance_handshake() {
   auto* tls = std::get_if<TlsLink>(&bytes_);
   if (tls == nullptr || state_ != State::handshaking) return std::nullopt;
-  if (auto problem = tls->shake()) return problem;
+  if (auto problem = tls->advance_handshake()) return problem;
   uv_read_start(stream(), on_alloc, on_read);
   if (!tls->is_open()) return std::nullopt;
   state_ = State::open;

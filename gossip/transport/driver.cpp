@@ -72,7 +72,7 @@ Driver::~Driver() { shut_down(); }
 
 // -- Any thread --------------------------------------------------------------------------------------------
 
-void Driver::ask(const std::function<void(Engine&, Now)>& call) {
+void Driver::with_engine(const std::function<void(Engine&, Now)>& call) {
   bool due = false;
   {
     const crdt::Lock lock{engine_mutex_};
@@ -87,7 +87,7 @@ std::size_t Driver::fetch(std::span<const crdt::KeyHash> hashes) {
   if (is_alone()) return 0;
   {
     const crdt::Lock lock{fetch_mutex_};
-    hashes = hashes.first(std::min(hashes.size(), crdt::limits::fetches_max - to_fetch_.size()));
+    hashes = hashes.first(std::min(hashes.size(), limits::fetches_max - to_fetch_.size()));
     to_fetch_.insert(to_fetch_.end(), hashes.begin(), hashes.end());
   }
   if (!hashes.empty()) waker_->wake();
@@ -99,7 +99,7 @@ void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result)
   const auto end = [&](Engine& engine, Now now) {
     guarded([&] { engine.end_claim(now, hash, id, result); });
   };
-  ask(std::cref(end));
+  with_engine(std::cref(end));
   if (failed_) waker_->wake();
 }
 
@@ -158,7 +158,7 @@ Connection* Driver::find(LinkId link) const {
 void Driver::turn() noexcept {
   ++turns_;
   if (std::exchange(busy_, false)) std::this_thread::sleep_for(busy_pause);
-  guarded([this] { review_clock(); });
+  guarded([this] { check_clock(); });
   const auto now = clock_.read();
   if (failed_.exchange(false)) guarded([this] { drop_all("out of memory"); });
   guarded([&] { do_turn(now); });
@@ -184,11 +184,11 @@ void Driver::do_turn(Now now) {
 }
 
 /// Checks the system clock for steps. Runs first, so that the whole turn uses the same wall clock offset.
-void Driver::review_clock() {
+void Driver::check_clock() {
   const SteadyMs steady = steady_now();
   if (!clock_.is_due(steady)) return;
   const crdt::Lock lock{engine_mutex_};
-  const auto step = clock_.review(steady, engine_->peers_clock(clock_.read()));
+  const auto step = clock_.on_tick(steady, engine_->peers_clock(clock_.read()));
   if (!step) return;
   engine_->clock_stepped(clock_.read(), *step);
   note_input();
@@ -315,7 +315,7 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
     while (const auto payload = reader.next()) {
       engine_->receive(now, link, *payload);
       note_input();
-      if (engine_->established(link)) reader.admit_frames_up_to(crdt::limits::frame_bytes_max);
+      if (engine_->established(link)) reader.admit_frames_up_to(limits::frame_bytes_max);
     }
     progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
     if (reader.error().empty()) return;

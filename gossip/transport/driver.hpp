@@ -40,7 +40,7 @@ class Driver final : private ConnectionOwner {
 
   // The remaining public methods are thread-safe. Loop documents them.
   void wake() { waker_->wake(); }
-  void ask(const std::function<void(Engine&, Now)>& call);
+  void with_engine(const std::function<void(Engine&, Now)>& call);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
   void expedite() {
     expedite_due_.store(true, std::memory_order_relaxed);
@@ -74,7 +74,7 @@ class Driver final : private ConnectionOwner {
   void turn() noexcept;
   void do_turn(Now now);
   void run_engine(Now now);
-  void review_clock();
+  void check_clock();
   void arm(SteadyMs now);
   [[nodiscard]] bool is_done(SteadyMs now);
   void drop_all(const std::string& reason);
@@ -109,7 +109,7 @@ class Driver final : private ConnectionOwner {
   void perform(Send& send);
   void perform(Resolve& resolve) { resolver_->look_up(steady_now(), std::move(resolve.name)); }
   void perform(Disconnect& output) { disconnect(output.link, steady_now() + disconnect_max); }
-  void perform(Log& log) { log_thread_.tell(std::move(log)); }
+  void perform(Log& log) { log_thread_.post(std::move(log)); }
   void perform(FetchEnded& ended) { fetch_notice_(ended.hash, ended.found); }
   void perform(Claimed& claimed) { claim_notice_(claimed); }
   void flush_links();

@@ -58,7 +58,7 @@ TlsStats Driver::tls_stats() const {
 /// messages. Also logs the summaries of suppressed warnings, and failures to reload the TLS or secret files.
 void Driver::advance_handshakes(Now now) {
   std::vector<Log> folded;
-  log_book_.review(now.steady, is_draining_, folded);
+  log_book_.on_tick(now.steady, is_draining_, folded);
   for (Log& line : folded) perform(line);
   int steps = 0;
   for (; steps < handshake_steps_per_turn_max && !handshakes_due_.empty(); ++steps) {

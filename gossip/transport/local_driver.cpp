@@ -19,7 +19,7 @@ LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clo
   chore_.emplace([this](SteadyMs period_start) { return turn(period_start); });
 }
 
-void LocalDriver::ask(const std::function<void(Engine&, Now)>& call) {
+void LocalDriver::with_engine(const std::function<void(Engine&, Now)>& call) {
   const crdt::Lock lock{engine_mutex_};
   call(engine_, clock_.read());
   forward_log();
@@ -35,14 +35,14 @@ void LocalDriver::close() {
 /// Without peers, the engine's only outputs are log lines.
 void LocalDriver::forward_log() {
   while (std::optional<Output> output = engine_.poll()) {
-    if (Log* line = std::get_if<Log>(&*output)) log_.tell(std::move(*line));
+    if (Log* line = std::get_if<Log>(&*output)) log_.post(std::move(*line));
   }
 }
 
 SteadyMs LocalDriver::turn(SteadyMs period_start) noexcept {
   try {
     const Now now = clock_.read();
-    static_cast<void>(clock_.review(now.steady, PeerMedian{}));  // Corrects coarse_now() after a suspend.
+    static_cast<void>(clock_.on_tick(now.steady, PeerMedian{}));  // Corrects coarse_now() after a suspend.
     upkeep_.run({.steady = period_start, .wall = now.wall});
     log_.join_if_idle();
     const crdt::Lock lock{engine_mutex_};

@@ -18,7 +18,7 @@ class LocalDriver {
   /// Throws the same exceptions as Loop's constructor.
   LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clock);
 
-  void ask(const std::function<void(Engine&, Now)>& call);
+  void with_engine(const std::function<void(Engine&, Now)>& call);
   /// Ends the periodic work. Idempotent, but two threads must not call it at once.
   void close();
   [[nodiscard]] LogThread& log() { return log_; }

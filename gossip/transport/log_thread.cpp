@@ -22,7 +22,7 @@ void LogThread::start() {
   is_running_ = true;
 }
 
-void LogThread::tell(Log&& line) noexcept {
+void LogThread::post(Log&& line) noexcept {
   if (!log_) return;
   const crdt::Lock lock{mutex_};
   if (finishing_) return;

@@ -29,7 +29,7 @@ class LogThread {
   LogThread& operator=(const LogThread&) = delete;
 
   /// Queues a line without waiting for the log function. If the queue is full, counts the line as lost.
-  void tell(Log&& line) noexcept;
+  void post(Log&& line) noexcept;
 
   /// Stops accepting lines, waits up to `timeout` for the queued lines to be logged, and drops the rest.
   /// Returns at once when called from the log function.

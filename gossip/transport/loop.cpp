@@ -43,8 +43,8 @@ void Loop::wake() {
   if (state_->driver) state_->driver->wake();
 }
 
-void Loop::ask(const std::function<void(Engine&, Now)>& call) {
-  state_->driver ? state_->driver->ask(call) : state_->local->ask(call);
+void Loop::with_engine(const std::function<void(Engine&, Now)>& call) {
+  state_->driver ? state_->driver->with_engine(call) : state_->local->with_engine(call);
 }
 
 void Loop::on_progress(std::function<void()> notice) {
@@ -62,7 +62,7 @@ std::size_t Loop::fetch(std::span<const crdt::KeyHash> hashes) {
 }
 
 void Loop::claim(crdt::KeyHash hash, ClaimId id) {
-  ask([hash, id](Engine& engine, Now now) { engine.claim(now, hash, id); });
+  with_engine([hash, id](Engine& engine, Now now) { engine.claim(now, hash, id); });
 }
 
 void Loop::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {

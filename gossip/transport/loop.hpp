@@ -39,7 +39,7 @@ class Loop {
   void wake();
 
   /// Runs `call` on the calling thread under the engine's mutex. The loop thread then performs the outputs.
-  void ask(const std::function<void(Engine&, Now)>& call);
+  void with_engine(const std::function<void(Engine&, Now)>& call);
 
   /// Sets the callback that the loop thread runs, without the engine's mutex, after each turn in which a peer
   /// may have acknowledged a write. Set it before any thread waits for acknowledgements.

@@ -18,9 +18,9 @@ WallMs system_now() { return WallMs{read_clock(CLOCK_REALTIME)}; }
 NodeClock::NodeClock(WallTime::Follows follows, Ms drift_max)
     : wall_{follows, drift_max, steady_now(), system_now()} {}
 
-std::optional<ClockStep> NodeClock::review(SteadyMs now, const PeerMedian& peers) {
-  next_review_ = now + WallTime::review_period;
-  const auto step = wall_.review(now, system_now(), peers);
+std::optional<ClockStep> NodeClock::on_tick(SteadyMs now, const PeerMedian& peers) {
+  next_review_ = now + WallTime::tick_interval;
+  const auto step = wall_.on_tick(now, system_now(), peers);
   const Ms suspended = read_clock(CLOCK_BOOTTIME) - read_clock(CLOCK_MONOTONIC);
   coarse_offset_.store((wall_.offset() + suspended).count(), std::memory_order_relaxed);
   return step;

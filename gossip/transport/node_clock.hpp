@@ -30,7 +30,7 @@ class NodeClock {
   }
 
   /// Returns a wall time that may be a few milliseconds old, at a fifth of the cost of now(). That suffices
-  /// for expiry checks. After a suspend, the result lags until the next review().
+  /// for expiry checks. After a suspend, the result lags until the next on_tick().
   [[nodiscard]] WallMs coarse_now() const {
     const std::int64_t offset = coarse_offset_.load(std::memory_order_relaxed);
     if (offset == exact) [[unlikely]]
@@ -42,11 +42,11 @@ class NodeClock {
                      offset}};
   }
 
-  /// Returns true if it is time to call review().
+  /// Returns true if it is time to call on_tick().
   [[nodiscard]] bool is_due(SteadyMs now) const { return now >= next_review_; }
-  /// Checks whether the system clock has stepped (WallTime::review), and recalibrates coarse_now().
-  std::optional<ClockStep> review(SteadyMs now, const PeerMedian& peers);
-  /// Called when review() will not run again. From then on, coarse_now() returns now().
+  /// Checks whether the system clock has stepped (WallTime::on_tick), and recalibrates coarse_now().
+  std::optional<ClockStep> on_tick(SteadyMs now, const PeerMedian& peers);
+  /// Called when on_tick() will not run again. From then on, coarse_now() returns now().
   void end_reviews() { coarse_offset_.store(exact, std::memory_order_relaxed); }
 
  private:

@@ -7,8 +7,6 @@
 
 namespace geolru::gossip::transport {
 
-namespace limits = crdt::limits;
-
 std::vector<std::string> read_secrets(const TextFile& file) {
   const std::string advice = "; write one secret a line, as `openssl rand -base64 32` prints it";
   const WipedText read = file.read();

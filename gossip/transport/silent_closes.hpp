@@ -5,7 +5,6 @@
 
 #include <map>
 
-#include "crdt/limits.hpp"
 #include "gossip/engine.hpp"
 
 namespace geolru::gossip::transport {
@@ -15,7 +14,7 @@ class SilentCloses {
   /// Called when `remote` closes a dialled connection before sending a byte. Returns true if that has
   /// happened at least `closes_min` times in a row, over at least `duration_min`.
   [[nodiscard]] bool note(SteadyMs now, const Address& remote) {
-    if (runs_.size() >= crdt::limits::links_max && !runs_.contains(remote)) runs_.erase(runs_.begin());
+    if (runs_.size() >= limits::links_max && !runs_.contains(remote)) runs_.erase(runs_.begin());
     Run& run = runs_.try_emplace(remote, Run{.since = now}).first->second;
     return ++run.closes >= closes_min && now - run.since >= duration_min;
   }

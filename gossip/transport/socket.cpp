@@ -95,7 +95,7 @@ Lookup look_up(const std::string& host, std::uint16_t port, bool numeric) {
                                          : std::string{::gai_strerror(error)};
     return result;
   }
-  for (const auto* at = found.get(); at && result.addresses.size() < crdt::limits::addresses_per_seed_max;
+  for (const auto* at = found.get(); at && result.addresses.size() < limits::addresses_per_seed_max;
        at = at->ai_next) {
     result.addresses.push_back(copy_address(at->ai_addr, at->ai_addrlen));
   }

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "crdt/hexadecimal.hpp"
-#include "crdt/limits.hpp"
 #include "gossip/transport/bounds.hpp"
 #include "gossip/transport/secrets.hpp"
 
@@ -235,7 +234,7 @@ std::size_t TlsContext::spelling_for(const std::string& address) const {
 }
 
 void TlsContext::on_refused(const std::string& address) {
-  if (refusals_.size() >= crdt::limits::members_max) refusals_.clear();
+  if (refusals_.size() >= limits::members_max) refusals_.clear();
   ++refusals_[address];
 }
 

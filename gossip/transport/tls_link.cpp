@@ -38,7 +38,7 @@ void TlsLink::begin() {
   BIO_set_mem_eof_return(in_, -1);  // An empty input buffer means "retry later", not end of stream.
 }
 
-std::optional<TlsProblem> TlsLink::shake() {
+std::optional<TlsProblem> TlsLink::advance_handshake() {
   if (!ssl_) begin();
   handshake_bytes_ += fed_.size();
   if (handshake_bytes_ > handshake_bytes_max) {

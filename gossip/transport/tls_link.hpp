@@ -21,18 +21,18 @@ struct TlsProblem {
 
 class TlsLink {
  public:
-  /// `context` must outlive the link. No OpenSSL state is allocated before the first shake(). `spelling`
-  /// comes from TlsContext::spelling_for(), and matters only to a link that dials.
+  /// `context` must outlive the link. No OpenSSL state is allocated before the first advance_handshake().
+  /// `spelling` comes from TlsContext::spelling_for(), and matters only to a link that dials.
   TlsLink(TlsContext& context, TlsRole role, std::size_t spelling = 0)
       : context_{&context}, role_{role}, spelling_{spelling} {}
 
   [[nodiscard]] bool is_open() const { return is_open_; }
-  /// Buffers received handshake bytes for the next shake().
+  /// Buffers received handshake bytes for the next advance_handshake().
   void feed(std::span<const std::byte> wire) { fed_.insert(fed_.end(), wire.begin(), wire.end()); }
   [[nodiscard]] bool was_fed() const { return !fed_.empty() || handshake_bytes_ > 0; }
   /// Runs one step of the handshake, which may compute a signature. If there is no problem and is_open() is
   /// still false, more input is needed. The caller must send the output of next() even after a problem.
-  [[nodiscard]] std::optional<TlsProblem> shake();
+  [[nodiscard]] std::optional<TlsProblem> advance_handshake();
 
   // These methods are documented at ByteLink.
   [[nodiscard]] WriteBuffers next(OutQueue& queue);

@@ -8,8 +8,6 @@
 
 namespace geolru::gossip {
 
-namespace limits = crdt::limits;
-
 /// The reason of a Goodbye is truncated to this size, so that it fits the frame limit of the handshake.
 inline constexpr std::size_t reason_bytes_max = 1024;
 static_assert(reason_bytes_max * 2 < limits::hello_frame_bytes_max);

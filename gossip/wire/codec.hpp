@@ -70,7 +70,7 @@ class FrameReader {
 
   std::vector<std::byte> buffer_;  // Invariant: frames start at multiples of 8, and one starts at begin_.
   std::size_t begin_ = 0;
-  std::size_t frame_bytes_max_ = crdt::limits::hello_frame_bytes_max;
+  std::size_t frame_bytes_max_ = limits::hello_frame_bytes_max;
   std::string error_;
 };
 

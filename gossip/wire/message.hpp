@@ -14,6 +14,7 @@
 
 namespace geolru::gossip {
 
+namespace limits = crdt::limits;
 using crdt::Hlc;
 using crdt::Ms;
 using crdt::Origin;

@@ -201,7 +201,7 @@ TEST_CASE("dialer: a member's name is looked up whenever it is dialled, and its 
     CHECK_FALSE(dialer.place_of(now, name));
     CHECK(dialer.take_resolutions(now) == std::vector{name});
     CHECK_FALSE(is_due(dialer, now + Ms{10'000}));  // under way
-    dialer.hurry(now, name);
+    dialer.dial_soon(now, name);
     CHECK_FALSE(is_due(dialer, now + Ms{10'000}));
     now += Ms{10'000};
     dialer.resolved(now, name, {somewhere, "10.0.0.2:7400"});

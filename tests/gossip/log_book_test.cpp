@@ -14,7 +14,7 @@ struct Book {
   void add(Ms at, Topic topic, const std::string& subject, const std::string& text) {
     book.add(SteadyMs{at}, Severity::info, topic, subject, Words{text}, told);
   }
-  void review(Ms at, bool ends = false) { book.review(SteadyMs{at}, ends, told); }
+  void on_tick(Ms at, bool ends = false) { book.on_tick(SteadyMs{at}, ends, told); }
 };
 
 std::string shown(std::string_view foreign) { return Words{foreign}.text(); }
@@ -55,9 +55,9 @@ TEST_CASE("log: a line that repeats is told a few times a minute, and then how o
   REQUIRE(book.told.size() == LogBook::times_max);
   CHECK(book.told[0].text == "lost x, 0");
   CHECK(book.book.due() == SteadyMs{LogBook::window});
-  book.review(LogBook::window - Ms{1});
+  book.on_tick(LogBook::window - Ms{1});
   CHECK(book.told.size() == LogBook::times_max);
-  book.review(LogBook::window);
+  book.on_tick(LogBook::window);
   REQUIRE(book.told.size() == LogBook::times_max + 1);
   CHECK(book.told.back().text == "lost x, 99 (… 97 more)");
   CHECK(book.book.due() == SteadyMs::max());
@@ -73,7 +73,7 @@ TEST_CASE("log: what was folded is told before the next line of its kind, and at
   CHECK(book.told[LogBook::times_max].text == "lost x (… 2 more)");
   CHECK(book.told.back().text == "lost y");
   for (int i = 0; i < 5; ++i) book.add(Ms{90'000}, Topic::lost, "y", "lost y");
-  book.review(Ms{90'001}, true);
+  book.on_tick(Ms{90'001}, true);
   CHECK(book.told.back().text == "lost y (… 3 more)");
 }
 
@@ -91,7 +91,7 @@ TEST_CASE("log: however many names a peer goes by, a topic has so many lines a m
   for (int i = 0; i < 100'000; ++i)
     book.add(Ms{i / 10}, Topic::node_refused, "peer " + std::to_string(i), "refuse");
   CHECK(book.told.size() == LogBook::lines_per_topic);
-  book.review(LogBook::window);
+  book.on_tick(LogBook::window);
   CHECK(book.told.back().text ==
         "refuse (… " + std::to_string(100'000 - LogBook::lines_per_topic) + " more)");
 }
@@ -100,7 +100,7 @@ TEST_CASE("log: a seed that is gone for good is told of once, and then ever more
   Book book;
   const Ms day = std::chrono::hours{24};
   for (Ms at{0}; at < day; at += Ms{3'000}) {
-    if (SteadyMs{at} >= book.book.due()) book.review(at);
+    if (SteadyMs{at} >= book.book.due()) book.on_tick(at);
     book.add(at, Topic::seed_unreachable, "x", "seed x cannot be reached");
   }
   CHECK(book.told.size() > 20);
@@ -127,8 +127,8 @@ TEST_CASE("log: the weightiest of folded lines gives their sum its weight", "[lo
   std::vector<Log> told;
   for (const Severity severity :
        {Severity::info, Severity::info, Severity::info, Severity::warning, Severity::debug})
-    book.add(SteadyMs{}, severity, Topic::hung_up, "x", Words{"hang up"}, told);
-  book.review(SteadyMs{LogBook::window}, false, told);
+    book.add(SteadyMs{}, severity, Topic::disconnected, "x", Words{"hang up"}, told);
+  book.on_tick(SteadyMs{LogBook::window}, false, told);
   REQUIRE(told.size() == 4);
   CHECK(told.back().severity == Severity::warning);
 }

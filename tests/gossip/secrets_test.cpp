@@ -45,7 +45,7 @@ bool gets_linked(Node& node) {
 /// Returns whether the next ClientHello for `address` names the key of exactly these bytes.
 bool offers(transport::TlsContext& context, const std::string& address, const std::string& secret) {
   transport::TlsLink link{context, transport::TlsRole::dials, context.spelling_for(address)};
-  REQUIRE_FALSE(link.shake());
+  REQUIRE_FALSE(link.advance_handshake());
   transport::OutQueue nothing;
   const auto piece = link.next(nothing).buffers.front();
   return std::string_view{piece.base, piece.len}.find(transport::derive_key(secret, "here").identity) !=

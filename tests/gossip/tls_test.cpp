@@ -252,7 +252,7 @@ TEST_CASE("tls: one turn of the loop makes a bounded number of steps of handshak
   for (int i = 0; i < 30; ++i) crowd.push_back(std::make_unique<Stranger>(a.loop.port()));
   REQUIRE(eventually([&] { return a.links() == crowd.size(); }));
   // Meanwhile the loop waits for the engine, so that it finds the words of all in one turn.
-  a.loop.ask([&](Engine&, Now) {
+  a.loop.with_engine([&](Engine&, Now) {
     for (const auto& stranger : crowd) stranger->send("\x16\x03\x01\x02\x00", 5);
   });
   CHECK(eventually([&] { return a.loop.tls_stats().tls_unfinished == crowd.size(); }));
@@ -277,7 +277,7 @@ TEST_CASE("tls: a handshake takes no more than its bound", "[tls]") {
     link.feed(std::as_bytes(std::span{wire})
                   .subspan(at, std::min(transport::handshake_read_bytes, wire.size() - at)));
   }
-  const auto problem = link.shake();
+  const auto problem = link.advance_handshake();
   REQUIRE(problem);
   CHECK(problem->reason.text() == "its handshake is longer than 65536 bytes");
 }

@@ -109,18 +109,18 @@ struct Node {
   }
   EngineStats stats() {
     EngineStats stats;
-    loop.ask([&](Engine& engine, Now) { stats = engine.stats(); });
+    loop.with_engine([&](Engine& engine, Now) { stats = engine.stats(); });
     return stats;
   }
   std::size_t links() {
     std::size_t count = 0;
-    loop.ask([&](Engine& engine, Now) { count = engine.links().size(); });
+    loop.with_engine([&](Engine& engine, Now) { count = engine.links().size(); });
     return count;
   }
   /// Links over which both sides stream and have caught up.
   std::size_t live_links() {
     std::size_t count = 0;
-    loop.ask([&](Engine& engine, Now) {
+    loop.with_engine([&](Engine& engine, Now) {
       for (const auto& link : engine.links()) count += link.live_in && link.live_out ? 1 : 0;
     });
     return count;

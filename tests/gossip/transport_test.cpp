@@ -165,7 +165,7 @@ TEST_CASE("transport: a peer that reads nothing costs a window, and close does n
   std::size_t unsent_max = 0;
   const auto watch_until = Clock::now() + 500ms;
   while (Clock::now() < watch_until) {
-    a.loop.ask([&](Engine& engine, Now) {
+    a.loop.with_engine([&](Engine& engine, Now) {
       for (const auto& link : engine.links()) unsent_max = std::max(unsent_max, link.unsent);
     });
     ::poll(nullptr, 0, 5);
@@ -233,7 +233,7 @@ TEST_CASE("transport: close says goodbye, is quick when peers are well, and can 
   CHECK(eventually([&] { return a.get("last") == "words"; }));
   bool left = false;
   CHECK(eventually([&] {
-    a.loop.ask([&](Engine& engine, Now now) {
+    a.loop.with_engine([&](Engine& engine, Now now) {
       for (const auto& member : engine.members(now))
         left |= !member.self && member.liveness == Liveness::left;
     });
@@ -266,7 +266,7 @@ TEST_CASE("transport: questions and wake-ups may race a close", "[transport]") {
       for (int n = 0; !stop; ++n) {
         b.set(std::to_string(n % 100), "v");
         b.loop.wake();
-        b.loop.ask([](Engine& engine, Now now) { engine.expedite(now); });
+        b.loop.with_engine([](Engine& engine, Now now) { engine.expedite(now); });
       }
     }};
     b.loop.close(200ms);
@@ -391,7 +391,7 @@ TEST_CASE("transport: lines that the log is too slow for are dropped at the end"
       ::poll(nullptr, 0, 20);
       ++told;
     }};
-    for (int i = 0; i < 100; ++i) log.tell({Severity::info, "line"});
+    for (int i = 0; i < 100; ++i) log.post({Severity::info, "line"});
     log.finish(Ms{1});
   }
   CHECK(told < 50);

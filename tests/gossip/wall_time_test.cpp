@@ -28,7 +28,7 @@ struct Clock {
     for (const SteadyMs end = steady + time; steady < end;) {
       const WallMs before = wall.at(steady);
       steady += 200ms;
-      const auto step = wall.review(steady, system(), peers);
+      const auto step = wall.on_tick(steady, system(), peers);
       if (step && step->fate == ClockStep::Fate::followed) followed += step->by;
       if (step && step->fate != ClockStep::Fate::followed) not_followed.push_back(*step);
       if (followed == 0ms) REQUIRE(wall.at(steady) > before);

@@ -36,7 +36,7 @@ std::map<crdt::KeyHash, std::pair<crdt::Stamp, bool>> slots_of(Cache& cache) {
 /// The first invariant of the engine or its store that does not hold.
 std::string broken_invariant(Cache& cache) {
   std::string broken;
-  Inspector::loop(cache).ask([&](gossip::Engine& engine, gossip::Now) { broken = engine.check(); });
+  Inspector::loop(cache).with_engine([&](gossip::Engine& engine, gossip::Now) { broken = engine.check(); });
   return broken;
 }
 

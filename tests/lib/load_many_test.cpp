@@ -286,7 +286,7 @@ TEST_CASE("load many: more than a peer gives at a time is fetched in rounds", "[
   // A peer whose link is full answers no fetch.
   REQUIRE(eventually([&] {
     bool is_idle = false;
-    Inspector::loop(east).ask([&](gossip::Engine& engine, gossip::Now) {
+    Inspector::loop(east).with_engine([&](gossip::Engine& engine, gossip::Now) {
       is_idle = std::ranges::all_of(engine.links(),
                                     [](const auto& link) { return link.live_out && link.unsent == 0; });
     });

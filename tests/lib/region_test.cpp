@@ -44,7 +44,7 @@ class Region {
   /// It also has one live link to each other node. Of two that were dialled at once one goes, and a right with it.
   static bool is_one_of(Cache& cache, std::size_t count) {
     bool is = false;
-    Inspector::loop(cache).ask([&](gossip::Engine& engine, gossip::Now) {
+    Inspector::loop(cache).with_engine([&](gossip::Engine& engine, gossip::Now) {
       const auto links = engine.links();
       is = engine.owners().size() == count && links.size() == count - 1 &&
            std::ranges::all_of(links, [](const auto& link) { return link.live_in && link.live_out; });
@@ -282,7 +282,7 @@ TEST_CASE("region: a caller waits for others no longer than load_wait in total, 
   Region region{2, {.fetch_timeout = 3s, .load_wait = 200ms}};
   std::atomic<bool> is_stalled{false}, may_go_on{false};
   std::thread silent{[&] {
-    Inspector::loop(*region.nodes()[0]).ask([&](gossip::Engine&, gossip::Now) {
+    Inspector::loop(*region.nodes()[0]).with_engine([&](gossip::Engine&, gossip::Now) {
       is_stalled = true;
       while (!may_go_on) std::this_thread::sleep_for(1ms);
     });

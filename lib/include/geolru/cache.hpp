@@ -33,10 +33,11 @@ class WriteToken {
   WriteToken() = default;
   friend auto operator<=>(const WriteToken&, const WriteToken&) = default;
 
-  /// 33 characters, digits, `a` to `f` and a hyphen, as for a cookie: another node of the cluster can wait for the write.
+  /// 33 characters, digits, `a` to `f` and a hyphen, as for a cookie: another node of the cluster can wait
+  /// for the write.
   [[nodiscard]] GEOLRU_API std::string to_string() const;
-  /// The token that `to_string` wrote; nullopt for any other text. An invented token names no write: waiting for it takes
-  /// the whole timeout.
+  /// The token that `to_string` wrote; nullopt for any other text. An invented token names no write: waiting
+  /// for it takes the whole timeout.
   [[nodiscard]] GEOLRU_API static std::optional<WriteToken> from_string(std::string_view text);
 
  private:
@@ -51,7 +52,8 @@ struct WaitFor {
   std::size_t neighbours = 0;  ///< Number of other members of the own region.
 };
 
-/// A callable that reads the value of a key from its source, such as a database; nullopt: the source has none.
+/// A callable that reads the value of a key from its source, such as a database; nullopt: the source has
+/// none.
 template <typename Loader>
 concept ByteLoader = std::is_invocable_r_v<std::optional<std::string>, Loader&, std::string_view>;
 
@@ -63,77 +65,86 @@ concept KeyedValues = std::ranges::input_range<Range> &&
   { each.second } -> std::convertible_to<const Loaded&>;
 };
 
-/// A callable that reads the values of many keys from their source, as by one query. It returns those that the source has,
-/// in any order.
+/// A callable that reads the values of many keys from their source, as by one query. It returns those that
+/// the source has, in any order.
 template <typename Loader, typename Loaded = std::string>
 concept ManyLoader = requires(Loader& loader, std::span<const std::string_view> keys) {
   { std::invoke(loader, keys) } -> KeyedValues<Loaded>;
 };
 
-/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. No call blocks but `fetch`, `fetch_many`,
-/// `get_or_load`, `get_or_load_many`, `get` and `get_many` with `Options::loader`,
-/// `wait` and `close`. Any call may throw std::bad_alloc.
+/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. No call blocks but `fetch`,
+/// `fetch_many`, `get_or_load`, `get_or_load_many`, `get` and `get_many` with `Options::loader`, `wait` and
+/// `close`. Any call may throw std::bad_alloc.
 ///
-/// A forked child does not inherit the caches of its parent. It closes their descriptors as it begins; there, their
-/// destructors and `close` do nothing, and every other call throws std::logic_error. If a loader forks, the call that
-/// loads throws it in the child. The child may make caches of its own. All descriptors close on exec, so `posix_spawn`,
-/// `system` and `popen` leave nothing behind.
+/// A forked child does not inherit the caches of its parent. It closes their descriptors as it begins; there,
+/// their destructors and `close` do nothing, and every other call throws std::logic_error. If a loader forks,
+/// the call that loads throws it in the child. The child may make caches of its own. All descriptors close on
+/// exec, so `posix_spawn`, `system` and `popen` leave nothing behind.
 class GEOLRU_API Cache {
  public:
   /// Starts the cache and, if it listens or has seeds, joins the cluster in the background. Throws
-  /// std::invalid_argument that says what is wrong with the options and what to do, and std::system_error when
-  /// it cannot listen.
+  /// std::invalid_argument that says what is wrong with the options and what to do, and std::system_error
+  /// when it cannot listen.
   explicit Cache(Options options = {});
-  /// Closes the cache, and waits until `Options::log` returns if it is being called. No other call may be running, except
-  /// for calls that the log callback makes. Must not be called from `Options::log` or from a loader of this cache.
+  /// Closes the cache, and waits until `Options::log` returns if it is being called. No other call may be
+  /// running, except for calls that the log callback makes. Must not be called from `Options::log` or from a
+  /// loader of this cache.
   ~Cache();
   Cache(const Cache&) = delete;
   Cache& operator=(const Cache&) = delete;
 
   // -- Reading -----------------------------------------------------------------------------------------
 
-  /// The value of `key`, and marks it as used; nullopt: a miss. After a miss, the cache fetches the value in the background
-  /// from the nearest node that holds it. With `Options::loader`, a miss waits for that fetch and then calls the loader,
-  /// like `get_or_load`. An entry may be served a few milliseconds after it expired.
+  /// The value of `key`, and marks it as used; nullopt: a miss. After a miss, the cache fetches the value in
+  /// the background from the nearest node that holds it. With `Options::loader`, a miss waits for that fetch
+  /// and then calls the loader, like `get_or_load`. An entry may be served a few milliseconds after it
+  /// expired.
   [[nodiscard]] std::optional<Value> get(std::string_view key);
 
-  /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not fit the
-  /// processor's caches, since the cache misses of several keys overlap. Not a snapshot: other threads may write between
-  /// two keys. With `Options::loader`, misses are loaded one after another, and the first exception ends the call.
+  /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not
+  /// fit the processor's caches, since the cache misses of several keys overlap. Not a snapshot: other
+  /// threads may write between two keys. With `Options::loader`, misses are loaded one after another, and the
+  /// first exception ends the call.
   [[nodiscard]] std::vector<std::optional<Value>> get_many(std::span<const std::string_view> keys);
 
-  /// Like `get`, but a miss waits up to `Options::fetch_timeout` for the nodes that hold the key. Never calls a loader.
-  /// Use it for values that are only ever `set`, such as sessions: once the nodes of a region are full, each holds only a
-  /// part of the keys, and `get` misses the others. A fetched value counts as a miss and in `Stats::fetches_found`.
+  /// Like `get`, but a miss waits up to `Options::fetch_timeout` for the nodes that hold the key. Never calls
+  /// a loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a region are
+  /// full, each holds only a part of the keys, and `get` misses the others. A fetched value counts as a miss
+  /// and in `Stats::fetches_found`.
   [[nodiscard]] std::optional<Value> fetch(std::string_view key);
 
-  /// The results of `fetch` for `keys`, in their order. All misses are asked for at once, and share one `fetch_timeout`.
+  /// The results of `fetch` for `keys`, in their order. All misses are asked for at once, and share one
+  /// `fetch_timeout`.
   [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys);
 
-  /// The value of `key`. On a miss the cache asks the nearest node that holds it, for up to `Options::fetch_timeout`, and
-  /// then calls `loader(key)` and stores the result with `options`.
-  ///   - Callers of one key share one loader call, on the thread of the first caller. They all get its result or its
-  ///     exception. `SetOptions::wait_at_most` limits how long a caller waits for another caller's loader.
-  ///   - One node of the region loads the key at a time. The call takes that node's value if it was stored. It takes nullopt,
-  ///     or a value that was not stored, only from a load that began after this node asked. So it waits for two loads of
-  ///     other nodes at most. It runs its own loader if the other node's loader throws, or after `Options::load_wait`.
+  /// The value of `key`. On a miss the cache asks the nearest node that holds it, for up to
+  /// `Options::fetch_timeout`, and then calls `loader(key)` and stores the result with `options`.
+  ///   - Callers of one key share one loader call, on the thread of the first caller. They all get its result
+  ///     or its exception. `SetOptions::wait_at_most` limits how long a caller waits for another caller's
+  ///     loader.
+  ///   - One node of the region loads the key at a time. The call takes that node's value if it was stored.
+  ///     It takes nullopt, or a value that was not stored, only from a load that began after this node asked.
+  ///     So it waits for two loads of other nodes at most. It runs its own loader if the other node's loader
+  ///     throws, or after `Options::load_wait`.
   ///   - nullopt is not stored. A result too large for this cache (see `set`) is returned and not stored.
-  ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the call, and
-  ///     `max_drift` earlier if the cache has peers.
+  ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the call,
+  ///     and `max_drift` earlier if the cache has peers.
   ///
-  /// A set, erase or clear that begins after the loader began wins over the loaded value, on every node. If the write came
-  /// to this node before the loader returned, the value is not stored; the callers get it all the same. A call that begins
-  /// after this node has applied the write, wherever it was made, does not share that load. Clocks may differ by up to
-  /// `Options::max_drift`, which has two costs for a cache with peers:
-  ///   - The load also loses to another node's write of the last `max_drift` before the call, if that write has not arrived
-  ///     yet. The key is then not stored until `max_drift` after the write.
-  ///   - If this node knew of a write of the key, or of a clear, from the last `max_drift` before the call, the loaded value
-  ///     expires `max_drift` after that write, and is then loaded again. A node that did not know of that write, and whose
-  ///     clock is behind, may have written meanwhile: the load hides its write until then, at most 3 × `max_drift`.
+  /// A set, erase or clear that begins after the loader began wins over the loaded value, on every node. If
+  /// the write came to this node before the loader returned, the value is not stored; the callers get it all
+  /// the same. A call that begins after this node has applied the write, wherever it was made, does not share
+  /// that load. Clocks may differ by up to `Options::max_drift`, which has two costs for a cache with peers:
+  ///   - The load also loses to another node's write of the last `max_drift` before the call, if that write
+  ///     has not arrived yet. The key is then not stored until `max_drift` after the write.
+  ///   - If this node knew of a write of the key, or of a clear, from the last `max_drift` before the call,
+  ///     the loaded value expires `max_drift` after that write, and is then loaded again. A node that did not
+  ///     know of that write, and whose clock is behind, may have written meanwhile: the load hides its write
+  ///     until then, at most 3 × `max_drift`.
   ///
   /// The loader may use this and other caches, also to load other keys. Throws the exceptions of the loader,
-  /// std::length_error if the key or the value is too long, std::invalid_argument for a bad TTL, and std::logic_error if
-  /// the loader waits for itself: it loads its own key again, directly or through loaders of other threads or caches.
+  /// std::length_error if the key or the value is too long, std::invalid_argument for a bad TTL, and
+  /// std::logic_error if the loader waits for itself: it loads its own key again, directly or through loaders
+  /// of other threads or caches.
   template <ByteLoader Loader>
   std::optional<Value> get_or_load(std::string_view key, Loader&& loader, SetOptions options = {}) {
     auto call = [&loader](std::string_view wanted) -> std::optional<std::string> {
@@ -142,18 +153,19 @@ class GEOLRU_API Cache {
     return load(key, LoaderRef::to(call), options, nullptr, nullptr);
   }
 
-  /// The values of `keys`, in their order, with one loader call for all misses. They are first asked of the nearest nodes
-  /// that hold them, all at once, for up to `Options::fetch_timeout`. `loader(missed)` is given 1,024 keys at most, and
-  /// called again for more. A key that it returns no value for is not stored.
-  ///   - A key that another caller of this cache is loading is left to that call. This call takes its result or exception,
-  ///     after its own loader has returned. `SetOptions::wait_at_most` limits all such waits together.
+  /// The values of `keys`, in their order, with one loader call for all misses. They are first asked of the
+  /// nearest nodes that hold them, all at once, for up to `Options::fetch_timeout`. `loader(missed)` is given
+  /// 1,024 keys at most, and called again for more. A key that it returns no value for is not stored.
+  ///   - A key that another caller of this cache is loading is left to that call. This call takes its result
+  ///     or exception, after its own loader has returned. `SetOptions::wait_at_most` limits all such waits
+  ///     together.
   ///   - Other nodes of the region may load the same keys meanwhile.
-  ///   - All keys of a loader call are its own: it must not load one of them again. So do not ask at once for users and teams
-  ///     if the loader of a user loads its team.
+  ///   - All keys of a loader call are its own: it must not load one of them again. So do not ask at once for
+  ///     users and teams if the loader of a user loads its team.
   ///
-  /// Each loaded value is stored, competes with writes, and expires as if by `get_or_load`. An exception ends the call, and
-  /// nothing of that loader call is stored. Throws like `get_or_load`, and std::logic_error if the loader returns a key that
-  /// it was not given.
+  /// Each loaded value is stored, competes with writes, and expires as if by `get_or_load`. An exception ends
+  /// the call, and nothing of that loader call is stored. Throws like `get_or_load`, and std::logic_error if
+  /// the loader returns a key that it was not given.
   template <ManyLoader Loader>
   std::vector<std::optional<Value>> get_or_load_many(std::span<const std::string_view> keys, Loader&& loader,
                                                      SetOptions options = {}) {
@@ -169,89 +181,94 @@ class GEOLRU_API Cache {
   /// Whether `get` would find a value. Does not touch the LRU order.
   [[nodiscard]] bool contains(std::string_view key) const;
 
-  /// The remaining time to live of `key`, never more than it was set with; nullopt: a miss. Does not touch the LRU order.
+  /// The remaining time to live of `key`, never more than it was set with; nullopt: a miss. Does not touch
+  /// the LRU order.
   [[nodiscard]] std::optional<std::chrono::milliseconds> ttl(std::string_view key) const;
 
   // -- Writing -----------------------------------------------------------------------------------------
 
-  /// Sets `key`: on this node before the call returns, on the others a network hop later. If two nodes set a key, the later
-  /// write wins everywhere. Throws std::length_error if the key or the value is too long, std::invalid_argument for a bad
-  /// TTL.
+  /// Sets `key`: on this node before the call returns, on the others a network hop later. If two nodes set a
+  /// key, the later write wins everywhere. Throws std::length_error if the key or the value is too long,
+  /// std::invalid_argument for a bad TTL.
   ///
-  /// A value larger than this cache can hold, even without other entries, is not stored, and evicts nothing. The write
-  /// still overwrites the old value: the key has none then, on any node. `why` and `Stats::too_large` tell of it. If
-  /// another node wrote the value, only this node lacks it.
+  /// A value larger than this cache can hold, even without other entries, is not stored, and evicts nothing.
+  /// The write still overwrites the old value: the key has none then, on any node. `why` and
+  /// `Stats::too_large` tell of it. If another node wrote the value, only this node lacks it.
   ///
-  /// A write never waits for the network. It may wait for memory where values pile up beyond the capacity: with more busy
-  /// threads than cores, or with several values of megabytes at once. It waits about 1 ms at most for each 16 KiB. Writes
-  /// of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the waits.
+  /// A write never waits for the network. It may wait for memory where values pile up beyond the capacity:
+  /// with more busy threads than cores, or with several values of megabytes at once. It waits about 1 ms at
+  /// most for each 16 KiB. Writes of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the
+  /// waits.
   WriteToken set(std::string_view key, std::string_view value, SetOptions options = {});
   WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
 
-  /// Sets each key to its value, in this order, like single calls of `set`. Returns the token of the last write: waiting for
-  /// it waits for all. It names no write if `entries` is empty. Throws like `set`, before any key is set; only
-  /// std::bad_alloc may come in between.
+  /// Sets each key to its value, in this order, like single calls of `set`. Returns the token of the last
+  /// write: waiting for it waits for all. It names no write if `entries` is empty. Throws like `set`, before
+  /// any key is set; only std::bad_alloc may come in between.
   WriteToken set_many(std::span<const std::pair<std::string_view, std::string_view>> entries,
                       SetOptions options = {});
 
-  /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws std::length_error if
-  /// the key is too long.
+  /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws
+  /// std::length_error if the key is too long.
   WriteToken erase(std::string_view key);
 
-  /// Removes each of `keys`, in this order, like single calls of `erase`. Token and exceptions are like those of `set_many`.
+  /// Removes each of `keys`, in this order, like single calls of `erase`. Token and exceptions are like those
+  /// of `set_many`.
   WriteToken erase_many(std::span<const std::string_view> keys);
 
   /// Removes every entry of the cluster that is older than this call, also entries that arrive later.
   WriteToken clear();
 
-  /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write of the same
-  /// cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache is a local one; true at
-  /// once if `wanted` is zero or the token names no write.
-  ///   - Only members with a connection to this node can acknowledge. Another region counts once one of its members has
-  ///     acknowledged; the others there have the write a hop later.
+  /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write
+  /// of the same cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache
+  /// is a local one; true at once if `wanted` is zero or the token names no write.
+  ///   - Only members with a connection to this node can acknowledge. Another region counts once one of its
+  ///     members has acknowledged; the others there have the write a hop later.
   ///   - The token may be of another cache of the cluster. That cache and its region then count, too.
-  ///   - A member that has acknowledged a value of more than 256 KiB no longer serves an older one. It may receive the
-  ///     bytes a moment later.
+  ///   - A member that has acknowledged a value of more than 256 KiB no longer serves an older one. It may
+  ///     receive the bytes a moment later.
   bool wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout);
   /// The same for `regions` other regions.
   bool wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout);
 
-  /// Waits until this node has applied the write, wherever it was made, and all earlier writes of the same cache. Later
-  /// reads here return nothing older. In health that takes one round trip to the writer at most. Returns false after
-  /// `timeout` (zero or less: checks once), and at once where the write cannot arrive: in a local cache, and after `close`.
+  /// Waits until this node has applied the write, wherever it was made, and all earlier writes of the same
+  /// cache. Later reads here return nothing older. In health that takes one round trip to the writer at most.
+  /// Returns false after `timeout` (zero or less: checks once), and at once where the write cannot arrive: in
+  /// a local cache, and after `close`.
   bool wait_applied(WriteToken token, std::chrono::milliseconds timeout);
 
   // -- The cluster -------------------------------------------------------------------------------------
 
-  /// Whether this node should get traffic, and the problems that need an operator. After `close` it is ready, like a local
-  /// cache.
+  /// Whether this node should get traffic, and the problems that need an operator. After `close` it is ready,
+  /// like a local cache.
   [[nodiscard]] Health health() const;
 
-  /// Waits until `Health::ready`, so that the first reads do not load what the cluster already holds. Returns false after
-  /// `timeout` (zero or less: checks once).
+  /// Waits until `Health::ready`, so that the first reads do not load what the cluster already holds. Returns
+  /// false after `timeout` (zero or less: checks once).
   bool wait_ready(std::chrono::milliseconds timeout);
 
-  /// For each other region, ordered by name, how far behind it this node may be. An unreachable region stays listed, and
-  /// its age grows, until all its members have left or all its writes have expired. A region is listed once this node has
-  /// caught up with it for the first time. Empty after `close`.
+  /// For each other region, ordered by name, how far behind it this node may be. An unreachable region stays
+  /// listed, and its age grows, until all its members have left or all its writes have expired. A region is
+  /// listed once this node has caught up with it for the first time. Empty after `close`.
   [[nodiscard]] std::vector<Staleness> staleness() const;
 
   /// Every known node, this one included, in no particular order. After `close`, this node alone.
   [[nodiscard]] std::vector<Member> members() const;
 
-  /// Explains the state of `key` on this node: which write won and how it came, or why `get` misses. For debugging; slower
-  /// than `get`. Does not touch the LRU order.
+  /// Explains the state of `key` on this node: which write won and how it came, or why `get` misses. For
+  /// debugging; slower than `get`. Does not touch the LRU order.
   [[nodiscard]] Why why(std::string_view key) const;
 
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
-  /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most a second,
-  /// and connects to the cluster for that if necessary. Writes that no other node acknowledges in that time are logged, and
-  /// counted in `Stats::writes_unsent_at_close`. The cache then goes on as a local one with all its entries. Calls of `wait`
-  /// and `wait_applied` that are under way return false. Waits up to another second until
-  /// `Options::log` has received the pending lines, unless it is called from there, and drops the rest. Idempotent.
-  /// Never throws: without memory for its goodbye, the node leaves as if it had crashed.
+  /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most
+  /// a second, and connects to the cluster for that if necessary. Writes that no other node acknowledges in
+  /// that time are logged, and counted in `Stats::writes_unsent_at_close`. The cache then goes on as a local
+  /// one with all its entries. Calls of `wait` and `wait_applied` that are under way return false. Waits up
+  /// to another second until `Options::log` has received the pending lines, unless it is called from there,
+  /// and drops the rest. Idempotent. Never throws: without memory for its goodbye, the node leaves as if it
+  /// had crashed.
   void close();
 
  private:
@@ -277,7 +294,8 @@ class GEOLRU_API Cache {
   using LoadedMany = std::vector<std::pair<std::string, std::string>>;
   using ManyLoaderRef = CallRef<LoadedMany, std::span<const std::string_view>>;
 
-  // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit. Pointers may be null.
+  // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit.
+  // Pointers may be null.
   enum class Reading : std::uint8_t { get, fetch };
   std::optional<Value> look_up(std::string_view key, Reading reading, bool& hit);
   std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,

@@ -1,5 +1,6 @@
 // geolru/capnp.hpp – lets a TypedCache hold Cap'n Proto messages. Who includes this links with Cap'n Proto.
-// Bytes from the cluster are checked against the schema once, when they are decoded; reading is free after that.
+// Bytes from the cluster are checked against the schema once, when they are decoded; reading is free after
+// that.
 #pragma once
 
 #include <capnp/dynamic.h>
@@ -54,7 +55,8 @@ inline void check(const ::capnp::DynamicValue::Reader& value) {
 
 }  // namespace capnp_detail
 
-/// A whole message of root struct `Schema`, immutable. Copies share its bytes; all may be read on many threads.
+/// A whole message of root struct `Schema`, immutable. Copies share its bytes; all may be read on many
+/// threads.
 template <typename Schema>
 class CapnpMessage {
  public:
@@ -65,8 +67,8 @@ class CapnpMessage {
   /// Copies the struct that `root` reads, with all it points to. Throws kj::Exception as reading it may.
   explicit CapnpMessage(typename Schema::Reader root) : words_{flatten(root)} {}
 
-  /// The message in these bytes; nullopt unless they are one single-segment or many-segment message that keeps to
-  /// the schema, is nested at most 64 deep and holds nothing twice.
+  /// The message in these bytes; nullopt unless they are one single-segment or many-segment message that
+  /// keeps to the schema, is nested at most 64 deep and holds nothing twice.
   static std::optional<CapnpMessage> parse(std::span<const std::byte> bytes) {
     const std::size_t words = bytes.size() / sizeof(::capnp::word);
     if (words == 0 || bytes.size() % sizeof(::capnp::word) != 0) return std::nullopt;

@@ -10,14 +10,15 @@
 
 namespace geolru {
 
-/// Parses a number of bytes, such as "4096", "64k", "256MB", "256Mi" or "1.5 GiB". Units ignore case, and all are powers
-/// of 1,024: "MB" means MiB. Leading zeros do not make a number octal, and surrounding white space is ignored. Throws
-/// std::invalid_argument, which names the cause, for anything else, such as "-1" or "1,5GB". Thread-safe.
+/// Parses a number of bytes, such as "4096", "64k", "256MB", "256Mi" or "1.5 GiB". Units ignore case, and all
+/// are powers of 1,024: "MB" means MiB. Leading zeros do not make a number octal, and surrounding white space
+/// is ignored. Throws std::invalid_argument, which names the cause, for anything else, such as "-1" or
+/// "1,5GB". Thread-safe.
 [[nodiscard]] GEOLRU_API std::size_t parse_size(std::string_view text);
 
-/// Parses a duration, such as "250ms", "1.5s", "10m", "10 min", "1h30m" or "7 days", and rounds it to a millisecond. The
-/// units are us, ms, s, m, h, d and w, or their English names. Every number but 0 needs a unit. Throws
-/// std::invalid_argument, which names the cause, for anything else. Thread-safe.
+/// Parses a duration, such as "250ms", "1.5s", "10m", "10 min", "1h30m" or "7 days", and rounds it to a
+/// millisecond. The units are us, ms, s, m, h, d and w, or their English names. Every number but 0 needs a
+/// unit. Throws std::invalid_argument, which names the cause, for anything else. Thread-safe.
 [[nodiscard]] GEOLRU_API std::chrono::milliseconds parse_duration(std::string_view text);
 
 /// Returns `defaults` with the options replaced that the environment sets.
@@ -25,17 +26,20 @@ namespace geolru {
 ///     // GEOLRU_CAPACITY_BYTES=256MiB GEOLRU_TTL=10min GEOLRU_SEEDS=a:7400,b:7400 GEOLRU_SECRET=...
 ///     geolru::Cache cache{geolru::options_from_env({.listen = ":7400", .log = geolru::log_to_stderr})};
 ///
-/// Each member of Options but the callbacks has a variable: `GEOLRU_` and its name in upper case. The members of
-/// `Options::tls` are `GEOLRU_TLS_CERTIFICATE`, `GEOLRU_TLS_KEY`, `GEOLRU_TLS_CA` and `GEOLRU_TLS_ALLOW`.
+/// Each member of Options but the callbacks has a variable: `GEOLRU_` and its name in upper case. The members
+/// of `Options::tls` are `GEOLRU_TLS_CERTIFICATE`, `GEOLRU_TLS_KEY`, `GEOLRU_TLS_CA` and `GEOLRU_TLS_ALLOW`.
 ///
 /// - A variable that is empty or blank counts as unset. White space around a value is ignored.
-/// - Sizes and durations are read by parse_size() and parse_duration(). Booleans are true, yes, on or 1, and false, no,
+/// - Sizes and durations are read by parse_size() and parse_duration(). Booleans are true, yes, on or 1, and
+///   false, no,
 ///   off or 0.
 /// - Commas or line ends separate the items of a list. Seeds may also be separated by spaces or semicolons.
-/// - `GEOLRU_SECRET` holds one secret, which may contain any character. It goes before those of `GEOLRU_SECRETS`.
+/// - `GEOLRU_SECRET` holds one secret, which may contain any character. It goes before those of
+///   `GEOLRU_SECRETS`.
 ///
-/// Throws std::invalid_argument, which names the variable, if a value cannot be parsed. The constructor of Cache checks
-/// the ranges. Must not run while another thread changes the environment. A set-user-ID program ignores the environment.
+/// Throws std::invalid_argument, which names the variable, if a value cannot be parsed. The constructor of
+/// Cache checks the ranges. Must not run while another thread changes the environment. A set-user-ID program
+/// ignores the environment.
 [[nodiscard]] GEOLRU_API Options options_from_env(Options defaults = {});
 
 }  // namespace geolru

@@ -1,5 +1,5 @@
-// geolru/counters.hpp – the counters of a cache. They begin at 0 with the cache, and only ever rise. Plain values.
-// Each is declared once, and named once more in `counter_names`.
+// geolru/counters.hpp – the counters of a cache. They begin at 0 with the cache, and only ever rise. Plain
+// values. Each is declared once, and named once more in `counter_names`.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,8 @@ struct LoadCounters {
   std::uint64_t loads_failed = 0;  ///< Of these, those whose call threw or returned a value that is too long.
   std::uint64_t loads_shared = 0;  ///< Keys that were left to a loader call under way.
   std::uint64_t decode_misses = 0;  ///< Values that a TypedCache could not decode; each counts as a miss.
-  /// Loaded values that were returned but not stored: a write overtook the load, or the value is too large for this cache.
+  /// Loaded values that were returned but not stored: a write overtook the load, or the value is too large
+  /// for this cache.
   std::uint64_t loads_not_stored = 0;
 };
 
@@ -93,11 +94,14 @@ struct ReplicationCounters {
   /// Writes that an audit brought here, whose writer had died before all nodes knew of them.
   std::uint64_t audit_orphans = 0;
   std::uint64_t clock_outlier_times = 0;  ///< Times this node's clock was found wrong.
-  /// Times the node's wall time followed a step of the system's clock of more than half of `Options::max_drift`.
+  /// Times the node's wall time followed a step of the system's clock of more than half of
+  /// `Options::max_drift`.
   std::uint64_t clock_steps_followed = 0;
-  /// Values that this node dropped because a peer had forgotten writes that may have replaced them. The log names the peer.
+  /// Values that this node dropped because a peer had forgotten writes that may have replaced them. The log
+  /// names the peer.
   std::uint64_t values_dropped_by_resync = 0;
-  /// Keys whose last write on this node, or loaded value, no other node had acknowledged when `close` gave up.
+  /// Keys whose last write on this node, or loaded value, no other node had acknowledged when `close` gave
+  /// up.
   std::uint64_t writes_unsent_at_close = 0;
 };
 

@@ -1,4 +1,5 @@
-// geolru/health.hpp – the result of Cache::health: whether a node should get traffic, and what needs attention. Values.
+// geolru/health.hpp – the result of Cache::health: whether a node should get traffic, and what needs
+// attention. Values.
 #pragma once
 
 #include <string>
@@ -20,11 +21,12 @@ struct Problem {
 };
 
 struct Health {
-  /// Suits a readiness probe. A local cache and a node without seeds are ready at once. Other nodes become ready after a
-  /// catch-up, or after `Options::connect_timeout` without a link. A node stays ready, also when it is cut off.
+  /// Suits a readiness probe. A local cache and a node without seeds are ready at once. Other nodes become
+  /// ready after a catch-up, or after `Options::connect_timeout` without a link. A node stays ready, also
+  /// when it is cut off.
   bool ready = false;
-  /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A node that is
-  /// cut off reaches nobody, so it is caught up; `problems` tells of the cut.
+  /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A
+  /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.
   bool caught_up = false;
   std::vector<Problem> problems = {};  ///< Empty in health.
 };

@@ -16,10 +16,10 @@ namespace geolru {
 
 /// Severity of a line for `Options::log`.
 enum class LogLevel : std::uint8_t {
-  debug,  ///< For work on geolru itself.
-  info,   ///< Members and links that come and go.
-  warning,  ///< The cache works, but needs attention: a wrong clock, a refused peer, a seed that does not resolve.
-  error,  ///< The cache cannot do a part of its work.
+  debug,    ///< For work on geolru itself.
+  info,     ///< Members and links that come and go.
+  warning,  ///< The cache works, but needs attention: a wrong clock, a refused peer, an unknown seed.
+  error,    ///< The cache cannot do a part of its work.
 };
 
 /// For `Options::log`: writes each line from `warning` on to standard error. Thread-safe.
@@ -27,39 +27,42 @@ GEOLRU_API void log_to_stderr(LogLevel level, std::string_view text);
 
 /// Which entries are evicted first.
 enum class Eviction : std::uint8_t {
-  lru,  ///< The least recently used ones.
-  sieve,  ///< SIEVE (Zhang et al. 2024): entries not read since they were last considered. A scan over many keys does
-          ///< not evict the popular ones.
+  lru,    ///< The least recently used ones.
+  sieve,  ///< SIEVE (Zhang et al. 2024): entries not read since they were last considered. A scan over many
+          ///< keys does not evict the popular ones.
 };
 
-/// PEM files for mutual TLS: both ends of every link show a certificate. A changed file is read again, and existing links
-/// stay. While the files cannot be read or do not match each other, the previous ones stay in use, and the log says so.
+/// PEM files for mutual TLS: both ends of every link show a certificate. A changed file is read again, and
+/// existing links stay. While the files cannot be read or do not match each other, the previous ones stay in
+/// use, and the log says so.
 struct TlsFiles {
-  /// Path of this node's certificate, followed by the intermediate ones. If it restricts its usage, it has to allow both
-  /// server and client authentication.
+  /// Path of this node's certificate, followed by the intermediate ones. If it restricts its usage, it has to
+  /// allow both server and client authentication.
   std::string certificate = {};
 
   /// Path of the certificate's key, without a password.
   std::string key = {};
 
-  /// Path of the CA certificates. Every peer's certificate has to be valid now and signed by one of these CAs.
-  /// An intermediate CA suffices. List it without its root, or the root's other CAs are trusted too.
+  /// Path of the CA certificates. Every peer's certificate has to be valid now and signed by one of these
+  /// CAs. An intermediate CA suffices. List it without its root, or the root's other CAs are trusted too.
   std::string ca = {};
 
-  /// Names that may join: DNS names, URIs or addresses, without wildcards. A peer's certificate needs one of them as a
-  /// subject alternative name, or as its common name if it has no alternative names. Empty: every certificate of the CAs may
-  /// join, which suits a CA that signs for this cluster alone. At most 256 names of 1 to 255 bytes.
+  /// Names that may join: DNS names, URIs or addresses, without wildcards. A peer's certificate needs one of
+  /// them as a subject alternative name, or as its common name if it has no alternative names. Empty: every
+  /// certificate of the CAs may join, which suits a CA that signs for this cluster alone. At most 256 names
+  /// of 1 to 255 bytes.
   std::vector<std::string> allow = {};
 };
 
 /// Options of a Cache. The constructor of the Cache throws if they are invalid, and says how to fix them.
 struct Options {
-  /// Bound of the bytes of all keys, values and bookkeeping; up to an eighth remembers versions of keys without a value.
-  /// Throws if an empty cache with one small entry needs more, and says how much: some hundred bytes. Replaced and evicted
-  /// values that a reader may still see come on top: up to 144 KiB for each thread that writes.
-  /// In a cluster, so do up to 64 MiB for writes that other nodes do not have yet: see `Stats::reserve_bytes`.
-  /// Free memory between entries comes on top too: see `Stats::resident_bytes`. Under `ulimit -v`, allow twice the capacity
-  /// plus 256 MiB. If that limit is too low, the constructor or a write throws a std::bad_alloc whose message says so.
+  /// Bound of the bytes of all keys, values and bookkeeping; up to an eighth remembers versions of keys
+  /// without a value. Throws if an empty cache with one small entry needs more, and says how much: some
+  /// hundred bytes. Replaced and evicted values that a reader may still see come on top: up to 144 KiB for
+  /// each thread that writes. In a cluster, so do up to 64 MiB for writes that other nodes do not have yet:
+  /// see `Stats::reserve_bytes`. Free memory between entries comes on top too: see `Stats::resident_bytes`.
+  /// Under `ulimit -v`, allow twice the capacity plus 256 MiB. If that limit is too low, the constructor or a
+  /// write throws a std::bad_alloc whose message says so.
   std::size_t capacity_bytes = std::size_t{64} << 20;
 
   /// Maximum number of entries; 0: bounded by bytes alone. A few entries are evicted at once, so a full cache
@@ -69,80 +72,90 @@ struct Options {
   /// Default time to live of a write; positive, at most `max_ttl`. Unset: `max_ttl`.
   std::optional<std::chrono::milliseconds> ttl = std::nullopt;
 
-  /// Upper bound of every time to live; positive, at most 49 days, and above `max_drift` if there is a `loader`. Must be the
-  /// same in the whole cluster: nodes with another value are refused.
+  /// Upper bound of every time to live; positive, at most 49 days, and above `max_drift` if there is a
+  /// `loader`. Must be the same in the whole cluster: nodes with another value are refused.
   std::chrono::milliseconds max_ttl = std::chrono::hours{24};
 
-  /// Loads a missed key in `Cache::get`, as `Cache::get_or_load` does. Empty: `get` returns nullopt. Called on the threads
-  /// that call `get`, concurrently for different keys. It may call the cache, also `Cache::close`.
+  /// Loads a missed key in `Cache::get`, as `Cache::get_or_load` does. Empty: `get` returns nullopt. Called
+  /// on the threads that call `get`, concurrently for different keys. It may call the cache, also
+  /// `Cache::close`.
   std::function<std::optional<std::string>(std::string_view key)> loader = nullptr;
 
   /// Nodes of other clusters are refused. At most 255 bytes, without control characters.
   std::string cluster = "default";
 
-  /// The group of nodes close to this one; 1 to 255 bytes, without control characters. Names are compared byte by byte. A
-  /// node logs a warning when it meets a member whose region differs from its own only by case or spaces.
+  /// The group of nodes close to this one; 1 to 255 bytes, without control characters. Names are compared
+  /// byte by byte. A node logs a warning when it meets a member whose region differs from its own only by
+  /// case or spaces.
   std::string region = "default";
 
-  /// Display name in `Cache::members()` and logs. At most 255 bytes, without control characters. Empty: host name and
-  /// process id.
+  /// Display name in `Cache::members()` and logs. At most 255 bytes, without control characters. Empty: host
+  /// name and process id.
   std::string name = {};
 
-  /// Address to accept connections at: "host:port", "[v6]:port", or ":port" for all addresses. Port 0 picks a free one.
-  /// Empty: the node accepts none. With seeds it then only dials; without seeds it is a local cache.
+  /// Address to accept connections at: "host:port", "[v6]:port", or ":port" for all addresses. Port 0 picks a
+  /// free one. Empty: the node accepts none. With seeds it then only dials; without seeds it is a local
+  /// cache.
   std::string listen = {};
 
-  /// Address that other nodes dial: "host:port", or ":port" at the host from which they see this node. A host name is
-  /// resolved for each dial. Needs `listen`. Empty: the address of `listen` if that names a host, else its port at the host
-  /// that others see. A peer's view is ignored if the link passes through a load balancer; the host is then that of the
-  /// local socket. Set it if the only node behind a balancer has no neighbours, because that looks the same as NAT.
+  /// Address that other nodes dial: "host:port", or ":port" at the host from which they see this node. A host
+  /// name is resolved for each dial. Needs `listen`. Empty: the address of `listen` if that names a host,
+  /// else its port at the host that others see. A peer's view is ignored if the link passes through a load
+  /// balancer; the host is then that of the local socket. Set it if the only node behind a balancer has no
+  /// neighbours, because that looks the same as NAT.
   std::string advertise = {};
 
-  /// Nodes to join through, "host:port". One that answers is enough. A name may have many addresses, and is resolved again
-  /// for each dial. A seed that does not resolve is logged and retried. A load balancer works, too: if it leads back to this
-  /// node, it is dialled again. One string may list several seeds, separated by commas, semicolons or white space.
+  /// Nodes to join through, "host:port". One that answers is enough. A name may have many addresses, and is
+  /// resolved again for each dial. A seed that does not resolve is logged and retried. A load balancer works,
+  /// too: if it leads back to this node, it is dialled again. One string may list several seeds, separated by
+  /// commas, semicolons or white space.
   std::vector<std::string> seeds = {};
 
   /// Time limit of a connection attempt and its handshake; positive.
   std::chrono::milliseconds connect_timeout{5'000};
 
-  /// Interval of anti-entropy: each time, a digest goes to a random peer, to find writes that streams missed. Positive.
+  /// Interval of anti-entropy: each time, a digest goes to a random peer, to find writes that streams missed.
+  /// Positive.
   std::chrono::milliseconds gossip_interval{1'000};
 
-  /// How far clocks may differ: writes stamped further ahead are refused until their time comes, and a node that is off
-  /// by more than half of it from the median of three or more sends nothing (docs/guarantees.md). Positive, at most a minute.
-  /// The same in the whole cluster: others are refused.
+  /// How far clocks may differ: writes stamped further ahead are refused until their time comes, and a node
+  /// that is off by more than half of it from the median of three or more sends nothing (docs/guarantees.md).
+  /// Positive, at most a minute. The same in the whole cluster: others are refused.
   std::chrono::milliseconds max_drift{500};
 
-  /// Receives log lines, one at a time, on a thread of its own. It may be slow, throw, and call the cache, also
-  /// `Cache::close`; it must not destroy the cache. At most a thousand lines wait for it; a later line says how many were
-  /// lost. A repeated line comes a few times a minute, with a count of the rest. Text from other nodes is quoted and
-  /// escaped. The first lines come while the constructor runs: until it has returned, the callback must not use the cache.
-  /// Not called after the cache is destroyed: lines that still wait a second after it was closed are dropped. The thread
-  /// blocks all signals, and a program that is started from there inherits that: reset its signal mask. Empty: nothing is
-  /// said, also where no node can be joined.
+  /// Receives log lines, one at a time, on a thread of its own. It may be slow, throw, and call the cache,
+  /// also `Cache::close`; it must not destroy the cache. At most a thousand lines wait for it; a later line
+  /// says how many were lost. A repeated line comes a few times a minute, with a count of the rest. Text from
+  /// other nodes is quoted and escaped. The first lines come while the constructor runs: until it has
+  /// returned, the callback must not use the cache. Not called after the cache is destroyed: lines that still
+  /// wait a second after it was closed are dropped. The thread blocks all signals, and a program that is
+  /// started from there inherits that: reset its signal mask. Empty: nothing is said, also where no node can
+  /// be joined.
   std::function<void(LogLevel level, std::string_view text)> log = nullptr;
 
-  /// How long `fetch` waits for other nodes, and a load before its loader runs. `get` without a loader does not wait for
-  /// the fetch. 0: other nodes are not asked. At most a minute.
+  /// How long `fetch` waits for other nodes, and a load before its loader runs. `get` without a loader does
+  /// not wait for the fetch. 0: other nodes are not asked. At most a minute.
   std::chrono::milliseconds fetch_timeout{250};
 
   /// Eviction policy. Nodes of a cluster may differ.
   Eviction eviction = Eviction::lru;
 
-  /// Secrets of the cluster: only nodes with one of them may join. Links are encrypted by TLS 1.3 with a key derived from the
-  /// secret and `cluster`. A node offers the first and accepts all, so that a secret can be changed without an outage
-  /// (docs/security.md). Each 16 to 1,024 random bytes, as `openssl rand -base64 32` prints; at most 16. Not together with
-  /// `tls` or `secret_file`. A secret with a trailing line end, or other white space around it, matches the same secret without.
+  /// Secrets of the cluster: only nodes with one of them may join. Links are encrypted by TLS 1.3 with a key
+  /// derived from the secret and `cluster`. A node offers the first and accepts all, so that a secret can be
+  /// changed without an outage (docs/security.md). Each 16 to 1,024 random bytes, as `openssl rand -base64
+  /// 32` prints; at most 16. Not together with `tls` or `secret_file`. A secret with a trailing line end, or
+  /// other white space around it, matches the same secret without.
   std::vector<std::string> secrets = {};
 
-  /// Certificates instead of secrets; links are encrypted by TLS 1.3. Needs all three files; not used if all are empty.
+  /// Certificates instead of secrets; links are encrypted by TLS 1.3. Needs all three files; not used if all
+  /// are empty.
   TlsFiles tls = {};
 
-  /// Allows plain links to other machines: whoever reaches the port can then read and write every entry. Without it, a node
-  /// with neither `secrets` nor `tls` stays on loopback. The constructor of Cache throws if `listen`, `advertise` or `seeds`
-  /// name another host than a loopback address or "localhost", and the node never dials one. Before it throws, the constructor
-  /// looks for a secret in the environment variable `GEOLRU_SECRET`, and uses that. `secret_file` counts as `secrets` here.
+  /// Allows plain links to other machines: whoever reaches the port can then read and write every entry.
+  /// Without it, a node with neither `secrets` nor `tls` stays on loopback. The constructor of Cache throws
+  /// if `listen`, `advertise` or `seeds` name another host than a loopback address or "localhost", and the
+  /// node never dials one. Before it throws, the constructor looks for a secret in the environment variable
+  /// `GEOLRU_SECRET`, and uses that. `secret_file` counts as `secrets` here.
   bool insecure = false;
 
   /// Replicas of a value in each region once its nodes are full. The nodes of a region then act as one cache
@@ -151,25 +164,27 @@ struct Options {
   /// every node keeps every value. Nodes of a region should agree; where they do not, values are missed.
   std::size_t copies = 1;
 
-  /// Where the nodes of a region share their keys (`copies`), one node runs the loader of a key, and the others take its
-  /// result. A caller waits so long for another node before its own loader runs. 0: each node loads for itself, as it always
-  /// does in `get_or_load_many`. At most a minute.
+  /// Where the nodes of a region share their keys (`copies`), one node runs the loader of a key, and the
+  /// others take its result. A caller waits so long for another node before its own loader runs. 0: each node
+  /// loads for itself, as it always does in `get_or_load_many`. At most a minute.
   std::chrono::milliseconds load_wait{2'000};
 
-  /// Path of a text file with one secret a line, used instead of `secrets` and by the same rules. Blank lines, lines that start
-  /// with `#` and white space around a secret are ignored. A changed file is read again before the next handshake, and
-  /// existing links stay. While the file is missing or invalid, the previous secrets stay in use, and the log says so.
+  /// Path of a text file with one secret a line, used instead of `secrets` and by the same rules. Blank
+  /// lines, lines that start with `#` and white space around a secret are ignored. A changed file is read
+  /// again before the next handshake, and existing links stay. While the file is missing or invalid, the
+  /// previous secrets stay in use, and the log says so.
   std::string secret_file = {};
 };
 
 /// Options of a single write.
 struct SetOptions {
-  /// Time to live, clamped to `Options::max_ttl`. Zero or less throws std::invalid_argument. Unset: `Options::ttl`.
+  /// Time to live, clamped to `Options::max_ttl`. Zero or less throws std::invalid_argument. Unset:
+  /// `Options::ttl`.
   std::optional<std::chrono::milliseconds> ttl = std::nullopt;
 
-  /// For `get_or_load` and `get_or_load_many`: how long the call waits for other callers' loaders of the same keys. Then it
-  /// returns the held values or nullopt. Zero or less: it does not wait. Unset: no limit. Does not limit a loader that the
-  /// call runs itself.
+  /// For `get_or_load` and `get_or_load_many`: how long the call waits for other callers' loaders of the same
+  /// keys. Then it returns the held values or nullopt. Zero or less: it does not wait. Unset: no limit. Does
+  /// not limit a loader that the call runs itself.
   std::optional<std::chrono::milliseconds> wait_at_most = std::nullopt;
 };
 

@@ -27,13 +27,14 @@ struct Member {
   bool suspect = false;                    ///< `state` is suspect.
   bool linked = false;                     ///< There is a connection to it.
   std::chrono::milliseconds round_trip{};  ///< Of a message and its answer; 0 while unknown.
-  /// Replication lag: every write that it made longer ago is known here. 0 for this node, and unless `lag_known`.
+  /// Replication lag: every write that it made longer ago is known here. 0 for this node, and unless
+  /// `lag_known`.
   std::chrono::milliseconds lag{};
-  /// TCP congestion control of the connection, as "bbr" or "cubic": BBR if the round trip is 5 ms or more and the system
-  /// allows it (docs/deployment.md), else the system's default. Empty: there is no connection.
+  /// TCP congestion control of the connection, as "bbr" or "cubic": BBR if the round trip is 5 ms or more and
+  /// the system allows it (docs/deployment.md), else the system's default. Empty: there is no connection.
   std::string congestion = {};
-  /// How far its wall time is ahead of this node's; negative: behind; 0 while unknown. Beyond `Options::max_drift` other
-  /// nodes accept the writes of the node that is ahead only later.
+  /// How far its wall time is ahead of this node's; negative: behind; 0 while unknown. Beyond
+  /// `Options::max_drift` other nodes accept the writes of the node that is ahead only later.
   std::chrono::milliseconds clock_offset{};
   /// Writes that wait here, because the member's clock is too far behind to accept them.
   std::size_t held_back = 0;
@@ -47,12 +48,13 @@ struct Member {
 /// How far behind another region this node may be.
 struct Staleness {
   std::string region = {};
-  /// Every write older than this is known here, if its writer was heard of within the last 10 s. A member that is cut off
-  /// or has crashed stops counting then. If that holds for the whole region, this is the age of its latest news.
+  /// Every write older than this is known here, if its writer was heard of within the last 10 s. A member
+  /// that is cut off or has crashed stops counting then. If that holds for the whole region, this is the age
+  /// of its latest news.
   std::chrono::milliseconds age{};
-  /// Like `age`, but it also covers members that are unreachable, so every write of the region that is older is known
-  /// here. A member stops counting when it leaves, when a newer process holds its address, or after `max_ttl`. So after a
-  /// crash this keeps growing, unless the member's address is used again.
+  /// Like `age`, but it also covers members that are unreachable, so every write of the region that is older
+  /// is known here. A member stops counting when it leaves, when a newer process holds its address, or after
+  /// `max_ttl`. So after a crash this keeps growing, unless the member's address is used again.
   std::chrono::milliseconds age_of_all{};
 };
 
@@ -64,10 +66,10 @@ struct Stats : Counters {
   std::size_t stubs = 0;    ///< Keys of which only the version is held, so that older values cannot return.
   std::size_t bytes = 0;    ///< In use, bookkeeping included.
   std::size_t capacity_bytes = 0;  ///< `Options::capacity_bytes`.
-  /// Bytes of memory that the cache holds from the system: `bytes`, free memory in between, and values that were replaced
-  /// or evicted but are still read. Beside `pinned_bytes`, at most 1.15 × `capacity_bytes` where that is 128 MiB
-  /// or more, whatever sizes the values have, and one thread writes; several threads may be a little ahead of compaction
-  /// (1.17 × was seen with four). 1.10 × once nothing is written.
+  /// Bytes of memory that the cache holds from the system: `bytes`, free memory in between, and values that
+  /// were replaced or evicted but are still read. Beside `pinned_bytes`, at most 1.15 × `capacity_bytes`
+  /// where that is 128 MiB or more, whatever sizes the values have, and one thread writes; several threads
+  /// may be a little ahead of compaction (1.17 × was seen with four). 1.10 × once nothing is written.
   std::size_t resident_bytes = 0;
   /// Part of `resident_bytes` that cannot be given back, since callers hold values there.
   std::size_t pinned_bytes = 0;
@@ -75,7 +77,8 @@ struct Stats : Counters {
   std::chrono::milliseconds stub_horizon{};
   std::size_t members = 0;         ///< Nodes known and alive, this one included.
   std::size_t members_linked = 0;  ///< Members with a connection to this node.
-  /// Median of how far the wall times of linked nodes are ahead of this node's; negative: behind; 0 while unknown.
+  /// Median of how far the wall times of linked nodes are ahead of this node's; negative: behind; 0 while
+  /// unknown.
   std::chrono::milliseconds clock_offset{};
   /// This node is quarantined: its clock is off by more than `Options::max_drift` / 2 from the median of all.
   /// Until the clock is correct, the node serves and receives, but sends no write. Then it sends the writes
@@ -84,10 +87,10 @@ struct Stats : Counters {
   bool clock_is_wrong = false;
   /// Linked nodes whose wall times certainly differ from this node's by more than `Options::max_drift`.
   std::size_t clocks_apart = 0;
-  /// Memory beyond `capacity_bytes`, at most 64 MiB, for writes that other nodes do not have yet: stubs that a member or
-  /// region has not acknowledged, and evicted values that are still to be sent. It is 0 in a healthy cluster, except for a
-  /// moment after a burst of writes. When it is full, the oldest writes go. It is part of `resident_bytes`, on top of the
-  /// bound given there, and not part of `bytes`.
+  /// Memory beyond `capacity_bytes`, at most 64 MiB, for writes that other nodes do not have yet: stubs that
+  /// a member or region has not acknowledged, and evicted values that are still to be sent. It is 0 in a
+  /// healthy cluster, except for a moment after a burst of writes. When it is full, the oldest writes go. It
+  /// is part of `resident_bytes`, on top of the bound given there, and not part of `bytes`.
   std::size_t reserve_bytes = 0;
 };
 

@@ -1,5 +1,6 @@
-// geolru/typed.hpp – a cache of typed values over the cache of bytes. A TypedCache is as thread-safe as its Cache.
-// How a type becomes bytes is a specialisation of Codec; some are here, one for Cap'n Proto in geolru/capnp.hpp.
+// geolru/typed.hpp – a cache of typed values over the cache of bytes. A TypedCache is as thread-safe as its
+// Cache. How a type becomes bytes is a specialisation of Codec; some are here, one for Cap'n Proto in
+// geolru/capnp.hpp.
 #pragma once
 
 #include <array>
@@ -42,15 +43,15 @@ concept Encodable = std::movable<T> && requires(const T& value, std::span<const 
   { Codec<T>::decode(bytes) } -> std::same_as<std::optional<T>>;
 };
 
-/// A type whose memory is its value: trivially copyable and neither a pointer nor a view of something elsewhere.
-/// Pointers inside of structs cannot be seen from here; they mean nothing in another process.
+/// A type whose memory is its value: trivially copyable and neither a pointer nor a view of something
+/// elsewhere. Pointers inside of structs cannot be seen from here; they mean nothing in another process.
 template <typename T>
 concept PlainValue = std::is_trivially_copyable_v<T> && std::is_object_v<T> && !std::is_pointer_v<T> &&
                      !std::is_member_pointer_v<T> && !std::is_null_pointer_v<T> && !std::is_const_v<T> &&
                      !std::ranges::view<T> && std::same_as<std::unwrap_reference_t<T>, T>;
 
-/// The memory of the value: the whole cluster needs the same byte order and layout. Other sizes, and bytes that
-/// are no bool, are no T. Padding is sent as zeros where the compiler can clear it.
+/// The memory of the value: the whole cluster needs the same byte order and layout. Other sizes, and bytes
+/// that are no bool, are no T. Padding is sent as zeros where the compiler can clear it.
 template <PlainValue T>
 struct Codec<T> {
   static std::array<std::byte, sizeof(T)> encode(const T& value) {
@@ -90,8 +91,9 @@ struct Codec<std::vector<std::byte>> {
   }
 };
 
-/// Typed access to a Cache, which has to outlive it. A value that does not decode counts in `Stats::misses` and
-/// `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec throws.
+/// Typed access to a Cache, which has to outlive it. A value that does not decode counts in `Stats::misses`
+/// and `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec
+/// throws.
 template <typename T>
 class TypedCache {
   static_assert(Encodable<T>, "specialise geolru::Codec<T> with encode() and decode(), see geolru/typed.hpp");
@@ -100,8 +102,8 @@ class TypedCache {
   /// Puts `prefix` before every key, to keep types apart: "user:".
   explicit TypedCache(Cache& cache, std::string prefix = {}) : cache_{&cache}, prefix_{std::move(prefix)} {}
 
-  /// The value of `key`; nullopt: there is none that decodes. `Options::loader` is asked on a miss, by the key
-  /// with its prefix.
+  /// The value of `key`; nullopt: there is none that decodes. `Options::loader` is asked on a miss, by the
+  /// key with its prefix.
   [[nodiscard]] std::optional<T> get(std::string_view key) { return look_up(key, Cache::Reading::get); }
 
   /// The result of `get` for each of `keys`, one for one, as fast as `Cache::get_many`.
@@ -164,8 +166,8 @@ class TypedCache {
   /// As `Cache::why`. A value that does not decode counts as served.
   [[nodiscard]] Why why(std::string_view key) const { return cache_->why(Key{prefix_, key}); }
 
-  /// As `Cache::get_or_load`, with `std::optional<T> loader(std::string_view key)`, which is given the key without
-  /// its prefix. A value that does not decode is loaded anew and overwritten.
+  /// As `Cache::get_or_load`, with `std::optional<T> loader(std::string_view key)`, which is given the key
+  /// without its prefix. A value that does not decode is loaded anew and overwritten.
   template <typename Loader>
   requires std::is_invocable_r_v<std::optional<T>, Loader&, std::string_view> std::optional<T> get_or_load(
       std::string_view key, Loader&& loader, SetOptions options = {}) {
@@ -189,9 +191,9 @@ class TypedCache {
     return std::invoke(loader, key);
   }
 
-  /// As `Cache::get_or_load_many`. The loader is given the keys without their prefix, and returns pairs of a key and a T.
-  /// Values that do not decode are loaded anew and overwritten. The result is nullopt where another program overwrites such
-  /// a value meanwhile with one that does not decode either.
+  /// As `Cache::get_or_load_many`. The loader is given the keys without their prefix, and returns pairs of a
+  /// key and a T. Values that do not decode are loaded anew and overwritten. The result is nullopt where
+  /// another program overwrites such a value meanwhile with one that does not decode either.
   template <ManyLoader<T> Loader>
   std::vector<std::optional<T>> get_or_load_many(std::span<const std::string_view> keys, Loader&& loader,
                                                  SetOptions options = {}) {

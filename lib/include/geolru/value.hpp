@@ -1,5 +1,6 @@
 // geolru/value.hpp – the bytes that a cache hands out: small ones copied, large ones shared with the cache.
-// Different Values may be used on different threads, also when they share bytes; one Value like a std::string.
+// Different Values may be used on different threads, also when they share bytes; one Value like a
+// std::string.
 #pragma once
 
 #include <cstddef>
@@ -18,9 +19,9 @@ namespace crdt {
 class Block;
 }
 
-/// Immutable bytes. They stay valid and unchanged as long as the Value: after eviction, after the key was overwritten
-/// and after the cache is gone. More than a few of them are shared by the Value's copies, and take up memory beyond the
-/// cache's capacity when the cache has let go of them.
+/// Immutable bytes. They stay valid and unchanged as long as the Value: after eviction, after the key was
+/// overwritten and after the cache is gone. More than a few of them are shared by the Value's copies, and
+/// take up memory beyond the cache's capacity when the cache has let go of them.
 class GEOLRU_API Value {
  public:
   /// No bytes.
@@ -58,7 +59,8 @@ class GEOLRU_API Value {
     if (block_) release();
   }
 
-  /// The bytes as characters; valid until this Value is changed, moved from or destroyed. Not terminated by a zero.
+  /// The bytes as characters; valid until this Value is changed, moved from or destroyed. Not terminated by a
+  /// zero.
   [[nodiscard]] std::string_view view() const { return {block_ ? shared_ : copied_, size_}; }
 
   /// The same bytes. They begin at any address: copy what needs an alignment.

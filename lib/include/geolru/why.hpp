@@ -9,7 +9,8 @@
 
 namespace geolru {
 
-/// The write of a key that won on this node, its writer and its way here; or the reason why the key is not served.
+/// The write of a key that won on this node, its writer and its way here; or the reason why the key is not
+/// served.
 struct Why {
   enum class State : std::uint8_t {
     served,      ///< `get` finds it.
@@ -24,8 +25,8 @@ struct Why {
     without,    ///< The node that sent the write did not hold its value, either. A read fetches it.
     doubtful,   ///< The value may have been overwritten by a write that is no longer remembered.
     collision,  ///< Another key with the same hash was written later.
-    /// Larger than this cache can hold, even without other entries. For the result of a loader this is remembered until its
-    /// TTL ends, or until some other results were too large.
+    /// Larger than this cache can hold, even without other entries. For the result of a loader this is
+    /// remembered until its TTL ends, or until some other results were too large.
     too_large,
   };
   enum class Came : std::uint8_t {
@@ -49,8 +50,8 @@ struct Why {
   /// Time of the write by the writer's hybrid clock; for a load, when its loader returned.
   std::chrono::system_clock::time_point written = {};
   std::chrono::system_clock::time_point expires = {};  ///< When it expires, or would have.
-  /// Time from the write until it, or its value, was here, to a sixteenth and up to 508 s. Measured between the clocks of
-  /// two nodes, so it is off by their difference.
+  /// Time from the write until it, or its value, was here, to a sixteenth and up to 508 s. Measured between
+  /// the clocks of two nodes, so it is off by their difference.
   std::chrono::milliseconds came_after = {};
 
   // ------------------------------------------------------------------------------------------------------
