@@ -63,7 +63,7 @@ std::vector<MemberView> Engine::members(Now now) const {
 }
 
 std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
-  return state_->cluster.freshness.staleness(now);
+  return state_->cluster.freshness.staleness(now, timing::unreachable_after);
 }
 
 Health Engine::health(Now now) const { return state_->sessions.health().report(now); }

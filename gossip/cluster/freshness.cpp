@@ -45,7 +45,7 @@ std::vector<const Member*> Freshness::running_members() const {
   return running;
 }
 
-std::map<std::string, RegionStaleness> Freshness::staleness(Now now) const {
+std::map<std::string, RegionStaleness> Freshness::staleness(Now now, Ms stall_max) const {
   std::vector<const Member*> members = running_members();
   const Holders holders = lost_.empty() ? Holders{} : address_holders();
   for (const Member& member : lost_) {
@@ -64,7 +64,7 @@ std::map<std::string, RegionStaleness> Freshness::staleness(Now now) const {
     lags.most = std::max(lags.most, lag.value_or(store_.clock().now(now.wall) - member->began));
     if (!lag) continue;
     lags.least = std::min(lags.least.value_or(*lag), *lag);
-    if (watermarks_.stalled_for(member->origin, now.steady) < timing::unreachable_after)
+    if (watermarks_.stalled_for(member->origin, now.steady) < stall_max)
       lags.most_reachable = std::max(lags.most_reachable.value_or(*lag), *lag);
   }
   std::map<std::string, RegionStaleness> staleness;

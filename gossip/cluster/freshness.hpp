@@ -22,8 +22,8 @@ class Freshness : Component {
   [[nodiscard]] std::optional<Ms> lag_of(Now now, Origin origin) const;
   /// Returns the time since the origin last sent bytes or its watermark last advanced, whichever is shorter.
   [[nodiscard]] Ms quiet_for(Now now, Origin origin) const;
-  /// Returns the staleness of each other region for which this node has a watermark.
-  [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
+  /// Returns the staleness of each other region. `age` skips members that have stalled for `stall_max`.
+  [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now, Ms stall_max) const;
   /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;
   /// Returns the other members, except those known to have stopped. Any engine input invalidates the result.

@@ -97,6 +97,20 @@ TEST_CASE("health: a wrong clock and a region that is cut off are problems", "[h
   }
 }
 
+TEST_CASE("health: one crashed member is never reported as a region that is behind", "[health]") {
+  TwoRegions cluster{3, Ms{GENERATE(1, 40, 150)}};
+  cluster.wires.run(Ms{GENERATE(0, 300, 700)});
+  cluster.isolate(*cluster.us[GENERATE(0, 1, 2)]);
+  for (int step = 0; step < 160; ++step) {
+    cluster.wires.run(100ms);
+    for (auto* node : cluster.eu) {
+      const Codes codes = codes_of(cluster.wires, *node);
+      REQUIRE(std::ranges::count(codes, "region_behind") == 0);
+    }
+  }
+  CHECK(codes_of(cluster.wires, *cluster.eu[0]) == Codes{"member_unreachable"});
+}
+
 TEST_CASE("staleness: age_of_all covers a member that is cut off, also after it is forgotten", "[health]") {
   TwoRegions cluster{2};
   CHECK(staleness_of_us(cluster).age_of_all < 2s);
