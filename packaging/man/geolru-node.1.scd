@@ -14,6 +14,13 @@ geolru-node - one node of a geo-distributed LRU cache
 and takes commands from its standard input, one a line, until that ends. *help* lists them. Answers go to the standard
 output, one line for each command, and the log to the standard error.
 
+The first line of output, *ready=true*, says only that commands are accepted. The node joins in the background, so piped
+commands run before it has joined. To wait, repeat *health* until it answers *caught\_up=true* without the problems
+*seed\_unreachable* and *refused*. *staleness* prints the library's *age* as *staleness\_ms*, and *age\_of\_all* as
+*staleness\_of\_all\_ms*.
+
+To join a cluster, *--cluster*, *--max-ttl*, *--max-drift* and the credentials must match those of its nodes.
+
 Without *--listen* and *--seed* it is a local cache. Beyond the loopback it needs *--secret*, *--secret-file*,
 *GEOLRU\_SECRET* or *--tls-cert*, or else *--insecure*.
 
@@ -33,14 +40,17 @@ them in any order. Blank lines and comments that start with *#* are skipped. The
 # ENVIRONMENT
 
 *GEOLRU\_SECRET*
-	The secret of the cluster. It is used if an address is beyond the loopback and no option gives a secret or certificates or
-	allows plain links. Other users can read *--secret* in the list of processes, so prefer this variable or *--secret-file*.
+	The secret of the cluster. It is used only if an address is beyond the loopback and no option gives a secret or certificates
+	or allows plain links. If all addresses are on the loopback, it is ignored and links are plain; use *--secret-file* for TLS
+	there. Other users can read *--secret* in the list of processes, so prefer *--secret-file*.
+
+The library's other *GEOLRU\_* variables are not read.
 
 # EXAMPLES
 
 To look into a running cluster from its region:
 
-	$ geolru-node --region eu-west --seed cache.internal:7400 --secret-file /run/secrets/cache++
+	$ geolru-node --cluster shop --region eu-west --seed cache.internal:7400 --secret-file /run/secrets/cache++
 why user:42++
 members
 
