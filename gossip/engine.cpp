@@ -171,7 +171,7 @@ void Engine::State::on_gossip_round(Now now) {
 
 SteadyMs Engine::deadline() const {
   State& s = *state_;
-  // A node without links has no use for rounds.
+  // The round timer mainly serves links, so it does not wake a node that has none.
   const SteadyMs next = s.links.empty() ? s.timers.next_but(Timer::round) : s.timers.next();
   const SteadyMs dial = s.sessions.departure().is_closing() ? SteadyMs::max() : s.cluster.dialer.deadline();
   return std::min({next, s.outbox.log_due(), dial});

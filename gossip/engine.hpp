@@ -68,14 +68,14 @@ class Engine {
 
   /// Sends heartbeats now and requests acknowledgements from all peers, for a caller that waits for them.
   void expedite(Now now);
-  /// Fetches the values of missed keys from peers. A FetchEnded answers every hash, even one without a stub.
+  /// Fetches the values of missed keys from peers. A FetchEnded answers every hash, even of an unknown key.
   void fetch(Now now, std::span<const crdt::KeyHash> hashes);
   /// Asks a key's owner for the value or for the lease on loading it. A Claimed answers within `load_wait`.
   void claim(Now now, crdt::KeyHash hash, ClaimId id);
   /// Ends a claim's lease and passes `result` to the waiting claims, or withdraws an unanswered claim. Does
   /// nothing for any other claim. A loaded value must have been offered to the store before this call.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
-  /// Requests a watermark that covers `write` before the next round, for a caller that awaits has_applied().
+  /// Asks peers to confirm at once that this node has `write`, so that has_applied() need not await a round.
   void request_watermark(const Stamp& write);
   /// Leaves the cluster: delivers this node's last writes, dialling if necessary, and says goodbye. The
   /// driver stops once gone() is true, or after `timeout`.
@@ -92,8 +92,8 @@ class Engine {
   [[nodiscard]] bool is_ready(Now now) const;
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
-  /// Counts who has acknowledged a write and all earlier writes of its origin: other regions in which at
-  /// least one node has, and other members of this region.
+  /// The numbers of other regions, and of other members of this region, that have acknowledged a write and
+  /// all earlier writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
   struct Acknowledged {
     std::size_t regions = 0, neighbours = 0;
   };
@@ -108,7 +108,7 @@ class Engine {
   [[nodiscard]] std::uint64_t watermarks_revision() const;
   [[nodiscard]] Stamps watermarks_since(std::uint64_t revision) const;
   [[nodiscard]] const EngineStats& stats() const;
-  /// Returns how far the median of the peers' clocks was ahead at the last review. Negative means behind.
+  /// Returns how far the median of the peers' clocks was ahead in the last round. Negative means behind.
   [[nodiscard]] Ms clock_offset() const;
   /// Returns the current median of the peers' clock offsets, for WallTime::on_tick().
   [[nodiscard]] PeerMedian peers_clock(Now now) const;
@@ -126,11 +126,11 @@ class Engine {
     bool live_in = false, live_out = false;
   };
   [[nodiscard]] std::vector<LinkView> links() const;
-  /// Returns the key's last refused write, if that write is among the last limits::refusals_max refusals.
+  /// Returns the key's last write that was refused for a stamp too far ahead, if it is still remembered.
   [[nodiscard]] std::optional<Refusal> refusal(crdt::KeyHash hash) const;
   /// Returns a violated invariant of the engine or its store, or an empty string. Slow; meant for tests.
   [[nodiscard]] std::string_view check() const;
-  /// Returns true once the link's handshake is complete, from when the driver may accept larger frames.
+  /// Returns true once the link's handshake is complete. The driver may then accept larger frames.
   [[nodiscard]] bool established(LinkId link) const;
 
  private:

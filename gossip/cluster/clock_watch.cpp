@@ -3,7 +3,6 @@
 namespace geolru::gossip {
 namespace {
 
-/// Formats an offset as "1200 ms behind" or, if it is negative, as "1200 ms ahead of".
 Words behind_by(Ms behind) {
   return Words{std::chrono::abs(behind), behind > Ms{0} ? Words{" behind"} : Words{" ahead of"}};
 }
@@ -32,7 +31,7 @@ ClockWatch::Change ClockWatch::on_tick(Now now) {
   clocks_apart_ = 0;
   for (std::size_t i = 0; i < links.size(); ++i) warn_if_apart(now, *links[i], others[i]);
   const Offset median = is_wrong_ && others.size() == 1 ? others.front() : median_offset(others);
-  // A clock that is further off could advance other hybrid clocks until healthy nodes refuse each other.
+  // Two clocks within half of max_drift of the median are within max_drift, and accept each other's stamps.
   const Ms limit = drift_max_ / 2;
   const bool is_off = median.least > limit || median.most < -limit;
   if (!is_wrong_) {

@@ -1,4 +1,4 @@
-// gossip/cluster/clock_watch.hpp – quarantines this node while its clock disagrees with its peers' clocks.
+// gossip/cluster/clock_watch.hpp – stops this node from sending writes while its clock is off (quarantine).
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
@@ -15,11 +15,11 @@ class ClockWatch : Component {
   explicit ClockWatch(Context& context) : Component{context}, drift_max_{store_.options().max_drift} {}
 
   enum class Change : std::uint8_t { none, quarantined, recovered };
-  /// Called every round. Compares this node's clock with the median of all clocks. Entering quarantine takes
-  /// at least two peers. If only one peer is left, that peer's clock decides whether the quarantine ends.
+  /// Called every round. Quarantines this node if its clock is far from the median of all clocks, which takes
+  /// at least two peers. A quarantined node with a single peer compares its clock with that peer's.
   Change on_tick(Now now);
 
-  /// Returns true while this node is quarantined, and therefore sends no stamps.
+  /// Returns true while this node's clock is too far from its peers' clocks for it to send any writes.
   [[nodiscard]] bool is_wrong() const { return is_wrong_; }
   /// Returns the number of peers whose clock offset certainly exceeded `max_drift` in the last round.
   [[nodiscard]] std::size_t clocks_apart() const { return clocks_apart_; }
@@ -39,7 +39,7 @@ class ClockWatch : Component {
   PeerMedian peers_;
   std::size_t clocks_apart_ = 0;
   bool is_wrong_ = false;
-  std::optional<SteadyMs> agrees_since_;  // Start of the agreement that will end the quarantine.
+  std::optional<SteadyMs> agrees_since_;  // Since when the quarantined clock has been right again.
   PerLink<std::optional<SteadyMs>> warned_at_{links_};
 };
 

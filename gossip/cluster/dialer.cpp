@@ -181,7 +181,7 @@ std::vector<Dialer::Due> Dialer::due(SteadyMs now) const {
     if (!target.link && target.next <= now)
       due.push_back({address, target.origin, !target.seed.empty(), target.dead_backoff_until});
   }
-  deadline_.reset();  // The cached deadline may have been too early, and the due targets are about to change.
+  deadline_.reset();  // Recomputed later: the cache may be too early, and due targets are about to change.
   // Shuffling makes nodes that have the same seeds start with different seeds.
   Random order = random_;
   for (std::size_t i = due.size(); i > 1; --i) std::swap(due[i - 1], due[order.below(i)]);

@@ -18,7 +18,6 @@ class Dialer {
  public:
   Dialer(const std::vector<std::string>& seeds, std::uint64_t random_seed);
 
-  /// Called with the result of a DNS lookup. `addresses` is empty if the name did not resolve.
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses);
   [[nodiscard]] bool is_seed(const std::string& name) const { return dns_.is_seed(name); }
   /// Adds a member's "host:port" as a target. `waits` delays the first dial, so the member can dial first.
@@ -28,7 +27,7 @@ class Dialer {
   /// Keeps dialling the address of an expired member for an hour, to heal a partition that outlasts the
   /// membership records. Only the latest limits::lost_addresses_max such addresses are kept.
   void note_lost(SteadyMs now, const std::string& address);
-  /// Drops every target that is not in `members`, unless it has a link, a seed or a note_lost() in effect.
+  /// Drops the targets not in `members`, except seeds, linked targets and those kept by note_lost().
   void keep_only(SteadyMs now, const std::set<std::string>& members);
   void dialled(const std::string& target, LinkId link);
   /// Called when the handshake of a dialled link has succeeded. Resets the target's back-off.
@@ -44,13 +43,11 @@ class Dialer {
   void ended(SteadyMs now, LinkId link, bool refused);
   /// Returns the seed for which the link was dialled, or an empty string.
   [[nodiscard]] std::string seed_of(LinkId link) const;
-  /// Returns the seed name that last resolved to the target's address.
   [[nodiscard]] const std::string& seed_at(const std::string& target) const {
     return targets_.at(target).seed;
   }
   [[nodiscard]] std::optional<std::string> target_of(LinkId link) const;
 
-  /// Returns the DNS names that the caller must look up now.
   [[nodiscard]] std::vector<std::string> take_resolutions(SteadyMs now);
   struct Due {
     std::string target;
@@ -66,7 +63,6 @@ class Dialer {
   /// Makes the target due at once, or as soon as the back-off after its last failure has ended.
   void dial_soon(SteadyMs now, const std::string& target);
   [[nodiscard]] SteadyMs deadline() const;
-  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const;
 
  private:

@@ -18,7 +18,6 @@ class DnsCache {
   explicit DnsCache(const std::vector<std::string>& seeds);
 
   [[nodiscard]] bool is_seed(const std::string& name) const { return seeds_.contains(name); }
-  /// Called with the result of a lookup. `addresses` is empty if the name did not resolve.
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses, Random& random);
   /// Returns the next untried address of a member's name. If none is left, queues a lookup instead.
   [[nodiscard]] std::optional<Address> next_address(const std::string& name);

@@ -27,8 +27,8 @@ Freshness::Holders Freshness::address_holders() const {
   return holders;
 }
 
-/// Returns true if the member has left, or a newer process holds its address. Nodes behind one balancer or in
-/// separate networks may share an address, so a member whose watermark passed the newer start still runs.
+/// Returns true if the member has left, or a newer process has its address. Running nodes can also share an
+/// address, as behind a balancer. So a member whose writes continued after the newer start has not ended.
 bool Freshness::has_ended(const Member& member, const Holders& holders) const {
   if (member.left) return true;
   const auto holder = holders.find(member.address);
@@ -85,7 +85,7 @@ bool Freshness::is_caught_up(Now now) const {
     if (link->progress.is_quarantined() || now.steady - link->activity.heard_at() >= timing::suspect_after)
       continue;
     if (is_behind(origin, store_.clock().now(now.wall))) return false;
-    // This node can obtain other members' writes only up to the peer's watermarks.
+    // The peer can supply another member's writes only as far as it has them, so lag is measured from there.
     for (const auto& [other, member] : membership_.all()) {
       if (other != store_.self() && is_behind(other, link->progress.watermarks().find(other).ms()))
         return false;

@@ -22,11 +22,11 @@ class Freshness : Component {
   [[nodiscard]] std::optional<Ms> lag_of(Now now, Origin origin) const;
   /// Returns the time since the origin last sent bytes or its watermark last advanced, whichever is shorter.
   [[nodiscard]] Ms quiet_for(Now now, Origin origin) const;
-  /// Returns the staleness of each other region. `age` skips members that have stalled for `stall_max`.
+  /// Returns the lag behind each other region. `age` ignores members without progress for `stall_max`.
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now, Ms stall_max) const;
   /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;
-  /// Returns the other members, except those known to have stopped. Any engine input invalidates the result.
+  /// Returns the other members that have not left or been replaced. Any engine input invalidates the result.
   [[nodiscard]] std::vector<const Member*> running_members() const;
 
   /// Called every gossip round with the members whose records expired without a goodbye. Such members may be

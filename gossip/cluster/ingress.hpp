@@ -16,7 +16,7 @@ namespace geolru::gossip {
 
 /// The health of this node's stream to a member, from worst to best.
 enum class Standing : std::uint8_t {
-  gone,    ///< The member is quarantined, or has no link and a watermark that stalled long ago.
+  gone,    ///< The member's clock is wrong, or it has no link and has long shown no progress.
   absent,  ///< The member has no link.
   linked,  ///< The member has a link, but its receipts or acknowledgements are missing or late.
   sound,   ///< The member acknowledges this node's writes in time.
@@ -24,14 +24,14 @@ enum class Standing : std::uint8_t {
 
 class Ingresses {
  public:
-  /// Ranks the members again and returns true if the membership has changed. Region `direct` gets no ingress.
+  /// Ranks the members again if the membership has changed, and returns true if so. Skips region `direct`.
   bool rank(const Membership& membership, Origin self, const std::string& direct);
 
   /// Called when a dial to the member fails or its link is lost. Other members are preferred for a while.
   void failed(Origin member, SteadyMs now);
 
-  /// Chooses, in each region not in `cut`, the best-ranked sound member, and better-ranked members that may
-  /// become sound. While no member is sound, adds another candidate after each timeout, up to `tries_max`.
+  /// Chooses, in each region not in `cut`, the best-ranked member that acknowledges in time, and
+  /// better-ranked ones that may recover. Until one does, adds a candidate per timeout, up to `tries_max`.
   void choose(SteadyMs now, const std::set<std::string>& cut,
               const std::function<Standing(Origin)>& standing);
 
@@ -45,7 +45,7 @@ class Ingresses {
 
   static constexpr std::size_t tries_max = 3;
   static constexpr Ms dial_timeout{1'000};   ///< Time that a candidate has to connect.
-  static constexpr Ms sound_timeout{3'000};  ///< Time that a linked candidate has to become sound.
+  static constexpr Ms sound_timeout{3'000};  ///< Time that a linked candidate has to acknowledge writes.
   static constexpr Ms failed_rest{3'000};    ///< Time for which a member is skipped after failed().
 
  private:

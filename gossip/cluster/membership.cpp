@@ -16,8 +16,8 @@ std::uint64_t hash_of(const Member& member) {
 
 WallMs end_of(const Member& member) { return member.stamp.ms() + member.lifetime; }
 
-/// Returns true if the record is too far ahead to be admitted now, so this node's clock must have gone back.
-/// No admissible stamp could replace such a record.
+/// Returns true if the record's stamp is too far ahead to be accepted now, which means that this node's clock
+/// went back. Any update that is accepted now has an older stamp, so it could not replace the record.
 bool is_from_future(const Member& member, WallMs now, Ms drift_max) {
   return member.stamp.ms() > now + drift_max;
 }

@@ -25,8 +25,8 @@ class Membership {
   /// Removes and returns the records that have expired, or that lie in the future because `now` went back.
   std::vector<Member> expire(WallMs now);
 
-  /// Shrinks the map to `most` records, and returns the number dropped. Members that left go first, then
-  /// members with no stamp or watermark since `recent`, both oldest first, then others. `self` always stays.
+  /// Shrinks the map to `most` records, keeping `self`, and returns the number dropped. Departed members go
+  /// first, then those with no stamp or watermark since `recent`. In both groups the oldest go first.
   std::size_t shrink(std::size_t most, Origin self, WallMs recent,
                      const std::function<Hlc(Origin)>& watermark_of);
 
@@ -37,7 +37,6 @@ class Membership {
   [[nodiscard]] std::size_t size() const { return members_.size(); }
   /// Returns a hash of all records, by which nodes detect that their maps differ.
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
-  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const;
 
  private:
@@ -47,7 +46,7 @@ class Membership {
   std::map<Origin, Member> members_;
   std::map<std::pair<std::string, std::string>, Origin> by_address_;  // Keyed by non-empty address and name.
   WallMs next_expiry_ = WallMs::max();                                // No record expires before this time.
-  WallMs last_now_{};       // Lets expire() detect that the clock went back.
+  WallMs last_now_{};       // The latest wall time seen, by which expire() detects a step back.
   std::uint64_t hash_ = 0;  // Invariant: equals the sum of the records' hashes.
 };
 

@@ -15,7 +15,7 @@ class OriginEvictor : Component {
 
   /// Frees space in the watermark table if the table is full and has no row for `origin`.
   void evict_for_watermark(Now now, Origin origin);
-  /// Frees origin numbers if all are in use, and forgets the peers' watermarks for the evicted origins.
+  /// Frees entries of the full table that numbers origins, and forgets the peers' watermarks for those.
   void evict_for_numbers(Now now);
   /// Evicts origins from the shards whose origin tables are full. Returns false if no space could be freed.
   [[nodiscard]] bool evict_from_store(Now now);

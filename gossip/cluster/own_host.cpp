@@ -30,7 +30,7 @@ bool OwnHost::is_through_balancer(const Link& link) const {
     const Address& address = peer != nullptr ? peer->address : link.peer().address;
     return address != link.session.remote() && address != link.session.dialled().as;
   }
-  // On an accepted link, `seen_as` is the address that the peer dialled. A proxy often connects from there.
+  // `seen_as` is the address that the peer dialled. A connection from that same host suggests a proxy.
   return host_of(link.session.remote()) == host_of(link.peer().seen_as) ||
          std::ranges::find(answered_seeds_, link.peer().seen_as) != answered_seeds_.end();
 }

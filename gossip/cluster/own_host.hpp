@@ -1,7 +1,7 @@
 // gossip/cluster/own_host.hpp – finds this node's dialable host when `advertise` names only a port.
-// Each link offers two candidates: the local end of its socket, and the address in the peer's hello. The peer
-// is right behind NAT, but wrong behind a load balancer, so its report counts only if the link does not seem
-// to pass through a balancer. Not thread-safe: the engine serialises all calls.
+// Each link offers two candidates: the local end of its socket, and the address at which the peer sees this
+// node. The peer's view is right behind NAT but wrong behind a load balancer, so it is ignored on links that
+// seem to pass through a balancer. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <cstdint>
@@ -49,7 +49,7 @@ class OwnHost {
   Links& links_;
   const Membership& membership_;
   std::string host_;
-  bool is_confirmed_ = false;           // A peer and a socket have agreed on host_.
+  bool is_confirmed_ = false;           // True if a peer and a socket have both reported `host_`.
   std::deque<Address> answered_seeds_;  // The latest distinct arguments of on_seed_answered().
 };
 

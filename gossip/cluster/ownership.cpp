@@ -60,7 +60,7 @@ bool Ownership::may_have_space(Origin member) const {
 
 std::vector<const Link*> Ownership::owners_by_rank(crdt::KeyHash hash) const {
   std::vector<const Link*> owners;
-  // Two more than the owners, so that one other successor remains if this node is among them.
+  // Ranks two extra members, so that one peer beyond the owners remains even if this node is in the list.
   for (const Origin origin : owners_->ranked(hash, owners_->copies() + 2)) {
     const Link* link = links_.with(origin);
     if (link != nullptr || origin == store_.self()) owners.push_back(link);

@@ -19,7 +19,6 @@ class Ownership : Component {
 
   /// Recomputes the owners. Called when links, members or their liveness may have changed.
   void update(Now now);
-  /// Recomputes is_full() from the store's statistics.
   void update_fullness();
 
   /// Returns the assignment of keys to owners, or null if every node owns every key.
@@ -28,7 +27,7 @@ class Ownership : Component {
   /// this node. Members without a link are omitted. Requires that owners() is not null.
   [[nodiscard]] std::vector<const Link*> owners_by_rank(crdt::KeyHash hash) const;
   /// Returns true if the store was full at the last check. A full node sends loaded values only to owners.
-  /// Values of set() still go to all: readers of the old value would fetch them, which saves no traffic.
+  /// Values of set() still go to all nodes, because any node that served the old value would fetch the new.
   [[nodiscard]] bool is_full() const { return is_full_; }
 
  private:

@@ -24,7 +24,7 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
     has_peer_changed = has_peer_changed || links_.with(member.origin) != nullptr;
     // A loopback address is usable only if the peer that reported it runs on this machine.
     if (!is_loopback(member.address) || is_loopback(link.session.remote())) learn_targets(now, member);
-    // A new member announces itself to only one node of each other region, which informs its neighbours.
+    // A new member announces itself to only one node of each other region, so this node tells its neighbours.
     if (members.are_news && !link.is_near()) news_.insert(member.origin);
   }
   // A peer's advertised address reveals whether the link to that peer passes through a balancer.
@@ -42,8 +42,8 @@ void Roster::warn_of_similar_region(Now now, const Member& member) {
               "spell it the same on every node");
 }
 
-/// Returns true if the record would displace this node's own, having the same address and name and a later
-/// stamp. This node then rewrites its record early, but backs off, since a live node may claim the address.
+/// Returns true if the record has this node's address and name, and would displace this node's older record.
+/// This node then renews its record early. Renewals back off, since a second live node may do the same.
 bool Roster::reclaim_address_from(Now now, const Member& member) {
   const Member* own = membership_.find(store_.self());
   const bool is_here = own != nullptr && !own->left && !own->address.empty() &&
@@ -173,7 +173,7 @@ void Roster::renew_self_if_due(Now now) {
 }
 
 void Roster::write_self(Now now, bool left) {
-  // A quarantined node sends no stamps, and a membership record contains a stamp.
+  // A record stamped by a wrong clock would be refused, or would advance the peers' hybrid clocks.
   if (clock_watch_.is_wrong()) return;
   const Member own{.origin = store_.self(),
                    .stamp = store_.clock().tick(now.wall),

@@ -26,9 +26,8 @@ class Roster : Component {
         own_host_{links_, membership} {}
 
   void new_incarnation(Now now);
-  /// Returns the time at which the current incarnation started.
   [[nodiscard]] WallMs began() const { return began_; }
-  /// Writes and announces this node's membership record. Does nothing during quarantine.
+  /// Writes and announces this node's membership record. Does nothing while this node's clock is wrong.
   void write_self(Now now, bool left);
   /// Renews this node's membership record if the renewal is due or the record is missing.
   void renew_self_if_due(Now now);

@@ -42,7 +42,7 @@ Role Topology::role_of(const Link& link) const {
   if (clock_watch_.is_wrong()) return Role::none;
   if (ingresses_.is_chosen(link.peer().origin)) return Role::ingress;
   if (link.is_near() && is_dialable()) return Role::member;
-  // A peer that started in quarantine cannot announce itself as a member, so each linked node streams to it.
+  // A peer whose clock was wrong from its start has no membership record, so every linked node streams to it.
   if (link.progress.is_quarantined() && membership_.find(link.peer().origin) == nullptr) return Role::member;
   // If no member of the peer's region can be dialled, the region has no ingress, so each peer gets a stream.
   return ingresses_.has_candidates(link.peer().region) ? Role::none : Role::member;
@@ -56,7 +56,7 @@ Standing Topology::standing(Now now, Origin member) const {
   }
   if (link->progress.is_quarantined()) return Standing::gone;
   if (now.steady >= link->receipt_overdue_at()) return Standing::linked;
-  // A long catch-up produces no acknowledgements, so the peer counts as sound while it keeps reading.
+  // A long catch-up produces no acknowledgements, so the peer counts as healthy while it keeps reading.
   const bool is_scanning = link->streams.out() == Link::Out::scanning &&
                            now.steady - link->activity.taken_at() < timing::acknowledged_within;
   const Hlc acknowledged = link->progress.watermarks().find(store_.self());

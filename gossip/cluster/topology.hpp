@@ -1,5 +1,5 @@
-// gossip/cluster/topology.hpp – selects the peers to stream to: all neighbours, and one ingress in each other
-// region. Two nodes that cannot be dialled cannot link, so such a node uses an ingress in its own region too.
+// gossip/cluster/topology.hpp – selects the peers to stream to: all neighbours, and one relay (ingress) in
+// each other region. An undialable node also uses one in its own region, to reach undialable neighbours.
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
@@ -46,7 +46,6 @@ class Topology : Component {
   [[nodiscard]] Standing standing(Now now, Origin member) const;
   [[nodiscard]] bool wants_link_with(const Member& member) const;
 
-  /// Treats these regions as unreachable; see Engine::cut.
   void cut(std::set<std::string> regions) { cut_regions_ = std::move(regions); }
   [[nodiscard]] bool is_cut(const std::string& region) const { return cut_regions_.contains(region); }
 

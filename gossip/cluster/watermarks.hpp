@@ -26,18 +26,21 @@ class Watermarks {
   [[nodiscard]] const Stamps& all() const { return stamps_; }
   [[nodiscard]] Hlc of(Origin origin) const { return crdt::find_stamp(stamps_, origin); }
 
-  /// Raises a watermark, and returns true if it moved. A new origin counts as already stalled for `quiet`.
+  /// Raises a watermark, and returns true if it moved. For a new origin, stalled_for() starts at `quiet`.
   bool advance(Origin origin, Hlc to, SteadyMs now, Ms quiet = {});
 
   /// Limits for watermarks that are ahead of this node's wall time.
   struct Admissible {
-    Hlc counts;   ///< A higher watermark is capped to this stamp, since it also covers all earlier stamps.
-    Hlc trusted;  ///< A higher watermark is not applied: its sender may have forgotten stubs needed here.
+    Hlc counts;  ///< The highest stamp that this node's clock accepts. Higher watermarks are capped to it.
+    /// The highest watermark that is applied at all. A higher one shows that its sender's clock is far ahead.
+    /// By that clock, the sender may have discarded as expired the overwrite of a value that is still live
+    /// here.
+    Hlc trusted;
   };
-  /// Raises a watermark as far as `admissible` allows, and saves the full watermark for count_up_to().
+  /// Raises a watermark as far as `admissible` allows. One that is too far ahead is saved for count_up_to().
   void advance(Origin origin, Hlc to, const Admissible& admissible, SteadyMs now, Ms quiet = {});
   [[nodiscard]] bool has_early_watermarks() const { return !ahead_.empty(); }
-  /// Applies the watermarks that arrived ahead of this node's clock, as far as they have become admissible.
+  /// Applies the saved watermarks that were ahead of this node's clock, as far as `admissible` now allows.
   void count_up_to(const Admissible& admissible, SteadyMs now);
 
   /// Returns a counter that increases whenever any watermark advances.
@@ -56,7 +59,6 @@ class Watermarks {
   /// Returns the time since the origin's watermark last advanced, or Ms::max() for an unknown origin.
   [[nodiscard]] Ms stalled_for(Origin origin, SteadyMs now) const;
 
-  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const bool is_sorted = std::ranges::is_sorted(stamps_, {}, &Stamps::value_type::first);
     return is_sorted && rows_.size() == stamps_.size() ? std::string_view{} : "each watermark has its row";
@@ -68,7 +70,7 @@ class Watermarks {
   [[nodiscard]] bool was_member(Origin origin) const;
   /// Drops up to `count` watermarks, lowest priority first and then oldest first. Peers may resend them.
   void drop(std::size_t count, const crdt::PriorityOf& priority_of);
-  /// Drops the watermarks older than `horizon`, whose origins' writes have expired on every node.
+  /// Drops the watermarks older than `horizon`, a time so far back that all earlier writes have expired.
   void forget_before(WallMs horizon);
 
  private:
@@ -82,7 +84,7 @@ class Watermarks {
   void keep_rows(Stays stays);
 
   Stamps stamps_;
-  Stamps ahead_;           // Each origin's highest received watermark, if it is not fully admissible yet.
+  Stamps ahead_;           // Received watermarks that are too far ahead of the clock to apply in full.
   std::vector<Row> rows_;  // Invariant: rows_[i] belongs to stamps_[i].
   std::uint64_t revision_ = 0;
   std::shared_ptr<const KnownOrigins> known_;  // Caches known(). Null after the set of origins has changed.

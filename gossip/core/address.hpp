@@ -19,7 +19,6 @@ struct HostPort {
 /// Returns nullopt for other text or a malformed host. The caller decides whether an empty host is valid.
 [[nodiscard]] std::optional<HostPort> parse_host_port(std::string_view text);
 
-/// Formats "host:port", with brackets around an IPv6 host.
 [[nodiscard]] std::string to_address(std::string_view host, std::uint16_t port);
 [[nodiscard]] std::string to_address(const HostPort& host_port);
 

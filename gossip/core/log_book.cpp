@@ -94,7 +94,7 @@ void LogBook::add(SteadyMs now, Severity severity, Topic topic, std::string_view
   output.push_back({severity, words.text()});
 }
 
-/// Appends the summary of the topic's folded lines to `output`, and starts the topic's next window.
+/// Appends one line that sums up the topic's suppressed lines to `output`, and starts a new window.
 void LogBook::begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output) {
   const bool grows = budget.folded > 0 && is_persistent(topic);
   if (budget.folded > 0) {
@@ -105,7 +105,8 @@ void LogBook::begin_window(SteadyMs now, Topic topic, Budget& budget, std::vecto
   budget.ends = now + budget.length;
   budget.folded = 0;
   budget.lines = 0;
-  if (!grows) budget.subjects.clear();  // Kept subjects are not logged again, but only counted.
+  // Keeping the subjects keeps their line counts, so a lasting problem appears only in later summaries.
+  if (!grows) budget.subjects.clear();
 }
 
 void LogBook::on_tick(SteadyMs now, bool flush, std::vector<Log>& output) {

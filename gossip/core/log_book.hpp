@@ -102,7 +102,7 @@ class Words {
   std::string text_;
 };
 
-/// Rate-limits log lines. Lines over the limit are folded into one summary at the end of their time window.
+/// Rate-limits log lines. Lines over the limit are suppressed, and summed up when their time window ends.
 class LogBook {
  public:
   /// Appends the line to `output`, unless its topic or its `subject` has reached the rate limit.
@@ -111,7 +111,6 @@ class LogBook {
 
   /// Appends to `output` the summaries of the windows that have ended, or of all windows if `flush` is set.
   void on_tick(SteadyMs now, bool flush, std::vector<Log>& output);
-  /// Returns the time at which on_tick() must next be called.
   [[nodiscard]] SteadyMs due() const;
 
   static constexpr Ms window{60'000};
@@ -130,8 +129,8 @@ class LogBook {
     Ms length = window;
     std::vector<Subject> subjects;  // Invariant: holds at most lines_per_topic entries.
     std::size_t lines = 0;          // Number of lines logged in this window.
-    std::uint64_t folded = 0;
-    Log last{};  // The last folded line, with the highest severity of all folded lines.
+    std::uint64_t folded = 0;       // Number of lines suppressed in this window.
+    Log last{};  // The last suppressed line, with the highest severity of all suppressed lines.
   };
   static void begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output);
 

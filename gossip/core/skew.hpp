@@ -1,6 +1,6 @@
 // gossip/core/skew.hpp – estimates the offsets of peers' wall clocks. Value types.
-// Estimates use the wall times in messages and never stamps, because a wrong clock advances other nodes'
-// stamps. As in Marzullo and Owicki (1983), an offset is an interval as wide as the unknown network delay.
+// Estimates use the wall times in messages. Stamps would mislead, as one fast clock advances all nodes'
+// stamps. An offset is an interval as wide as the unknown network delay (Marzullo and Owicki, 1983).
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,6 @@ struct Offset {
   friend bool operator==(const Offset&, const Offset&) = default;
 };
 
-/// Returns a wall time minus a steady time.
 [[nodiscard]] inline Ms clock_difference(WallMs wall, SteadyMs steady) {
   return wall.time_since_epoch() - steady.time_since_epoch();
 }
@@ -35,13 +34,13 @@ struct PeerMedian {
   [[nodiscard]] bool agrees_with(Ms ahead, Ms tolerance) const {
     return peers != 0 && low.middle() >= ahead - tolerance && high.middle() <= ahead + tolerance;
   }
-  /// Returns true if agrees_with() holds and, however asymmetric the delays were, the error is at most twice
-  /// `tolerance`. A message that waited in a paused node can have a one-way delay of seconds.
+  /// Like agrees_with(), but also requires the median's whole interval to lie within 2 × `tolerance` of
+  /// `ahead`. Delays can be far from symmetric: a message may wait for seconds in a paused node.
   [[nodiscard]] bool vouches_for(Ms ahead, Ms tolerance) const {
     return agrees_with(ahead, tolerance) && std::min(low.least, high.least) >= ahead - 2 * tolerance &&
            std::max(low.most, high.most) <= ahead + 2 * tolerance;
   }
-  /// Returns true if some split of the round trips puts the median within `tolerance` of the offset `ahead`.
+  /// Returns true if the median's interval of uncertainty reaches to within `tolerance` of `ahead`.
   [[nodiscard]] bool allows(Ms ahead, Ms tolerance) const {
     const auto is_allowed = [&](const Offset& one) {
       return one.least <= ahead + tolerance && one.most >= ahead - tolerance;
@@ -72,15 +71,15 @@ struct PeerMedian {
 /// Tracks a peer's wall clock against this node's steady clock, so local wall time steps do not affect it.
 class PeerClock {
  public:
-  /// Records a message that was sent at `theirs` and had an unknown delay. If the message shows the clock
-  /// beyond the measured upper bound, that bound rises until the next measurement. The reason is that a node
-  /// which resumes from a pause reads old replies, whose round trips seem too short.
+  /// Records a message that was sent at the peer's wall time `theirs`, which gives a lower bound on the
+  /// offset. If that exceeds the measured upper bound, the upper bound is raised: a node that resumes from a
+  /// pause reads old replies, and measures round trips that are too short.
   void heard(WallMs theirs, SteadyMs now) {
     if (latest_) latest_->most = std::max(latest_->most, clock_difference(theirs, now));
     narrow({clock_difference(theirs, now), Ms::max()});
   }
 
-  /// Records a reply that was sent at `theirs`, to a request that this node sent `round_trip` ago.
+  /// Records a reply sent at the peer's wall time `theirs`, to a request that was sent `round_trip` ago.
   void measured(WallMs theirs, SteadyMs now, Ms round_trip) {
     latest_ = Offset{clock_difference(theirs, now), clock_difference(theirs, now) + round_trip};
     narrow(*latest_);
@@ -100,7 +99,7 @@ class PeerClock {
     return Offset{latest_->least - own, latest_->most - own};
   }
 
-  /// Estimates, from the narrowest known bounds, the peer's wall time. A message sent now arrives no earlier.
+  /// Estimates the peer's current wall time from all samples. Returns nullopt if there is no sample.
   [[nodiscard]] std::optional<WallMs> estimate(SteadyMs now) const {
     if (!bounds_) return std::nullopt;
     const Ms ahead = bounds_->most == Ms::max() ? bounds_->least : bounds_->middle();
@@ -108,7 +107,7 @@ class PeerClock {
   }
 
  private:
-  /// Intersects the bounds with `sample`. A disjoint sample means that a clock was set, and replaces them.
+  /// Intersects `bounds_` with `sample`. If they are disjoint, a clock was set, and `sample` replaces them.
   void narrow(Offset sample) {
     if (!bounds_ || sample.least > bounds_->most || sample.most < bounds_->least) {
       bounds_ = sample;
@@ -117,8 +116,8 @@ class PeerClock {
     }
   }
 
-  std::optional<Offset> latest_;  // The last measured offset. Invariant: both bounds are finite.
-  std::optional<Offset> bounds_;  // The intersection of all samples since either clock was last set.
+  std::optional<Offset> latest_;  // The peer's wall time minus local steady time, as last measured; finite.
+  std::optional<Offset> bounds_;  // The same difference, narrowed by all samples since a clock was set.
 };
 
 }  // namespace geolru::gossip

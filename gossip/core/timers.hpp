@@ -15,7 +15,7 @@ enum class Timer : std::uint8_t {
   pump,       ///< Resumes a scan, or sends a held-back record that the peer's clock now admits.
   resync,     ///< Drops more of the values that a resync did not confirm.
   audits,     ///< Resumes the scan of an audit.
-  hedge,      ///< The receipt of an ingress becomes overdue.
+  hedge,      ///< Considers a second ingress when the first one's receipt becomes overdue.
   departure,  ///< A leaving node gives up delivering its last writes.
   fetches,
   claims,
@@ -27,7 +27,7 @@ class Timers {
   Timers() { due_.fill(SteadyMs::max()); }
 
   void set(Timer timer, SteadyMs due) { due_[index(timer)] = due; }
-  /// Moves the timer forward to `due`, unless the timer is already due earlier.
+  /// Makes the timer fire at `due`, unless it is already set to an earlier time.
   void schedule_by(Timer timer, SteadyMs due) { set(timer, std::min(due_[index(timer)], due)); }
   void now(Timer timer) { set(timer, SteadyMs{}); }
   void stop(Timer timer) { set(timer, SteadyMs::max()); }

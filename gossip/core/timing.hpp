@@ -29,22 +29,22 @@ inline constexpr Ms store_update_interval{1'000};  ///< Interval for passing wat
 inline constexpr Ms rows_linger{10'000};  ///< Watermarks outlive their writes by this margin for clock skew.
 
 // Catching up.
-inline constexpr Ms behind_before_resync{5'000};  ///< Time to find a safe peer before a resync starts.
-inline constexpr Ms catch_up_stall{1'000};        ///< A catch-up that stalls this long gets a second source.
+inline constexpr Ms behind_before_resync{5'000};  ///< Wait for a normal catch-up before starting a resync.
+inline constexpr Ms catch_up_stall{1'000};        ///< If a catch-up stalls this long, another peer is asked.
 inline constexpr Ms lag_worth_pushing{3'000};  ///< Watermark lag from which anti-entropy pushes a catch-up.
 inline constexpr Ms report_wait{1'000};        ///< Timeout for a digest that was requested from a peer.
 inline constexpr Ms stops_apart{50};  ///< A stream that stops twice within this time counts as failing.
 inline constexpr Backoff refusal_retry{Ms{100}, Ms{12'800}};  ///< Pause before a refused stream restarts.
 inline constexpr Backoff request_retry{Ms{200}, Ms{51'200}};  ///< Pause after a failed catch-up or resync.
 inline constexpr Ms defer_max{10'000};    ///< A catch-up request waits this long while another peer sends.
-inline constexpr Ms cut_off_wait{2'000};  ///< Wait for the source of a broken catch-up to reconnect.
-/// Bounds on the wait for the source of a broken resync to reconnect.
+inline constexpr Ms cut_off_wait{2'000};  ///< Wait for the sender of a broken catch-up to reconnect.
+/// Bounds on how long an interrupted resync waits for its peer to reconnect before it is abandoned.
 inline constexpr Ms resync_kept{10'000}, resync_kept_most{60'000};
 
 // Clocks.
 inline constexpr Ms offset_warning_interval{
     60'000};                                 ///< Interval between warnings about one peer's clock offset.
-inline constexpr Ms clock_right_for{2'000};  ///< A quarantine ends once the clocks have agreed this long.
+inline constexpr Ms clock_right_for{2'000};  ///< Clocks must agree this long before sending resumes.
 inline constexpr Ms rounding{1};  ///< Error of comparing two clocks that are read in whole milliseconds.
 
 // Members and their addresses.

@@ -74,8 +74,8 @@ struct Claimed {
     shared,   ///< The caller returns `value` without storing it. The load began after the claim.
   } answer = Answer::alone;
   ClaimId id{};
-  crdt::BlockRef value = {};  ///< For Answer::shared. Null if the source has no value.
-  bool was_fetched = false;   ///< The previous lease holder has just tried to fetch the key, and failed.
+  crdt::BlockRef value = {};  ///< The loader's result, for Answer::shared. Null if it found nothing.
+  bool was_fetched = false;   ///< True if the previous lease holder has just failed to fetch the key.
 };
 using Output = std::variant<Resolve, Dial, Send, Disconnect, Log, FetchEnded, Claimed>;
 

@@ -37,17 +37,15 @@ class WallTime {
         slewed_at_{now} {}
 
   [[nodiscard]] WallMs at(SteadyMs now) const { return WallMs{now.time_since_epoch() + offset()}; }
-  /// Returns the wall time minus the steady time.
   [[nodiscard]] Ms offset() const { return Ms{offset_.load(std::memory_order_relaxed)}; }
 
   /// Adjusts the wall time towards the system clock. Must be called at least once a second.
-  /// A difference of up to `drift_max` / 2 is slewed: forwards by that much per `follow_time`, and backwards
-  /// by a tenth of the elapsed time, so that the hybrid clock is not left ahead.
-  /// A larger step is followed once it has lasted for `step_settles`, or at once if the peers vouch for it.
-  /// It is not followed while the median of two or more peers agrees with the wall time, or while that
-  /// median, known only to within the round trips, allows the wall time and excludes the system clock.
-  /// Returns a step when it is followed. After `report_after`, returns a step that is not followed once for
-  /// each reason, and the log shows at most one such line a minute.
+  /// A difference of up to `drift_max` / 2 is slewed. Forwards, the rate is `drift_max` / 2 per
+  /// `follow_time`. Backwards, it is a tenth of the elapsed time, so that the hybrid clock is not left ahead.
+  /// A larger step is followed at once if the peers' clocks confirm it, and otherwise after `step_settles`.
+  /// It is not followed while the median of two or more peers supports the present wall time instead.
+  /// Returns the step when it is followed. A step that is not followed is returned after `report_after`, and
+  /// again whenever the reason changes.
   std::optional<ClockStep> on_tick(SteadyMs now, WallMs system, const PeerMedian& peers);
 
   static constexpr Ms follow_time{10'000};
@@ -68,7 +66,7 @@ class WallTime {
 
   const Follows follows_;
   const Ms tolerance_;
-  std::atomic<Ms::rep> offset_;  // Only on_tick() writes the offset.
+  std::atomic<Ms::rep> offset_;  // Wall time minus steady time in ms. Only on_tick() writes it.
   SteadyMs reviewed_at_;
   SteadyMs slewed_at_;  // Start of the time from which the next forward slew is computed.
   std::optional<Step> step_;

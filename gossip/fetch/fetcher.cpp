@@ -62,7 +62,7 @@ std::vector<LinkId> Fetcher::rank_sources(crdt::KeyHash hash, crdt::Version vers
     return order;
   }
   add(writer);
-  // Until this node forgets a stub, it knows every key in the cluster, so no region has an unknown key.
+  // Until this node discards a record early, it has one for every key. So an unknown key exists nowhere.
   if (version == crdt::Version{} && replica_.gc_horizons().empty()) return order;
   const Link* nearest = nullptr;
   for (const auto& [origin, link] : links_.established()) {
@@ -97,9 +97,10 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
     // If keys have owners, this peer may hold the only copy, so it gets more time before it is skipped.
     const Ms timeout = ownership_.owners() ? options_.fetch_timeout : hedge_delay(*link);
     if (link->activity.is_unresponsive(now.steady, timeout) || link->progress.is_quarantined()) continue;
-    // The owner that was asked for the lease would have offered the value if it had one.
+    // Skip the owner that was asked for the key's lease: it would have offered the value if it had one.
     if (leases_.last_owner(hash) == link->id || fetching.find(link->id) != fetching.attempts.end()) continue;
-    // The peer may have missed an overwrite that this node has forgotten, so its value would be rejected.
+    // Skip a peer that may have missed an overwrite which this node no longer remembers. This node could not
+    // tell whether that peer's value is stale, and would reject it.
     if (fetching.version.as_of <= replica_.unsafe_for(*link) && fetching.version != crdt::Version{}) continue;
     return link;
   }
@@ -108,7 +109,7 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
 
 /// Requests the value from the next peer. Ends the fetch if no peer is left and no answer is outstanding.
 void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
-  // A newer write may have replaced the stub since the fetch began.
+  // End the fetch if the store no longer wants this version, as after a newer write of the key.
   if (store_.wanted(hash, now.wall) != fetching.version) return end(now, hash, false);
   const Transfers::Turn turn = transfers_.note_miss(hash);
   if (turn == Transfers::Turn::now) {
@@ -237,9 +238,9 @@ std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersio
   return held;
 }
 
-/// Called when this node lacks a value that a peer wants. For a remote peer, fetches the value in this
-/// region, and returns true if the end of that fetch will answer the peer. A neighbour tries the other nodes
-/// itself, so this node only refetches a key that it owns, for later requests.
+/// Called when this node lacks a value that a peer wants. For a peer in another region, fetches the value in
+/// this region, and returns true if that fetch will answer the peer. A neighbour asks the other nodes itself,
+/// so the result is false; if this node owns the key, it still fetches the value for later requests.
 bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
   const crdt::Owners* const owners = ownership_.owners();
   if (!owners || replica_.is_quarantined()) return false;

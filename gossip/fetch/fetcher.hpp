@@ -30,7 +30,6 @@ class Fetcher : Component {
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
   /// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
   void end(Now now, crdt::KeyHash hash, bool found);
-  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const bool can_end = fetching_.empty() || timers_.runs(Timer::fetches);
     return fetching_.size() <= limits::fetches_max && can_end ? "" : "fetches are bounded, and end";
@@ -41,7 +40,6 @@ class Fetcher : Component {
   void on_fetch(Now now, Link& link, const Fetch& fetch);
 
  private:
-  /// The state of the fetch of one key.
   struct Fetching {
     enum class Reach : std::uint8_t { region, everywhere };
     struct Attempt {

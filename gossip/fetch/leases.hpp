@@ -48,7 +48,6 @@ class Leases : Component {
 
   /// Called when the transfer of a large value has succeeded or failed. Ends a lease that waited for it.
   void end_transfer(crdt::KeyHash hash);
-  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const bool is_bounded = std::max(claiming_.size(), leases_.size()) <= limits::claims_max;
     return is_bounded ? "" : "claims and leases are bounded";
@@ -79,14 +78,14 @@ class Leases : Component {
     };
 
     Phase phase = Phase::requesting;
-    std::list<Waiter> waiters;   // Unanswered claims, oldest first. Empty only while the lease is held.
-    bool is_held = false;        // An owner has said that another node holds the lease.
+    std::list<Waiter> waiters;   // Unanswered claims, oldest first. Never empty unless has_lease().
+    bool is_held = false;        // True if an owner has said that another node holds the lease.
     std::vector<LinkId> order;   // The owners by rank.
     std::size_t next = 0;        // Index into `order`. Earlier owners were asked or skipped.
     LinkId owner = nobody;       // The owner that was asked last.
-    Ticket round_ticket = 0;     // Claims up to this ticket belong to any round that `owner` has running.
+    Ticket round_ticket = 0;     // Claims numbered up to this predate any load that `owner` has granted.
     crdt::Version refused;       // The last version that was offered and could not be stored here.
-    bool was_forwarded = false;  // `refused` was only forwarded, so an owner may offer it again.
+    bool was_forwarded = false;  // True if the owner only forwarded `refused`, and so may offer it again.
     SteadyMs timeout_at{};       // When the next owner is tried, unless `owner` answers first.
     ClaimId holder{};            // The claim that runs the loader while this node holds the lease.
     std::uint64_t lease = 0;     // The grantor's number for the lease; 0 if `owner` did not grant it.
@@ -97,24 +96,24 @@ class Leases : Component {
     [[nodiscard]] SteadyMs due() const;
   };
 
-  /// A node that waits for a lease. A node of protocol 5 has no tickets, so it joins no round.
+  /// A node that waits for a lease. Protocol 5 does not number claims, so such nodes get only stored values.
   struct Claimant {
     LinkId who{};
     crdt::Version above;  // The claimant needs a later version than this, or with `or_same` an equal one.
     bool or_same = false;
     bool is_held = false;     // A lost owner told the claimant that another node holds the lease.
-    Ticket ticket = 0;        // The claimant's newest claim.
-    Ticket round_ticket = 0;  // The claimant's newest claim in the current round; 0 if there is none.
+    Ticket ticket = 0;        // Sequence number of the claimant's newest claim.
+    Ticket round_ticket = 0;  // Number of its newest claim that predates the running load, or 0.
   };
 
   /// The lease on one key that this node owns.
   struct Lease {
-    LinkId holder{};           // `nobody` while this node awaits the holder's report or a large value.
-    std::uint64_t number = 0;  // 0 if another owner granted the lease. Such a lease has no round.
+    LinkId holder{};           // The lease holder, or `nobody` while its report or a large value is awaited.
+    std::uint64_t number = 0;  // Identifies the grant; 0 if another owner granted the lease.
     SteadyMs until{};
-    bool is_abandoned = false;  // The lease ends at the next tick.
-    LoadResult result;          // Set when the holder ends the lease.
-    std::list<Claimant> queue;  // At most one entry for each node.
+    bool is_abandoned = false;  // If true, the lease ends at the next tick.
+    LoadResult result;          // The outcome of the load, set when the holder ends the lease.
+    std::list<Claimant> queue;  // The nodes that wait for the lease, each at most once.
     SteadyMs remind_at{};       // When the waiting nodes are next told that this owner is alive.
   };
 

@@ -22,8 +22,8 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id) {
   const bool is_first = it == claiming_.end();
   const bool shares = ownership_.owners() && options_.load_wait != Ms::zero() &&
                       options_.fetch_timeout != Ms::zero() && !replica_.is_quarantined() && !is_leaving_;
-  // A claim on a key whose lease this node holds follows a write that overtook the holder's load. It does not
-  // wait for that load, and it does not prolong the lease.
+  // If this node holds the key's lease, a second claim means that a write has made the running load stale. So
+  // the new claim loads without a lease instead of waiting.
   const bool may_wait = is_first ? claiming_.size() < limits::claims_max
                                  : !it->second.has_lease() && it->second.waiters.size() < limits::claims_max;
   if (!shares || !may_wait)
@@ -38,7 +38,7 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id) {
     }
     request_lease(now, hash, claim);
   } catch (...) {
-    // No load follows, so other nodes must not wait for one.
+    // The caller gets an exception and will not load, so give up any lease that this node granted itself.
     if (is_first) {
       claiming_.erase(hash);
       if (const auto own = leases_.find(hash); own != leases_.end() && own->second.holder == this_node) {
@@ -84,7 +84,7 @@ Claim Leases::make_request(Now now, crdt::KeyHash hash, const Claiming& claim) {
   Claim request{.hash = hash, .kind = Claim::Kind::ask};
   if (const auto held = store_.peek(hash)) {
     request.above = held->meta.version();
-    // A stub can take the value of its own version.
+    // If only the version is stored here, without its value, the value of that same version is useful too.
     request.or_same = !held->block && store_.wanted(hash, now.wall).has_value();
   }
   if (const auto clear = store_.peek(crdt::clear_hash); clear && clear->meta.version() > request.above) {
@@ -98,7 +98,7 @@ Claim Leases::make_request(Now now, crdt::KeyHash hash, const Claiming& claim) {
   return request;
 }
 
-/// Gives `answer` to every waiter whose ticket is at most `up_to`, and removes those waiters.
+/// Gives `answer` to every waiting claim with a sequence number up to `up_to`, and removes those claims.
 void Leases::answer_waiters(Claiming& claim, Ticket up_to, Claimed answer) {
   for (; !claim.waiters.empty() && claim.waiters.front().ticket <= up_to; claim.waiters.pop_front()) {
     answer.id = claim.waiters.front().id;
@@ -134,7 +134,7 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
     case Claim::Kind::queued:
       if (!std::exchange(claim.is_held, true)) ++stats_.rights_waited;
       claim.phase = Claiming::Phase::waiting;
-      // The next owner waits a further quarter for the holder's report, which makes one `fetch_timeout`.
+      // Give up after 3/4 of `fetch_timeout`, as the next owner waits 1/4 for the holder to report its lease.
       claim.timeout_at = from == this_node ? SteadyMs::max() : now.steady + options_.fetch_timeout * 3 / 4;
       return;
     case Claim::Kind::value:
@@ -150,7 +150,7 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
 /// Handles a granted lease. This node's oldest claim runs the loader, and the others wait for its result.
 void Leases::take_grant(Now now, Claiming& claim, const Claim& grant) {
   const Claiming::Waiter first = claim.waiters.front();
-  // A grant that answers earlier claims may have ended. The owner will also answer the current request.
+  // Ignore a grant for an older claim, as that lease may have ended. The current request gets its own answer.
   if (grant.ticket != 0 && grant.ticket < first.ticket) return;
   answer_waiters(claim, first.ticket,
                  {.hash = grant.hash,
@@ -162,8 +162,8 @@ void Leases::take_grant(Now now, Claiming& claim, const Claim& grant) {
   claim.lease_until = now.steady + options_.load_wait;
 }
 
-/// Handles a value that the owner offers. If the value cannot be stored here, the claims in the round of its
-/// load still return it, and the other claims request a later version.
+/// Handles a value that the owner offers. If the value cannot be stored here, the claims made before its load
+/// began still return it, and later claims request a newer version.
 void Leases::take_value(Now now, Link& link, const ReceivedClaim& offer) {
   const crdt::KeyHash hash = offer.hash;
   const crdt::Incoming& record = offer.records.front();
@@ -184,8 +184,8 @@ void Leases::take_value(Now now, Link& link, const ReceivedClaim& offer) {
 
 /// Merges an offered record. Returns true if this node now serves that version or a later one.
 bool Leases::merge_offer(Now now, Link& link, const crdt::Incoming& record, bool is_passed_on) {
-  // An owner forwards a loaded value whether or not it holds it, and may have seen it overwritten. So a
-  // forwarded value is merged as a late record: it must be newer than all of this node's GC horizons.
+  // An owner forwards (`is_passed_on`) a loaded value even if it has seen that value overwritten. So a
+  // forwarded value is stored only if it is newer than every write that this node no longer remembers.
   if (store_.wanted(record.meta.hash, now.wall) == record.meta.version()) {
     static_cast<void>(replica_.revive(now, link, record, {.is_missed = true, .is_late = is_passed_on}));
   } else {
@@ -213,7 +213,7 @@ void Leases::end_lease(Now now, crdt::KeyHash hash, Claiming& claim, const LoadR
   release_lease(now, hash, ended.owner, ended.lease, result);
 }
 
-/// Ends a lease at its owner, and also at this node, where nodes that lost that owner may have queued.
+/// Ends a lease at its owner. Also ends it here, since nodes that lost the owner may be waiting at this node.
 void Leases::release_lease(Now now, crdt::KeyHash hash, LinkId owner, std::uint64_t lease,
                            const LoadResult& result) {
   if (Link* const link = links_.find(owner)) send_end(now, hash, *link, lease, result);
@@ -221,7 +221,7 @@ void Leases::release_lease(Now now, crdt::KeyHash hash, LinkId owner, std::uint6
 }
 
 void Leases::send_deferred_end(Now now, crdt::KeyHash hash, Link& owner) {
-  // A new claim on the key continues the lease. Otherwise the lease ends without a result, as none was kept.
+  // A new claim at this owner continues the lease. Otherwise end it without the result, which was not kept.
   if (last_owner(hash) != owner.id) send_end(now, hash, owner, 0, {.kind = LoadResult::Kind::withheld});
 }
 
@@ -245,7 +245,7 @@ void Leases::send_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t le
       sender_.pump(now, owner);  // The record tells the owner that a large value is on its way.
     } else if (end.result.is(*held->block) || end.result.kind == LoadResult::Kind::none ||
                end.result.kind == LoadResult::Kind::withheld) {
-      // The stored record is attached only if it cannot hide a different result that the round waits for.
+      // The owner passes the record to the waiting nodes, so attach it only if the load had no other result.
       end.result.value = {};
       end.records.push_back(*std::move(held));
     }
@@ -279,7 +279,7 @@ void Leases::on_claim_due(Now now, crdt::KeyHash hash) {
     ++stats_.rights_timed_out;
     answer_waiters(claim, claim.waiters.front().ticket, {.hash = hash, .answer = Claimed::Answer::alone});
   }
-  // The holder ends an expired lease itself, since an owner that learnt of it late has a later deadline.
+  // The holder ends an expired lease itself, since an owner that took over the lease has a later deadline.
   if (claim.has_lease() ? now.steady >= claim.lease_until : claim.waiters.empty())
     return end_lease(now, hash, claim, {});
   if (claim.phase == Claiming::Phase::grantor_lost) return report_to_next_owner(now, hash, claim);
@@ -288,7 +288,7 @@ void Leases::on_claim_due(Now now, crdt::KeyHash hash) {
   request_lease(now, hash, claim);
 }
 
-/// Reports a lease whose grantor is lost to the next owner, so that claimants there keep waiting.
+/// Tells the next owner that this node holds a lease from a lost owner, so that it grants no second one.
 void Leases::report_to_next_owner(Now now, crdt::KeyHash hash, Claiming& claim) {
   claim.phase = Claiming::Phase::holding;
   claim.lease = 0;

@@ -33,12 +33,13 @@ void Leases::on_claim(Now now, Link& link, const ReceivedClaim& claim) {
 
 void Leases::take_request(Now now, crdt::KeyHash hash, Claimant claimant) {
   if (auto held = value_for(now, hash, claimant)) {
-    // This value is no round's result. A claimant that refuses it must not join a round that already runs.
+    // The value is no fresh load result, so a claimant that cannot store it must not return it. Its claims
+    // are also too late for the result of a load that is already running.
     claimant.round_ticket = 0;
     if (leases_.contains(hash)) claimant.ticket = 0;
     return offer_value(now, claimant, *std::move(held), false);
   }
-  // This node may hold a lease from an owner that the claimant has lost, while this node still reaches it.
+  // This node may itself hold the lease, from an owner that the claimant can no longer reach.
   const auto own = claiming_.find(hash);
   if (own != claiming_.end() && own->second.has_lease()) take_holder(now, hash, this_node);
   const bool is_new = !leases_.contains(hash);
@@ -68,7 +69,7 @@ void Leases::take_request(Now now, crdt::KeyHash hash, Claimant claimant) {
   answer(now, claimant.who, {.hash = hash, .kind = Claim::Kind::queued});
 }
 
-/// Grants the lease, and makes the claims in the queue its round.
+/// Grants the lease. The claims queued now predate the load, so they may take its result even if unstored.
 void Leases::grant(Now now, crdt::KeyHash hash, Lease& lease, const Claimant& claimant) {
   ++stats_.rights_given;
   lease.holder = claimant.who;
@@ -108,7 +109,7 @@ void Leases::take_end(Now now, crdt::KeyHash hash, LinkId who, std::uint64_t num
   Lease& lease = held->second;
   std::erase_if(lease.queue, [&](const Claimant& each) { return each.who == who; });
   if (lease.holder != who) return;
-  // A load under another lease may have begun before the claims of this round were made.
+  // A result under another lease number may be older than the waiting claims, so it must not answer them.
   const bool is_of_round = number != 0 && number == lease.number;
   lease.result = is_of_round || !result.is_answer() ? result.for_peers() : LoadResult{};
   if (lease.result.is_answer() || !transfers_.contains(hash)) return pass_lease(now, hash);
@@ -137,7 +138,7 @@ void Leases::pass_lease(Now now, crdt::KeyHash hash) {
 bool Leases::serve(Now now, crdt::KeyHash hash, const Claimant& claimant, const LoadResult& result) {
   auto held = value_for(now, hash, claimant);
   const bool holds_result = held && result.is(*held->block);
-  // A failure releases every claim, since the next round would probably fail as well.
+  // A failed load releases even the claims made after it began, since another load would probably fail too.
   const Ticket up_to = result.kind == LoadResult::Kind::failed ? claimant.ticket : claimant.round_ticket;
   const bool sends_result =
       held ? result.is_answer() && !holds_result : result.kind != LoadResult::Kind::none;
@@ -174,13 +175,12 @@ void Leases::forward_result(Now now, const Link& from, const ReceivedClaim& end)
       if (!serve(now, hash, each, result)) take_request(now, hash, each);
       continue;
     }
-    if (!ends_lease) each.ticket = each.round_ticket;  // Later claims cannot join the running round.
+    if (!ends_lease) each.ticket = each.round_ticket;  // Later claims may not share the running load.
     if (!is_result) each.round_ticket = 0;
     offer_value(now, each, loaded, true);
   }
 }
 
-/// Returns the value that is stored here, if its version is new enough for the claimant.
 std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash, const Claimant& claimant) {
   auto held = replica_.give(now, hash);
   if (!held) return std::nullopt;
@@ -189,7 +189,7 @@ std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash, con
   return held;
 }
 
-/// Offers a value to a claimant. The message echoes the claimant's tickets, whose meaning Claim describes.
+/// Offers a value to a claimant. The tickets tell which of its claims may return the value unstored.
 void Leases::offer_value(Now now, const Claimant& claimant, crdt::Outgoing record, bool is_passed_on) {
   Claim offer{.hash = record.meta.hash,
               .kind = Claim::Kind::value,

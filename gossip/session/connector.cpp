@@ -60,8 +60,8 @@ void Connector::dial(Now now) {
   resolve_names(now);  // Dialer::place_of() may have queued lookups.
 }
 
-/// Limits the dials in progress. The first seed that answers reports all members, so from then on unknown
-/// seeds are dialled one at a time. They are still dialled, because one may lead to a separate partition.
+/// Computes how many dials may start. The first seed that answers reports all members, so the remaining seeds
+/// are then dialled one at a time. They are not skipped, because one may lead to a separate partition.
 void Connector::reset_budgets(Now now) {
   std::size_t dialling = 0, presumed_dead = 0, unknown = 0;
   for (const Link& link : links_) {
@@ -83,10 +83,10 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
   const bool is_linked = due.origin != Origin::none && links_.with(due.origin) != nullptr;
   const bool is_cut = member != nullptr && topology_.is_cut(member->region);
   if (is_cut || links_.size() >= limits::links_max) return next_multiple(now.steady, timing::dial_again);
-  // A seed whose node seems gone is dialled even if the topology does not need it, to heal long partitions.
-  // A member with a recent record is not gone: its watermark has merely not arrived yet.
+  // A member with a recent record may only seem gone, because its first watermark has not arrived yet.
   const bool is_new =
       member != nullptr && store_.clock().now(now.wall) - member->stamp.ms() < timing::unreachable_after;
+  // A seed whose node seems gone is dialled even if the topology does not need it, to heal long partitions.
   const bool is_lost_seed = due.is_seed && !is_new && topology_.standing(now, due.origin) == Standing::gone;
   const bool is_unwanted = member != nullptr && !is_lost_seed && !topology_.wants_link_with(*member);
   if (is_linked || is_unwanted) {

@@ -31,8 +31,8 @@ class Connector : Component {
   /// Stops dialling the addresses that no longer belong to a member.
   void forget_addresses(Now now);
 
-  /// If the link table is full, returns the link to close in favour of `remote`: the newest accepted link of
-  /// the busiest host, unless the host of `remote` would then have more. So no host can lock others out.
+  /// If the link table is full, returns the newest accepted link of the host with the most, so that no host
+  /// can lock others out. Returns null if the host of `remote` would then have more links than that host.
   [[nodiscard]] Link* link_to_drop(const Address& remote) const;
   /// If too many accepted connections await a hello, in total or from the host of `remote`, returns the one
   /// to close. It is the oldest of its host, because a real peer sends its hello within a round trip.
@@ -54,7 +54,7 @@ class Connector : Component {
   std::uint64_t addresses_hash_ = 0;  // Hash of the membership at the last forget_addresses().
   SteadyMs next_unknown_seed_{};      // Earliest next dial of a seed whose node is unknown.
   SteadyMs next_shared_;              // Earliest next dial of a seed that may be a load balancer.
-  // Numbers of dials that the current call of dial() may still start: in total, and of two limited kinds.
+  // Dials that this call of dial() may still start: in total, to unknown seeds, and to members presumed dead.
   std::size_t dials_left_ = 0, unknown_seeds_left_ = 0, presumed_dead_left_ = 0;
 };
 

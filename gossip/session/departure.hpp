@@ -21,7 +21,7 @@ class Departure : Component {
   void check_delivery(Now now);
   /// Remembers the acknowledgements of a link that is about to be closed.
   void on_link_closed(const Link& link) { acknowledged_ = std::max(acknowledged_, acknowledged_by(link)); }
-  /// Called when this node takes a new origin, of which nothing is acknowledged yet.
+  /// Called when this node takes a new origin. No peer has acknowledged a write under the new origin yet.
   void on_new_origin() { acknowledged_ = last_write_ = {}; }
 
   [[nodiscard]] bool has_begun() const { return phase_ != Phase::member; }
@@ -42,7 +42,7 @@ class Departure : Component {
   Dialer& dialer_;
   Phase phase_ = Phase::member;
   Hlc last_write_;    // This node's newest write when it began to leave.
-  Hlc acknowledged_;  // The highest watermark of this node that any peer has acknowledged.
+  Hlc acknowledged_;  // The stamp up to which some peer has acknowledged this node's writes.
 };
 
 }  // namespace geolru::gossip

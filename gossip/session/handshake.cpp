@@ -101,7 +101,8 @@ bool Sessions::close_duplicates(Now now, Link& link) {
     if (origin == link.peer().origin && each != &link) others.push_back(each);
   }
   for (Link* other : others) {
-    // If one node dialled both links, that node closes the newer. Otherwise the smaller origin's link stays.
+    // If one node dialled both links, it closes the newer. Otherwise the link that the lower origin dialled
+    // stays, so that both ends make the same choice.
     const bool is_dialled = link.session.is_dialled(), is_other_dialled = other->session.is_dialled();
     if (!is_dialled && !is_other_dialled) continue;
     const bool stays = is_dialled != is_other_dialled && is_dialled == (store_.self() < link.peer().origin);
@@ -125,7 +126,7 @@ void Sessions::on_established(Now now, Link& link) {
     outbox_.send(link, Members{.members = {*own}, .are_news = true});
   learn_from_hello(now, link);
   link.activity.on_needed(now.steady);
-  // The first writes of a new node must go to an ingress, or the peer would not relay them.
+  // Choose ingresses before the stream starts: a peer relays a new node's first writes only as its ingress.
   if (cluster_.topology.rank_small_cluster()) cluster_.topology.choose_ingresses(now);
   link.roles.set_role(cluster_.topology.role_of(link));
   replication_.sender.on_established(now, link);
@@ -133,7 +134,6 @@ void Sessions::on_established(Now now, Link& link) {
   cluster_.topology.schedule_review();
 }
 
-/// Takes the peer's membership record and the hash of its known origins from the peer's hello.
 void Sessions::learn_from_hello(Now now, Link& link) {
   const Hello& hello = link.peer();
   replication_.digests.on_hello(link, hello.origins_hash);

@@ -6,7 +6,7 @@
 namespace geolru::gossip {
 namespace {
 
-/// A refused node dials again every 10 s, so a refusal that is older than this has ended.
+/// A refused node dials again every 10 s, so a refusal that has not recurred for this long is resolved.
 constexpr Ms refusal_shown_for{30'000};
 
 template <typename... Parts>

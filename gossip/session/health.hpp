@@ -25,7 +25,6 @@ class HealthMonitor : Component {
   void on_streams_changed(Now now);
   /// Called when a seed does not resolve or cannot be connected to.
   void on_seed_failed(const Words& reason) { seed_failure_ = reason; }
-  /// Called when this node refuses a peer's handshake, or is refused.
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
 
   /// Returns true after the first catch-up, or once no peer has streamed to this node for `connect_timeout`.
@@ -47,7 +46,7 @@ class HealthMonitor : Component {
   const ClockWatch& clock_watch_;
   const Freshness& freshness_;
   bool is_ready_;
-  bool is_served_ = false;  // Some peer streams to this node, or is about to.
+  bool is_served_ = false;  // True if some peer streams to this node, or is about to.
   SteadyMs served_at_;      // Time at which a peer last streamed to this node, or at which the node started.
   std::optional<Words> seed_failure_;
   std::optional<Refusal> refusal_;

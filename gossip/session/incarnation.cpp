@@ -40,8 +40,8 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
   cluster_.roster.new_incarnation(now);
 }
 
-/// Admitted stamps advance the hybrid clock at most `max_drift` beyond the wall time. A clock that is much
-/// further ahead has stamped writes that would beat later writes of other nodes, so the store is emptied.
+/// Peers' stamps advance the hybrid clock at most `max_drift` beyond the wall time. Twice that lead means
+/// this node's clock was wrong. Its writes would beat later writes of other nodes, so the store is emptied.
 void Incarnation::check_own_clock(Now now) {
   const Ms ahead = store_.clock().ahead_of(now.wall);
   if (ahead <= 2 * store_.clock().drift_max()) return;
@@ -65,8 +65,8 @@ void Incarnation::enter_quarantine(Now now) {
   }
 }
 
-/// Restarts empty if the wrong clock stamped writes in the future, since those unsent writes would beat newer
-/// writes of other nodes. A node that was merely outvoted by wrong clocks has no such writes, and resumes.
+/// Resumes sending, now that the clocks agree again. If the hybrid clock is still far ahead, restarts empty
+/// instead, because writes stamped in the future would beat newer writes of other nodes.
 void Incarnation::end_quarantine(Now now) {
   cluster_.topology.schedule_review();
   const Ms ahead = store_.clock().ahead_of(now.wall);

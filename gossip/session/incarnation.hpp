@@ -11,7 +11,6 @@ namespace geolru::gossip {
 
 class Incarnation : Component {
  public:
-  /// Starts the first incarnation.
   Incarnation(Context& context, Now now, ClusterState& cluster, Replication& replication, Sessions& sessions);
 
   enum class Keep : std::uint8_t { everything, nothing };
@@ -20,9 +19,8 @@ class Incarnation : Component {
 
   /// Restarts with an empty store if the hybrid clock is more than twice `max_drift` ahead of the wall time.
   void check_own_clock(Now now);
-  /// Compares this node's clock with its peers', and enters or ends quarantine. Called every round.
+  /// Called every round. Stops sending writes if this node's clock is far from its peers', or resumes.
   void check_clock(Now now);
-  /// Called when the system's clock has taken a large step.
   void on_clock_step(Now now, const ClockStep& step);
 
  private:

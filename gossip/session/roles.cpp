@@ -32,8 +32,8 @@ void Sessions::update_roles(Now now) {
         outbox_.log(now, Severity::debug, Topic::ingress, link, "writes enter ", Quoted{link.peer().region},
                     role == Role::none ? Words{" no more through "} : Words{" through "}, name_of(link));
       }
-      // The peer will get this node's writes through a relay instead. A catch-up in progress is not stopped,
-      // because a resync waits for its end.
+      // The peer will get this node's writes through a relay, so the live stream ends. A catch-up continues,
+      // because the peer may be in a resync, which cannot finish before the catch-up does.
       if (role == Role::none && link.streams.out() == Link::Out::live) replication_.sender.end_live(link);
       replication_.digests.send_note(link, Request::nothing);
     }

@@ -133,7 +133,6 @@ void Sessions::close_link(Now now, Link& link, Ended ended) {
   forget_link(now, link, ended);
 }
 
-/// Notifies the components, and destroys the link.
 void Sessions::forget_link(Now now, Link& link, Ended ended) {
   replication_.sender.forget(link);
   fetcher_.forget(link.id);

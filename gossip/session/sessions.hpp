@@ -39,7 +39,6 @@ class Sessions : Component {
   void on_goodbye(Now now, Link& link, const Goodbye& goodbye);
 
   void dial(Now now);
-  /// Closes the links that have timed out. Called every round.
   void check_timeouts(Now now);
   /// Runs the follow-up work of an engine input, such as role changes and relaying. Called after the input.
   void settle(Now now);
@@ -49,7 +48,6 @@ class Sessions : Component {
   /// Closes the link of a peer that has broken the protocol. Both sides back off before they dial again.
   void reject(Now now, Link& link, const ProtocolError& error);
 
-  /// Begins to leave the cluster; see Engine::leave.
   void leave(Now now, Ms timeout);
   /// Once the last writes are delivered, closes each link that has nothing left to send.
   void finish_leaving(Now now);
