@@ -33,8 +33,8 @@ struct Link {
   }
   /// Returns true for a neighbour whose writes this node relays, and must not send back to that neighbour.
   [[nodiscard]] bool relays_neighbour() const { return is_near() && relays(); }
-  /// Returns the time from which the peer counts as a stuck ingress, unless it is heard from. A link that
-  /// is still moving bytes in either direction is only slow, so every such byte postpones the deadline.
+  /// Returns the time from which a missing receipt means that the peer has stopped relaying for this node. A
+  /// link that still moves bytes in either direction is only slow, so each byte postpones that time.
   [[nodiscard]] SteadyMs receipt_overdue_at() const {
     if (activity.heard_at() != activity.framed_at()) return SteadyMs::max();  // A frame is half received.
     const SteadyMs taken_at = window.unsent() == 0 ? SteadyMs{} : activity.taken_at();

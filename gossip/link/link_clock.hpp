@@ -28,8 +28,8 @@ class LinkClock {
     }
     const SteadyMs sent_at{Ms{static_cast<Ms::rep>(heartbeat.pong)}};
     const Ms elapsed = now - sent_at, held{heartbeat.held_ms};
-    // Rounding on both sides explains up to 2 ms. If the peer held the ping for longer than the whole round
-    // trip, this node's clock was paused, as in a virtual machine, and the echo may be as old as the pause.
+    // The peer cannot have held the ping for longer than `elapsed`, plus 2 ms of rounding, unless this node's
+    // clock was paused, as in a virtual machine. The heartbeat may then be as old as the pause.
     if (held > elapsed + Ms{2}) {
       peer_.disproved(heartbeat.wall, now);
     } else {

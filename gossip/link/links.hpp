@@ -99,7 +99,6 @@ class Links {
     return it == established_.end() || it->first != peer ? nullptr : it->second;
   }
 
-  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const auto has_id = [](const auto& link, LinkId id) { return link->id == id; };
     const bool is_sorted =

@@ -17,7 +17,7 @@ class Origins {
   using Number = std::uint32_t;
 
   [[nodiscard]] std::optional<Number> find(Origin origin) const;
-  /// Numbers the new origins in `updates`, up to limits::digest_rows_max, because peers choose the origins.
+  /// Numbers the new origins in `updates`. Stops at limits::digest_rows_max, as peers can invent origins.
   void add(const Stamps& updates);
   /// Frees every number whose entry in `used` is false.
   void keep_only(const std::vector<bool>& used);
@@ -26,7 +26,6 @@ class Origins {
   /// Returns an exclusive upper bound on the numbers in use.
   [[nodiscard]] std::size_t end() const { return end_; }
   [[nodiscard]] const std::vector<std::pair<Origin, Number>>& by_origin() const { return numbers_; }
-  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check() const;
 
  private:
@@ -56,7 +55,8 @@ class StampColumn {
   std::vector<Hlc> stamps_;
 };
 
-/// Returns the highest GC horizon that exceeds the peer's watermark of the same origin, or zero.
+/// Returns the highest GC horizon that exceeds the peer's watermark for the same origin, or zero. Up to that
+/// stamp, the peer may hold values whose overwrites this node no longer remembers.
 [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons, const StampColumn& peer_watermarks);
 
 }  // namespace geolru::gossip

@@ -53,7 +53,6 @@ class Outbox {
   /// Unblocks the link. Removes and returns its deferred messages if they can be sent now.
   [[nodiscard]] Deferred take_deferred(Link& link);
 
-  /// Returns a description of a violated invariant, or an empty string.
   [[nodiscard]] std::string_view check(const Links& links) const;
 
   // -- The log ---------------------------------------------------------------------------------------

@@ -13,7 +13,6 @@ class LinkSession {
  public:
   enum class Phase : std::uint8_t { connecting, greeting, established };
 
-  /// Describes a connection that this node opens.
   struct Dialled {
     Address as;                      ///< The seed or member address, which may be a name.
     Origin expected = Origin::none;  ///< The member that is expected to answer, if any.

@@ -51,11 +51,11 @@ class LinkRoles {
   void set_peer_role(Role role) { peer_role_ = role; }
   void set_full(bool is_full) { is_full_ = is_full; }
 
-  /// Returns the peer's role for this node. This node streams to the peer unless the role is Role::none.
+  /// Returns whether this node streams to the peer, and whether the peer is to relay that stream.
   [[nodiscard]] Role role() const { return role_; }
-  /// Returns this node's role for the peer.
+  /// Returns whether the peer streams to this node, and whether this node is to relay that stream.
   [[nodiscard]] Role peer_role() const { return peer_role_; }
-  /// Returns true if the peer is assumed full whenever this node is, and so gets only loads of keys it owns.
+  /// Returns true if the peer's store is assumed full when this node's is. It then gets only loads it owns.
   [[nodiscard]] bool is_full() const { return is_full_; }
 
  private:
@@ -92,7 +92,7 @@ class LinkStreams {
   /// Returns the stream number of the last accepted records or heartbeat.
   [[nodiscard]] std::uint32_t in_stream() const { return in_stream_; }
   [[nodiscard]] std::uint32_t announced_stream() const { return announced_stream_; }
-  /// Returns true if this node was the peer's ingress when it last requested a catch-up.
+  /// Returns true if this node was to relay the peer's writes when it last requested a catch-up.
   [[nodiscard]] bool is_relay_requested() const { return is_relay_requested_; }
   /// Returns the watermark of the peer's own writes, as far as its stream has delivered them.
   [[nodiscard]] Hlc peer_watermark() const { return peer_watermark_; }

@@ -54,7 +54,7 @@ class LinkActivity {
   std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
 };
 
-/// Detects an ingress that has stopped reading. An ingress sends a receipt in each round that had records.
+/// Detects that a peer which relays this node's writes has stopped reading, and so sends no more receipts.
 class ReceiptWatch {
  public:
   /// Called after records were sent. `bytes_out` is the total number of bytes sent on the link so far.
@@ -78,7 +78,6 @@ class ReceiptWatch {
 
 /// Messages deferred because the send window was full. Each is sent once, built from the state at send time.
 struct Deferred {
-  /// A catch-up that has yet to begin.
   struct CatchUp {
     Hlc resync_up_to;
     bool is_push = false;
@@ -93,7 +92,7 @@ struct Deferred {
   bool report = false;   ///< The digest that requests the peer's digest.
   bool digest = false;   ///< A digest without a request.
   std::optional<Refused> refused;
-  std::vector<crdt::KeyHash> ended_leases;  ///< Holds at most limits::claims_max keys.
+  std::vector<crdt::KeyHash> ended_leases;  ///< Keys whose lease has ended; at most limits::claims_max.
   std::optional<CatchUp> catch_up;
 
   [[nodiscard]] bool any() const {

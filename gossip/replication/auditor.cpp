@@ -42,9 +42,9 @@ void Auditor::begin(Now now, Scan scan) {
   timers_.now(Timer::audits);
 }
 
-/// Returns the range of stamps in which both nodes should hold the same writes, or nullopt if it is empty. It
-/// starts above both nodes' GC horizons and above the stubs that are about to expire. It ends below the
-/// watermarks of all live origins, with a margin for newer writes to spread.
+/// Returns the range of stamps in which both nodes should hold the same writes, or nullopt if it is empty.
+/// The range starts above every stub that either node has dropped early or that is about to expire. It ends a
+/// margin below this node's watermarks for all live origins, so that the peer has those writes too.
 std::optional<crdt::AuditRange> Auditor::settled_range(Now now, const Link& link) {
   const WallMs hybrid = store_.clock().now(now.wall);
   const WallMs forgotten =
@@ -61,7 +61,7 @@ std::optional<crdt::AuditRange> Auditor::settled_range(Now now, const Link& link
   return range;
 }
 
-/// Returns true if this node's watermarks cover `range`, and it has forgotten no write within `range`.
+/// Returns true if this node has received all live origins' writes in `range`, and dropped no stub in it.
 bool Auditor::may_compare(Now now, const crdt::AuditRange& range) {
   if (store_.clock().now(now.wall) - store_.options().retention() >= range.above.ms()) return false;
   const auto forgot = [&](const auto& row) { return row.second > range.above; };
@@ -118,7 +118,7 @@ void Auditor::resume(Now now) {
 
 void Auditor::finish(Now now, Link& link, Summing& summing) {
   Audit& audit = summing.audit;
-  // Discard the checksums if the store forgot a stub in their range during the scan.
+  // If the store dropped a stub in the range during the scan, the checksums would differ for no reason.
   if (!may_compare(now, audit.range)) return;
   const std::vector<crdt::Fingerprint>& sums = summing.scan.of_parts;
   if (!summing.is_from_peer) {
@@ -193,7 +193,7 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
   for (const crdt::Incoming& record : versions.records) {
     const auto& [hlc, origin] = record.meta.stamp;
     const bool is_covered = hlc <= watermarks_.of(origin);
-    // An uncovered write is still on its way, unless its origin is dead and only some nodes received it.
+    // A write above this node's watermark is still on its way, unless its origin has died.
     if ((!is_covered && !replica_.is_stalled(now, origin)) || !lacks(now, record.meta)) continue;
     orphans += is_covered ? 0 : 1;
     fetch.wanted.push_back({record.meta.hash, record.meta.version()});
@@ -217,7 +217,8 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
 bool Auditor::lacks(Now now, const crdt::Meta& meta) {
   const auto held = store_.peek(meta.hash);
   if (held && held->meta.version() >= meta.version()) return false;
-  // These checks follow the lookup, because a stub that is dropped is either too old or raises a GC horizon.
+  // The key may be absent because its stub was dropped, which happens only if the stub is too old or raises a
+  // GC horizon. Checking both after the lookup also catches a stub that is dropped concurrently.
   if (meta.as_of.ms() + store_.options().retention() <= store_.clock().now(now.wall)) return false;
   return std::ranges::none_of(replica_.gc_horizons(),
                               [&](const auto& row) { return meta.as_of <= row.second; });

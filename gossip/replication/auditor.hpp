@@ -35,7 +35,6 @@ class Auditor : Component {
   /// Called when this node leaves. Cancels all scans, and starts no further audits.
   void stop();
 
-  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     return scans_.empty() || timers_.runs(Timer::audits) ? "" : "audits that have begun go on";
   }
@@ -45,7 +44,6 @@ class Auditor : Component {
   void repair(Now now, Link& link, const std::vector<crdt::Incoming>& records);
 
  private:
-  /// The exchange of audits with one peer.
   struct AuditState {
     SteadyMs next_accepted{};   // The peer's audits are ignored before this time.
     SteadyMs repairs_until{};   // Until this time the peer may still answer a request for missing writes.

@@ -9,7 +9,7 @@ namespace {
 
 /// A peer without a link is assumed to have all writes made this long before its last acknowledgement.
 constexpr Ms acknowledgement_margin = timing::unreachable_after;
-/// While peers pull chunks, an evicted large value is kept for one to two such periods after its record left.
+/// An evicted large value is kept one to two such periods after its record was sent, while peers pull chunks.
 constexpr Ms large_value_hold{2'000};
 
 }  // namespace
@@ -111,15 +111,15 @@ std::optional<Hlc> Backlog::acknowledged_by_absent(Now now) const {
   return least;
 }
 
-/// Returns each origin's lowest watermark among all peers. Requests a digest from every peer not known to
-/// have reached `needed`, because streams acknowledge only the origins that they carry, and gossip is slow.
+/// Returns each origin's lowest watermark among all peers. Requests a digest from each peer whose reported
+/// watermarks are below `needed`, because a peer's heartbeats acknowledge only the origins streamed to it.
 Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
   const auto& links = links_.established();
   Stamps all = watermarks_.all();
   if (!links.empty()) learn_stamps(all, links.front().second->progress.watermarks().sorted());
   std::vector<bool> needs_report(links.size());
   for (auto& [origin, stamp] : all) {
-    // Most origins are incarnations that ended long ago, and all peers have their writes.
+    // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
     const Hlc watermark = watermarks_.of(origin);
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
@@ -153,13 +153,13 @@ void Backlog::update_acknowledged(Now now) {
   if (!by_absent && links_.established().empty()) {
     acknowledged_.reset();
   } else if (is_due) {
-    // Half of the stubs' time span should be acknowledged before the store wants to forget any of them.
+    // Aim to have the older half of the stubs' time span acknowledged before the store must drop any stub.
     const WallMs oldest = pressure.horizon.ms();
     const Hlc needed = Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2);
     acknowledged_ = std::make_shared<const Stamps>(acknowledged_by_all(by_absent, needed));
     acknowledged_at_ = now.steady;
   } else if (!acknowledged_) {
-    // Computing the table costs origins × links. An empty or stale table only makes the store keep more.
+    // Computing the table costs origins × links. An empty one is safe: the store only keeps more stubs.
     acknowledged_ = std::make_shared<const Stamps>();
   }
   store_.keep_unacknowledged(acknowledged_);

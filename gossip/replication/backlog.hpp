@@ -25,7 +25,7 @@ class Backlog : Component {
   Backlog(Context& context, Now now, const Watermarks& watermarks, const Membership& membership,
           Digests& digests, const Sender& sender);
 
-  /// Tells the store which stubs all peers have. Called every round.
+  /// Tells the store which writes all peers have, so that it drops those stubs first. Called every round.
   void update_acknowledged(Now now);
   /// Tells the store which changes all links have sent. Called every round, and when links or roles change.
   void update_streamed(Now now);
@@ -62,7 +62,7 @@ class Backlog : Component {
   SteadyMs acknowledged_at_{};
 
   std::vector<crdt::Streamed> streamed_;   // The argument of the last Store::keep_unsent(), by shard.
-  std::vector<std::uint64_t> checkpoint_;  // The position sent in each shard as of `checkpoint_at_`.
+  std::vector<std::uint64_t> checkpoint_;  // How far all links had sent each ring at `checkpoint_at_`.
   SteadyMs checkpoint_at_{};
 };
 

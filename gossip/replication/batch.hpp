@@ -27,8 +27,8 @@ struct Batch {
   };
   std::vector<Omitted> omitted;
 
-  /// Builds `for_full`. A full peer would turn away a loaded value that it does not own, as no node of the
-  /// region held that key. Values from `set` go to all peers, since any of them may be serving the old value.
+  /// Builds `for_full`. A loader ran because no neighbour held the key, so a full peer that does not own the
+  /// key would discard the value. Values from `set` are kept, since any peer may be serving the old value.
   void leave_out_loads(const crdt::Owners& owners);
   /// Returns `for_full` with the values that `peer` owns restored, or nothing if `peer` owns none of them.
   [[nodiscard]] std::vector<crdt::Outgoing> for_owner(Origin peer) const;

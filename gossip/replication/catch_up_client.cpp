@@ -17,7 +17,7 @@ void CatchUpClient::on_begin(Link& link, const Digest& digest) {
     // lie in slots that its scan had already passed.
     requests_[link].current = requests_[link].resumed_from;
   } else {
-    requests_[link].current = CatchUp{};  // The resume token is outdated, so the end advances no watermark.
+    requests_[link].current = CatchUp{};  // The peer resumed an old request, so no watermark may rise.
   }
   requests_[link].current->stream = digest.begins;
   link.streams.on_announced(digest.begins);
@@ -30,7 +30,7 @@ void CatchUpClient::keep_catch_up(Now now, Link& link) {
   if (!state.current || state.current->resume_token.empty()) return;
   // A peer that does not stream to this node is asked only for resyncs, so its catch-up would never resume.
   if (link.roles.peer_role() == Role::none && !state.current->resync) return;
-  // The peer is likely to reconnect soon and resume. It stays the source only if this link has made progress.
+  // If this link made progress, delay large catch-ups from other peers: this peer will probably resume soon.
   const bool has_moved =
       !state.resumed_from || state.current->resume_token != state.resumed_from->resume_token;
   if (has_moved) {
@@ -71,9 +71,8 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
     return;  // The peer stopped before it saw this node's last request.
   link.streams.on_inbound_ended();
   claim_source(now, link, Ms{0});
-  // A stream that did its work is requested again at once. One that delivered nothing, or that stopped right
-  // after the previous one, will probably fail again: for example while two clocks disagree, or a relay has
-  // no space for stubs.
+  // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous one. A retry
+  // would probably fail too, for example while two clocks disagree or a relay has no space for stubs.
   const bool was_useless = link.streams.in_stream() < link.streams.announced_stream() || resyncs_with(link);
   const SteadyMs stopped_before = std::exchange(requests_[link].stopped_at, now.steady);
   if (was_useless || now.steady < stopped_before + timing::stops_apart) back_off(now, link);
@@ -112,13 +111,13 @@ void CatchUpClient::gossip(Now now) {
   }
   // One digest in five goes to another region.
   const std::vector<Link*>& peers = near.empty() || (!far.empty() && random_.below(5) == 0) ? far : near;
-  // A node that has never caught up requests its copy from one peer, and invites no others.
+  // An empty node takes its first copy from one peer, so it invites no pushes that would duplicate the copy.
   if (peers.empty() || (!ever_caught_up_ && links_.size() > 1 && is_served)) return;
   Link& link = *peers[random_.below(peers.size())];
   digests_.send(now, link, wants_no_push(now, link) ? Request::nothing : Request::push);
 }
 
-/// A push would displace a catch-up that is about to be resumed, or repeat what another peer is sending.
+/// Returns true if a push would replace a catch-up that can resume, or repeat what another peer is sending.
 bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
   if (requests_[link].deferred_at && now.steady - *requests_[link].deferred_at < timing::defer_max)
     return true;
@@ -156,9 +155,8 @@ void CatchUpClient::request_if_due(Now now) {
     begin_resync(now, *least, least_behind);
 }
 
-/// Called while this node is behind the peer's GC horizons. A resync drops values, so it first waits for the
-/// missed writes to arrive by other routes: from another peer, or just after a resync, from the stream that
-/// follows it.
+/// Called while the peer has dropped stubs of writes that this node may lack. Returns true if a resync should
+/// start. A resync drops values, so this node first waits in case a stream still delivers those writes.
 bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   CatchUpRequest& state = requests_[link];
   if (!state.behind_since) state.behind_since = now.steady;
@@ -170,8 +168,7 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
          now.steady >= state.not_before;
 }
 
-/// Returns true if a catch-up from this peer would be large, and would carry writes that other peers also
-/// have.
+/// Returns true if this peer's catch-up would be large, and would carry writes that other peers also have.
 bool CatchUpClient::lacks_much(const Link& link) const {
   return !ever_caught_up_ || std::ranges::any_of(watermarks_.all(), [&](const auto& row) {
     const auto& [origin, ours] = row;
@@ -180,8 +177,8 @@ bool CatchUpClient::lacks_much(const Link& link) const {
   });
 }
 
-/// Returns true if the request to this peer must wait for the current source. A node that already serves data
-/// waits for a limited time only, because this peer may have writes that the source lacks.
+/// Returns true if the request to this peer must wait for another peer's catch-up. A node that has caught up
+/// before waits for a limited time only, because this peer may have writes that the other peer lacks.
 bool CatchUpClient::is_deferred(Now now, const Link& link) {
   if (!has_other_source(now, link) || !lacks_much(link)) return false;
   std::optional<SteadyMs>& since = requests_[link].deferred_at;
@@ -189,8 +186,8 @@ bool CatchUpClient::is_deferred(Now now, const Link& link) {
   return !ever_caught_up_ || now.steady - *since < timing::defer_max;
 }
 
-/// Makes this peer the source for the next `span`, unless another peer is the source. A span of zero releases
-/// the role.
+/// Makes large catch-ups from other peers wait for `span`, in favour of this peer's. A span of zero ends the
+/// wait. Does nothing while another peer has that priority.
 void CatchUpClient::claim_source(Now now, const Link& link, Ms span) {
   if (!has_other_source(now, link)) source_ = {.peer = link.peer().origin, .until = now.steady + span};
 }
@@ -200,8 +197,7 @@ void CatchUpClient::back_off(Now now, const Link& link) {
   requests_[link].not_before = now.steady + timing::request_retry.after(requests_[link].resyncs);
 }
 
-/// Returns true if another peer can supply, by an ordinary catch-up, all the writes that `forgetful` has
-/// forgotten.
+/// Returns true if an ordinary catch-up from another peer can supply all writes that `forgetful` has dropped.
 bool CatchUpClient::may_hear_from_others(const Link& forgetful) const {
   for (const auto& [origin, other] : links_.established()) {
     if (replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
@@ -224,13 +220,11 @@ void CatchUpClient::request_again(Now now, Link& link) {
     send_request(now, link, resyncs_with(link) ? Request::resync : Request::catch_up);
 }
 
-/// Sends the digest that requests a catch-up or a resync, with a resume token if an earlier one can be
-/// resumed.
+/// Sends the digest that requests a catch-up or a resync, with a resume token if an earlier one can resume.
 void CatchUpClient::send_request(Now now, Link& link, Request what) {
   CatchUpRequest& state = requests_[link];
   if (!outbox_.can_send(link, Priority::control)) return Digests::defer(link, what);
-  // A catch-up that was not relayed cannot resume as one that is, because the region would miss its first
-  // part.
+  // Start again if this node now relays but did not relay the first part, which the region would then miss.
   const bool resumes = state.current && state.current->resync == (what == Request::resync) &&
                        (state.current->relayed || !link.streams.is_relay_requested());
   if (!resumes) state.current.reset();

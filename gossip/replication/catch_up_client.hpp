@@ -19,9 +19,9 @@ struct CatchUp {
   bool resync = false;
   bool relayed = false;      ///< This node has relayed the records to its region.
   Stamps watermarks;         ///< The sender's watermarks at the first start. They are adopted at the end.
-  Stamps first_gc_horizons;  ///< The sender's GC horizons at the first start. A resync's end covers them.
-  Stamps gc_horizons;        ///< The sender's GC horizons at every resumption. A resync's end adopts them.
-  ResumeToken resume_token;  ///< From the last message whose records were all accepted.
+  Stamps first_gc_horizons;  ///< The sender's first GC horizons. A resync raises the watermarks to them.
+  Stamps gc_horizons;        ///< The sender's highest GC horizons so far. A resync's end adopts them.
+  ResumeToken resume_token;  ///< The scan's position after the last fully accepted message.
   SteadyMs lost_at{};        ///< When a link was last lost after it had advanced the catch-up.
 };
 
@@ -51,7 +51,7 @@ class CatchUpClient : Component {
   void on_stopped(Now now, Link& link, const Digest& digest);
   /// Called when the peer starts or ceases to stream to this node, or to use it as its ingress.
   void on_role_changed(Now now, Link& link);
-  /// Called when records of the peer's stream arrive.
+  /// Called when the peer's records arrive. While they are a catch-up, other peers' large catch-ups wait.
   void on_records(Now now, const Link& link) {
     if (link.streams.in() == Link::In::requested) claim_source(now, link, timing::catch_up_stall);
   }
@@ -88,12 +88,10 @@ class CatchUpClient : Component {
   }
   /// Returns the tag with which the store marks the entries that the resync peer confirms.
   [[nodiscard]] crdt::Confirming confirming() const { return resync_->confirming; }
-  /// Called when all records of the resync have arrived. Starts to drop the values that the peer did not
-  /// confirm.
+  /// Called when all records of the resync have arrived. Starts to drop the values the peer did not confirm.
   void begin_ending(Now now, CatchUp promised, std::uint32_t stream);
   /// Keeps watermarks that arrive while unconfirmed values are being dropped, and applies them afterwards.
   void advance_at_end(const Stamps& watermarks) { learn_stamps(resync_->ending->watermarks, watermarks); }
-  /// Returns the description of a broken invariant, or an empty string.
   [[nodiscard]] std::string_view check() const {
     return !resync_ || !resync_->ending || timers_.runs(Timer::resync) ? std::string_view{}
                                                                        : "a resync that ends goes on";
@@ -102,14 +100,13 @@ class CatchUpClient : Component {
   void drop_some_unconfirmed(Now now);
 
  private:
-  /// The state of the requests to one peer.
   struct CatchUpRequest {
     std::uint32_t count = 0;               // Number of requests sent.
     SteadyMs not_before{};                 // Earliest time of the next request.
     SteadyMs stopped_at{};                 // When the peer last stopped a stream.
-    std::optional<SteadyMs> behind_since;  // Since when this node is behind the peer's GC horizons.
+    std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
     unsigned resyncs = 0;                  // Resyncs that have left this node behind the same peer.
-    std::optional<SteadyMs> deferred_at;   // Since when the request has waited for the current source.
+    std::optional<SteadyMs> deferred_at;   // Since when the request waits for another peer's catch-up.
     std::optional<CatchUp> resumed_from;   // The catch-up that the last request asked to resume.
     std::optional<CatchUp> current;        // The catch-up that is under way.
   };
@@ -128,8 +125,8 @@ class CatchUpClient : Component {
     SteadyMs lost_at{};                // When a link was last lost after it had advanced the resync.
     bool has_advanced = false;         // The current link has delivered a resume token.
     Hlc up_to;                         // The peer confirms the entries with stamps up to here.
-    crdt::ConfirmingRanges confirmed;  // Tags of the confirmations that a resume token covers.
-    crdt::Confirming confirming{};     // Tag of the confirmations since the last resume token.
+    crdt::ConfirmingRanges confirmed;  // Tags of the entries confirmed before the last resume token.
+    crdt::Confirming confirming{};     // Tag of the entries confirmed since the last resume token.
     struct Ending {
       std::uint32_t stream = 0;
       Stamps watermarks, gc_horizons;

@@ -41,9 +41,8 @@ bool CatchUpClient::awaits_resync_with(const Link& link) const {
   return resync_ && resync_->with == LinkId{} && !resync_->ending && resync_->peer == link.peer().origin;
 }
 
-/// Returns the highest stamp that the peer's GC horizons can reach for now, since younger stubs are never
-/// forgotten. The resync asks for confirmations up to there, because the horizons may rise while it runs.
-/// Each costs only a few bytes.
+/// Returns the stamp of the newest stub that is old enough for the peer to drop. A resync asks for
+/// confirmations up to this stamp, since the peer may drop more stubs meanwhile. Each costs a few bytes.
 Hlc CatchUpClient::settled(Now now) const {
   return Hlc::at(store_.clock().now(now.wall) - store_.options().stub_age_min);
 }
@@ -58,8 +57,7 @@ void CatchUpClient::resume_resync(Now now, Link& link) {
   request(now, link, Request::resync);
 }
 
-/// Called when all records up to a resume token have arrived. The confirmations so far then survive a lost
-/// link.
+/// Called when all records up to a resume token have arrived. Makes their confirmations outlast the link.
 void CatchUpClient::confirm_up_to_token() {
   resync_->has_advanced = true;
   crdt::ConfirmingRanges& confirmed = resync_->confirmed;
@@ -79,8 +77,7 @@ void CatchUpClient::forget_confirmed() {
   resync_->confirming = store_.begin_confirming();
 }
 
-/// Called when the link is lost or the peer stops the stream. Keeps the resync, if it can resume from a
-/// token.
+/// Called when the link is lost or the peer stops the stream. Keeps the resync if it has a resume token.
 void CatchUpClient::suspend_resync(Now now) {
   if (resync_->ending) return;  // All records have arrived, so the link is not needed.
   if (resync_->confirmed.empty() || resync_->confirmed.size() >= limits::resync_parts_max)

@@ -18,8 +18,7 @@ class CatchUpWindow {
   static constexpr Ms queue_time{250};
 
   [[nodiscard]] bool is_open() const { return in_flight_ < size_ && frames_.size() < frames_max; }
-  /// Returns the size of the next frame. Frames are smaller on a slow link, because nothing overtakes a
-  /// frame.
+  /// Returns the next frame's size, which is smaller on a slow link because live changes wait behind a frame.
   [[nodiscard]] std::size_t frame_bytes() const {
     // The first frame is small, so that its receipt measures the round trip and not the bandwidth.
     if (delivered_.bytes == 0) return size_min / 4;

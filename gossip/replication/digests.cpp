@@ -23,7 +23,8 @@ void Digests::send(Now now, Link& link, Request request) {
 }
 
 void Digests::complete(Now now, Link& link, Digest& digest) {
-  // This node's own GC horizon may be above its last watermark, which would make all its records look unsafe.
+  // The store may have dropped the stub of an own write that is newer than this node's own watermark. Raise
+  // the watermark first, or the peer would conclude that this node lacks that write, and distrust its values.
   replica_.advance_own(now);
   DigestState& state = states_[link];
   // If both hellos hashed the same origins, the first digest lists their watermarks by position.
@@ -56,7 +57,7 @@ void Digests::on_hello(const Link& link, std::uint64_t origins_hash) {
 bool Digests::on_digest(Link& link, const Digest& digest) {
   DigestState& state = states_[link];
   if (!digest.known.empty()) {
-    // The two first digests cross on the wire, so the hellos are all that both sides agree on.
+    // `known` has no origin ids, so it is valid only in a first digest, for the origins in both hellos.
     if (!state.hello_origins || state.has_heard || state.hello_origins->origins.size() != digest.known.size())
       return false;
     Stamps reported;

@@ -33,7 +33,8 @@ class Digests : Component {
 
   /// Called when this node sends its hello. Returns the hash of the known origins, which the hello carries.
   [[nodiscard]] std::uint64_t on_hello_sent(const Link& link);
-  /// Called with the hash in the peer's hello. If the hashes match, the first digests omit the origins' ids.
+  /// Called with the peer's hash of the origins that it knows. If both nodes know the same origins, their
+  /// first digests list the watermarks by position, without the origins' ids.
   void on_hello(const Link& link, std::uint64_t origins_hash);
   /// Updates `link.progress`. Returns false if the digest omits origins that the hellos did not agree on.
   [[nodiscard]] bool on_digest(Link& link, const Digest& digest);

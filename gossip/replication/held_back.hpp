@@ -50,7 +50,6 @@ class HeldBack {
   /// Returns true if another frame of records may be added. Otherwise the stream must pause.
   [[nodiscard]] bool has_space() const { return bytes_ < limits::held_back_bytes_max; }
   void clear() { *this = HeldBack{}; }
-  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     std::size_t bytes = 0;
     for (const auto& [stamp, each] : records_) bytes += turns_.contains(each.turn) ? size_of(each.record) : 0;

@@ -1,6 +1,5 @@
 // gossip/replication/push_history.hpp – remembers what catch-ups delivered to each peer beyond its
-// watermarks.
-// Not thread-safe: the engine serialises all calls.
+// watermarks. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <map>
@@ -33,11 +32,9 @@ class PushHistory {
   void on_end_sent(Now now, const Link& link);
   /// Called when the stream is stopped. A catch-up whose end was not sent has delivered nothing for certain.
   void on_stopped(const Link& link);
-  /// Called when the peer refuses a record. The record may belong to any catch-up that the peer has not
-  /// confirmed.
+  /// Called when the peer refuses a record. Stops counting the last catch-up's writes as delivered.
   void on_refused(const Link& link);
-  /// Called when the peer echoes the heartbeat that was sent at `sent_at`, which confirms everything sent
-  /// before it.
+  /// Called when the peer echoes the heartbeat sent at `sent_at`, which confirms all earlier messages.
   void on_pong(Now now, const Link& link, SteadyMs sent_at);
   void clear() { delivered_.clear(); }
 
@@ -45,7 +42,7 @@ class PushHistory {
   [[nodiscard]] bool awaits_answer(const Link& link) const { return in_flight_[link].is_push; }
   /// Returns true if exactly these orphan writes of `origin` were sent to the peer, confirmed or not.
   [[nodiscard]] bool has_sent(const Link& link, Origin origin, const crdt::OrphanSummary& summary) const;
-  /// Returns what the peer has confirmed, or null. Drops the entries that the peer's watermarks now cover.
+  /// Returns the writes that the peer has confirmed, or null. Drops rows that its watermarks have reached.
   [[nodiscard]] const Delivered* delivered_to(const Link& link);
 
  private:

@@ -79,7 +79,7 @@ void Receiver::refuse_record(Now now, Link& link, const ReceivedRecords& receive
   if (refusals_.size() >= limits::refusals_max) refusals_.pop_front();
   refusals_.push_back({.hash = meta.hash, .version = meta.version(), .from = link.peer().name});
   store_.void_loads(meta);
-  // Early changes belong to no stream. The stream repeats them, and is refused then.
+  // A record sent ahead of the catch-up has no stream to refuse. The stream will send the record again.
   if (!received.early) refuse(now, link, link.streams.in_stream(), meta.stamp);
 }
 
@@ -167,7 +167,8 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   if (!heartbeat.complete && heartbeat.stream != streams_[link].live) return;
   std::optional<CatchUp> promised =
       heartbeat.complete ? catch_up_client_.catch_up_of(link, heartbeat.stream) : std::nullopt;
-  // The watermarks at the end of a resync hold only for a node that drops the unconfirmed values.
+  // A resync's watermarks pass over writes that the peer no longer has, so they are true only after dropping
+  // the unconfirmed values. Ignore them unless this node is running that resync.
   if (heartbeat.resync && (!promised || !promised->resync || !catch_up_client_.resyncs_with(link))) {
     if (promised) catch_up_client_.discard_catch_up(link);
     return;
@@ -179,7 +180,8 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   }
   Stamps watermarks = promised ? promised->watermarks : Stamps{};
   learn_stamps(watermarks, heartbeat.watermarks);
-  // A peer whose clock is far ahead may have forgotten other origins' writes that are still live here.
+  // A peer whose clock is far ahead expires stubs too soon, so it may not have sent other origins' writes
+  // that still matter here. Accept only the watermark of the peer's own writes.
   const Hlc peer_time = std::max(Hlc::at(heartbeat.wall), crdt::find_stamp(watermarks, link.peer().origin));
   if (peer_time > replica_.admissible_at(now).trusted)
     std::erase_if(watermarks, [&](const auto& row) { return row.first != link.peer().origin; });
@@ -194,7 +196,7 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   }
   // While a resync is still dropping unconfirmed values, new watermarks wait for its end.
   if (catch_up_client_.ends_resync_with(link)) return catch_up_client_.advance_at_end(watermarks);
-  // Record where relaying begins before the catch-up's watermarks are applied.
+  // This must precede advance_watermarks(): the old watermark tells which writes this node never relayed.
   if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);
   replica_.advance_watermarks(now, watermarks);
   if (heartbeat.complete) catch_up_client_.complete_catch_up(now, link, promised && promised->relayed);

@@ -12,7 +12,6 @@
 
 namespace geolru::gossip {
 
-/// The message was valid.
 struct Ok {};
 /// The peer has broken the protocol, so its link must be closed.
 struct ProtocolError {
@@ -52,7 +51,6 @@ class Receiver : Component {
   [[nodiscard]] std::optional<Refusal> refusal_of(crdt::KeyHash hash) const;
 
  private:
-  /// The stream of records from one peer.
   struct InboundStream {
     std::uint32_t live = 0;                // The stream whose catch-up has ended. Only its heartbeats count.
     std::optional<std::uint32_t> refused;  // The stream whose further messages are skipped.

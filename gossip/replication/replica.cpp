@@ -55,7 +55,7 @@ bool Replica::take_news(Now now, const Link& link, const crdt::Incoming& record,
 }
 
 bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Revival how) {
-  // The clock need not admit the stamp: it admitted the stub's, and only the value is taken from the record.
+  // The stamp is not checked against the clock: the stub has passed that check, and only the value is taken.
   crdt::Applied applied = crdt::Applied::outdated;
   while (applied == crdt::Applied::outdated) {
     crdt::ApplyRules rules = rules_for(link, how.is_late);
@@ -90,7 +90,7 @@ void Replica::advance_watermarks(Now now, const Stamps& watermarks) {
     if (origin == store_.self() || stamp.ms() < horizon) continue;
     static_cast<void>(store_.clock().admit(std::min(stamp, admissible.counts), now.wall));
     origin_evictor_.evict_for_watermark(now, origin);
-    // An origin with an old watermark counts as stalled, even if this node has only just learnt of it.
+    // Count the watermark's age as time without progress, so that a long-dead origin is stalled at once.
     const Ms in_time = store_.options().max_drift + timing::remote_heartbeat_idle;
     const Ms stalled_for = store_.clock().now(now.wall) - stamp.ms() - in_time;
     watermarks_.advance(origin, stamp, admissible, now.steady, stalled_for);

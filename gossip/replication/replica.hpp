@@ -24,18 +24,18 @@ class Replica : Component {
   [[nodiscard]] const Stamps& gc_horizons();
   /// Invalidates the cached GC horizons, so that expired horizons are dropped.
   void refresh_gc_horizons() { gc_horizons_revision_ = ~std::uint64_t{0}; }
-  /// Applies the GC horizons that a running resync will adopt to all incoming records from now on.
+  /// Judges incoming records as if this node already had the GC horizons that the running resync will adopt.
   void expect_gc_horizons(const Stamps& gc_horizons) { learn_stamps(expected_gc_horizons_, gc_horizons); }
   void forget_expected_gc_horizons() { expected_gc_horizons_.clear(); }
-  /// Returns the highest of these GC horizons that exceeds this node's watermark for its origin, or zero.
-  /// Ignores this node's origin: the node has all its own writes, though its watermark advances once a round.
+  /// Returns the newest stamp among the stubs dropped up to `gc_horizons` whose writes this node may never
+  /// have received, or zero. Values here up to that stamp may be stale. This node's own writes are ignored:
+  /// it has them all, although its own watermark may lag by a round.
   [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons) const {
     return gossip::unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
   }
   /// Returns true if another origin's watermark has not advanced for timing::suspect_after.
   [[nodiscard]] bool is_stalled(Now now, Origin origin) const;
 
-  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     if (store_.gc_horizons_revision() != gc_horizons_revision_) return {};
     // The cache may still hold GC horizons that have expired in the store.
@@ -46,8 +46,8 @@ class Replica : Component {
 
   // -- Records of peers ------------------------------------------------------------------------------
 
-  /// Returns the stamp up to which the peer may hold values whose overwrites this node has forgotten. For a
-  /// late (held-back or forwarded) record, the peer's watermarks prove nothing, so every GC horizon counts.
+  /// Returns the stamp up to which the peer may hold values whose overwrites this node no longer remembers. A
+  /// late (held-back or forwarded) record may predate the peer's watermarks, so `is_late` ignores them.
   [[nodiscard]] Hlc unsafe_for(const Link& link, bool is_late = false);
   [[nodiscard]] crdt::ApplyRules rules_for(const Link& link, bool is_late = false);
   /// Merges a record. Updates `rules` and retries if the GC horizons have changed or an origin was evicted.
@@ -68,28 +68,29 @@ class Replica : Component {
   /// Advances this node's own watermark to now. All earlier writes are in the store.
   void advance_own(Now now) { advance_own_to(now, store_.clock().tick(now.wall)); }
   void advance_own_to(Now now, Hlc at);
-  /// Called when quarantine begins. Advances this node's own watermark to its last write. Otherwise a peer's
-  /// GC horizon for that write would make this node appear to lack its own write.
+  /// Called when this node's clock is found wrong, which freezes its own watermark. Raises the watermark to
+  /// the last own write. Otherwise this node would seem to lack that write once a peer has dropped its stub.
   void advance_own_to_last_write(Now now);
-  /// Called every round. Gives the store the watermarks, so that it forgets uncovered stubs last.
+  /// Called every round. Gives the store the watermarks, so that stubs above them are the last to be dropped.
   void keep_uncovered(Now now);
   /// Raises this node's watermarks to those that a peer has sent, as far as the local clock admits them.
   void advance_watermarks(Now now, const Stamps& watermarks);
-  /// Applies watermarks that were too far ahead of the clock, as far as they have become admissible.
+  /// Applies watermarks that arrived too far ahead of the clock, up to the present time plus max_drift.
   void apply_early_watermarks(Now now);
-  /// Returns how far ahead of the clock a watermark may be. Stubs outlive values by 2 × max_drift, so a
-  /// sender whose clock is at most that far ahead has forgotten no write that is still live here.
+  /// Returns the limits for a peer's watermarks: they count up to max_drift ahead of this node's clock, and
+  /// not at all beyond twice that. Stubs outlive values by only 2 × max_drift, so a sender that is further
+  /// ahead may have expired the stub that invalidates a value which is still live here.
   [[nodiscard]] Watermarks::Admissible admissible_at(Now now) const;
 
   // -- Records for peers -----------------------------------------------------------------------------
 
   /// Returns true while this node's clock is wrong, during which it sends no records.
   [[nodiscard]] bool is_quarantined() const { return clock_watch_.is_wrong(); }
-  /// Returns the record of a key even if it is a stub or has expired, or nullopt during quarantine.
+  /// Returns a key's record, even a stub or an expired one. Returns nullopt while this node's clock is wrong.
   [[nodiscard]] std::optional<crdt::Outgoing> show(crdt::KeyHash hash) const {
     return is_quarantined() ? std::nullopt : store_.show(hash);
   }
-  /// Returns the value of a key if this node serves it and is not quarantined. Counts as a use of the entry.
+  /// Returns a key's value if this node serves it and its clock is not wrong. Counts as a use of the entry.
   [[nodiscard]] std::optional<crdt::Outgoing> give(Now now, crdt::KeyHash hash) const {
     return is_quarantined() ? std::nullopt : store_.give(hash, now.wall);
   }

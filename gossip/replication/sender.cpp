@@ -48,7 +48,7 @@ void Sender::send_stopped(Now now, Link& link) {
 
 void Sender::on_refused(Now now, Link& link, const Refused& refused) {
   pushes_.on_refused(link);
-  // The stream number decides, not the state: the stream may be idle when the end of its catch-up is refused.
+  // Compare stream numbers, not states: the stream may already be idle when its catch-up's end is refused.
   if (refused.stream != streams_[link].id) return;
   ++stats_.refused_by_peers;
   const WallMs admits = refused.stamp.hlc.ms() - Ms{refused.wait_ms};
@@ -140,8 +140,7 @@ void Sender::await_held(Now now, const Link& link) {
                       now.steady + std::max(streams_[link].held.first().ms() - admitted->ms(), Ms{1}));
 }
 
-/// Sends the held-back records that the peer's clock now accepts, and then the heartbeat that waited for
-/// them.
+/// Sends the held-back records that the peer's clock now accepts, then the heartbeat that waited for them.
 void Sender::release_held(Now now, Link& link) {
   OutboundStream& stream = streams_[link];
   const auto admitted = admitted_by(now, link);
@@ -190,7 +189,6 @@ void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& reco
   records.clear();
 }
 
-/// Sends the encoded form of `records`.
 void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records) {
   stats_.records_out += records.size();
   stats_.values_out += values_in(records);
@@ -203,7 +201,7 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
 /// Sets the end of the next pass over the change rings. Returns false if that pass would send nothing.
 bool Sender::begin_pass(Link& link) {
   OutboundStream& stream = streams_[link];
-  // Only one heartbeat is pending at a time. A later round's watermark covers this pass as well.
+  // While a heartbeat waits for held-back records, add no other. A later watermark includes this pass.
   const bool watermarks = heartbeats_[link].round_due && !stream.pending;
   bool has_news = false;
   for (std::size_t shard = 0; shard < store_.shard_count(); ++shard) {
@@ -295,7 +293,7 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
   }
   const bool is_whole = batch.for_full.empty() || !link.roles.is_full();
   if (!is_whole) {
-    // The send window has space for one message only, so the loads that this peer owns travel with the rest.
+    // Only one message is sure to fit the window, so re-encode the batch with the values that this peer owns.
     std::vector<crdt::Outgoing> own = batch.for_owner(link.peer().origin);
     if (!own.empty()) return send_records(now, link, own, {});
   }

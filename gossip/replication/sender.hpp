@@ -49,13 +49,11 @@ class Sender : Component {
   /// Stops streaming changes. If the last heartbeat of a catch-up still waits for the peer's clock, it is
   /// sent later all the same, because the peer may need it to finish a resync.
   void end_live(Link& link);
-  /// Called when the peer rejects a stamp that is too far ahead of its clock. Pauses the stream, with
-  /// back-off.
+  /// Called when the peer rejects a stamp too far ahead of its clock. Pauses the stream, with back-off.
   void on_refused(Now now, Link& link, const Refused& refused);
   /// Called when the peer acknowledges more of this node's writes.
   void on_ack(const Link& link) { streams_[link].refusals = 0; }
-  /// Called when the peer echoes the heartbeat that was sent at `sent_at`, and so has read everything before
-  /// it.
+  /// Called when the peer echoes the heartbeat sent at `sent_at`, and so has read all earlier messages.
   void on_pong(Now now, Link& link, SteadyMs sent_at) { pushes_.on_pong(now, link, sent_at); }
   /// Called every round. Retries a refused stream, and stops waiting for a digest that does not come.
   void on_tick(Now now, Link& link);
@@ -71,7 +69,6 @@ class Sender : Component {
   [[nodiscard]] const HeldBack& held_back(const Link& link) const { return streams_[link].held; }
   /// Sets a timer for the time at which the peer's clock will accept the first held-back record.
   void await_held(Now now, const Link& link);
-  /// Called when the link is closed.
   void forget(Link& link) { abandon_scan(link); }
   /// Called when this node begins a new incarnation.
   void start_over() { pushes_.clear(); }
@@ -83,21 +80,18 @@ class Sender : Component {
   /// peer can drop the unlisted ones.
   void start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
                       const ResumeToken& resume_token = {});
-  /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lags behind this
-  /// node.
+  /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lacks writes.
   void consider_push(Now now, Link& link);
   /// Called when the peer requests a catch-up or a resync.
   void on_catch_up_request(Now now, Link& link, Hlc resync_up_to, const ResumeToken& resume_token);
 
   // -- Heartbeats ------------------------------------------------------------------------------------
 
-  /// Advances this node's own watermark to now, and schedules heartbeats. With `answer`, peers acknowledge at
-  /// once.
+  /// Advances this node's own watermark to now and schedules heartbeats. `answer` requests prompt replies.
   void begin_round(Now now, bool answer);
   /// Makes the next round send this link a watermark, even if nothing has changed.
   void request_watermark(const Link& link);
-  /// Called when this node starts to leave. From then on every round sends a heartbeat and asks for an
-  /// answer.
+  /// Called when this node starts to leave. Every later round sends a heartbeat that asks for an answer.
   void leave() { is_leaving_ = true; }
   void send_heartbeat(Now now, Link& link, Heartbeat heartbeat);
   /// Called when the peer sends the fresh digest that request_report() asked for.
@@ -106,7 +100,6 @@ class Sender : Component {
   void begin_relaying(const Link& from);
 
  private:
-  /// The header fields of a Records message.
   struct RecordsHeader {
     bool resync = false;
     bool late = false;

@@ -37,10 +37,9 @@ void Sender::request_watermark(const Link& link) {
   heartbeats_[link].sent_changes = 0;
 }
 
-/// Sends a heartbeat without watermarks, which carries only acknowledgements and the time. It keeps clock
-/// estimates fresh while no watermark can be sent: when either node is quarantined, when each is behind the
-/// other's GC horizons, or when a heartbeat waits for held-back records. With a stale estimate those states
-/// could last long after a clock is fixed.
+/// Sends a heartbeat with only acknowledgements and the time. It keeps the clock estimates fresh while no
+/// watermark can be sent, for example because a clock is wrong or records are held back. With a stale
+/// estimate, those states could last long after the clock is fixed.
 void Sender::acknowledge(Now now, Link& link) {
   const bool is_idle = link.roles.role() == Role::none && link.roles.peer_role() == Role::none &&
                        link.streams.in() == Link::In::unrequested && !clock_watch_.is_wrong() &&
@@ -72,16 +71,15 @@ void Sender::send_round_heartbeat(Now now, Link& link, Stamps watermarks) {
 }
 
 void Sender::request_report(Now now, Link& link) {
-  // The peer's known watermarks may only be out of date. A fresh digest shows whether it needs a catch-up.
+  // The peer seems to lack writes, but its last reported watermarks may be old. Ask once for fresh ones.
   if (heartbeats_[link].report_requested_at) return;
   heartbeats_[link].report_requested_at = now.steady;
   digests_.send_note(link, Request::report);
 }
 
-/// Returns the highest GC horizon of this node that the peer has not reached, or zero. Up to that stamp the
-/// peer may hold values whose overwrites are forgotten here. This node's own writes up to `own` count as
-/// delivered, because the stream would have been stopped had one been forgotten unsent. Relayed writes have
-/// no such guarantee.
+/// Returns the stamp up to which the peer may hold values whose overwrites this node no longer remembers, or
+/// zero. This node's own writes up to `own` count as delivered, because dropping an unsent one would have
+/// stopped the stream. Relayed writes have no such guarantee.
 Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
   Hlc highest;
   for (const auto& [origin, gc_horizon] : replica_.gc_horizons()) {
@@ -97,7 +95,8 @@ void Sender::on_report(Now now, Link& link) {
   heartbeats_[link].report_requested_at.reset();
   const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();
   if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
-  // This catch-up follows the rules of a push, since on a slow link the digest may predate the last catch-up.
+  // Push the writes that the peer lacks from before this node began to relay. Wait for the answer to the last
+  // push first, because on a slow link this digest may predate that push.
   Stamps watermarks = relayed_watermarks();
   if (link.streams.out() == Link::Out::live && takes_push(link) && hold_back_uncovered(link, watermarks))
     start_catch_up(now, link, {}, true);
@@ -112,14 +111,13 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   }
   if (!heartbeats_[link].acknowledged.is_zero())
     crdt::raise_stamp(heartbeat.acknowledged, link.peer().origin, heartbeats_[link].acknowledged);
-  // An echo says that all records before the ping were accepted, so it must not overtake a deferred refusal.
+  // The peer reads an echo as acceptance of all earlier records, so omit it while a refusal is still unsent.
   link.clock.next_ping(now, !link.window.deferred().refused, heartbeat);
   outbox_.send(link, heartbeat);
 }
 
 void Sender::begin_relaying(const Link& from) {
-  // The writes under this node's current watermark may have arrived by other routes, and were then not
-  // relayed.
+  // This node never relayed the peer's earlier writes, so note which neighbours may still lack them.
   const Origin origin = from.peer().origin;
   const Hlc start = watermarks_.of(origin);
   for (Link& link : links_) {
@@ -138,8 +136,8 @@ Stamps Sender::relayed_watermarks() const {
   return watermarks;
 }
 
-/// Removes the watermarks of origins whose relaying began above what the peer has. Returns true if any was
-/// removed.
+/// Removes the watermark of each relayed origin for which the peer may lack writes from before this node
+/// began to relay. Returns true if any watermark was removed.
 bool Sender::hold_back_uncovered(Link& link, Stamps& watermarks) {
   std::erase_if(heartbeats_[link].relayed_from,
                 [&](const auto& row) { return link.progress.watermarks().find(row.first) >= row.second; });

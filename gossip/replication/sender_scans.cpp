@@ -37,8 +37,8 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   const crdt::Visited visited = read_resume_token(resume_token, store_.self());
   const bool is_resumed = !visited.heads.empty();
   if (is_resumed) ++stats_.catch_ups_resumed;
-  // A full scan sends all earlier writes of relayed origins. A resumed scan skips slots, and those slots may
-  // have received writes since that were not relayed.
+  // A full scan also sends the writes that this node never relayed. A resumed scan may skip some of them, so
+  // the watermarks of relayed origins are withheld until the peer reports having those writes.
   heartbeats_[link].relayed_from.clear();
   if (is_resumed) {
     for (const auto& [origin, watermark] : relayed_watermarks())
@@ -50,14 +50,14 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   catch_up.sent_token.clear();
   Stamps held_there = link.progress.watermarks().sorted();
   if (is_push) leave_out_delivered(link, held_there);
-  // Orphans are summarised first, since the scan may miss later writes. A resumed scan may miss any of them.
+  // Note the last writes of dead origins before the scan, which may miss any that arrive later. A resumed
+  // scan skips slots, so it counts as delivering none of them.
   pushes_.on_begin(link, is_resumed ? PushHistory::Orphans{} : orphans(now),
                    is_push ? watermarks_.all() : Stamps{}, is_push);
   catch_up.scan = store_.begin_scan({std::move(held_there), catch_up.resync_up_to}, visited);
   link.streams.become_scanning();
-  // The digest is built after the scan is registered, so that the scan reports every later rise of a GC
-  // horizon. It is built before the scan visits a slot, so that all writes under its watermarks are already
-  // stored.
+  // Build the digest after begin_scan(), so that each dropped stub shows in the digest's GC horizons or in
+  // the scan's result. Build it before pump(), so that the scan finds every write up to its watermarks.
   Digest digest = digests_.without_rows(link, Request::nothing);
   digest.begins = streams_[link].id;
   digest.resumes = is_resumed;
@@ -80,8 +80,8 @@ void Sender::pump_scan(Now now, Link& link) {
   // scans advanced evenly, the change rings could overrun before any of them ended.
   while (!done && scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
          streams_[link].held.has_space() && catch_up.window.is_open()) {
-    // If this node is behind its own GC horizons, it may hold values that forgotten writes have overwritten.
-    // A resync must not confirm such values, because the peer is going to adopt these horizons.
+    // This node may have missed overwrites whose stubs are gone, so its values up to `unsafe` may be stale. A
+    // resync must not confirm them, or the peer would keep them too.
     const Hlc unsafe = resyncing ? replica_.unsafe_up_to(replica_.gc_horizons()) : Hlc{};
     const std::size_t bytes =
         link.speaks_receipts() ? catch_up.window.frame_bytes() : limits::records_frame_bytes_target;
@@ -121,8 +121,7 @@ void Sender::finish_scan(Now now, Link& link) {
   heartbeat_in_turn(now, link, std::move(end));
 }
 
-/// Returns a summary of the writes that stalled origins made after their last watermark. No watermark will
-/// cover them.
+/// Summarises the writes that silent origins made after their last watermark, which no watermark will show.
 PushHistory::Orphans Sender::orphans(Now now) const {
   PushHistory::Orphans all;
   for (const Origin origin : store_.origins_held()) {  // Includes origins that never sent a watermark.
@@ -133,8 +132,7 @@ PushHistory::Orphans Sender::orphans(Now now) const {
   return all;
 }
 
-/// Raises `held_there`, the stamps up to which a push skips writes, over the writes that the peer has
-/// confirmed earlier.
+/// Raises `held_there`, up to which a push skips writes, past the writes that the peer has already confirmed.
 void Sender::leave_out_delivered(const Link& link, Stamps& held_there) {
   const PushHistory::Delivered* delivered = pushes_.delivered_to(link);
   if (delivered == nullptr) return;
@@ -145,8 +143,8 @@ void Sender::leave_out_delivered(const Link& link, Stamps& held_there) {
   }
 }
 
-/// Returns true if the peer has answered the last push, and no resync is about to end. Until that answer the
-/// peer's digests do not reflect what it was sent, so on a slow link the pushes would never end.
+/// Returns true if the peer has answered the last push, and no resync is about to end. Digests sent before
+/// that answer still show the old lag, so on a slow link each of them would start another push.
 bool Sender::takes_push(const Link& link) const {
   return !pushes_.awaits_answer(link) &&
          !(streams_[link].pending && streams_[link].pending->heartbeat.resync);
@@ -158,10 +156,10 @@ void Sender::consider_push(Now now, Link& link) {
       streams_[link].resume_at)
     return;
   if (!takes_push(link)) return;
-  // A peer that is behind this node's GC horizons needs a resync. A push would not help it.
+  // A push cannot help a peer that lacks writes whose stubs this node has dropped. That peer needs a resync.
   if (!unsafe_up_to(replica_.gc_horizons(), link.progress.watermarks()).is_zero()) return;
-  // A peer ignores relayed watermarks from a node whose clock is more than twice the allowed drift ahead of
-  // its own.
+  // If this node's clock is over 2 × max_drift ahead of the peer's, the peer ignores its watermarks for other
+  // origins. A push then cannot reduce the lag that the peer reports.
   const auto peer_clock = link.clock.peer().offset(now.steady, now.wall);
   const bool is_believed = !peer_clock || peer_clock->most >= -2 * store_.clock().drift_max();
   for (const auto& [origin, ours] : watermarks_.all()) {
@@ -172,7 +170,7 @@ void Sender::consider_push(Now now, Link& link) {
     const bool lags =
         is_believed && ours > theirs && (is_stalled || ours.ms() - theirs.ms() > timing::lag_worth_pushing);
     if (!lags) {
-      // No watermark covers the last writes of a stalled origin, so they are pushed once to each peer.
+      // Watermarks cannot show whether a peer has a dead origin's last writes, so push them once.
       if (!is_stalled) continue;
       const auto summary = store_.orphan_summary(origin, ours);
       if (summary.empty() || pushes_.has_sent(link, origin, summary)) continue;

@@ -11,7 +11,6 @@
 
 namespace geolru::gossip {
 
-/// The stream of records to one peer.
 struct OutboundStream {
   /// A heartbeat that waits until the held-back records before it have been sent.
   struct Pending {
@@ -22,7 +21,7 @@ struct OutboundStream {
   std::uint32_t id = 0;        ///< Stream number. It rises with every catch-up and every stop.
   std::uint32_t requests = 0;  ///< Number of catch-ups and resyncs that the peer has requested.
   crdt::RingCursor cursor;     ///< Position of the next change to send in the store's change rings.
-  std::optional<Stamps> pass_watermarks;  ///< Sent when the current pass over the change rings ends.
+  std::optional<Stamps> pass_watermarks;  ///< Watermarks to send when the pass over the rings ends.
   HeldBack held;                          ///< Records that the peer's clock would not accept yet.
   std::optional<Pending> pending;
   std::optional<SteadyMs> resume_at;  ///< When a stream that the peer has refused is tried again.
@@ -39,7 +38,7 @@ struct WatermarkState {
   SteadyMs sent_at{};              ///< When watermarks were last sent.
   std::uint64_t sent_changes = 0;  ///< The store's change count when a heartbeat was last scheduled.
   std::optional<SteadyMs> report_requested_at;  ///< Set while watermarks wait for a fresh digest of the peer.
-  Hlc acknowledged;                             ///< How far the peer's own writes were last acknowledged.
+  Hlc acknowledged;                             ///< The last watermark acknowledged for the peer's writes.
   /// For each relayed origin, the stamp at which relaying began. That origin's watermark is withheld until
   /// the peer has reached this stamp by other means, because the earlier writes were not relayed.
   Stamps relayed_from;
@@ -48,7 +47,7 @@ struct WatermarkState {
 /// The catch-up that this node sends to one peer. Only `window` outlasts the scan.
 struct CatchUpScan {
   crdt::Scan scan;
-  Hlc resync_up_to;        ///< Zero unless the catch-up is a resync.
+  Hlc resync_up_to;        ///< A resync confirms all entries up to this stamp. Zero in a plain catch-up.
   bool is_push = false;    ///< The catch-up is an anti-entropy push, which the peer has not requested.
   ResumeToken sent_token;  ///< The last resume token that was sent.
   CatchUpWindow window;

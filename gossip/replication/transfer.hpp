@@ -19,7 +19,7 @@ struct Transfer {
   LinkId announcer{};           // The link in whose queue the transfer waits; zero if no holder is known.
   LinkId source{};              // The link on which chunks are being requested; zero while waiting.
   std::vector<LinkId> lacking;  // The peers that failed to supply the value.
-  std::size_t key_bytes = 0;    // Set by the first chunk, as is `content_hash`.
+  std::size_t key_bytes = 0;    // The key's length. The first chunk sets it and `content_hash`.
   std::uint64_t content_hash = 0;
   std::string content;              // The bytes received so far: the key, followed by the value.
   std::size_t requested_up_to = 0;  // The offset in the content of the next chunk to request.

@@ -53,8 +53,8 @@ Transfers::Turn Transfers::note_miss(crdt::KeyHash hash) {
   return Turn::later;
 }
 
-/// Queues a transfer, at the front if a reader waits for it or if it has chunks, which another transfer might
-/// evict. Entries of transfers that have ended, started or moved are removed when they reach the front.
+/// Queues a transfer. It goes to the front if a reader waits for it, or if it holds chunks that other
+/// transfers could evict. Outdated queue entries are skipped later, when they reach the front.
 void Transfers::enqueue(std::deque<crdt::KeyHash>& queue, Map::iterator it) {
   if (queue.size() >= 2 * limits::transfers_waiting_max)
     std::erase_if(queue, [&](crdt::KeyHash one) { return !transfers_.contains(one); });
@@ -72,7 +72,7 @@ bool Transfers::is_obsolete(Now now, Map::iterator it) const {
          store_.wanted(it->first, now.wall) != it->second.version;
 }
 
-/// Starts the next transfer that is queued for this peer or has no source, unless the peer is sending one.
+/// Unless the peer is sending a value, starts the next transfer queued for it, or one with no known holder.
 void Transfers::start(Now now, Link& link) {
   if (!link.is_established() || link.progress.is_quarantined()) return;
   start_sourceless(now, link, true);
@@ -89,7 +89,7 @@ void Transfers::start(Now now, Link& link) {
   start_sourceless(now, link, false);
 }
 
-/// Tries this peer for a transfer without a source. With `begun`, only for the partial ones at the front.
+/// Asks this peer for a value that has no known holder. With `begun`, only for a partly received value.
 void Transfers::start_sourceless(Now now, Link& link, bool begun) {
   for (std::size_t i = 0; !queues_[link].running && i < sourceless_.size();) {
     const auto it = transfers_.find(sourceless_[i]);
@@ -109,7 +109,7 @@ void Transfers::start_sourceless(Now now, Link& link, bool begun) {
   }
 }
 
-/// Makes this peer the source of a transfer. Returns false if too many transfers are in progress.
+/// Starts to request a transfer's chunks from this peer. Returns false if too many transfers are in progress.
 bool Transfers::begin(Now now, Link& link, Map::iterator it) {
   Transfer& transfer = it->second;
   if (!transfer.has_begun() && !make_space_for(transfer.value_bytes)) {
@@ -124,7 +124,7 @@ bool Transfers::begin(Now now, Link& link, Map::iterator it) {
   return true;
 }
 
-/// Returns true if another transfer fits, if need be after discarding the chunks of sourceless transfers.
+/// Returns true if another transfer fits. May discard the chunks of transfers that lost their peer.
 bool Transfers::make_space_for(std::size_t value_bytes) {
   const std::size_t bytes_max = store_.options().capacity_bytes / limits::transfers_share;
   std::size_t count = 0;
@@ -221,7 +221,7 @@ void Transfers::resume(Now now, Link& link) {
   }
 }
 
-/// Detaches a running transfer from its source, which may free space for waiting transfers.
+/// Detaches a running transfer from the peer that sends it, which may free space for waiting transfers.
 void Transfers::leave_source(Transfer& transfer) {
   if (!transfer.is_running()) return;
   if (Link* source = links_.find(transfer.source)) queues_[*source].running.reset();
@@ -252,7 +252,7 @@ std::optional<Transfers::Ended> Transfers::complete(Now now, Link& link, Map::it
   return ended;
 }
 
-/// Called when the source lacks the value, sends wrong bytes or times out. The transfer avoids that peer.
+/// Called when the peer lacks the value, sends wrong bytes or times out. The transfer then avoids that peer.
 void Transfers::give_up_source(const Link& link, Map::iterator it) {
   it->second.lacking.push_back(link.id);
   lose_source(it);

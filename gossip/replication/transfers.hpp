@@ -25,7 +25,7 @@ class Transfers : Component {
   };
   /// Called when a peer sends a record without its large value. Queues a transfer if the value is wanted.
   void await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited);
-  /// Whether a value's transfer has no source, is queued at a peer, or is running.
+  /// Whether a value has no transfer from a known holder, is queued behind other values, or is arriving.
   enum class Turn : std::uint8_t { none, later, now };
   /// Called when a local reader misses a key. Moves the key's transfer, if any, to the front of its queue.
   Turn note_miss(crdt::KeyHash hash);
@@ -40,7 +40,6 @@ class Transfers : Component {
   [[nodiscard]] std::optional<Ended> on_chunk(Now now, Link& link, const ReceivedChunk& chunk);
   /// Requests more chunks and starts queued transfers, as far as the link's windows allow.
   void resume(Now now, Link& link);
-  /// Returns the invariant that does not hold, or an empty string.
   [[nodiscard]] std::string_view check() const {
     const bool is_bounded = transfers_.size() <= limits::transfers_waiting_max;
     return is_bounded ? "" : "large values on their way are bounded";

@@ -31,7 +31,7 @@ inline constexpr std::uint32_t protocol_version = 6;
 inline constexpr std::uint32_t protocol_version_lowest = 4;
 /// The first version with key owners. Older peers are only asked for exact, known versions of a key.
 inline constexpr std::uint32_t protocol_version_of_owners = 5;
-/// The first version whose claims carry tickets and the results of loads.
+/// The first version whose claims are numbered and carry the results of loads.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
 /// The first version with early changes, receipts and watermark requests.
 inline constexpr std::uint32_t protocol_version_of_receipts = 6;
@@ -95,7 +95,7 @@ enum class Request : std::uint8_t {
   catch_up,  ///< The receiver sends every write that the sender lacks, and then streams.
   resync,    ///< A catch-up that also confirms versions up to `resync_up_to`, and passes on GC horizons.
   stopped,   ///< The sender has stopped its stream. The receiver must request a new catch-up.
-  report,    ///< The receiver answers with its digest, because the sender's view of it is outdated.
+  report,    ///< The receiver answers with a digest, so that the sender learns its current watermarks.
 };
 
 /// The role of a digest's receiver for its sender.
@@ -107,7 +107,7 @@ enum class Role : std::uint8_t {
 
 /// The sender's watermarks and GC horizons. After a link's first digest, only changed rows are sent.
 struct Digest {
-  /// In the first digest, if both hellos had the same `origins_hash`: those origins' watermarks, in order.
+  /// Watermarks without ids, sorted by origin. Only in a first digest, if the hellos' `origins_hash` match.
   std::vector<Hlc> known;
   Stamps watermarks;
   Stamps gc_horizons;
@@ -115,9 +115,9 @@ struct Digest {
   Hlc resync_up_to;
   std::uint64_t members_hash = 0;  ///< Hash of the sender's membership, to detect differences.
   Role role = Role::none;
-  bool quarantined = false;  ///< The sender streams to nobody, because its clock is wrong.
-  std::uint32_t begins = 0;  ///< The stream whose catch-up begins, or 0. Its end confirms the rows so far.
-  bool resumes = false;  ///< The catch-up continues an earlier one, and covers only that one's watermarks.
+  bool quarantined = false;    ///< The sender streams to nobody, because its clock is wrong.
+  std::uint32_t begins = 0;    ///< The number of the stream whose catch-up begins now, or 0.
+  bool resumes = false;        ///< The catch-up continues an earlier one, and ends at that one's watermarks.
   ResumeToken resume_token;    ///< A token from the receiver, from which the catch-up should resume.
   std::uint32_t requests = 0;  ///< With `stopped` or `begins`: the number of catch-up requests received.
 };
@@ -129,7 +129,7 @@ struct BasicRecords {
   /// digest announced last, so that one encoding can be sent on many links.
   std::uint32_t stream = 0;
   bool resync = false;
-  bool late = false;           ///< The records were held back, so watermarks sent since then do not apply.
+  bool late = false;           ///< The records were held back, and may predate the sender's watermarks.
   bool early = false;          ///< Live changes that overtake a catch-up. They belong to no stream.
   bool wants_receipt = false;  ///< The receiver answers with a Receipt at once.
   std::vector<Record> records;
@@ -142,7 +142,7 @@ using ReceivedRecords = BasicRecords<crdt::Incoming>;  ///< Keys and values poin
 /// Also acknowledges the receiver's writes, and measures the round trip.
 struct Heartbeat {
   std::uint32_t stream = 0;
-  bool complete = false;  ///< Ends the catch-up: all promised watermarks apply at once. The stream is live.
+  bool complete = false;  ///< Ends the catch-up. The watermarks in the digests up to its start now apply.
   bool resync = false;    ///< Ends a resync: the receiver also adopts the GC horizons.
   Stamps watermarks;
   Stamps gc_horizons;
@@ -166,7 +166,7 @@ struct Receipt {
   std::uint64_t bytes = 0;  ///< Total size of the frames read, headers included.
 };
 
-/// Requests a watermark that covers `write` before the next round. An ingress forwards it to the writer.
+/// Requests a watermark at or above `write` before the next round. A relay forwards it to the writer.
 struct WatermarkRequest {
   Stamp write;
 };
@@ -198,7 +198,7 @@ struct Chunk {
   KeyVersion wanted;
   std::uint32_t offset = 0;
   std::uint64_t content_hash = 0;  ///< Hash of key and value, or 0 if it was not requested.
-  crdt::BlockRef block;  ///< The source of the chunk. Null if the sender no longer holds the version.
+  crdt::BlockRef block;  ///< The entry to cut the chunk from. Null if the sender no longer has the version.
 };
 
 /// A Chunk as it arrives. `bytes` points into the frame.
@@ -246,7 +246,7 @@ struct LoadResult {
   enum class Kind : std::uint8_t {
     none,      ///< No loader ran.
     value,     ///< The loader returned a value, which may or may not have been stored.
-    nothing,   ///< The source has no value.
+    nothing,   ///< The loader found no value for the key.
     failed,    ///< The loader threw.
     withheld,  ///< A loader ran, but its result is not passed on.
   };
@@ -272,7 +272,7 @@ struct LoadResult {
 using Ticket = std::uint64_t;
 
 /// A message about the lease on loading a key, between a node and an owner of the key in the same region.
-/// Peers before `protocol_version_of_rounds` send no ticket, and are sent no ticket, lease number or result.
+/// Peers before `protocol_version_of_rounds` neither send nor are sent the last four fields.
 struct Claim {
   enum class Kind : std::uint8_t {
     ask,      ///< The sender wants the value or the lease.
@@ -290,11 +290,12 @@ struct Claim {
   bool is_held = false;       ///< In `ask`: a lost owner said that another node holds the lease.
   bool is_passed_on = false;  ///< In `value`: another node has just loaded the value; the sender may lack it.
   std::vector<crdt::Outgoing> records = {};  ///< At most one record, with a value that is not large.
-  /// In `ask`: the sender's newest claim. In `granted`: the claim that is answered. In `value`: the newest
-  /// claim that precedes every lease which the sender has running or will grant.
+  /// The sequence number of a claim. In `ask`: the sender's newest claim. In `granted`: the claim answered.
+  /// In `value`: the newest claim made before every lease that the sender has running or will grant.
   Ticket ticket = 0;
-  /// In `result` and `value`: claims up to this ticket may return the outcome without storing it. In `ask`:
-  /// the `ticket` of a `value` that the sender refused; claims up to that ticket join the running round.
+  /// The sequence number of the last claim that may share a load's outcome. In `result` and `value`: claims
+  /// up to it may return the outcome without storing it. In `ask`: the `ticket` of a `value` that the sender
+  /// refused; claims up to it may share the outcome of the running load.
   Ticket round_ticket = 0;
   std::uint64_t lease = 0;  ///< In `granted` and `ends`: the owner's number for the lease.
   /// In `ends` and `result`: how the load ended. In `granted`: Kind::withheld if a load has just ended.
