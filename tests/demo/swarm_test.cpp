@@ -65,6 +65,8 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
       69424ull,      // Another did so though its clock had been elsewhere for a moment.
       87691ull,      // A node was frozen, looked up for a moment, and was frozen again.
       100688ull,     // A pause ended a freeze, and the node ran while its steady clock stood still.
+      49230ull,      // Some round trips showed a wall time to be off, and others did not.
+      70904ull,      // All nodes but one kept a time that their systems' clocks had left.
       100948ull,  // A node was still silent half a second after the other clocks had come to agree with its own.
       1607823321ull);  // A step evicted from a store of which samples are looked at, and left a smaller one.
   const Outcome outcome = run(Faults::swarm(seed));
@@ -73,10 +75,10 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
 }
 
 TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[sim]") {
-  const std::uint64_t seed =
-      GENERATE(49230ull,   // Some round trips showed a wall time to be off, and others did not.
-               70904ull);  // All nodes but one kept a time that their systems' clocks had left.
-  const Outcome outcome = run(Faults::swarm(seed));
+  // About one run in 400 of this shape ends so. If a change of timing moves it, try other values of `seed`.
+  Faults faults = Faults::swarm(49230);
+  faults.seed = 125;
+  const Outcome outcome = run(faults);
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
   REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 1});
