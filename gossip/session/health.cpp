@@ -62,8 +62,8 @@ void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
 }
 
 void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems) const {
-  // Members that have stalled are left out, so that one crash is not reported as a fault of its region.
-  for (const auto& [region, staleness] : freshness_.staleness(now, timing::suspect_after)) {
+  // The region's freshest member decides, so that one crash is not reported as a fault of the whole region.
+  for (const auto& [region, staleness] : freshness_.staleness(now, Ms{0})) {
     if (staleness.age < timing::unreachable_after) continue;
     add_problem(problems, "region_behind", "the writes of region ", Quoted{region}, " from the last ",
                 staleness.age,

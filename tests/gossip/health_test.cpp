@@ -101,7 +101,7 @@ TEST_CASE("health: one crashed member is never reported as a region that is behi
   TwoRegions cluster{3, Ms{GENERATE(1, 40, 150)}};
   cluster.wires.run(Ms{GENERATE(0, 300, 700)});
   cluster.isolate(*cluster.us[GENERATE(0, 1, 2)]);
-  for (int step = 0; step < 160; ++step) {
+  for (int step = 0; step < 300; ++step) {
     cluster.wires.run(100ms);
     for (auto* node : cluster.eu) {
       const Codes codes = codes_of(cluster.wires, *node);
