@@ -179,7 +179,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "const crdt::AuditRange& range) {\n  if (", "const crdt::AuditRange& range) {\n  return true;\n  if ("),
     ("pushes: what one wrote that never covered anything is sent once", "gossip/replication/sender_scans.cpp",
      "for (const Origin origin : store_.origins_held()) {",
-     "for (const auto& [origin, closed] : link.walk_closes) {\n    static_cast<void>(closed);"),
+     "for (const auto& [origin, watermark] : watermarks_.all()) {"),
     ("audit: a scan lets others have their turn", "gossip/replication/auditor.cpp",
      "store_.resume(job.scan, limits::slots_per_turn_max)", "store_.resume(job.scan, ~std::size_t{0})"),
 ]

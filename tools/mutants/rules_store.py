@@ -87,7 +87,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("memory: a call of the engine that begins from nothing allocates first",
      "crdt/store/store_replication.cpp",
      "  std::vector<std::unique_ptr<Index::Table>> prepared;\n",
-     "  std::vector<std::unique_ptr<Index::Table>> prepared;\n  begin_life(self);\n"),
+     "  std::vector<std::unique_ptr<Index::Table>> prepared;\n  new_incarnation(self);\n"),
     ("threads: a clear by the old clock hides no write of an incarnation from nothing",
      "crdt/store/store.cpp",
      "  const Lock clearing{clear_mutex_};\n", ""),

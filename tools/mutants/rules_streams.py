@@ -200,7 +200,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "return receipts.overdue_at(std::max(activity.heard_at(), taken_at), clock.round_trip());",
      "return SteadyMs::max();"),
     ("relay: a catch-up that was not passed on is no stream that is", "gossip/replication/receiver.cpp",
-     "promised && promised->relayed)", "link.asked_to_relay)"),
+     "promised && promised->relayed)", "link.streams.is_relay_requested())"),
     ("relay: a node that only dials has its neighbours' writes relayed", "gossip/link/link.hpp",
      " && (!is_near() || peer().address.empty());", " && !is_near();"),
     ("relay: by one neighbour", "gossip/cluster/topology.cpp",
