@@ -8,7 +8,6 @@ namespace geolru::gossip {
 
 namespace {
 
-/// Returns how long a fetch waits for this peer's answer before it also tries the next peer.
 Ms hedge_delay(const Link& link) {
   return std::clamp(2 * link.clock.round_trip(), timing::hedge_after_min, timing::hedge_after_max);
 }
@@ -41,8 +40,8 @@ bool Fetcher::begin(Now now, crdt::KeyHash hash, Fetching::Reach reach) {
   return true;
 }
 
-/// Returns the peers to try, in order: the key's owners in this region and the next member in rank, the
-/// writer of the version, and the nearest node of another region, which tries the owners there.
+/// Returns the peers to ask, in order: the key's owners in this region, the member next in line to own it,
+/// the node that wrote `version`, and the nearest node of another region, which asks that region's owners.
 std::vector<LinkId> Fetcher::rank_sources(crdt::KeyHash hash, crdt::Version version, Fetching::Reach reach) {
   const crdt::Owners* const owners = ownership_.owners();
   if (!owners) return rank_by_distance(version);
@@ -62,7 +61,8 @@ std::vector<LinkId> Fetcher::rank_sources(crdt::KeyHash hash, crdt::Version vers
     return order;
   }
   add(writer);
-  // Until this node discards a record early, it has one for every key. So an unknown key exists nowhere.
+  // Without GC horizons, this node has never forgotten a write early, so it knows every key in the cluster.
+  // Asking another region for an unknown key is then pointless.
   if (version == crdt::Version{} && replica_.gc_horizons().empty()) return order;
   const Link* nearest = nullptr;
   for (const auto& [origin, link] : links_.established()) {
@@ -89,12 +89,11 @@ std::vector<LinkId> Fetcher::rank_by_distance(crdt::Version version) const {
   return order;
 }
 
-/// Returns the next peer in the fetch's order that can supply the value, or null if none is left.
 Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
   while (fetching.next < fetching.order.size() && fetching.attempts.size() < limits::fetch_asks_max) {
     Link* const link = links_.find(fetching.order[fetching.next++]);
     if (link == nullptr || link->window.unsent() >= limits::link_window_bytes) continue;
-    // If keys have owners, this peer may hold the only copy, so it gets more time before it is skipped.
+    // If only some nodes store each key, this peer may have the only copy, so tolerate a longer silence.
     const Ms timeout = ownership_.owners() ? options_.fetch_timeout : hedge_delay(*link);
     if (link->activity.is_unresponsive(now.steady, timeout) || link->progress.is_quarantined()) continue;
     // Skip the owner that was asked for the key's lease: it would have offered the value if it had one.
@@ -107,7 +106,6 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
   return nullptr;
 }
 
-/// Requests the value from the next peer. Ends the fetch if no peer is left and no answer is outstanding.
 void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
   // End the fetch if the store no longer wants this version, as after a newer write of the key.
   if (store_.wanted(hash, now.wall) != fetching.version) return end(now, hash, false);
@@ -178,7 +176,6 @@ void Fetcher::forget(LinkId gone) {
   }
 }
 
-/// Records a peer's answer. Returns the fetch, or null if it has ended or sent that peer no request.
 Fetcher::Fetching* Fetcher::mark_answered(LinkId link, crdt::KeyHash hash) {
   const auto it = fetching_.find(hash);
   if (it == fetching_.end()) return nullptr;
@@ -221,7 +218,6 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
 
 // -- Answering the fetches of peers ------------------------------------------------------------------------
 
-/// Returns the value that this node serves if it has the wanted version or, with `or_newer`, a later one.
 std::optional<crdt::Outgoing> Fetcher::value_for(Now now, const KeyVersion& wanted, bool or_newer) {
   auto held = replica_.give(now, wanted.hash);
   if (!held) return std::nullopt;
@@ -230,7 +226,7 @@ std::optional<crdt::Outgoing> Fetcher::value_for(Now now, const KeyVersion& want
   return held;
 }
 
-/// Returns exactly the version that a peer's audit found missing, with its value if this node serves it.
+/// Returns the record of exactly the wanted version, to repair a peer. Omits a value that reads may not see.
 std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersion& wanted) {
   auto held = replica_.show(wanted.hash);
   if (!held || held->meta.version() != wanted.version) return std::nullopt;
@@ -238,9 +234,10 @@ std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersio
   return held;
 }
 
-/// Called when this node lacks a value that a peer wants. For a peer in another region, fetches the value in
-/// this region, and returns true if that fetch will answer the peer. A neighbour asks the other nodes itself,
-/// so the result is false; if this node owns the key, it still fetches the value for later requests.
+/// Called when a peer asks for a value that this node lacks. If the peer is in another region, fetches the
+/// value from this region, and returns true if the peer will be answered when that fetch ends. A peer in this
+/// region can ask the other nodes itself, so the result is false. If this node owns the key, it then still
+/// fetches the value, to have it for later requests.
 bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
   const crdt::Owners* const owners = ownership_.owners();
   if (!owners || replica_.is_quarantined()) return false;

@@ -46,7 +46,7 @@ class Fetcher : Component {
       LinkId link{};
       bool answered = false;
     };
-    /// A peer in another region that is sent the outcome of this fetch.
+    /// A peer in another region that asked for the value, and is answered when this fetch ends.
     struct Requester {
       LinkId link{};
       KeyVersion wanted;

@@ -1,10 +1,10 @@
 // gossip/fetch/leases.hpp – leases on loading a key. The key's owner grants the lease to one node of the
 // region at a time, and the others wait for its result. Not thread-safe: the engine serialises all calls.
 //
-// A round consists of the claims that are queued at the owner when it grants the lease. The loader starts
-// after those claims were made, so they may take even a result that is not stored: "no value", or a value
-// that a write overtook. Later claims take only a stored value, and otherwise form the next round. A claim
-// therefore waits for at most two loads.
+// A claim is one caller's request to load a key. The claims that are queued at the owner when it grants the
+// lease form a round. Their callers asked before the loader started, so they may return its result even if it
+// is not stored: "no value", or a value that a concurrent write has replaced. Later claims accept only a
+// stored value. If there is none, they form the next round, so a claim waits for at most two loads.
 //
 // leases_claimed.cpp requests leases, and leases_granted.cpp grants them. When this node claims a key that it
 // owns, the two halves call each other directly.
@@ -33,12 +33,11 @@ class Leases : Component {
         transfers_{transfers},
         sender_{sender} {}
 
-  /// See Engine::claim and Engine::end_claim.
   void claim(Now now, crdt::KeyHash hash, ClaimId id);
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
-  /// Sends the end of a lease that was deferred because the send window was full.
+  /// Tells `owner` that this node's lease has ended, after a full send window had delayed that message.
   void send_deferred_end(Now now, crdt::KeyHash hash, Link& owner);
-  /// Called when this node leaves. Later claims load without a lease.
+  /// Called when this node leaves the cluster. From then on, its callers load without asking for a lease.
   void stop_claiming() { is_leaving_ = true; }
   /// Returns the owner that was last asked for the lease of a key, or an id that no link has.
   [[nodiscard]] LinkId last_owner(crdt::KeyHash hash) const {
@@ -46,7 +45,7 @@ class Leases : Component {
     return it == claiming_.end() ? nobody : it->second.owner;
   }
 
-  /// Called when the transfer of a large value has succeeded or failed. Ends a lease that waited for it.
+  /// Called when a large value has arrived or failed to. Ends the key's lease if it was awaiting that value.
   void end_transfer(crdt::KeyHash hash);
   [[nodiscard]] std::string_view check() const {
     const bool is_bounded = std::max(claiming_.size(), leases_.size()) <= limits::claims_max;
@@ -58,18 +57,17 @@ class Leases : Component {
   void forget(LinkId gone);
 
  private:
-  /// Placeholder link ids, for this node itself and for the absence of a node.
   static constexpr LinkId this_node{};
   static constexpr LinkId nobody{~std::uint64_t{0}};
   static constexpr Ticket every_ticket = ~Ticket{0};
 
-  /// The claims of this node on one key.
+  /// This node's request for the lease on one key, shared by all local callers that want to load the key.
   struct Claiming {
     enum class Phase : std::uint8_t {
       requesting,    ///< The owner has not answered yet.
       waiting,       ///< Another node holds the lease.
       holding,       ///< This node holds the lease.
-      grantor_lost,  ///< This node holds the lease, and must report it to the next owner.
+      grantor_lost,  ///< This node holds the lease, but its link to the granting owner has closed.
     };
     struct Waiter {
       ClaimId id{};
@@ -80,35 +78,36 @@ class Leases : Component {
     Phase phase = Phase::requesting;
     std::list<Waiter> waiters;   // Unanswered claims, oldest first. Never empty unless has_lease().
     bool is_held = false;        // True if an owner has said that another node holds the lease.
-    std::vector<LinkId> order;   // The owners by rank.
+    std::vector<LinkId> order;   // The key's owners, in the order in which they are asked.
     std::size_t next = 0;        // Index into `order`. Earlier owners were asked or skipped.
     LinkId owner = nobody;       // The owner that was asked last.
-    Ticket round_ticket = 0;     // Claims numbered up to this predate any load that `owner` has granted.
+    Ticket round_ticket = 0;     // Claims numbered up to this may share a load that `owner` has granted.
     crdt::Version refused;       // The last version that was offered and could not be stored here.
-    bool was_forwarded = false;  // True if the owner only forwarded `refused`, and so may offer it again.
+    bool was_forwarded = false;  // True if `owner` only relayed `refused`, so it may offer it again.
     SteadyMs timeout_at{};       // When the next owner is tried, unless `owner` answers first.
     ClaimId holder{};            // The claim that runs the loader while this node holds the lease.
-    std::uint64_t lease = 0;     // The grantor's number for the lease; 0 if `owner` did not grant it.
+    std::uint64_t lease = 0;     // The number that `owner` gave the lease; 0 if another owner granted it.
     SteadyMs lease_until{};
 
     [[nodiscard]] bool has_lease() const { return phase == Phase::holding || phase == Phase::grantor_lost; }
-    /// Returns the earliest deadline: of the lease, of the owner's answer, or of a waiter.
     [[nodiscard]] SteadyMs due() const;
   };
 
-  /// A node that waits for a lease. Protocol 5 does not number claims, so such nodes get only stored values.
+  /// A node that waits for a lease. Peers of protocol 5 send no tickets, and get only stored values.
   struct Claimant {
     LinkId who{};
     crdt::Version above;  // The claimant needs a later version than this, or with `or_same` an equal one.
     bool or_same = false;
-    bool is_held = false;     // A lost owner told the claimant that another node holds the lease.
+    bool is_held = false;     // The owner that the claimant asked before said that the lease is taken.
     Ticket ticket = 0;        // Sequence number of the claimant's newest claim.
-    Ticket round_ticket = 0;  // Number of its newest claim that predates the running load, or 0.
+    Ticket round_ticket = 0;  // Sequence number of its last claim made before the running load began, or 0.
   };
 
   /// The lease on one key that this node owns.
   struct Lease {
-    LinkId holder{};           // The lease holder, or `nobody` while its report or a large value is awaited.
+    // `nobody` while this node waits for an unknown holder to identify itself, or for a large value to
+    // arrive.
+    LinkId holder{};
     std::uint64_t number = 0;  // Identifies the grant; 0 if another owner granted the lease.
     SteadyMs until{};
     bool is_abandoned = false;  // If true, the lease ends at the next tick.

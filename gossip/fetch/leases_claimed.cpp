@@ -8,7 +8,7 @@ namespace geolru::gossip {
 
 namespace {
 
-/// Returns the answer for claims that were made before the load with this result began.
+/// Converts a load's result into the answer for callers that were already waiting when the load began.
 Claimed answer_by_result(crdt::KeyHash hash, const LoadResult& result) {
   if (result.kind == LoadResult::Kind::none) return {.hash = hash, .answer = Claimed::Answer::found};
   if (!result.is_answer()) return {.hash = hash, .answer = Claimed::Answer::alone, .was_fetched = true};
@@ -22,8 +22,8 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id) {
   const bool is_first = it == claiming_.end();
   const bool shares = ownership_.owners() && options_.load_wait != Ms::zero() &&
                       options_.fetch_timeout != Ms::zero() && !replica_.is_quarantined() && !is_leaving_;
-  // If this node holds the key's lease, a second claim means that a write has made the running load stale. So
-  // the new claim loads without a lease instead of waiting.
+  // Local callers normally share one load. A second claim while this node holds the lease therefore means
+  // that a write has made the running load stale, so the new caller loads without a lease instead of waiting.
   const bool may_wait = is_first ? claiming_.size() < limits::claims_max
                                  : !it->second.has_lease() && it->second.waiters.size() < limits::claims_max;
   if (!shares || !may_wait)
@@ -98,7 +98,6 @@ Claim Leases::make_request(Now now, crdt::KeyHash hash, const Claiming& claim) {
   return request;
 }
 
-/// Gives `answer` to every waiting claim with a sequence number up to `up_to`, and removes those claims.
 void Leases::answer_waiters(Claiming& claim, Ticket up_to, Claimed answer) {
   for (; !claim.waiters.empty() && claim.waiters.front().ticket <= up_to; claim.waiters.pop_front()) {
     answer.id = claim.waiters.front().id;
@@ -106,7 +105,6 @@ void Leases::answer_waiters(Claiming& claim, Ticket up_to, Claimed answer) {
   }
 }
 
-/// Like answer_waiters(), and destroys `claim` if no waiter is left.
 void Leases::answer_and_prune(Claiming& claim, Ticket up_to, const Claimed& answer) {
   answer_waiters(claim, up_to, answer);
   if (claim.waiters.empty()) drop_claiming(answer.hash);
@@ -117,12 +115,11 @@ void Leases::drop_claiming(crdt::KeyHash hash) {
   if (claiming_.empty()) timers_.stop(Timer::claims);
 }
 
-/// Handles an owner's answer that carries no record.
 void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
   const crdt::KeyHash hash = answer.hash;
   const auto it = claiming_.find(hash);
   if (it == claiming_.end() || it->second.owner != from) {
-    // This node no longer waits for that owner, so it returns the lease.
+    // This node no longer waits for an answer from that owner, so give back any lease that the owner granted.
     if (answer.kind == Claim::Kind::granted) release_lease(now, hash, from);
     return;
   }
@@ -134,11 +131,13 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
     case Claim::Kind::queued:
       if (!std::exchange(claim.is_held, true)) ++stats_.rights_waited;
       claim.phase = Claiming::Phase::waiting;
-      // Give up after 3/4 of `fetch_timeout`, as the next owner waits 1/4 for the holder to report its lease.
+      // If the owner goes silent, ask the next one after 3/4 of `fetch_timeout`. That owner waits another 1/4
+      // for the lease holder to identify itself, so the total delay is one `fetch_timeout`.
       claim.timeout_at = from == this_node ? SteadyMs::max() : now.steady + options_.fetch_timeout * 3 / 4;
       return;
     case Claim::Kind::value:
-      // The value is in this node's store, or it is large and can be fetched.
+      // An offer has no record if it comes from this node's own store, or if the value is large and must be
+      // fetched. Either way, the callers can now look the key up.
       return answer_and_prune(claim, every_ticket, {.hash = hash, .answer = Claimed::Answer::found});
     case Claim::Kind::result:
       return answer_and_prune(claim, answer.round_ticket, answer_by_result(hash, answer.result));
@@ -150,7 +149,8 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
 /// Handles a granted lease. This node's oldest claim runs the loader, and the others wait for its result.
 void Leases::take_grant(Now now, Claiming& claim, const Claim& grant) {
   const Claiming::Waiter first = claim.waiters.front();
-  // Ignore a grant for an older claim, as that lease may have ended. The current request gets its own answer.
+  // Ignore a grant that answers a caller who has stopped waiting, because that lease may have ended since.
+  // The owner will answer the current callers' request separately.
   if (grant.ticket != 0 && grant.ticket < first.ticket) return;
   answer_waiters(claim, first.ticket,
                  {.hash = grant.hash,
@@ -162,8 +162,8 @@ void Leases::take_grant(Now now, Claiming& claim, const Claim& grant) {
   claim.lease_until = now.steady + options_.load_wait;
 }
 
-/// Handles a value that the owner offers. If the value cannot be stored here, the claims made before its load
-/// began still return it, and later claims request a newer version.
+/// Handles a value that the owner offers. If the store rejects the value, only callers that were waiting
+/// before it was loaded return it. For the other callers, this node asks the owner for a newer version.
 void Leases::take_value(Now now, Link& link, const ReceivedClaim& offer) {
   const crdt::KeyHash hash = offer.hash;
   const crdt::Incoming& record = offer.records.front();
@@ -178,14 +178,14 @@ void Leases::take_value(Now now, Link& link, const ReceivedClaim& offer) {
   claim.refused = record.meta.version();
   claim.was_forwarded = offer.is_passed_on;
   claim.round_ticket = std::max(claim.round_ticket, offer.ticket);
-  claim.is_held = false;  // The load that produced the value has ended.
+  claim.is_held = false;  // The lease that this node waited for ended with this value.
   request_lease(now, hash, claim);
 }
 
-/// Merges an offered record. Returns true if this node now serves that version or a later one.
+/// Tries to store an offered record. Returns true if reads here now find that version or a later one.
 bool Leases::merge_offer(Now now, Link& link, const crdt::Incoming& record, bool is_passed_on) {
-  // An owner forwards (`is_passed_on`) a loaded value even if it has seen that value overwritten. So a
-  // forwarded value is stored only if it is newer than every write that this node no longer remembers.
+  // With `is_passed_on`, the owner relays a loaded value even if it knows of a later write. This node may
+  // have seen that write and forgotten it, so it stores only a value newer than all forgotten writes.
   if (store_.wanted(record.meta.hash, now.wall) == record.meta.version()) {
     static_cast<void>(replica_.revive(now, link, record, {.is_missed = true, .is_late = is_passed_on}));
   } else {
@@ -200,7 +200,6 @@ void Leases::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult
   if (it == claiming_.end()) return;
   Claiming& claim = it->second;
   if (claim.has_lease() && claim.holder == id) return end_lease(now, hash, claim, result);
-  // The caller has stopped waiting, or its lease has expired.
   std::erase_if(claim.waiters, [&](const Claiming::Waiter& each) { return each.id == id; });
   if (!claim.has_lease() && claim.waiters.empty()) end_lease(now, hash, claim, {});
 }
@@ -213,7 +212,8 @@ void Leases::end_lease(Now now, crdt::KeyHash hash, Claiming& claim, const LoadR
   release_lease(now, hash, ended.owner, ended.lease, result);
 }
 
-/// Ends a lease at its owner. Also ends it here, since nodes that lost the owner may be waiting at this node.
+/// Tells `owner` that the lease has ended. Also ends it in this node's own table of leases, because nodes
+/// that could not reach `owner` may have queued here instead.
 void Leases::release_lease(Now now, crdt::KeyHash hash, LinkId owner, std::uint64_t lease,
                            const LoadResult& result) {
   if (Link* const link = links_.find(owner)) send_end(now, hash, *link, lease, result);
@@ -221,11 +221,11 @@ void Leases::release_lease(Now now, crdt::KeyHash hash, LinkId owner, std::uint6
 }
 
 void Leases::send_deferred_end(Now now, crdt::KeyHash hash, Link& owner) {
-  // A new claim at this owner continues the lease. Otherwise end it without the result, which was not kept.
+  // If this node has asked the same owner for the key again, the new request reuses the lease, so keep it.
+  // Otherwise end the lease. The load's result was not saved, so it is reported as withheld.
   if (last_owner(hash) != owner.id) send_end(now, hash, owner, 0, {.kind = LoadResult::Kind::withheld});
 }
 
-/// Sends the end of a lease, or defers it while the send window is full.
 void Leases::send_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t lease,
                       const LoadResult& result) {
   if (!outbox_.can_send(owner, Priority::data)) {
@@ -242,10 +242,11 @@ void Leases::send_end(Now now, crdt::KeyHash hash, Link& owner, std::uint64_t le
   auto held = replica_.show(hash);
   if (held && store_.serves(*held, now.wall)) {
     if (crdt::is_large(*held->block)) {
-      sender_.pump(now, owner);  // The record tells the owner that a large value is on its way.
+      sender_.pump(now, owner);  // Send the write first, so that the owner waits for its large value.
     } else if (end.result.is(*held->block) || end.result.kind == LoadResult::Kind::none ||
                end.result.kind == LoadResult::Kind::withheld) {
-      // The owner passes the record to the waiting nodes, so attach it only if the load had no other result.
+      // The owner forwards an attached record to the waiting nodes in place of the load's result. So attach
+      // the stored record only if it holds the loaded value, or if there is no result to report.
       end.result.value = {};
       end.records.push_back(*std::move(held));
     }
@@ -279,7 +280,8 @@ void Leases::on_claim_due(Now now, crdt::KeyHash hash) {
     ++stats_.rights_timed_out;
     answer_waiters(claim, claim.waiters.front().ticket, {.hash = hash, .answer = Claimed::Answer::alone});
   }
-  // The holder ends an expired lease itself, since an owner that took over the lease has a later deadline.
+  // End an expired lease here instead of relying on the owner's timer. If the first owner has failed, its
+  // successor started that timer later, and would keep the other nodes waiting too long.
   if (claim.has_lease() ? now.steady >= claim.lease_until : claim.waiters.empty())
     return end_lease(now, hash, claim, {});
   if (claim.phase == Claiming::Phase::grantor_lost) return report_to_next_owner(now, hash, claim);
@@ -288,7 +290,8 @@ void Leases::on_claim_due(Now now, crdt::KeyHash hash) {
   request_lease(now, hash, claim);
 }
 
-/// Tells the next owner that this node holds a lease from a lost owner, so that it grants no second one.
+/// Called when the link to the owner that granted this node's lease has closed. Tells the key's next owner
+/// that this node holds the lease, so that the next owner does not grant a second one.
 void Leases::report_to_next_owner(Now now, crdt::KeyHash hash, Claiming& claim) {
   claim.phase = Claiming::Phase::holding;
   claim.lease = 0;

@@ -33,23 +33,23 @@ void Leases::on_claim(Now now, Link& link, const ReceivedClaim& claim) {
 
 void Leases::take_request(Now now, crdt::KeyHash hash, Claimant claimant) {
   if (auto held = value_for(now, hash, claimant)) {
-    // The value is no fresh load result, so a claimant that cannot store it must not return it. Its claims
-    // are also too late for the result of a load that is already running.
+    // The value is older than the request, so the claimant may use it only if its own store accepts it. A
+    // load that is already running is also older than the request, so the claimant may not share its result.
     claimant.round_ticket = 0;
     if (leases_.contains(hash)) claimant.ticket = 0;
     return offer_value(now, claimant, *std::move(held), false);
   }
-  // This node may itself hold the lease, from an owner that the claimant can no longer reach.
+  // This node may itself hold the lease, granted by another owner. Record that, to avoid a second grant.
   const auto own = claiming_.find(hash);
   if (own != claiming_.end() && own->second.has_lease()) take_holder(now, hash, this_node);
   const bool is_new = !leases_.contains(hash);
   Claim granted{.hash = hash, .kind = Claim::Kind::granted, .ticket = claimant.ticket};
-  // Beyond the limit every claimant loads, and the lease is not tracked.
+  // If the table of leases is full, let the claimant load without recording its lease.
   if (is_new && leases_.size() >= limits::claims_max) return answer(now, claimant.who, granted);
   Lease& lease = leases_[hash];
   if (is_new && !claimant.is_held) return grant(now, hash, lease, claimant);
   if (is_new) {
-    // The claimant lost an owner that had granted the lease. Wait for the holder to report the lease here.
+    // Another owner granted the lease and then became unreachable. Give the holder time to identify itself.
     lease.holder = nobody;
     lease.until = now.steady + options_.fetch_timeout / 4;
     lease.remind_at = lease.until;
@@ -69,7 +69,7 @@ void Leases::take_request(Now now, crdt::KeyHash hash, Claimant claimant) {
   answer(now, claimant.who, {.hash = hash, .kind = Claim::Kind::queued});
 }
 
-/// Grants the lease. The claims queued now predate the load, so they may take its result even if unstored.
+/// Grants the lease. All queued claims were made before this load, so they are marked to share its result.
 void Leases::grant(Now now, crdt::KeyHash hash, Lease& lease, const Claimant& claimant) {
   ++stats_.rights_given;
   lease.holder = claimant.who;
@@ -77,7 +77,7 @@ void Leases::grant(Now now, crdt::KeyHash hash, Lease& lease, const Claimant& cl
   lease.until = now.steady + options_.load_wait;
   lease.is_abandoned = false;
   for (Claimant& each : lease.queue) each.round_ticket = each.ticket;
-  // Nodes that are waiting already keep their schedule of reminders.
+  // Do not postpone the next `queued` reminder if nodes are already waiting for it, or they could time out.
   if (lease.queue.empty()) lease.remind_at = now.steady + options_.fetch_timeout / 2;
   timers_.schedule_by(Timer::leases, lease.queue.empty() ? lease.until : lease.remind_at);
   Claim granted{.hash = hash, .kind = Claim::Kind::granted, .ticket = claimant.ticket};
@@ -89,7 +89,7 @@ void Leases::grant(Now now, crdt::KeyHash hash, Lease& lease, const Claimant& cl
   answer(now, claimant.who, std::move(granted));
 }
 
-/// Records that `who` holds a lease from a lost owner, unless a holder is already known here.
+/// Records that `who` holds a lease that another owner granted, unless a holder is already known here.
 void Leases::take_holder(Now now, crdt::KeyHash hash, LinkId who) {
   const auto held = leases_.find(hash);
   if (held != leases_.end() ? held->second.holder != nobody : leases_.size() >= limits::claims_max) return;
@@ -101,7 +101,6 @@ void Leases::take_holder(Now now, crdt::KeyHash hash, LinkId who) {
   timers_.schedule_by(Timer::leases, lease.until);
 }
 
-/// Called when the holder ends its lease, or a node stops waiting.
 void Leases::take_end(Now now, crdt::KeyHash hash, LinkId who, std::uint64_t number,
                       const LoadResult& result) {
   const auto held = leases_.find(hash);
@@ -109,11 +108,12 @@ void Leases::take_end(Now now, crdt::KeyHash hash, LinkId who, std::uint64_t num
   Lease& lease = held->second;
   std::erase_if(lease.queue, [&](const Claimant& each) { return each.who == who; });
   if (lease.holder != who) return;
-  // A result under another lease number may be older than the waiting claims, so it must not answer them.
+  // Share a result only if it belongs to the current grant. A load under another grant may have begun before
+  // the waiting callers asked, so its result could be stale for them.
   const bool is_of_round = number != 0 && number == lease.number;
   lease.result = is_of_round || !result.is_answer() ? result.for_peers() : LoadResult{};
   if (lease.result.is_answer() || !transfers_.contains(hash)) return pass_lease(now, hash);
-  lease.holder = nobody;  // A large value is on its way. Its last chunk ends the lease.
+  lease.holder = nobody;  // The loaded value is large and still arriving. end_transfer() ends the lease.
 }
 
 void Leases::end_transfer(crdt::KeyHash hash) {
@@ -123,7 +123,7 @@ void Leases::end_transfer(crdt::KeyHash hash) {
   timers_.now(Timer::leases);
 }
 
-/// Ends a lease, answers the claimants that its result satisfies, and grants the next lease to another.
+/// Ends a lease and answers the waiting nodes that can use its result. The first remaining node gets it next.
 void Leases::pass_lease(Now now, crdt::KeyHash hash) {
   const auto held = leases_.find(hash);
   Lease& lease = held->second;
@@ -138,7 +138,7 @@ void Leases::pass_lease(Now now, crdt::KeyHash hash) {
 bool Leases::serve(Now now, crdt::KeyHash hash, const Claimant& claimant, const LoadResult& result) {
   auto held = value_for(now, hash, claimant);
   const bool holds_result = held && result.is(*held->block);
-  // A failed load releases even the claims made after it began, since another load would probably fail too.
+  // Report a failure even to claims made after the load began: waiting for a retry would probably be useless.
   const Ticket up_to = result.kind == LoadResult::Kind::failed ? claimant.ticket : claimant.round_ticket;
   const bool sends_result =
       held ? result.is_answer() && !holds_result : result.kind != LoadResult::Kind::none;
@@ -154,8 +154,8 @@ bool Leases::serve(Now now, crdt::KeyHash hash, const Claimant& claimant, const 
   return true;
 }
 
-/// Forwards the record that a node sent with the end of its lease to all claimants, whether or not this node
-/// stored the record. A claimant that refuses the record repeats its request.
+/// Handles an `ends` message that carries a record. Forwards the record to all waiting nodes, even if this
+/// node could not store it. A node that cannot store it either will ask again.
 void Leases::forward_result(Now now, const Link& from, const ReceivedClaim& end) {
   const crdt::KeyHash hash = end.hash;
   const auto held = leases_.find(hash);
@@ -170,12 +170,11 @@ void Leases::forward_result(Now now, const Link& from, const ReceivedClaim& end)
   for (Claimant each : waiting) {
     if (each.who == from.id) continue;
     if (each.who == this_node) {
-      // The record was merged here already.
       const LoadResult result = is_result ? LoadResult{LoadResult::Kind::value, loaded.block} : LoadResult{};
       if (!serve(now, hash, each, result)) take_request(now, hash, each);
       continue;
     }
-    if (!ends_lease) each.ticket = each.round_ticket;  // Later claims may not share the running load.
+    if (!ends_lease) each.ticket = each.round_ticket;  // The real holder still loads; exclude newer claims.
     if (!is_result) each.round_ticket = 0;
     offer_value(now, each, loaded, true);
   }
@@ -189,7 +188,7 @@ std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash, con
   return held;
 }
 
-/// Offers a value to a claimant. The tickets tell which of its claims may return the value unstored.
+/// Sends a value to a waiting node. Its claims up to `round_ticket` may use the value without storing it.
 void Leases::offer_value(Now now, const Claimant& claimant, crdt::Outgoing record, bool is_passed_on) {
   Claim offer{.hash = record.meta.hash,
               .kind = Claim::Kind::value,

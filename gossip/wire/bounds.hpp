@@ -18,7 +18,6 @@ inline constexpr std::uint64_t wall_ms_max = (std::uint64_t{1} << 48) - 1;
 /// Returns the maximum unpacked size of a payload, so that a small payload cannot demand much memory.
 constexpr std::size_t unfolds_to_at_most(std::size_t packed_bytes) { return packed_bytes * 8 + 512; }
 
-/// Bits of a record's flags.
 inline constexpr std::uint8_t flag_deleted = 1;
 inline constexpr std::uint8_t flag_value = 2;
 inline constexpr std::uint8_t flag_large = 4;

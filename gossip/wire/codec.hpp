@@ -20,7 +20,6 @@ using Frame = std::shared_ptr<const std::vector<std::byte>>;
 
 [[nodiscard]] Frame encode(const Message& message);
 
-/// The reason why a payload is invalid.
 struct Rejected {
   std::string reason;
 };
@@ -30,14 +29,15 @@ struct Skipped {
 };
 struct DecodeRules {
   Ms max_ttl{};
-  std::uint64_t hash_seed = 0;  ///< The decoder hashes the keys of values itself, and trusts no sent hash.
+  std::uint64_t hash_seed = 0;  ///< The decoder hashes each received key with this, and trusts no sent hash.
 };
 struct Decoded : std::variant<Received, Rejected, Skipped> {
   using variant::variant;
   bool has_unknown_fields = false;  ///< A newer node sent fields that this node can safely ignore.
 };
-/// Decodes an untrusted payload, which must be aligned to 8 bytes and outlive the views in the result. Bad
-/// bytes never cause an exception. Checks all bounds of limits.hpp, as_of <= stamp and TTL <= max_ttl.
+/// Decodes an untrusted payload, which must be aligned to 8 bytes and outlive the views in the result.
+/// Returns Rejected, and never throws, if the bytes are malformed or exceed a bound of limits.hpp, or if a
+/// record has an `as_of` after its stamp or a TTL above `max_ttl`.
 [[nodiscard]] Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules);
 
 /// Returns true if the payload is an unpacked Records, Fetched, Chunk or Claim. Does not validate its fields.
@@ -62,7 +62,7 @@ class FrameReader {
   /// Sets the maximum payload size. The initial limit is limits::hello_frame_bytes_max, for the handshake.
   void admit_frames_up_to(std::size_t bytes) { frame_bytes_max_ = bytes; }
 
-  /// Returns the buffer's size: a small multiple of the unread bytes, whatever length a header claims.
+  /// Returns the bytes allocated. They grow with the data received, not with the length that a header claims.
   [[nodiscard]] std::size_t memory() const { return buffer_.capacity(); }
 
  private:

@@ -24,7 +24,7 @@ constexpr std::size_t list_words(std::size_t count) {
 
 constexpr std::uint64_t to_wire(Origin origin) { return static_cast<std::uint64_t>(origin); }
 
-/// Fills a list in order. A list of one entry is a constant column, and each add() overwrites that entry.
+/// Fills a list in order. A one-entry list stands for a column of equal values, so add() stays on that entry.
 template <typename List>
 class ColumnWriter {
  public:

@@ -1,6 +1,7 @@
 // gossip/wire/decode.cpp – decodes untrusted bytes. Cap'n Proto checks the pointers, and this file checks the
-// values. A failed check throws Malformed, which decode() returns as Rejected. Each pointer is followed once,
-// so a traversal limit of the payload's own size stops amplification by aliased pointers.
+// values. A failed check throws Malformed, which decode() returns as Rejected. The decoder follows each
+// pointer once, so a valid message never needs more reading than its own size. That size is therefore the
+// traversal limit, which rejects a message that multiplies the work by aiming many pointers at the same data.
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -29,12 +30,11 @@ void require(bool holds, const char* otherwise) {
   if (!holds) throw Malformed{otherwise};
 }
 
-/// The state of decoding one message: the rules to enforce, and whether unknown fields were seen.
 struct Reading {
   const DecodeRules& rules;
   bool has_unknown_fields = false;
 
-  /// Returns `from`, and notes if the struct is larger than in this schema, as when a newer node sent it.
+  /// Sets `has_unknown_fields` if the struct is larger than this node's schema defines. Returns `from`.
   template <typename Reader>
   Reader inspect(Reader from) {
     const capnp::AnyStruct::Reader all = capnp::toAny(from);
@@ -466,7 +466,7 @@ kj::ArrayPtr<const capnp::word> one_segment(std::span<const std::byte> payload) 
   return {reinterpret_cast<const capnp::word*>(payload.data()), payload.size() / word};
 }
 
-/// A packed message starts with a nonzero tag byte. An unpacked one starts with its segment count minus one.
+/// A packed message starts with a nonzero tag byte, and an unpacked message of one segment with a zero byte.
 bool is_packed(std::span<const std::byte> payload) { return payload.front() != std::byte{0}; }
 
 Received decode_packed(std::span<const std::byte> payload, Reading& reading) {

@@ -38,7 +38,7 @@ void write_table(std::byte* to, std::size_t segment_words) {
   for (unsigned i = 0; i < 4; ++i) to[4 + i] = static_cast<std::byte>(segment_words >> 8 * i);
 }
 
-/// Hands Cap'n Proto the memory of the frame itself as the message's one segment.
+/// Makes Cap'n Proto build a message directly in the frame's buffer, as a single segment, to avoid a copy.
 class FrameBuilder : public capnp::MessageBuilder {
  public:
   explicit FrameBuilder(std::size_t segment_words)
@@ -65,7 +65,7 @@ class FrameBuilder : public capnp::MessageBuilder {
   bool is_allocated_ = false;
 };
 
-/// Returns the frame of a message that `fill` builds, and that needs `struct_words` words beyond the root.
+/// Returns a frame with the message that `fill` builds. `struct_words` is its size without the root struct.
 Frame build(std::size_t struct_words, auto fill) {
   FrameBuilder builder{1 + capnp::sizeInWords<schema::Message>() + struct_words};
   fill(builder.initRoot<schema::Message>());
@@ -95,7 +95,7 @@ Frame build_packed(std::size_t struct_words, auto fill) {
   capnp::writePackedMessage(static_cast<kj::BufferedOutputStream&>(stream), segments);
   const std::size_t packed_bytes = stream.getArray().size();
   const std::size_t segment_bytes = segments[0].size() * word;
-  // A message that packs so well that the receiver would reject its expansion is sent unpacked.
+  // Receivers reject a payload that expands too much when unpacked, so send such a message without packing.
   const bool is_packed = unfolds_to_at_most(packed_bytes) >= segment_bytes;
   const std::size_t payload_bytes = is_packed ? words(packed_bytes) * word : word + segment_bytes;
   GEOLRU_CHECK(payload_bytes <= limits::frame_bytes_max);

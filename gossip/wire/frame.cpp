@@ -12,7 +12,8 @@ namespace {
 /// Maximum capacity of an empty buffer. A larger buffer is freed, because a node may have many links.
 constexpr std::size_t idle_buffer_bytes_max = 4 * limits::records_frame_bytes_target;
 
-/// The start of a TLS handshake (RFC 8446, 5.1), read as a length. A valid length is a multiple of 8 instead.
+/// The first two bytes of a TLS handshake (RFC 8446, 5.1), read as the low bytes of a frame's length. No
+/// valid frame starts like this, because its length is a multiple of 8.
 constexpr std::uint32_t tls_handshake = 0x0316;
 
 std::uint32_t load(const std::byte* from) {
@@ -47,7 +48,7 @@ void FrameReader::feed(std::span<const std::byte> bytes) {
     buffer_.clear();
     begin_ = 0;
     if (buffer_.capacity() > idle_buffer_bytes_max) buffer_.shrink_to_fit();
-  } else if (begin_ >= buffer_.size() / 2) {  // Moves no more bytes than were consumed.
+  } else if (begin_ >= buffer_.size() / 2) {  // Compact only when half is consumed, to limit the copying.
     buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(begin_));
     begin_ = 0;
   }

@@ -13,7 +13,6 @@ struct FrameHeader {
   std::uint32_t checksum = 0;
 };
 
-/// Parses the first limits::frame_header_bytes bytes of `header`.
 [[nodiscard]] FrameHeader read_header(std::span<const std::byte> header);
 
 /// Fills in the header of a frame whose payload is already in place and smaller than 4 GiB.

@@ -26,14 +26,15 @@ using crdt::WallMs;
 /// The position of a catch-up scan. It is opaque to the receiver, which returns it to resume the scan.
 using ResumeToken = std::vector<std::byte>;
 
-/// The newest and oldest supported protocol. The version rises whenever an old node could misread a new one.
+/// The newest and the oldest protocol version that this node speaks. Any change that an old node could
+/// misread needs a new version.
 inline constexpr std::uint32_t protocol_version = 6;
 inline constexpr std::uint32_t protocol_version_lowest = 4;
 /// The first version with key owners. Older peers are only asked for exact, known versions of a key.
 inline constexpr std::uint32_t protocol_version_of_owners = 5;
-/// The first version whose claims are numbered and carry the results of loads.
+/// The first protocol version in which lease messages (Claim) have sequence numbers and loader results.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
-/// The first version with early changes, receipts and watermark requests.
+/// The first protocol version with Receipt, WatermarkRequest and the `early` flag of Records.
 inline constexpr std::uint32_t protocol_version_of_receipts = 6;
 static_assert(protocol_version_lowest <= protocol_version);
 
@@ -54,8 +55,8 @@ struct Hello {
   /// The stamp of the sender's membership record, or zero if the hello carries no record.
   Hlc member_stamp;
   Ms lifetime{};
-  WallMs began{};                  ///< Start of the sender's incarnation, by the sender's clock.
-  std::uint64_t origins_hash = 0;  ///< Hash of the origins that the sender knows.
+  WallMs began{};                  ///< When this run of the sending node started, by its own clock.
+  std::uint64_t origins_hash = 0;  ///< Hash of the ids of all nodes that the sender knows.
   std::uint32_t version_lowest = protocol_version_lowest;
   std::uint64_t capacity = 0;  ///< Capacity of the sender's store in bytes.
 };
@@ -68,13 +69,13 @@ struct Goodbye {
   bool leaving = false;  ///< The sender leaves the cluster for good.
 };
 
-/// The membership record of one origin. The record with the newest stamp wins.
+/// Describes one run of a node. Of two records with the same `origin`, the one with the newer stamp wins.
 struct Member {
   Origin origin{};
   Hlc stamp;
   Ms lifetime{};  ///< The record expires this long after `stamp`.
   bool left = false;
-  WallMs began{};  ///< Start of the member's incarnation, by the member's clock.
+  WallMs began{};  ///< When this run of the node started, by its own clock.
   std::string region;
   std::string name;
   std::string address;         ///< "host:port", or empty if the member cannot be dialled.
@@ -88,26 +89,29 @@ struct Members {
   bool are_news = false;  ///< True for records that have just changed; false for the full list.
 };
 
-/// The request that a digest makes of its receiver.
 enum class Request : std::uint8_t {
   nothing,   ///< The digest only informs the receiver.
-  push,      ///< Anti-entropy: the receiver pushes a catch-up if the sender lags far behind.
-  catch_up,  ///< The receiver sends every write that the sender lacks, and then streams.
-  resync,    ///< A catch-up that also confirms versions up to `resync_up_to`, and passes on GC horizons.
-  stopped,   ///< The sender has stopped its stream. The receiver must request a new catch-up.
-  report,    ///< The receiver answers with a digest, so that the sender learns its current watermarks.
+  push,      ///< If the digest shows that its sender lags far behind, the receiver sends the missing writes.
+  catch_up,  ///< The receiver sends every write that the sender lacks, and then new writes as they happen.
+  /// Like `catch_up`, for a sender that may have missed overwrites which the receiver has since forgotten.
+  /// The receiver also confirms which values up to `resync_up_to` are still valid, and sends its GC horizons.
+  resync,
+  stopped,  ///< The sender has stopped its stream. The receiver must request a new catch-up.
+  report,   ///< The receiver answers with a digest, so that the sender learns its current watermarks.
 };
 
-/// The role of a digest's receiver for its sender.
+/// Tells the receiver of a Digest whether it gets the sender's writes, and whether it must relay them.
 enum class Role : std::uint8_t {
-  none,     ///< The sender does not stream to the receiver.
-  member,   ///< The sender streams to the receiver, which does not relay the stream.
-  ingress,  ///< The receiver relays the stream in its region. A neighbour without an address also uses this.
+  none,     ///< The sender sends the receiver no writes.
+  member,   ///< The receiver gets the sender's writes, and does not relay them.
+  ingress,  ///< The receiver relays the writes in its region. Also used by a neighbour with no address.
 };
 
-/// The sender's watermarks and GC horizons. After a link's first digest, only changed rows are sent.
+/// Tells a peer, for each writer, up to which stamp the sender has all writes (the watermark) and up to which
+/// stamp it has forgotten some (the GC horizon). After a link's first digest, only changes are sent.
 struct Digest {
-  /// Watermarks without ids, sorted by origin. Only in a first digest, if the hellos' `origins_hash` match.
+  /// A compact form of `watermarks` that omits the node ids and is sorted by them. Used only in a link's
+  /// first digest, and only if both sides know the same nodes (see Hello::origins_hash).
   std::vector<Hlc> known;
   Stamps watermarks;
   Stamps gc_horizons;
@@ -115,25 +119,27 @@ struct Digest {
   Hlc resync_up_to;
   std::uint64_t members_hash = 0;  ///< Hash of the sender's membership, to detect differences.
   Role role = Role::none;
-  bool quarantined = false;    ///< The sender streams to nobody, because its clock is wrong.
-  std::uint32_t begins = 0;    ///< The number of the stream whose catch-up begins now, or 0.
-  bool resumes = false;        ///< The catch-up continues an earlier one, and ends at that one's watermarks.
-  ResumeToken resume_token;    ///< A token from the receiver, from which the catch-up should resume.
-  std::uint32_t requests = 0;  ///< With `stopped` or `begins`: the number of catch-up requests received.
+  bool quarantined = false;  ///< The sender's clock is wrong, so it sends writes to nobody.
+  std::uint32_t begins = 0;  ///< If not 0, the sender now starts a catch-up, as the stream with this number.
+  bool resumes = false;      ///< The catch-up continues an interrupted one, and keeps its target watermarks.
+  ResumeToken resume_token;  ///< In a catch-up request: where the receiver should resume its scan.
+  std::uint32_t requests = 0;  ///< With `stopped` or `begins`: number of catch-up requests read so far.
 };
 
 /// Writes of one stream, which the receiver merges in order.
 template <typename Record>
 struct BasicRecords {
-  /// The stream's number, which counts the catch-ups in this direction of the link. 0 means the stream that a
-  /// digest announced last, so that one encoding can be sent on many links.
+  /// Identifies the stream; each catch-up on a link starts a new one. 0 stands for the stream that the last
+  /// Digest announced, so that the same encoded frame can be sent on links with different stream numbers.
   std::uint32_t stream = 0;
   bool resync = false;
-  bool late = false;           ///< The records were held back, and may predate the sender's watermarks.
-  bool early = false;          ///< Live changes that overtake a catch-up. They belong to no stream.
+  /// The records were delayed until the receiver's clock was close enough to their stamps. Watermarks that
+  /// the sender has reported in the meantime do not apply to them.
+  bool late = false;
+  bool early = false;  ///< New writes, sent outside the stream so that a catch-up does not delay them.
   bool wants_receipt = false;  ///< The receiver answers with a Receipt at once.
   std::vector<Record> records;
-  ResumeToken resume_token;  ///< The scan's position after these records, or empty if it is unchanged.
+  ResumeToken resume_token;  ///< How far the catch-up has got after these records; empty if unchanged.
 };
 using Records = BasicRecords<crdt::Outgoing>;
 using ReceivedRecords = BasicRecords<crdt::Incoming>;  ///< Keys and values point into the frame.
@@ -142,7 +148,7 @@ using ReceivedRecords = BasicRecords<crdt::Incoming>;  ///< Keys and values poin
 /// Also acknowledges the receiver's writes, and measures the round trip.
 struct Heartbeat {
   std::uint32_t stream = 0;
-  bool complete = false;  ///< Ends the catch-up. The watermarks in the digests up to its start now apply.
+  bool complete = false;  ///< Ends a catch-up. The receiver adopts the watermarks announced at its start.
   bool resync = false;    ///< Ends a resync: the receiver also adopts the GC horizons.
   Stamps watermarks;
   Stamps gc_horizons;
@@ -150,23 +156,25 @@ struct Heartbeat {
   bool answer = false;  ///< The sender wants acknowledgements at once.
   WallMs wall{};
   std::uint64_t ping = 0;     ///< The sender's steady time in milliseconds.
-  std::uint64_t pong = 0;     ///< The receiver's last ping, or 0 if there is none to echo.
-  std::uint32_t held_ms = 0;  ///< How long the sender held the echoed ping.
+  std::uint64_t pong = 0;     ///< Echoes the last `ping` that the sender received, or 0 if there is none.
+  std::uint32_t held_ms = 0;  ///< Time between receiving that ping and sending this heartbeat.
 };
 
-/// Reports a stamp that is too far ahead. The sender of this message ignores the rest of that stream.
+/// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.
 struct Refused {
   std::uint32_t stream = 0;
   Stamp stamp;
-  std::uint32_t wait_ms = 0;  ///< Time until the clock of this message's sender admits the stamp.
+  std::uint32_t wait_ms = 0;  ///< Time until the refusing node's clock is close enough to accept `stamp`.
 };
 
-/// Reports how much the sender has read. Receipts pace a catch-up, and show that an ingress is alive.
+/// Tells a peer how many of its bytes have been read. The peer uses this to limit the rate of a catch-up, and
+/// to check that the node which relays its writes is alive.
 struct Receipt {
   std::uint64_t bytes = 0;  ///< Total size of the frames read, headers included.
 };
 
-/// Requests a watermark at or above `write` before the next round. A relay forwards it to the writer.
+/// Asks for an immediate Heartbeat whose watermark includes `write`, instead of waiting for the periodic one.
+/// A node that only relays the write forwards the request to the writer.
 struct WatermarkRequest {
   Stamp write;
 };
@@ -182,7 +190,7 @@ struct KeyVersion {
 /// Requests values. The receiver answers with one or more Fetched messages.
 struct Fetch {
   std::vector<KeyVersion> wanted;
-  bool whole = false;     ///< Requests records with or without a value, which an audit found missing.
+  bool whole = false;     ///< Repairs writes that an audit found missing: send them even without a value.
   bool or_newer = false;  ///< A later version of the same key is also acceptable.
 };
 
@@ -190,10 +198,10 @@ struct Fetch {
 struct ChunkRequest {
   KeyVersion wanted;
   std::uint32_t offset = 0;  ///< Offset into the concatenation of key and value.
-  bool begins = false;       ///< Marks the first request to this peer, whose answer has the content hash.
+  bool begins = false;       ///< Set in the first request to a peer. Asks it to fill in Chunk::content_hash.
 };
 
-/// A chunk of the concatenated key and value. It belongs to no stream.
+/// One piece of a large entry: the bytes at `offset` in the concatenation of its key and value.
 struct Chunk {
   KeyVersion wanted;
   std::uint32_t offset = 0;
@@ -201,7 +209,6 @@ struct Chunk {
   crdt::BlockRef block;  ///< The entry to cut the chunk from. Null if the sender no longer has the version.
 };
 
-/// A Chunk as it arrives. `bytes` points into the frame.
 struct ReceivedChunk {
   KeyVersion wanted;
   std::uint32_t offset = 0;
@@ -211,26 +218,26 @@ struct ReceivedChunk {
   std::string_view bytes;  ///< Empty if the sender no longer holds the version.
 };
 
-/// Answers a Fetch with values, and lists the keys that the sender cannot serve. It belongs to no stream.
+/// Answers a Fetch with the values that the sender has, and lists the other keys as `missing`.
 template <typename Record>
 struct BasicFetched {
   std::vector<crdt::KeyHash> missing;
-  std::vector<Record> records;  ///< Each record has a value, unless `whole` is set.
+  std::vector<Record> records;  ///< Each has a value, unless this answers a Fetch with `whole` set.
   bool whole = false;
 };
 using Fetched = BasicFetched<crdt::Outgoing>;
 using ReceivedFetched = BasicFetched<crdt::Incoming>;  ///< Keys and values point into the frame.
 
-/// The sender's checksums over parts of a key range. Equal checksums mean equal versions.
+/// Checksums of the versions that the sender stores in each part of a key range, for the peer to compare.
 struct Audit {
   crdt::AuditRange range;
   std::uint64_t key = 0;  ///< The key of the hash function behind the checksums.
-  bool again = false;     ///< These parts differed in the receiver's last audit.
+  bool again = false;     ///< A recheck of parts whose checksums differed in the receiver's last Audit.
   crdt::Parts parts;
-  std::vector<crdt::Fingerprint> sums;  ///< One checksum for each of `parts`. Slot counts are not sent.
+  std::vector<crdt::Fingerprint> sums;  ///< One checksum for each of `parts`. Fingerprint::slots is not sent.
 };
 
-/// Lists the sender's records, without values, in the parts whose checksums differed twice.
+/// Lists the sender's versions in those parts of a key range where two audits in a row found a difference.
 template <typename Record>
 struct BasicVersions {
   crdt::AuditRange range;
@@ -241,7 +248,6 @@ struct BasicVersions {
 using Versions = BasicVersions<crdt::Outgoing>;
 using ReceivedVersions = BasicVersions<crdt::Incoming>;
 
-/// How the load under a lease ended.
 struct LoadResult {
   enum class Kind : std::uint8_t {
     none,      ///< No loader ran.
@@ -253,11 +259,10 @@ struct LoadResult {
   Kind kind = Kind::none;
   crdt::BlockRef value = {};  ///< Set for Kind::value, unless the message carries the value in a record.
 
-  /// Returns a result with a copy of `bytes`.
   [[nodiscard]] static LoadResult of(std::string_view bytes) {
     return {Kind::value, crdt::BlockRef{crdt::Block::make({}, bytes)}};
   }
-  /// Returns whether a waiting caller can return this result.
+  /// Returns whether the loader finished with a value or with "not found", which other callers can share.
   [[nodiscard]] bool is_answer() const { return kind == Kind::value || kind == Kind::nothing; }
   /// Returns whether the loader returned the value in `block`.
   [[nodiscard]] bool is(const crdt::Block& block) const { return value && value->value() == block.value(); }
@@ -268,7 +273,7 @@ struct LoadResult {
   }
 };
 
-/// Numbers the claims of one node in the order in which they were made, from 1.
+/// The sequence number of a claim, which is one caller's request to load a key. Each node counts from 1.
 using Ticket = std::uint64_t;
 
 /// A message about the lease on loading a key, between a node and an owner of the key in the same region.
@@ -276,29 +281,30 @@ using Ticket = std::uint64_t;
 struct Claim {
   enum class Kind : std::uint8_t {
     ask,      ///< The sender wants the value or the lease.
-    holds,    ///< The sender holds a lease whose grantor is lost.
-    ends,     ///< The sender ends its lease or stops waiting. Carries the value it serves, if any.
+    holds,    ///< The sender holds a lease from another owner, to which its link has closed.
+    ends,     ///< The sender gives up its lease or stops waiting. May carry the value that it has stored.
     granted,  ///< The receiver holds the lease.
     queued,   ///< Another node holds the lease, and the receiver waits.
-    value,    ///< Offers a stored value. A large value is left out and can be fetched.
-    result,   ///< Answers claims with the result of a load, which must not be stored.
+    value,    ///< Offers a value. A large value is omitted, and the receiver must fetch it.
+    result,   ///< Carries a loader's result, which waiting callers may return but must not store.
   };
   crdt::KeyHash hash{};
   Kind kind = Kind::ask;
-  crdt::Version above = {};   ///< In `ask`: the sender can only use a later version.
+  crdt::Version above = {};   ///< In `ask`: the sender needs a value with a later version than this.
   bool or_same = false;       ///< In `ask`: the sender can use the version `above` as well.
-  bool is_held = false;       ///< In `ask`: a lost owner said that another node holds the lease.
-  bool is_passed_on = false;  ///< In `value`: another node has just loaded the value; the sender may lack it.
+  bool is_held = false;       ///< In `ask`: the owner that was asked before said that the lease is taken.
+  bool is_passed_on = false;  ///< In `value`: the owner only forwards this value, and may not have stored it.
   std::vector<crdt::Outgoing> records = {};  ///< At most one record, with a value that is not large.
-  /// The sequence number of a claim. In `ask`: the sender's newest claim. In `granted`: the claim answered.
-  /// In `value`: the newest claim made before every lease that the sender has running or will grant.
+  /// The sequence number of one of the requesting node's claims. In `ask`: its newest claim. In `granted`:
+  /// the claim that is answered. In `value`: claims up to this number are older than any load that is running
+  /// or will start, so they may share the result of such a load.
   Ticket ticket = 0;
-  /// The sequence number of the last claim that may share a load's outcome. In `result` and `value`: claims
-  /// up to it may return the outcome without storing it. In `ask`: the `ticket` of a `value` that the sender
-  /// refused; claims up to it may share the outcome of the running load.
+  /// A claim may share the result of a load only if it was made before the load began. This is the sequence
+  /// number of the last such claim. In `result` and `value` it refers to the load that has ended. In `ask` it
+  /// refers to the running load, and repeats the `ticket` of a `value` that the sender could not store.
   Ticket round_ticket = 0;
   std::uint64_t lease = 0;  ///< In `granted` and `ends`: the owner's number for the lease.
-  /// In `ends` and `result`: how the load ended. In `granted`: Kind::withheld if a load has just ended.
+  /// In `ends` and `result`: how the load ended. In `granted`: `withheld` if the last holder ran a load.
   LoadResult result = {};
 };
 

@@ -82,7 +82,6 @@ class Reader {
   bool ok_ = true;
 };
 
-/// A row is either a bare time or an origin with its time.
 using OriginRow = Stamps::value_type;
 Hlc time_of(Hlc row) { return row; }
 Hlc time_of(const OriginRow& row) { return row.second; }
