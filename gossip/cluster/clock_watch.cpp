@@ -9,7 +9,7 @@ Words behind_by(Ms behind) {
 
 }  // namespace
 
-/// Returns one offset for each peer, from the peer's newest link on which a round trip has been measured.
+/// Returns one clock offset per peer. It comes from the peer's newest link that has a measured round trip.
 ClockWatch::PeerClocks ClockWatch::measure(Now now) const {
   PeerClocks clocks;
   for (const auto& [origin, link] : links_.established()) {
@@ -31,7 +31,8 @@ ClockWatch::Change ClockWatch::on_tick(Now now) {
   clocks_apart_ = 0;
   for (std::size_t i = 0; i < links.size(); ++i) warn_if_apart(now, *links[i], others[i]);
   const Offset median = is_wrong_ && others.size() == 1 ? others.front() : median_offset(others);
-  // Two clocks within half of max_drift of the median are within max_drift, and accept each other's stamps.
+  // Nodes accept each other's stamps if their clocks differ by at most max_drift. That holds for any two
+  // clocks that are each within half of max_drift of the median.
   const Ms limit = drift_max_ / 2;
   const bool is_off = median.least > limit || median.most < -limit;
   if (!is_wrong_) {
@@ -53,7 +54,7 @@ ClockWatch::Change ClockWatch::on_tick(Now now) {
   return Change::recovered;
 }
 
-/// Counts and logs a clock offset above `max_drift`, which delays the writes of the node that is ahead.
+/// Counts and warns of a peer whose clock differs from this node's by more than `max_drift`.
 void ClockWatch::warn_if_apart(Now now, const Link& link, Offset ahead) {
   if (ahead.least <= drift_max_ && ahead.most >= -drift_max_) return;
   ++clocks_apart_;

@@ -15,15 +15,14 @@ class ClockWatch : Component {
   explicit ClockWatch(Context& context) : Component{context}, drift_max_{store_.options().max_drift} {}
 
   enum class Change : std::uint8_t { none, quarantined, recovered };
-  /// Called every round. Quarantines this node if its clock is far from the median of all clocks, which takes
-  /// at least two peers. A quarantined node with a single peer compares its clock with that peer's.
+  /// Called periodically. Stops this node's sending (quarantine) while its clock is far from the median of
+  /// all clocks. Starting a quarantine needs at least two peers to compare with; ending it needs only one.
   Change on_tick(Now now);
 
-  /// Returns true while this node's clock is too far from its peers' clocks for it to send any writes.
   [[nodiscard]] bool is_wrong() const { return is_wrong_; }
   /// Returns the number of peers whose clock offset certainly exceeded `max_drift` in the last round.
   [[nodiscard]] std::size_t clocks_apart() const { return clocks_apart_; }
-  /// Returns the median offset of the peers' clocks, as of the last round or as of `now`.
+  /// Returns the median offset of the peers' clocks, as measured by the last on_tick().
   [[nodiscard]] const PeerMedian& peers() const { return peers_; }
   [[nodiscard]] PeerMedian peers(Now now) const { return peer_median(measure(now).offsets); }
 
@@ -39,7 +38,7 @@ class ClockWatch : Component {
   PeerMedian peers_;
   std::size_t clocks_apart_ = 0;
   bool is_wrong_ = false;
-  std::optional<SteadyMs> agrees_since_;  // Since when the quarantined clock has been right again.
+  std::optional<SteadyMs> agrees_since_;  // In quarantine: when this clock began to agree with the peers'.
   PerLink<std::optional<SteadyMs>> warned_at_{links_};
 };
 

@@ -10,7 +10,7 @@ namespace {
 
 constexpr Backoff dial_retry{Ms{100}, Ms{3'000}};
 constexpr Backoff dead_retry{Ms{100}, Ms{60'000}};    // Applies to members that are presumed dead.
-constexpr Backoff misled_retry{Ms{100}, Ms{30'000}};  // Applies after a wrong node or a protocol error.
+constexpr Backoff misled_retry{Ms{100}, Ms{30'000}};  // After a protocol error or a misdirected dial.
 constexpr Ms refused_wait{10'000};
 constexpr Ms offence_remembered{300'000};
 constexpr Ms first_dial_delay{1'000};
@@ -181,8 +181,8 @@ std::vector<Dialer::Due> Dialer::due(SteadyMs now) const {
     if (!target.link && target.next <= now)
       due.push_back({address, target.origin, !target.seed.empty(), target.dead_backoff_until});
   }
-  deadline_.reset();  // Recomputed later: the cache may be too early, and due targets are about to change.
-  // Shuffling makes nodes that have the same seeds start with different seeds.
+  deadline_.reset();  // The cached deadline may be too early, and the caller will reschedule these targets.
+  // Shuffle, so that nodes with the same seed list do not all dial the same seed first.
   Random order = random_;
   for (std::size_t i = due.size(); i > 1; --i) std::swap(due[i - 1], due[order.below(i)]);
   return due;

@@ -20,17 +20,16 @@ class Dialer {
 
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses);
   [[nodiscard]] bool is_seed(const std::string& name) const { return dns_.is_seed(name); }
-  /// Adds a member's "host:port" as a target. `waits` delays the first dial, so the member can dial first.
+  /// Adds a member's "host:port" to the addresses to dial. If `waits` is true, the first dial is delayed, so
+  /// that the two nodes do not dial each other at the same time.
   void learn(SteadyMs now, const std::string& address, Origin origin, bool waits);
-  /// Returns the origin that is expected to answer at the address, or Origin::none.
   [[nodiscard]] Origin expected_at(const std::string& address) const;
-  /// Keeps dialling the address of an expired member for an hour, to heal a partition that outlasts the
-  /// membership records. Only the latest limits::lost_addresses_max such addresses are kept.
+  /// Called when a member's record has expired. Its address is still dialled for an hour, so that the nodes
+  /// reconnect after a long partition. At most limits::lost_addresses_max addresses are kept, the newest.
   void note_lost(SteadyMs now, const std::string& address);
   /// Drops the targets not in `members`, except seeds, linked targets and those kept by note_lost().
   void keep_only(SteadyMs now, const std::set<std::string>& members);
   void dialled(const std::string& target, LinkId link);
-  /// Called when the handshake of a dialled link has succeeded. Resets the target's back-off.
   void succeeded(LinkId link, Origin origin);
   /// Detaches a link from its target, so that the target is due again at `next` even if the link stays open.
   void release(SteadyMs next, LinkId link);
@@ -53,11 +52,11 @@ class Dialer {
     std::string target;
     Origin origin;  ///< The node that is expected to answer, or Origin::none.
     bool is_seed;
-    SteadyMs rests_until;  ///< End of the longer back-off that applies if the member is presumed dead.
+    SteadyMs rests_until;  ///< If the node is presumed dead, it is not dialled before this time.
     friend bool operator==(const Due&, const Due&) = default;
   };
   [[nodiscard]] std::vector<Due> due(SteadyMs now) const;
-  /// Returns a numeric address for the target, or nullopt if the target is postponed until its name resolves.
+  /// Returns an IP address and port for `target`. If a DNS lookup is needed first, returns nullopt.
   [[nodiscard]] std::optional<Address> place_of(SteadyMs now, const std::string& target);
   void postpone(SteadyMs until, const std::string& target);
   /// Makes the target due at once, or as soon as the back-off after its last failure has ended.
@@ -69,9 +68,9 @@ class Dialer {
   struct Target {
     Origin origin = Origin::none;
     std::string seed;               // The seed name that last resolved to this address.
-    SteadyMs kept_until{};          // End of the time for which an expired member's address is dialled.
+    SteadyMs kept_until{};          // The address is kept until this time, although its member has expired.
     SteadyMs next{};                // Time of the next dial.
-    SteadyMs backoff_until{};       // Earliest time to which dial_soon() may advance the next dial.
+    SteadyMs backoff_until{};       // dial_soon() does not schedule a dial before this time.
     SteadyMs dead_backoff_until{};  // End of the longer back-off for a member that is presumed dead.
     unsigned failures = 0;
     unsigned misled = 0;    // Number of consecutive dials that reached the wrong node.
@@ -80,7 +79,6 @@ class Dialer {
     std::optional<LinkId> link;
   };
 
-  /// Ends the association between a link and its target. Returns the target, or null if the link has none.
   Target* detach(LinkId link);
   void lower_deadline(SteadyMs due) {
     if (deadline_) deadline_ = std::min(*deadline_, due);
@@ -90,7 +88,7 @@ class Dialer {
   DnsCache dns_;
   std::map<std::string, Target> targets_;     // Keyed by numeric address, or by a member's DNS name.
   std::map<LinkId, std::string> dialled_;     // Invariant: lists exactly the targets that have a link.
-  mutable std::optional<SteadyMs> deadline_;  // Caches deadline(). It may be too early, but never too late.
+  mutable std::optional<SteadyMs> deadline_;  // Cached result of deadline(); never later than the true one.
 };
 
 }  // namespace geolru::gossip

@@ -21,12 +21,11 @@ class DnsCache {
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses, Random& random);
   /// Returns the next untried address of a member's name. If none is left, queues a lookup instead.
   [[nodiscard]] std::optional<Address> next_address(const std::string& name);
-  /// Returns true if a lookup of the member's name is queued or in flight.
   [[nodiscard]] bool is_pending(const std::string& name) const;
   void forget(const std::string& name);
 
-  /// Returns the names to look up now: all seeds that are due, and queued names of members while fewer than
-  /// limits::lookups_max of those are in flight.
+  /// Returns the DNS names to look up now. Seeds are returned whenever they are due. Members' names wait in a
+  /// queue, so that at most limits::lookups_max of their lookups run at a time.
   [[nodiscard]] std::vector<std::string> take(SteadyMs now);
   [[nodiscard]] SteadyMs deadline() const;
 

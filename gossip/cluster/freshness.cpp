@@ -27,8 +27,8 @@ Freshness::Holders Freshness::address_holders() const {
   return holders;
 }
 
-/// Returns true if the member has left, or a newer process has its address. Running nodes can also share an
-/// address, as behind a balancer. So a member whose writes continued after the newer start has not ended.
+/// Returns true if the member has left, or was replaced by a newer process at the same address. A member that
+/// still wrote after that process started was not replaced: the two share an address, such as a balancer's.
 bool Freshness::has_ended(const Member& member, const Holders& holders) const {
   if (member.left) return true;
   const auto holder = holders.find(member.address);
@@ -85,7 +85,7 @@ bool Freshness::is_caught_up(Now now) const {
     if (link->progress.is_quarantined() || now.steady - link->activity.heard_at() >= timing::suspect_after)
       continue;
     if (is_behind(origin, store_.clock().now(now.wall))) return false;
-    // The peer can supply another member's writes only as far as it has them, so lag is measured from there.
+    // For other members' writes, compare with the peer's watermark, as the peer cannot supply anything newer.
     for (const auto& [other, member] : membership_.all()) {
       if (other != store_.self() && is_behind(other, link->progress.watermarks().find(other).ms()))
         return false;

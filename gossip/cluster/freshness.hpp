@@ -22,15 +22,16 @@ class Freshness : Component {
   [[nodiscard]] std::optional<Ms> lag_of(Now now, Origin origin) const;
   /// Returns the time since the origin last sent bytes or its watermark last advanced, whichever is shorter.
   [[nodiscard]] Ms quiet_for(Now now, Origin origin) const;
-  /// Returns the lag behind each other region. `age` ignores members without progress for `stall_max`.
+  /// Returns how far this node lags behind the writes of each other region. The `age` field leaves out
+  /// members whose watermark has not advanced for `stall_max`, unless that is true of the whole region.
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now, Ms stall_max) const;
   /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;
-  /// Returns the other members that have not left or been replaced. Any engine input invalidates the result.
+  /// Returns the other members that are presumed running. The next engine call invalidates the pointers.
   [[nodiscard]] std::vector<const Member*> running_members() const;
 
-  /// Called every gossip round with the members whose records expired without a goodbye. Such members may be
-  /// partitioned and still writing, so staleness() counts them until they stop or all their writes expire.
+  /// Called periodically with the members that timed out without announcing that they left. They may still be
+  /// writing behind a partition, so staleness() counts them until they are replaced or their writes expire.
   void on_members_lost(Now now, std::vector<Member> lost);
 
  private:

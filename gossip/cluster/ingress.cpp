@@ -54,11 +54,11 @@ void Ingresses::choose(SteadyMs now, const std::set<std::string>& cut,
 
 void Ingresses::choose(SteadyMs now, const std::vector<Origin>& ranked,
                        const std::function<Standing(Origin)>& standing, std::set<Origin>& chosen) {
-  // If every member seems gone, as in a partition, the members are tried in turn anyway.
+  // Members that seem dead are normally skipped. If all seem dead, as in a partition, they are tried anyway.
   const bool are_all_gone =
       std::ranges::all_of(ranked, [&](Origin member) { return standing(member) == Standing::gone; });
   std::size_t count = 0;
-  bool awaits_link = false, awaits_ack = false;  // Set if a chosen member is still within its timeout.
+  bool awaits_link = false, awaits_ack = false;  // True while a chosen member may still connect or reply.
   bool is_stuck = false;
   for (const Origin member : ranked) {
     const auto it = trials_.find(member);

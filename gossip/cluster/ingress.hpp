@@ -16,31 +16,33 @@ namespace geolru::gossip {
 
 /// The health of this node's stream to a member, from worst to best.
 enum class Standing : std::uint8_t {
-  gone,    ///< The member's clock is wrong, or it has no link and has long shown no progress.
+  gone,    ///< The member's clock is wrong, or it has no link and its watermark has long stood still.
   absent,  ///< The member has no link.
-  linked,  ///< The member has a link, but its receipts or acknowledgements are missing or late.
+  linked,  ///< The member has a link, but has not confirmed this node's data in time.
   sound,   ///< The member acknowledges this node's writes in time.
 };
 
 class Ingresses {
  public:
-  /// Ranks the members again if the membership has changed, and returns true if so. Skips region `direct`.
+  /// Ranks each region's members as relays for this node, except in region `direct`, which needs no relay.
+  /// Returns false, and does nothing, if the membership is unchanged since the last call.
   bool rank(const Membership& membership, Origin self, const std::string& direct);
 
   /// Called when a dial to the member fails or its link is lost. Other members are preferred for a while.
   void failed(Origin member, SteadyMs now);
 
-  /// Chooses, in each region not in `cut`, the best-ranked member that acknowledges in time, and
-  /// better-ranked ones that may recover. Until one does, adds a candidate per timeout, up to `tries_max`.
+  /// Chooses the members that relay this node's writes in each region, except the blocked regions in `cut`.
+  /// Tries members in rank order until one acknowledges in time, adding the next whenever one times out. Slow
+  /// members stay chosen because they may recover, but a region has at most `tries_max` chosen members.
   void choose(SteadyMs now, const std::set<std::string>& cut,
               const std::function<Standing(Origin)>& standing);
 
   [[nodiscard]] bool is_chosen(Origin member) const;
   [[nodiscard]] std::vector<Origin> chosen() const;
-  /// Returns true if the region has a member that can be dialled.
   [[nodiscard]] bool has_candidates(const std::string& region) const { return ranking_.contains(region); }
-  /// Count the choices of a lower-ranked member because a better one was lost (failover) or stuck (hedge).
+  /// Returns how often a lower-ranked member was chosen as relay because the better ones were unreachable.
   [[nodiscard]] std::uint64_t failovers() const { return failovers_; }
+  /// Returns how often an additional relay was chosen because a connected one did not acknowledge in time.
   [[nodiscard]] std::uint64_t hedges() const { return hedges_; }
 
   static constexpr std::size_t tries_max = 3;

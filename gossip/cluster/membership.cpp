@@ -16,8 +16,8 @@ std::uint64_t hash_of(const Member& member) {
 
 WallMs end_of(const Member& member) { return member.stamp.ms() + member.lifetime; }
 
-/// Returns true if the record's stamp is too far ahead to be accepted now, which means that this node's clock
-/// went back. Any update that is accepted now has an older stamp, so it could not replace the record.
+/// Returns true if the record is stamped more than `drift_max` in the future, which happens when this node's
+/// clock is set back. Such a record must be dropped, because it would win against every valid update.
 bool is_from_future(const Member& member, WallMs now, Ms drift_max) {
   return member.stamp.ms() > now + drift_max;
 }

@@ -1,6 +1,6 @@
 // gossip/cluster/membership.hpp – the cluster's members, as a last-writer-wins map with a record per origin.
-// Eviction and clear() do not affect the map. Removals depend only on the records and the watermarks, so
-// nodes with the same information have the same map. Not thread-safe: the engine serialises all calls.
+// The map is separate from the cached data, so eviction and clear() do not affect it. Nodes with the same
+// records and watermarks remove the same members. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <functional>
@@ -22,11 +22,12 @@ class Membership {
   /// incarnations with the same address and name, only the newest is kept.
   bool merge(const Member& member, WallMs now);
 
-  /// Removes and returns the records that have expired, or that lie in the future because `now` went back.
+  /// Removes and returns expired records, and records stamped in the future because the clock was set back.
   std::vector<Member> expire(WallMs now);
 
-  /// Shrinks the map to `most` records, keeping `self`, and returns the number dropped. Departed members go
-  /// first, then those with no stamp or watermark since `recent`. In both groups the oldest go first.
+  /// Drops records until `most` remain, and returns the number dropped. Never drops `self`. Members that have
+  /// left go first, then members with no sign of life since `recent`; within each group, those silent for
+  /// longest go first.
   std::size_t shrink(std::size_t most, Origin self, WallMs recent,
                      const std::function<Hlc(Origin)>& watermark_of);
 
@@ -44,9 +45,9 @@ class Membership {
 
   Ms drift_max_;
   std::map<Origin, Member> members_;
-  std::map<std::pair<std::string, std::string>, Origin> by_address_;  // Keyed by non-empty address and name.
+  std::map<std::pair<std::string, std::string>, Origin> by_address_;  // Omits members without an address.
   WallMs next_expiry_ = WallMs::max();                                // No record expires before this time.
-  WallMs last_now_{};       // The latest wall time seen, by which expire() detects a step back.
+  WallMs last_now_{};       // The latest wall time seen. Lets expire() notice that the clock was set back.
   std::uint64_t hash_ = 0;  // Invariant: equals the sum of the records' hashes.
 };
 

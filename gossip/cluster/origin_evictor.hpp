@@ -1,5 +1,6 @@
-// gossip/cluster/origin_evictor.hpp – evicts from the bounded per-origin tables, as peers may name any number
-// of origins. An eviction may cost a catch-up or a resync. Not thread-safe: the engine serialises all calls.
+// gossip/cluster/origin_evictor.hpp – frees rows in the tables that have one row per origin (writer id).
+// The tables are bounded, because peers can report any number of origins. Data of an evicted origin may have
+// to be copied from a peer again. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include "gossip/cluster/membership.hpp"
@@ -15,12 +16,14 @@ class OriginEvictor : Component {
 
   /// Frees space in the watermark table if the table is full and has no row for `origin`.
   void evict_for_watermark(Now now, Origin origin);
-  /// Frees entries of the full table that numbers origins, and forgets the peers' watermarks for those.
+  /// Links store their peers' watermarks in arrays, indexed by a small number per origin. If no number is
+  /// free, takes the numbers of the least important origins back, and clears their slots in every link.
   void evict_for_numbers(Now now);
   /// Evicts origins from the shards whose origin tables are full. Returns false if no space could be freed.
   [[nodiscard]] bool evict_from_store(Now now);
 
-  /// Returns true if neither the member's record nor its watermark, here or at any linked peer, is recent.
+  /// Returns true if the member seems dead: it has not renewed its membership record recently, and neither
+  /// this node nor any linked peer has a recent watermark for it.
   [[nodiscard]] bool looks_gone(Now now, const Member& member) const;
 
  private:

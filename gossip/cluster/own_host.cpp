@@ -11,7 +11,6 @@ namespace {
 
 constexpr std::size_t answered_seeds_max = 64;
 
-/// Returns the host without brackets, or an empty string if `address` has none.
 std::string bare_host_of(const Address& address) {
   return parse_host_port(address).value_or(HostPort{}).host;
 }
@@ -50,7 +49,7 @@ OwnHost::Candidate OwnHost::candidate_of(const Link& link) const {
 }
 
 bool OwnHost::update() {
-  // Any host that other machines can dial beats a loopback address.
+  // Hosts are ranked first by not being a loopback address, and then by the strength of the evidence.
   std::pair best{false, Evidence::socket};
   std::map<std::string, std::size_t> votes;
   for (const auto& [origin, link] : links_.established()) {

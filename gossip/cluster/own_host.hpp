@@ -1,7 +1,7 @@
 // gossip/cluster/own_host.hpp – finds this node's dialable host when `advertise` names only a port.
-// Each link offers two candidates: the local end of its socket, and the address at which the peer sees this
-// node. The peer's view is right behind NAT but wrong behind a load balancer, so it is ignored on links that
-// seem to pass through a balancer. Not thread-safe: the engine serialises all calls.
+// Each link offers two candidates: the socket's local address, and the address that the peer reports seeing.
+// With NAT, the peer's report is the correct one. Through a load balancer, the peer sees only the balancer,
+// so its report is ignored on such links. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <cstdint>
@@ -20,22 +20,22 @@ class OwnHost {
   /// Returns the host, or an empty string while the host is unknown.
   [[nodiscard]] const std::string& get() const { return host_; }
 
-  /// Called when another node answers at a seed's address. If a peer later reaches this node at the same
-  /// address, that address is taken to be a balancer's.
+  /// Called when this node has dialled `seed` and another node has answered. If a peer later reaches this
+  /// node by dialling `seed` too, the address leads to several nodes, so it is treated as a load balancer.
   void on_seed_answered(const Address& seed);
 
-  /// Chooses the host with the strongest evidence on the established links, and returns true if it changed.
-  /// The current host wins a tie, because peers on opposite sides of a NAT never agree.
+  /// Chooses this node's host from the evidence of all links, and returns true if the host changed. A tie
+  /// keeps the current host, which would otherwise flap when peers inside and outside a NAT disagree.
   [[nodiscard]] bool update();
 
  private:
   /// Reasons to believe that a host is this node's, from weakest to strongest.
   enum class Evidence : std::uint8_t {
-    socket,               // The link passes through a balancer, so only the socket's local end is known.
-    accepted_translated,  // A peer reached this node at a host other than the socket's.
-    accepted_confirmed,   // A peer reached this node at the socket's host, or confirmed that host earlier.
-    dialled_translated,   // This node dialled a peer directly, and is seen at a host other than the socket's.
-    dialled_confirmed,    // This node dialled a peer, and is seen at the socket's host.
+    socket,               // The host is the socket's local address, on a link through a load balancer.
+    accepted_translated,  // A peer dialled this host, but the socket has a different local address (NAT).
+    accepted_confirmed,   // An accepted socket has this local address, and a peer has reported it too.
+    dialled_translated,   // A peer that this node dialled sees this host, but the socket differs (NAT).
+    dialled_confirmed,    // A peer that this node dialled sees this host, and the socket agrees.
   };
   struct Candidate {
     std::string host;
@@ -49,8 +49,8 @@ class OwnHost {
   Links& links_;
   const Membership& membership_;
   std::string host_;
-  bool is_confirmed_ = false;           // True if a peer and a socket have both reported `host_`.
-  std::deque<Address> answered_seeds_;  // The latest distinct arguments of on_seed_answered().
+  bool is_confirmed_ = false;           // True if a socket and its peer have agreed on `host_`.
+  std::deque<Address> answered_seeds_;  // Seed addresses at which another node recently answered.
 };
 
 }  // namespace geolru::gossip

@@ -60,7 +60,7 @@ bool Ownership::may_have_space(Origin member) const {
 
 std::vector<const Link*> Ownership::owners_by_rank(crdt::KeyHash hash) const {
   std::vector<const Link*> owners;
-  // Ranks two extra members, so that one peer beyond the owners remains even if this node is in the list.
+  // Callers also want one peer that is not an owner. Take two extra members, as one of them may be this node.
   for (const Origin origin : owners_->ranked(hash, owners_->copies() + 2)) {
     const Link* link = links_.with(origin);
     if (link != nullptr || origin == store_.self()) owners.push_back(link);

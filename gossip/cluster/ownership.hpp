@@ -1,5 +1,5 @@
-// gossip/cluster/ownership.hpp – decides which members own each key for this region. Each node decides alone,
-// and disagreement costs only misses. Not thread-safe: the engine serialises all calls.
+// gossip/cluster/ownership.hpp – decides which members own each key, that is, keep it for this region. Nodes
+// decide independently; disagreement only causes misses. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <memory>
@@ -17,7 +17,6 @@ class Ownership : Component {
  public:
   Ownership(Context& context, const Membership& membership) : Component{context}, membership_{membership} {}
 
-  /// Recomputes the owners. Called when links, members or their liveness may have changed.
   void update(Now now);
   void update_fullness();
 
@@ -26,8 +25,9 @@ class Ownership : Component {
   /// Returns the links to a key's owners and to the next members in rank, best first. A null entry stands for
   /// this node. Members without a link are omitted. Requires that owners() is not null.
   [[nodiscard]] std::vector<const Link*> owners_by_rank(crdt::KeyHash hash) const;
-  /// Returns true if the store was full at the last check. A full node sends loaded values only to owners.
-  /// Values of set() still go to all nodes, because any node that served the old value would fetch the new.
+  /// Returns true if the store was full at the last check. A full node does not send a loader's result to
+  /// other full nodes, unless they own the key. It still sends values from set() to every node, because nodes
+  /// with readers of the old value would otherwise have to fetch the new one.
   [[nodiscard]] bool is_full() const { return is_full_; }
 
  private:

@@ -24,10 +24,10 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
     has_peer_changed = has_peer_changed || links_.with(member.origin) != nullptr;
     // A loopback address is usable only if the peer that reported it runs on this machine.
     if (!is_loopback(member.address) || is_loopback(link.session.remote())) learn_targets(now, member);
-    // A new member announces itself to only one node of each other region, so this node tells its neighbours.
+    // A member sends its record to only one node of each other region, which forwards it within that region.
     if (members.are_news && !link.is_near()) news_.insert(member.origin);
   }
-  // A peer's advertised address reveals whether the link to that peer passes through a balancer.
+  // A peer's new address may change which links seem to use a load balancer, and thus this node's own host.
   if (has_peer_changed) learn_own_host(now);
   // Shrinking scans all members, which is too costly per message. A small excess waits for the gossip round.
   if (membership_.size() > limits::members_max + limits::members_max / 16) bound_members(now);
@@ -42,8 +42,9 @@ void Roster::warn_of_similar_region(Now now, const Member& member) {
               "spell it the same on every node");
 }
 
-/// Returns true if the record has this node's address and name, and would displace this node's older record.
-/// This node then renews its record early. Renewals back off, since a second live node may do the same.
+/// Returns true if `member` is another node's newer record with this node's address and name. Merging it
+/// would remove this node's record, so this node ignores it and schedules an early renewal of its own. The
+/// renewals back off, because the other node may be alive and reacting in the same way.
 bool Roster::reclaim_address_from(Now now, const Member& member) {
   const Member* own = membership_.find(store_.self());
   const bool is_here = own != nullptr && !own->left && !own->address.empty() &&
@@ -118,7 +119,7 @@ void Roster::spread_news() {
   if (!changed.empty()) broadcast(std::move(changed), Audience::neighbours);
 }
 
-/// Sends changed records, encoded only once. A peer whose send window is full gets the whole list later.
+/// Sends the changed records to `audience`. A peer whose send window is full gets the whole list later.
 void Roster::broadcast(std::vector<Member> changed, Audience audience) {
   const Members members{.members = std::move(changed), .are_news = true};
   Frame frame;

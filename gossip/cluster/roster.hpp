@@ -29,17 +29,16 @@ class Roster : Component {
   [[nodiscard]] WallMs began() const { return began_; }
   /// Writes and announces this node's membership record. Does nothing while this node's clock is wrong.
   void write_self(Now now, bool left);
-  /// Renews this node's membership record if the renewal is due or the record is missing.
   void renew_self_if_due(Now now);
   /// Returns the address at which other nodes can dial this node, or an empty string if none is known.
   [[nodiscard]] std::string own_address() const;
-  /// Called when a link is established. The peer's hello reports the host at which the peer sees this node.
+  /// Called when a link is established. Updates this node's address from the address that the peer sees.
   void on_established(Now now, const Link& link);
-  /// Sends one of this node's own membership records to all peers.
   void announce(const Member& own) { broadcast({own}, Audience::all_peers); }
 
   void on_members(Now now, const Link& link, const Members& members);
-  /// Sends the full member list. It is rate-limited, because all lists differ while many nodes start at once.
+  /// Sends the full member list to a peer whose list differs. The rate is limited, because nearly all lists
+  /// differ while many nodes start at once.
   void send_members(Now now, Link& link);
   /// Relays to this node's neighbours the membership changes that arrived from other regions.
   void spread_news();
@@ -64,7 +63,7 @@ class Roster : Component {
   WallMs began_{};
   bool has_met_other_host_ = false;  // A link has been established over an address other than loopback.
   SteadyMs self_written_at_{}, self_due_at_{};
-  unsigned reclaims_ = 0;      // Number of early rewrites of this node's record since its last regular one.
+  unsigned reclaims_ = 0;      // Early renewals of this node's record in a row, caused by address conflicts.
   std::set<Origin> news_;      // Members whose records spread_news() has yet to relay.
   SteadyMs next_long_list_{};  // Earliest time at which a large member list may be sent again, to any peer.
   PerLink<std::optional<SteadyMs>> members_sent_at_{links_};

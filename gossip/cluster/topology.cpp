@@ -12,8 +12,8 @@ bool Topology::rank_members() {
 }
 
 void Topology::on_tick(Now now) {
-  // While a large cluster starts, every member list would change the ranking and open useless links. So the
-  // ranking waits until the membership is stable.
+  // While a large cluster starts, its membership changes constantly, and each new ranking would open links to
+  // different relays. So the ranking waits, for a limited time, until the membership stops changing.
   const bool is_stable = std::exchange(members_hash_, membership_.hash()) == membership_.hash();
   if (is_stable || membership_.size() <= members_short || now.steady >= next_ranking_) {
     next_ranking_ = now.steady + timing::ranking_wait;
@@ -42,9 +42,9 @@ Role Topology::role_of(const Link& link) const {
   if (clock_watch_.is_wrong()) return Role::none;
   if (ingresses_.is_chosen(link.peer().origin)) return Role::ingress;
   if (link.is_near() && is_dialable()) return Role::member;
-  // A peer whose clock was wrong from its start has no membership record, so every linked node streams to it.
+  // A peer whose clock was wrong from the start never became a member, so every linked node streams to it.
   if (link.progress.is_quarantined() && membership_.find(link.peer().origin) == nullptr) return Role::member;
-  // If no member of the peer's region can be dialled, the region has no ingress, so each peer gets a stream.
+  // If the peer's region has a dialable member, a relay there serves the peer. Otherwise stream directly.
   return ingresses_.has_candidates(link.peer().region) ? Role::none : Role::member;
 }
 
@@ -56,7 +56,7 @@ Standing Topology::standing(Now now, Origin member) const {
   }
   if (link->progress.is_quarantined()) return Standing::gone;
   if (now.steady >= link->receipt_overdue_at()) return Standing::linked;
-  // A long catch-up produces no acknowledgements, so the peer counts as healthy while it keeps reading.
+  // A peer does not acknowledge while it is sent a scan of the store, so it is healthy if it keeps reading.
   const bool is_scanning = link->streams.out() == Link::Out::scanning &&
                            now.steady - link->activity.taken_at() < timing::acknowledged_within;
   const Hlc acknowledged = link->progress.watermarks().find(store_.self());
@@ -68,7 +68,7 @@ Standing Topology::standing(Now now, Origin member) const {
 bool Topology::wants_link_with(const Member& member) const {
   if (member.left) return false;
   if (member.region == options_.region || ingresses_.is_chosen(member.origin)) return true;
-  // If neither this node nor any neighbour can be dialled, writes arrive only on links that this node opens.
+  // If no node of this region can be dialled, other regions cannot connect to it, so dial all their members.
   return !is_dialable() && std::ranges::none_of(membership_.all(), [&](const auto& entry) {
     const Member& other = entry.second;
     return other.region == options_.region && !other.address.empty() && !other.left;

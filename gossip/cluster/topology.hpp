@@ -1,6 +1,6 @@
-// gossip/cluster/topology.hpp – selects the peers to stream to: all neighbours, and one relay (ingress) in
-// each other region. An undialable node also uses one in its own region, to reach undialable neighbours.
-// Not thread-safe: the engine serialises all calls.
+// gossip/cluster/topology.hpp – selects the peers that this node streams its writes to: all nodes of its own
+// region, and one relay (the ingress) in each other region. Two nodes without addresses cannot connect, so
+// such a node also uses a relay in its own region. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <set>
@@ -24,15 +24,16 @@ class Topology : Component {
         clock_watch_{clock_watch},
         next_ranking_{now.steady + timing::ranking_wait} {}
 
-  /// Ranks the members at once if the cluster is small. Returns true if the ranking may have changed.
+  /// In a small cluster, ranks the candidate relays without waiting for on_tick(). Returns true if it did.
   bool rank_small_cluster();
-  /// Called every round. Ranks the members, and sets the hedge timer if an ingress's receipt is due soon.
+  /// Called periodically. Ranks the candidate relays. If a relay must confirm received data before the next
+  /// call, sets a timer for that deadline, so that a second relay can be added without delay.
   void on_tick(Now now);
   /// Requests that the links' roles be recomputed. Called when links, members or their states have changed.
   void schedule_review() { is_review_due_ = true; }
   /// Returns true if the links' roles should be recomputed now, and clears the request in that case.
   [[nodiscard]] bool take_review(Now now);
-  /// Called after the links' roles were recomputed. Clears the requests that the recomputation itself caused.
+  /// Called after the links' roles were recomputed. Discards any schedule_review() made during that work.
   void on_reviewed(Now now) {
     reviewed_at_ = now.steady;
     is_review_due_ = false;
@@ -41,7 +42,7 @@ class Topology : Component {
   void failed(Origin member, SteadyMs now) { ingresses_.failed(member, now); }
   [[nodiscard]] const Ingresses& ingresses() const { return ingresses_; }
 
-  /// Returns the role that the link's peer should have for this node.
+  /// Returns whether this node should stream to the peer, and whether the peer should relay the stream.
   [[nodiscard]] Role role_of(const Link& link) const;
   [[nodiscard]] Standing standing(Now now, Origin member) const;
   [[nodiscard]] bool wants_link_with(const Member& member) const;

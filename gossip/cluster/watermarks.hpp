@@ -26,24 +26,24 @@ class Watermarks {
   [[nodiscard]] const Stamps& all() const { return stamps_; }
   [[nodiscard]] Hlc of(Origin origin) const { return crdt::find_stamp(stamps_, origin); }
 
-  /// Raises a watermark, and returns true if it moved. For a new origin, stalled_for() starts at `quiet`.
+  /// Raises the origin's watermark to `to`, and returns true if it moved. If the origin is new, its watermark
+  /// is treated as having last advanced `quiet` ago.
   bool advance(Origin origin, Hlc to, SteadyMs now, Ms quiet = {});
 
   /// Limits for watermarks that are ahead of this node's wall time.
   struct Admissible {
-    Hlc counts;  ///< The highest stamp that this node's clock accepts. Higher watermarks are capped to it.
-    /// The highest watermark that is applied at all. A higher one shows that its sender's clock is far ahead.
-    /// By that clock, the sender may have discarded as expired the overwrite of a value that is still live
-    /// here.
+    Hlc counts;  ///< Watermarks are capped to this stamp, the highest that this node's clock accepts.
+    /// Watermarks above this stamp are not applied at all, because their sender's clock is far ahead. That
+    /// sender may have dropped a write as expired too early, while this node still serves the older value.
     Hlc trusted;
   };
-  /// Raises a watermark as far as `admissible` allows. One that is too far ahead is saved for count_up_to().
+  /// Raises the origin's watermark towards `to`, within the limits of `admissible`. If `to` is beyond them,
+  /// it is saved, and count_up_to() applies it once this node's clock has caught up.
   void advance(Origin origin, Hlc to, const Admissible& admissible, SteadyMs now, Ms quiet = {});
   [[nodiscard]] bool has_early_watermarks() const { return !ahead_.empty(); }
   /// Applies the saved watermarks that were ahead of this node's clock, as far as `admissible` now allows.
   void count_up_to(const Admissible& admissible, SteadyMs now);
 
-  /// Returns a counter that increases whenever any watermark advances.
   [[nodiscard]] std::uint64_t revision() const { return revision_; }
   /// Calls `visit(origin, watermark)`, in origin order, for each watermark that advanced after `revision`.
   template <typename Visit>

@@ -19,7 +19,7 @@ struct AcceptedLinks {
   HostLinks own, busiest;
 };
 
-/// Counts the accepted links that satisfy `counts`: in total, from `own_host`, and from the busiest host.
+/// Counts the incoming links for which `counts` is true: all, those from `own_host`, and the busiest host's.
 AcceptedLinks count_accepted(Links& links, std::string_view own_host, bool (*counts)(const Link&)) {
   std::map<std::string_view, HostLinks> hosts;
   std::size_t total = 0;
@@ -60,8 +60,8 @@ void Connector::dial(Now now) {
   resolve_names(now);  // Dialer::place_of() may have queued lookups.
 }
 
-/// Computes how many dials may start. The first seed that answers reports all members, so the remaining seeds
-/// are then dialled one at a time. They are not skipped, because one may lead to a separate partition.
+/// Computes how many dials may start now. One seed is enough to learn all members, so once a link exists, the
+/// other seeds are dialled one at a time. They are still dialled, as one may be in a separate partition.
 void Connector::reset_budgets(Now now) {
   std::size_t dialling = 0, presumed_dead = 0, unknown = 0;
   for (const Link& link : links_) {
@@ -83,10 +83,10 @@ std::optional<SteadyMs> Connector::defer(Now now, const Dialer::Due& due) {
   const bool is_linked = due.origin != Origin::none && links_.with(due.origin) != nullptr;
   const bool is_cut = member != nullptr && topology_.is_cut(member->region);
   if (is_cut || links_.size() >= limits::links_max) return next_multiple(now.steady, timing::dial_again);
-  // A member with a recent record may only seem gone, because its first watermark has not arrived yet.
+  // A member that has just joined has no watermark here yet, so it would be mistaken for a dead one.
   const bool is_new =
       member != nullptr && store_.clock().now(now.wall) - member->stamp.ms() < timing::unreachable_after;
-  // A seed whose node seems gone is dialled even if the topology does not need it, to heal long partitions.
+  // Dial a seed that seems dead even if no link to it is needed, so that a long partition can heal.
   const bool is_lost_seed = due.is_seed && !is_new && topology_.standing(now, due.origin) == Standing::gone;
   const bool is_unwanted = member != nullptr && !is_lost_seed && !topology_.wants_link_with(*member);
   if (is_linked || is_unwanted) {
@@ -114,14 +114,16 @@ bool Connector::is_presumed_dead(Now now, const Dialer::Due& due) const {
   return !due.is_seed && (member == nullptr || origin_evictor_.looks_gone(now, *member));
 }
 
-/// Schedules the next dial of a possible balancer, so that the whole cluster dials it at most once a second.
+/// Sets the next time to dial a seed that may be a load balancer. The pause grows with the number of members,
+/// so that all nodes together dial the seed about once a second at most.
 void Connector::defer_shared(Now now) {
   const Ms pause = std::max(timing::shared_dial_again, Ms{1'000} * static_cast<int>(membership_.size()));
   next_shared_ = now.steady + pause / 2 +
                  Ms{static_cast<Ms::rep>(random_.below(static_cast<std::uint64_t>(pause.count())))};
 }
 
-/// Returns true if the target is a seed that differs from its node's own address, and so may be a balancer.
+/// Returns true if the target is a seed that may be a load balancer, because the member that last answered
+/// there advertises a different address.
 bool Connector::may_be_shared(const Dialer::Due& due) const {
   const Member* member = membership_.find(due.origin);
   return due.is_seed && member != nullptr && member->address != due.target;
@@ -146,7 +148,8 @@ void Connector::on_established(Now now, Link& link) {
                              target == expected->address;
   if (!is_wrong_node) {
     dialer_.succeeded(link.id, link.peer().origin);
-    // A seed that is not the peer's own address may be a balancer, so it stays eligible for further dials.
+    // If the peer advertises an address other than the seed that was dialled, the seed may be a load
+    // balancer. Allow further dials of the seed, which may reach other nodes.
     if (!dialer_.seed_of(link.id).empty() && target != link.peer().address)
       dialer_.release(now.steady + timing::dial_again, link.id);
     return;

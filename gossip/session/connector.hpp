@@ -1,4 +1,4 @@
-// gossip/session/connector.hpp – decides which due targets to dial, and which accepted connections to drop
+// gossip/session/connector.hpp – decides which addresses to dial now, and which incoming connections to drop
 // when there are too many. Not thread-safe: the engine serialises all calls.
 #pragma once
 
@@ -23,19 +23,20 @@ class Connector : Component {
         next_shared_{now.steady + timing::shared_dial_again} {}
 
   void dial(Now now);
-  /// Allows an immediate dial of a seed that may be a load balancer, and so may lead to a different node.
+  /// Ends the pause between dials of seeds that may be load balancers.
   void dial_shared(Now now) { next_shared_ = now.steady; }
-  /// Called when a link is established. If a node of another name has answered at a member's address, the
-  /// link is kept, and the address is dialled again later to reach the member.
+  /// Called when a link is established. If this node dialled a member's address but a different node
+  /// answered, keeps the link, and schedules another dial to reach the intended member.
   void on_established(Now now, Link& link);
-  /// Stops dialling the addresses that no longer belong to a member.
   void forget_addresses(Now now);
 
-  /// If the link table is full, returns the newest accepted link of the host with the most, so that no host
-  /// can lock others out. Returns null if the host of `remote` would then have more links than that host.
+  /// Returns a link to close to make room for `remote` when the link table is full, or null. Picks the newest
+  /// incoming link of the host that has the most, so that one host cannot lock others out. Returns null if
+  /// the swap would leave `remote`'s host with more links than that host.
   [[nodiscard]] Link* link_to_drop(const Address& remote) const;
-  /// If too many accepted connections await a hello, in total or from the host of `remote`, returns the one
-  /// to close. It is the oldest of its host, because a real peer sends its hello within a round trip.
+  /// If too many incoming connections have not sent their hello, in total or from `remote`'s host, returns
+  /// one to close. Picks the oldest connection of a host. It is the least likely to be a real peer, because a
+  /// real peer sends its hello within a round trip.
   [[nodiscard]] Link* handshake_to_drop(Now now, const Address& remote);
 
  private:
@@ -52,7 +53,7 @@ class Connector : Component {
   Topology& topology_;
   const OriginEvictor& origin_evictor_;
   std::uint64_t addresses_hash_ = 0;  // Hash of the membership at the last forget_addresses().
-  SteadyMs next_unknown_seed_{};      // Earliest next dial of a seed whose node is unknown.
+  SteadyMs next_unknown_seed_{};      // Earliest time to dial another seed that is not a known member.
   SteadyMs next_shared_;              // Earliest next dial of a seed that may be a load balancer.
   // Dials that this call of dial() may still start: in total, to unknown seeds, and to members presumed dead.
   std::size_t dials_left_ = 0, unknown_seeds_left_ = 0, presumed_dead_left_ = 0;

@@ -15,7 +15,8 @@ void Departure::check_delivery(Now now) {
   if (phase_ != Phase::delivering) return;
   for (const auto& [origin, link] : links_.established())
     acknowledged_ = std::max(acknowledged_, acknowledged_by(*link));
-  // A node that has not linked yet knows no members, so it waits for a seed to acknowledge the last write.
+  // A node that has never connected knows no members to wait for. If it has seeds, it must still wait until
+  // some peer has acknowledged its last write.
   const bool awaits_seed = acknowledged_ < last_write_ && !options_.seeds.empty();
   if (!last_write_.is_zero() && (!reach_members(now) || awaits_seed)) {
     if (!timers_.is_due(Timer::departure, now.steady)) return;
@@ -25,8 +26,8 @@ void Departure::check_delivery(Now now) {
   phase_ = Phase::closing;
 }
 
-/// Returns true if every live member, or an ingress of its region, has acknowledged the last write. Dials the
-/// unlinked neighbours that lack the write; the topology dials the ingresses.
+/// Returns true if this node's last write was acknowledged by every live member, or by the relay for that
+/// member's region. Also dials the members of this region that are still awaited and have no link.
 bool Departure::reach_members(Now now) {
   std::set<std::string_view> regions_reached;
   for (const auto& [origin, link] : links_.established()) {

@@ -17,15 +17,14 @@ class Departure : Component {
 
   /// Starts leaving. The node delivers the writes made so far, and gives up after `timeout`.
   void begin(Now now, Ms timeout);
-  /// Ends the delivery if it is complete or has timed out. Counts and logs the writes left unacknowledged.
+  /// Stops waiting once peers have acknowledged the last write. On a timeout, stops too, and logs how many
+  /// writes were never acknowledged.
   void check_delivery(Now now);
-  /// Remembers the acknowledgements of a link that is about to be closed.
   void on_link_closed(const Link& link) { acknowledged_ = std::max(acknowledged_, acknowledged_by(link)); }
-  /// Called when this node takes a new origin. No peer has acknowledged a write under the new origin yet.
   void on_new_origin() { acknowledged_ = last_write_ = {}; }
 
   [[nodiscard]] bool has_begun() const { return phase_ != Phase::member; }
-  /// Returns true once the node opens no more links, and closes each one as soon as it is drained.
+  /// Returns true in the last phase of leaving: no link is opened, and each closes once its data is sent.
   [[nodiscard]] bool is_closing() const { return phase_ == Phase::closing; }
 
  private:

@@ -10,7 +10,7 @@ void Sessions::send_hello(Now now, Link& link) {
   const crdt::StoreOptions& rules = store_.options();
   const Member* own = cluster_.membership.find(store_.self());
   std::string address = cluster_.roster.own_address();
-  // A peer on another machine would reach itself at a loopback address.
+  // Do not advertise a loopback address to another machine, where it would lead to that machine itself.
   if (is_loopback(address) && !is_loopback(link.session.remote())) address.clear();
   const bool includes_record = own != nullptr && !own->left && own->address == address;
   // If this node knows no host that the peer could use, the hello carries only the port.
@@ -59,7 +59,7 @@ void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
   link.clock.on_hello(now.steady, hello.wall);
   if (const std::optional<Words> reason = mismatch(hello)) return refuse_handshake(now, link, *reason);
   if (hello.origin == store_.self()) {
-    // This node has dialled itself. The accepting end answers, so that the dialling end finds out too.
+    // This node has dialled itself. The accepting socket still replies, so that the dialling one notices too.
     if (!link.session.is_dialled()) send_hello(now, link);
     if (const auto wait = cluster_.dialer.misled(now.steady, link.id)) {
       outbox_.log(now, Severity::info, Topic::led_to_self, link.session.remote(), link.session.remote(),
@@ -87,7 +87,7 @@ void Sessions::refuse_handshake(Now now, Link& link, const Words& reason) {
           : Words{}};
   outbox_.log(now, Severity::warning, Topic::node_refused, link, line);
   health_.on_refusal(now, line);
-  // The hello lets the peer detect the mismatch itself, and log both values from its own point of view.
+  // Send a hello even so. The peer then detects the mismatch itself, and can log both nodes' settings.
   if (!link.session.is_dialled()) send_hello(now, link);
   outbox_.send(link, Goodbye{.reason = reason.text()});
   close_link(now, link, Ended::refused);
@@ -101,8 +101,8 @@ bool Sessions::close_duplicates(Now now, Link& link) {
     if (origin == link.peer().origin && each != &link) others.push_back(each);
   }
   for (Link* other : others) {
-    // If one node dialled both links, it closes the newer. Otherwise the link that the lower origin dialled
-    // stays, so that both ends make the same choice.
+    // Both nodes must agree on which link to keep. If one node dialled both links, that node closes the newer
+    // one. If each dialled one, they keep the link dialled by the node with the lower origin id.
     const bool is_dialled = link.session.is_dialled(), is_other_dialled = other->session.is_dialled();
     if (!is_dialled && !is_other_dialled) continue;
     const bool stays = is_dialled != is_other_dialled && is_dialled == (store_.self() < link.peer().origin);
@@ -120,13 +120,13 @@ void Sessions::on_established(Now now, Link& link) {
     outbox_.log(now, Severity::info, Topic::joined, link, "joined cluster ", Quoted{options_.cluster}, " by ",
                 name_of(link));
   }
-  // Sends this node's record unless the hello carried it. Other records follow if the peer's digest differs.
+  // Send this node's membership record, unless the hello already contained it.
   const Member* own = cluster_.membership.find(store_.self());
   if (own != nullptr && own->stamp != link.session.hello_member_stamp())
     outbox_.send(link, Members{.members = {*own}, .are_news = true});
   learn_from_hello(now, link);
   link.activity.on_needed(now.steady);
-  // Choose ingresses before the stream starts: a peer relays a new node's first writes only as its ingress.
+  // Choose the relays first, because the peer forwards writes only if it is a relay when it receives them.
   if (cluster_.topology.rank_small_cluster()) cluster_.topology.choose_ingresses(now);
   link.roles.set_role(cluster_.topology.role_of(link));
   replication_.sender.on_established(now, link);

@@ -6,7 +6,7 @@
 namespace geolru::gossip {
 namespace {
 
-/// A refused node dials again every 10 s, so a refusal that has not recurred for this long is resolved.
+/// How long a refused handshake is reported as a problem. Retries come every 10 s, and renew the report.
 constexpr Ms refusal_shown_for{30'000};
 
 template <typename... Parts>
@@ -62,7 +62,7 @@ void HealthMonitor::add_clock_problems(std::vector<Problem>& problems) const {
 }
 
 void HealthMonitor::add_member_problems(Now now, std::vector<Problem>& problems) const {
-  // The region's freshest member decides, so that one crash is not reported as a fault of the whole region.
+  // Use the smallest lag among a region's members, so that one crashed node does not implicate its region.
   for (const auto& [region, staleness] : freshness_.staleness(now, Ms{0})) {
     if (staleness.age < timing::unreachable_after) continue;
     add_problem(problems, "region_behind", "the writes of region ", Quoted{region}, " from the last ",

@@ -19,7 +19,6 @@ class HealthMonitor : Component {
         is_ready_{options_.seeds.empty()},
         served_at_{now.steady} {}
 
-  /// Called when a catch-up or a resync of this node has ended.
   void on_caught_up() { is_ready_ = true; }
   /// Called when a peer may have begun or ceased to stream to this node.
   void on_streams_changed(Now now);
@@ -27,7 +26,8 @@ class HealthMonitor : Component {
   void on_seed_failed(const Words& reason) { seed_failure_ = reason; }
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
 
-  /// Returns true after the first catch-up, or once no peer has streamed to this node for `connect_timeout`.
+  /// Returns true once this node has copied a peer's data. Also returns true if no peer has sent it writes
+  /// for `connect_timeout`, so that an isolated node still starts serving.
   [[nodiscard]] bool is_ready(Now now) const {
     return is_ready_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
   }

@@ -40,8 +40,8 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
   cluster_.roster.new_incarnation(now);
 }
 
-/// Peers' stamps advance the hybrid clock at most `max_drift` beyond the wall time. Twice that lead means
-/// this node's clock was wrong. Its writes would beat later writes of other nodes, so the store is emptied.
+/// Peers can push the hybrid clock at most `max_drift` ahead of the wall time, so a lead of twice that means
+/// that this node's own clock was wrong. Its writes would then beat newer ones, so the store is emptied.
 void Incarnation::check_own_clock(Now now) {
   const Ms ahead = store_.clock().ahead_of(now.wall);
   if (ahead <= 2 * store_.clock().drift_max()) return;
@@ -87,7 +87,7 @@ void Incarnation::on_clock_step(Now now, const ClockStep& step) {
   if (step.fate != ClockStep::Fate::followed) return;
   ++stats_.clock_steps_followed;
   check_own_clock(now);
-  // Membership records expire by the clock, so the step may have expired this node's record.
+  // The jump of the clock may have made this node's membership record expire, so renew the record.
   cluster_.roster.write_self(now, sessions_.departure().has_begun());
 }
 

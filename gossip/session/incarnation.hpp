@@ -1,5 +1,5 @@
-// gossip/session/incarnation.hpp – starts new incarnations (periods in which this node writes under one
-// origin), and reacts to faults of this node's clock. Not thread-safe: the engine serialises all calls.
+// gossip/session/incarnation.hpp – restarts this node under a new writer id (origin) when necessary, and
+// reacts to faults of this node's clock. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@ class Incarnation : Component {
 
   /// Restarts with an empty store if the hybrid clock is more than twice `max_drift` ahead of the wall time.
   void check_own_clock(Now now);
-  /// Called every round. Stops sending writes if this node's clock is far from its peers', or resumes.
+  /// Called periodically. Stops sending writes while this node's clock is far from its peers' clocks.
   void check_clock(Now now);
   void on_clock_step(Now now, const ClockStep& step);
 

@@ -4,7 +4,7 @@
 namespace geolru::gossip {
 
 void Sessions::settle(Now now) {
-  // A leaving node cannot wait for the next round to choose its ingresses.
+  // A leaving node has little time to deliver its last writes, so it chooses its relays immediately.
   if (departure_.has_begun() && cluster_.topology.rank_small_cluster()) cluster_.topology.schedule_review();
   if (cluster_.topology.take_review(now) && !departure_.is_closing()) update_roles(now);
   if (!departure_.has_begun()) replication_.catch_up_client.request_if_due(now);
@@ -32,8 +32,8 @@ void Sessions::update_roles(Now now) {
         outbox_.log(now, Severity::debug, Topic::ingress, link, "writes enter ", Quoted{link.peer().region},
                     role == Role::none ? Words{" no more through "} : Words{" through "}, name_of(link));
       }
-      // The peer will get this node's writes through a relay, so the live stream ends. A catch-up continues,
-      // because the peer may be in a resync, which cannot finish before the catch-up does.
+      // The peer now gets this node's writes through a relay, so stop streaming new writes to it. A transfer
+      // of older writes (catch-up) is not stopped, because the peer may need it to finish resynchronising.
       if (role == Role::none && link.streams.out() == Link::Out::live) replication_.sender.end_live(link);
       replication_.digests.send_note(link, Request::nothing);
     }

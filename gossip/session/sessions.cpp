@@ -69,12 +69,12 @@ void Sessions::on_sent(Now now, Link& link, std::size_t bytes) {
   outbox_.give_turns(links_, [&](Link& other) { resume(now, other); });
 }
 
-/// Sends the deferred messages, and then chunks and records. A message that does not fit is deferred again.
+/// Called when a link has room again. Sends the postponed control messages first, and then cache data.
 void Sessions::resume(Now now, Link& link) {
   if (!link.is_established()) return;
   const Deferred deferred = outbox_.take_deferred(link);
   if (deferred.refused) replication_.receiver.send_refused(link, *deferred.refused);
-  // A stream that is about to begin again is not reported as stopped.
+  // Do not tell the peer that the stream has stopped if the catch-up below is about to restart the stream.
   if (deferred.stopped && !deferred.catch_up) replication_.sender.send_stopped(now, link);
   if (deferred.request) replication_.catch_up_client.request_again(now, link);
   if (deferred.report) replication_.digests.send_note(link, Request::report);

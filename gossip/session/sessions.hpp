@@ -26,7 +26,7 @@ class Sessions : Component {
         departure_{context, cluster.membership, cluster.origin_evictor, cluster.dialer},
         health_{context, now, cluster.clock_watch, cluster.freshness} {}
 
-  // These handle the driver's events, which engine.hpp documents.
+  // Handlers of network events. See the methods of the same names in engine.hpp.
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
                    const std::string& problem);
   void on_connected(Now now, Link& link);
@@ -40,7 +40,7 @@ class Sessions : Component {
 
   void dial(Now now);
   void check_timeouts(Now now);
-  /// Runs the follow-up work of an engine input, such as role changes and relaying. Called after the input.
+  /// Called after each event that the engine handles. Does the resulting work, such as relaying new writes.
   void settle(Now now);
 
   /// Logs `reason` and closes the link. If the link is established, sends the reason in a goodbye first.
@@ -49,7 +49,7 @@ class Sessions : Component {
   void reject(Now now, Link& link, const ProtocolError& error);
 
   void leave(Now now, Ms timeout);
-  /// Once the last writes are delivered, closes each link that has nothing left to send.
+  /// While this node is leaving, closes the links that have nothing left to send after its last writes.
   void finish_leaving(Now now);
 
   [[nodiscard]] Connector& connector() { return connector_; }
