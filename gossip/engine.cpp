@@ -71,7 +71,7 @@ struct Engine::State::Dispatch {
   }
 };
 
-/// Decodes a payload and calls its handler. The handler may erase the link, but only if the verdict is Ok.
+/// Decodes a payload and calls its handler. If the result is Ok, the handler may have destroyed `link`.
 Verdict Engine::State::dispatch(Now now, Link& link, std::span<const std::byte> payload) {
   const auto decoded = decode(payload, {store.options().max_ttl, store.options().hash_seed});
   if (decoded.has_unknown_fields) ++stats.skipped_fields;
@@ -153,7 +153,6 @@ void Engine::State::on_round(Now now) {
   sessions.settle(now);
 }
 
-/// Drops the state that has expired, and then starts audits and anti-entropy.
 void Engine::State::on_gossip_round(Now now) {
   timers.set(Timer::gossip, now.steady + options.gossip_interval);
   const WallMs horizon = store.clock().now(now.wall) - store.options().retention() - timing::rows_linger;

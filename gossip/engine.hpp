@@ -35,7 +35,7 @@ class Engine {
   /// Reports the TCP congestion control of a connection, which members() shows.
   void sends_by(LinkId link, std::string congestion);
   /// Registers an inbound connection and returns its id. At the connection limit, disconnects it at once. If
-  /// too many connections await a hello, drops the oldest one of the host that has the most.
+  /// too many handshakes are pending, closes the oldest one from the host with the most pending handshakes.
   [[nodiscard]] LinkId accepted(Now now, const Address& remote);
   /// Called when a connection is lost or a dial fails. Does nothing if the engine has closed the link.
   void disconnected(Now now, LinkId link, const std::string& reason);
@@ -51,9 +51,9 @@ class Engine {
   void starved(Now now, const std::string& problem);
   /// Called when deadline() has passed or the store has changed. Early or repeated calls are harmless.
   void wake(Now now);
-  /// Reports a step that WallTime::on_tick() returned. If the step was followed, `now` already includes it.
+  /// Reports a jump of the system clock. If the wall time has jumped too, `now` already includes the jump.
   void clock_stepped(Now now, const ClockStep& step);
-  /// Returns the number of new store changes that the last check for outgoing records found.
+  /// Returns how many new changes the engine found in the store when it last looked for writes to send.
   [[nodiscard]] std::uint64_t changes_found() const;
 
   /// Returns the next output. After every input, the driver must poll until the result is nullopt.
@@ -68,14 +68,16 @@ class Engine {
 
   /// Sends heartbeats now and requests acknowledgements from all peers, for a caller that waits for them.
   void expedite(Now now);
-  /// Fetches the values of missed keys from peers. A FetchEnded answers every hash, even of an unknown key.
+  /// Fetches missed keys from peers. Each hash gets one FetchEnded output, even if its key is unknown.
   void fetch(Now now, std::span<const crdt::KeyHash> hashes);
-  /// Asks a key's owner for the value or for the lease on loading it. A Claimed answers within `load_wait`.
+  /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
+  /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
   void claim(Now now, crdt::KeyHash hash, ClaimId id);
-  /// Ends a claim's lease and passes `result` to the waiting claims, or withdraws an unanswered claim. Does
-  /// nothing for any other claim. A loaded value must have been offered to the store before this call.
+  /// Ends the claim() call `id`. If it was granted the lease, releases the lease and passes `result` to the
+  /// callers that wait for the key. If it has no answer yet, cancels it. Otherwise does nothing.
+  /// The caller must offer a loaded value to the store first.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
-  /// Asks peers to confirm at once that this node has `write`, so that has_applied() need not await a round.
+  /// Asks peers for a watermark at or above `write`, so that has_applied() need not wait for a heartbeat.
   void request_watermark(const Stamp& write);
   /// Leaves the cluster: delivers this node's last writes, dialling if necessary, and says goodbye. The
   /// driver stops once gone() is true, or after `timeout`.
@@ -100,7 +102,7 @@ class Engine {
   [[nodiscard]] Acknowledged acknowledged(const Stamp& written) const;
   /// Returns a counter that changes whenever a peer may have acknowledged a write.
   [[nodiscard]] std::uint64_t acknowledgements() const;
-  /// Returns the members that share this region's keys, including this node. Empty if all nodes own all keys.
+  /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;
   /// Returns the watermark of every known origin. The reference is valid until the next input.
   [[nodiscard]] const Stamps& watermarks() const;
@@ -108,7 +110,7 @@ class Engine {
   [[nodiscard]] std::uint64_t watermarks_revision() const;
   [[nodiscard]] Stamps watermarks_since(std::uint64_t revision) const;
   [[nodiscard]] const EngineStats& stats() const;
-  /// Returns how far the median of the peers' clocks was ahead in the last round. Negative means behind.
+  /// Returns how far the peers' median clock was ahead of this node's at the last check. Negative if behind.
   [[nodiscard]] Ms clock_offset() const;
   /// Returns the current median of the peers' clock offsets, for WallTime::on_tick().
   [[nodiscard]] PeerMedian peers_clock(Now now) const;
@@ -116,7 +118,6 @@ class Engine {
   [[nodiscard]] std::size_t clocks_apart() const;
   /// Returns true while this node is quarantined: it streams nothing, because its clock is too far off.
   [[nodiscard]] bool clock_is_wrong() const;
-  /// The traffic and stream state of one link, for reports.
   struct LinkView {
     LinkId id{};
     std::string peer, region;
@@ -126,7 +127,7 @@ class Engine {
     bool live_in = false, live_out = false;
   };
   [[nodiscard]] std::vector<LinkView> links() const;
-  /// Returns the key's last write that was refused for a stamp too far ahead, if it is still remembered.
+  /// Returns the key's last write that this node refused as too far in the future, if it still remembers one.
   [[nodiscard]] std::optional<Refusal> refusal(crdt::KeyHash hash) const;
   /// Returns a violated invariant of the engine or its store, or an empty string. Slow; meant for tests.
   [[nodiscard]] std::string_view check() const;

@@ -72,7 +72,7 @@ bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready
 
 bool Engine::has_applied(Now now, const Stamp& write) const {
   const State& s = *state_;
-  // Old watermarks are dropped, so a write that has expired everywhere counts as applied without one.
+  // A write that has expired on every node counts as applied, because its watermark may have been dropped.
   const bool has_expired = write.hlc.ms() + s.store.options().retention() < s.store.clock().now(now.wall);
   return has_expired || write.origin == s.store.self() || write.hlc <= s.cluster.watermarks.of(write.origin);
 }

@@ -22,7 +22,6 @@ struct HostPort {
 [[nodiscard]] std::string to_address(std::string_view host, std::uint16_t port);
 [[nodiscard]] std::string to_address(const HostPort& host_port);
 
-/// Returns true if the host of "host:port" is an IP address rather than a name.
 [[nodiscard]] bool is_numeric(std::string_view text);
 /// Returns true if the host of "host:port" is in 127.0.0.0/8, or is ::1 or localhost (in any letter case).
 [[nodiscard]] bool is_loopback(std::string_view text);

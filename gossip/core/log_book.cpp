@@ -11,7 +11,6 @@
 namespace geolru::gossip {
 namespace {
 
-/// Returns the maximum number of lines about one subject in one window.
 unsigned lines_per_subject(Topic topic) {
   using enum Topic;
   constexpr std::array logged_once{name_unresolved, seed_unreachable, stamp_refused,     stamp_refused_by,
@@ -105,7 +104,8 @@ void LogBook::begin_window(SteadyMs now, Topic topic, Budget& budget, std::vecto
   budget.ends = now + budget.length;
   budget.folded = 0;
   budget.lines = 0;
-  // Keeping the subjects keeps their line counts, so a lasting problem appears only in later summaries.
+  // While a problem persists, each subject keeps its count from the previous window. A subject at its limit
+  // then stays suppressed, and appears only in the summaries.
   if (!grows) budget.subjects.clear();
 }
 

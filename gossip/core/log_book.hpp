@@ -61,7 +61,7 @@ enum class Topic : std::uint8_t {
 };
 inline constexpr std::size_t topics = static_cast<std::size_t>(Topic::insecure) + 1;
 
-/// Logs a name that a peer may have chosen in quotation marks, to set it off from the surrounding text.
+/// A name that is logged in quotation marks, so that text chosen by a peer stands apart from the message.
 struct Quoted {
   std::string_view text;
 };
@@ -130,7 +130,7 @@ class LogBook {
     std::vector<Subject> subjects;  // Invariant: holds at most lines_per_topic entries.
     std::size_t lines = 0;          // Number of lines logged in this window.
     std::uint64_t folded = 0;       // Number of lines suppressed in this window.
-    Log last{};  // The last suppressed line, with the highest severity of all suppressed lines.
+    Log last{};  // The text of the last suppressed line, and the highest severity that was suppressed.
   };
   static void begin_window(SteadyMs now, Topic topic, Budget& budget, std::vector<Log>& output);
 

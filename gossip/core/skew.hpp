@@ -1,6 +1,6 @@
 // gossip/core/skew.hpp – estimates the offsets of peers' wall clocks. Value types.
-// Estimates use the wall times in messages. Stamps would mislead, as one fast clock advances all nodes'
-// stamps. An offset is an interval as wide as the unknown network delay (Marzullo and Owicki, 1983).
+// Estimates use the wall times in messages, not hybrid clock stamps, which one fast clock advances on all
+// nodes. An offset is an interval as wide as the unknown network delay (Marzullo and Owicki, 1983).
 #pragma once
 
 #include <algorithm>
@@ -40,7 +40,7 @@ struct PeerMedian {
     return agrees_with(ahead, tolerance) && std::min(low.least, high.least) >= ahead - 2 * tolerance &&
            std::max(low.most, high.most) <= ahead + 2 * tolerance;
   }
-  /// Returns true if the median's interval of uncertainty reaches to within `tolerance` of `ahead`.
+  /// Returns true if, given the measurement error, the median offset could be within `tolerance` of `ahead`.
   [[nodiscard]] bool allows(Ms ahead, Ms tolerance) const {
     const auto is_allowed = [&](const Offset& one) {
       return one.least <= ahead + tolerance && one.most >= ahead - tolerance;
@@ -71,9 +71,9 @@ struct PeerMedian {
 /// Tracks a peer's wall clock against this node's steady clock, so local wall time steps do not affect it.
 class PeerClock {
  public:
-  /// Records a message that was sent at the peer's wall time `theirs`, which gives a lower bound on the
-  /// offset. If that exceeds the measured upper bound, the upper bound is raised: a node that resumes from a
-  /// pause reads old replies, and measures round trips that are too short.
+  /// Records a message sent at the peer's wall time `theirs`, which gives a lower bound on the offset. If
+  /// this lower bound exceeds the measured upper bound, the upper bound is raised to match. That happens
+  /// after this node was paused: it then reads old replies, and measures round trips that are too short.
   void heard(WallMs theirs, SteadyMs now) {
     if (latest_) latest_->most = std::max(latest_->most, clock_difference(theirs, now));
     narrow({clock_difference(theirs, now), Ms::max()});
@@ -85,8 +85,8 @@ class PeerClock {
     narrow(*latest_);
   }
 
-  /// Discards all earlier samples. Called when the peer refuses a stamp (its clock is further behind than
-  /// estimated), or when this node's steady clock was paused (the peer's clock is further ahead).
+  /// Replaces all samples with the peer's wall time `theirs`. Called when the estimate proves wrong: the peer
+  /// has refused a write as too far ahead of its clock, or this node's steady clock was paused.
   void disproved(WallMs theirs, SteadyMs now) {
     bounds_ = Offset{clock_difference(theirs, now), Ms::max()};
     latest_.reset();
@@ -107,7 +107,7 @@ class PeerClock {
   }
 
  private:
-  /// Intersects `bounds_` with `sample`. If they are disjoint, a clock was set, and `sample` replaces them.
+  /// Intersects `bounds_` with `sample`. If they do not overlap, a clock has jumped: keeps only `sample`.
   void narrow(Offset sample) {
     if (!bounds_ || sample.least > bounds_->most || sample.most < bounds_->least) {
       bounds_ = sample;
@@ -117,7 +117,7 @@ class PeerClock {
   }
 
   std::optional<Offset> latest_;  // The peer's wall time minus local steady time, as last measured; finite.
-  std::optional<Offset> bounds_;  // The same difference, narrowed by all samples since a clock was set.
+  std::optional<Offset> bounds_;  // Peer's wall time minus steady time, from all samples since a clock jump.
 };
 
 }  // namespace geolru::gossip

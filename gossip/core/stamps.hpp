@@ -5,12 +5,14 @@
 
 namespace geolru::gossip {
 
-/// Returns the highest GC horizon that exceeds the peer's watermark for the same origin, or zero. Up to that
-/// stamp the peer may hold values whose overwrites this node no longer remembers. Ignores `excluded`.
+/// Returns the highest GC horizon that is above the peer's watermark for the same origin, or zero. This node
+/// has forgotten writes up to that stamp which the peer may lack, so the peer's older values may be stale.
+/// The origin `excluded` is ignored.
 [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons, const Stamps& peer_watermarks,
                                Origin excluded = Origin::none);
 
-/// Raises the stamp of `origin`. Adds no row beyond limits::digest_rows_max, as peers can invent origins.
+/// Raises the stamp of `origin` to `to`. A new origin is ignored once the table has limits::digest_rows_max
+/// rows, because a faulty peer could report any number of origins.
 void learn_stamp(Stamps& stamps, Origin origin, Hlc to);
 /// Applies learn_stamp() to `updates`, in any order. Merges a large batch instead of inserting each row.
 void learn_stamps(Stamps& stamps, Stamps updates);

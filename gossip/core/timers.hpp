@@ -12,10 +12,10 @@ namespace geolru::gossip {
 enum class Timer : std::uint8_t {
   round,      ///< Sends heartbeats and checks timeouts.
   gossip,     ///< Starts a round of anti-entropy.
-  pump,       ///< Resumes a scan, or sends a held-back record that the peer's clock now admits.
-  resync,     ///< Drops more of the values that a resync did not confirm.
+  pump,       ///< Resumes a scan of the store, or sends records that were too far ahead of a peer's clock.
+  resync,     ///< Drops the next batch of values that the peer did not confirm during a resync.
   audits,     ///< Resumes the scan of an audit.
-  hedge,      ///< Considers a second ingress when the first one's receipt becomes overdue.
+  hedge,      ///< Considers a second relay in a region when the first is late in confirming what it was sent.
   departure,  ///< A leaving node gives up delivering its last writes.
   fetches,
   claims,

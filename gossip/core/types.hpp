@@ -35,7 +35,7 @@ struct EngineOptions {
   Ms gossip_interval{1'000};
   Ms fetch_timeout{250};
   Ms load_wait{2'000};     ///< Longest wait for another node's load of a key. 0 disables shared loads.
-  std::size_t copies = 0;  ///< Number of owners of a key per region. 0 makes every node an owner.
+  std::size_t copies = 0;  ///< Nodes per region that must hold each key. 0 means all nodes.
   std::uint64_t seed = 0;  ///< Seeds all randomness in the engine, including new origins.
 };
 
@@ -57,25 +57,24 @@ struct Send {
 struct Disconnect {
   LinkId link;
 };
-/// The result of fetch() for one key.
 struct FetchEnded {
   crdt::KeyHash hash;
   bool found;  ///< True if the value is in the store; false if it is unavailable or no longer needed.
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};
-/// The answer to one call of claim().
+/// The answer to Engine::claim(). It tells a caller that missed a key whether to run the loader itself.
 struct Claimed {
   crdt::KeyHash hash{};
   enum class Answer : std::uint8_t {
-    granted,  ///< The caller holds the lease and loads for the region. It must call end_claim().
+    granted,  ///< The caller is the one node that loads the key for its region. It must call end_claim().
     found,    ///< A value is in the store, or can be fetched.
-    alone,    ///< The caller loads without a lease.
-    shared,   ///< The caller returns `value` without storing it. The load began after the claim.
+    alone,    ///< The caller loads the key, although other nodes may be loading it too.
+    shared,   ///< The caller returns `value`, from a load that began after claim(), and does not store it.
   } answer = Answer::alone;
   ClaimId id{};
   crdt::BlockRef value = {};  ///< The loader's result, for Answer::shared. Null if it found nothing.
-  bool was_fetched = false;   ///< True if the previous lease holder has just failed to fetch the key.
+  bool was_fetched = false;   ///< The previous loader already asked the peers in vain, so skip the fetch.
 };
 using Output = std::variant<Resolve, Dial, Send, Disconnect, Log, FetchEnded, Claimed>;
 
@@ -86,10 +85,10 @@ struct MemberView {
   std::string name, region, address;
   bool self = false;
   bool linked = false;
-  Liveness liveness = Liveness::alive;  ///< Based on the member's own traffic, never on rumour alone.
-  WallMs since{};                       ///< Start of the member's incarnation, by the member's clock.
+  Liveness liveness = Liveness::alive;  ///< Judged by the arrival of the member's bytes and watermarks.
+  WallMs since{};                       ///< When this run of the member started, by the member's clock.
   Ms round_trip{};                      ///< The round trip to the member, or 0 while unknown.
-  std::optional<Ms> lag;                ///< Age of this node's watermark for the member, if there is one.
+  std::optional<Ms> lag;                ///< This node has all the member's writes older than this, if known.
   Ms clock_offset{};                    ///< How far the member's wall time is ahead, or 0 while unknown.
   std::size_t held_back = 0;            ///< Records that wait because the member's clock is too far behind.
   std::string congestion;               ///< The link's TCP congestion control, or empty if unknown.
@@ -108,7 +107,7 @@ struct EngineStats : ReplicationCounters {
   std::uint64_t fetch_asks_out = 0;     ///< Requests for values that were sent to peers.
   std::uint64_t chunks_in = 0, chunks_out = 0;
   std::uint64_t large_values_in = 0;      ///< Large values whose chunks have all arrived.
-  std::uint64_t audit_parts_unequal = 0;  ///< Audited parts whose checksums differed twice in a row.
+  std::uint64_t audit_parts_unequal = 0;  ///< Key sets whose checksum differed from a peer's twice in a row.
 };
 
 struct Refusal {

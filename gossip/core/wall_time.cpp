@@ -8,7 +8,8 @@ std::optional<ClockStep> WallTime::on_tick(SteadyMs now, WallMs system, const Pe
   const Ms passed = now - reviewed_at_;
   if (follows_ == Follows::nothing || passed < tick_interval) return std::nullopt;
   reviewed_at_ = now;
-  // In one call, a small max_drift allows less than 1 ms of slew, so unused time carries over to the next.
+  // With a small max_drift, the correction allowed in one call rounds down to 0 ms. `slewed_at_` then stays
+  // unchanged, so that the allowance builds up over several calls.
   const Ms forward_max = std::min(tolerance_, tolerance_ * (now - slewed_at_).count() / follow_time.count());
   if (forward_max != Ms{0}) slewed_at_ = now;
   const Ms ahead = system - at(now);
@@ -32,7 +33,6 @@ std::optional<ClockStep> WallTime::on_tick(SteadyMs now, WallMs system, const Pe
   return step;
 }
 
-/// Returns `step` if the clocks have differed for `report_after` and its fate is not the last one reported.
 std::optional<ClockStep> WallTime::report(SteadyMs now, const ClockStep& step) {
   if (now - *diverged_at_ < report_after || reported_ == step.fate) return std::nullopt;
   reported_ = step.fate;
@@ -41,7 +41,8 @@ std::optional<ClockStep> WallTime::report(SteadyMs now, const ClockStep& step) {
 
 ClockStep::Fate WallTime::fate_of(SteadyMs now, Ms ahead, const PeerMedian& peers) const {
   if (peers.vouches_for(ahead, tolerance_)) return ClockStep::Fate::followed;
-  // Asymmetric delays distort the median's midpoint, so a step outside the median's bounds is also rejected.
+  // The peers' median is an interval, and its midpoint is wrong if network delays are asymmetric. So the
+  // present wall time also seems right if the stepped time lies outside the whole interval.
   const bool seems_right = peers.agrees_with(Ms{0}, tolerance_) || !peers.allows(ahead, tolerance_);
   if (peers.peers >= 2 && peers.allows(Ms{0}, tolerance_) && seems_right)
     return ClockStep::Fate::peers_contradict;

@@ -14,9 +14,9 @@ namespace geolru::gossip {
 /// A step of the system clock that is too large for slewing, and the reaction to the step.
 struct ClockStep {
   enum class Fate : std::uint8_t {
-    followed,          ///< The wall time was moved by the same amount.
+    followed,          ///< The wall time jumped to match the system clock.
     unsettled,         ///< The system clock has not been stable for long enough.
-    peers_contradict,  ///< The median of the peers agrees with the present wall time.
+    peers_contradict,  ///< Not followed, because the peers' median clock agrees with the unchanged wall time.
   };
   Ms by{};  ///< How far the system clock was ahead of the wall time.
   Fate fate = Fate::followed;
@@ -40,12 +40,13 @@ class WallTime {
   [[nodiscard]] Ms offset() const { return Ms{offset_.load(std::memory_order_relaxed)}; }
 
   /// Adjusts the wall time towards the system clock. Must be called at least once a second.
-  /// A difference of up to `drift_max` / 2 is slewed. Forwards, the rate is `drift_max` / 2 per
-  /// `follow_time`. Backwards, it is a tenth of the elapsed time, so that the hybrid clock is not left ahead.
-  /// A larger step is followed at once if the peers' clocks confirm it, and otherwise after `step_settles`.
-  /// It is not followed while the median of two or more peers supports the present wall time instead.
-  /// Returns the step when it is followed. A step that is not followed is returned after `report_after`, and
-  /// again whenever the reason changes.
+  /// A difference of up to `drift_max` / 2 is corrected gradually. Forwards, the rate is `drift_max` / 2 per
+  /// `follow_time`. Backwards, it is a tenth of the elapsed time, so that the hybrid clock, which never goes
+  /// back, is not left ahead. A larger difference is a step. The wall time jumps at once if the peers' clocks
+  /// confirm the step, and otherwise after `step_settles`. There is no jump while the median of two or more
+  /// peers agrees with the present wall time.
+  /// Returns the step when the wall time jumps. A step without a jump is returned after `report_after`, and
+  /// again whenever the reason for not jumping changes.
   std::optional<ClockStep> on_tick(SteadyMs now, WallMs system, const PeerMedian& peers);
 
   static constexpr Ms follow_time{10'000};
@@ -68,10 +69,10 @@ class WallTime {
   const Ms tolerance_;
   std::atomic<Ms::rep> offset_;  // Wall time minus steady time in ms. Only on_tick() writes it.
   SteadyMs reviewed_at_;
-  SteadyMs slewed_at_;  // Start of the time from which the next forward slew is computed.
+  SteadyMs slewed_at_;  // A gradual forward correction may grow with the time elapsed since this moment.
   std::optional<Step> step_;
   std::optional<SteadyMs> diverged_at_;      // Since when the system clock has been too far off to slew.
-  std::optional<ClockStep::Fate> reported_;  // The last reason reported since `diverged_at_`.
+  std::optional<ClockStep::Fate> reported_;  // The fate that on_tick() last returned for this divergence.
 };
 
 }  // namespace geolru::gossip

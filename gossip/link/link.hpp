@@ -26,14 +26,14 @@ struct Link {
   [[nodiscard]] const Hello& peer() const { return session.peer(); }
   [[nodiscard]] bool is_near() const { return session.is_near(); }
   [[nodiscard]] bool speaks_receipts() const { return peer().version >= protocol_version_of_receipts; }
-  /// Returns true if this node relays the peer's writes inside the region. Such a peer is in another region,
-  /// or is a neighbour that cannot be dialled.
+  /// Returns true if this node forwards the peer's writes to the other nodes of this node's region. The peer
+  /// is then in another region, or is in this region but has no address that others can dial.
   [[nodiscard]] bool relays() const {
     return roles.peer_role() == Role::ingress && (!is_near() || peer().address.empty());
   }
-  /// Returns true for a neighbour whose writes this node relays, and must not send back to that neighbour.
+  /// Returns true if this node relays for a peer in its own region. That peer must not get its writes back.
   [[nodiscard]] bool relays_neighbour() const { return is_near() && relays(); }
-  /// Returns the time from which a missing receipt means that the peer has stopped relaying for this node. A
+  /// Returns when the peer counts as a stuck relay, unless it first confirms the bytes that it was sent. A
   /// link that still moves bytes in either direction is only slow, so each byte postpones that time.
   [[nodiscard]] SteadyMs receipt_overdue_at() const {
     if (activity.heard_at() != activity.framed_at()) return SteadyMs::max();  // A frame is half received.
@@ -42,7 +42,8 @@ struct Link {
   }
 
   const LinkId id;
-  const std::size_t slot;  ///< Index into each PerLink. A later link reuses the slot.
+  /// Index of this link's state in every PerLink table. Reused after the link closes.
+  const std::size_t slot;
   LinkSession session;
   LinkRoles roles;
   LinkStreams streams;

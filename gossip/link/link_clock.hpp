@@ -15,7 +15,7 @@ namespace geolru::gossip {
 class LinkClock {
  public:
   void on_hello(SteadyMs now, WallMs theirs) { peer_.heard(theirs, now); }
-  /// Called when the peer refuses a stamp, which shows that its wall time is only `theirs`.
+  /// Called when the peer refuses a write as too far in the future. `theirs` is the peer's wall time.
   void on_refused(SteadyMs now, WallMs theirs) { peer_.disproved(theirs, now); }
 
   /// Processes the ping and the echo of a heartbeat. Returns when the echoed ping was sent, if there is one.
@@ -28,8 +28,9 @@ class LinkClock {
     }
     const SteadyMs sent_at{Ms{static_cast<Ms::rep>(heartbeat.pong)}};
     const Ms elapsed = now - sent_at, held{heartbeat.held_ms};
-    // The peer cannot have held the ping for longer than `elapsed`, plus 2 ms of rounding, unless this node's
-    // clock was paused, as in a virtual machine. The heartbeat may then be as old as the pause.
+    // `held` is how long the peer waited before echoing the ping. It can exceed `elapsed` (plus 2 ms of
+    // rounding) only if this node's clock was paused, as in a virtual machine. The heartbeat may then be as
+    // old as the pause, so it is no measurement of the round trip.
     if (held > elapsed + Ms{2}) {
       peer_.disproved(heartbeat.wall, now);
     } else {

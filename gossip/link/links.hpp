@@ -1,6 +1,6 @@
 // gossip/link/links.hpp – all links of a node. Not thread-safe: the engine serialises all calls.
 // There may be hundreds of links, and iteration is far more common than insertion. So they are kept in a
-// vector of pointers, whose targets the processor can load in parallel, unlike the nodes of a tree.
+// vector of pointers, not a tree: the processor can then load several links from memory in parallel.
 #pragma once
 
 #include <algorithm>
@@ -56,12 +56,11 @@ class Links {
                                          : links_[static_cast<std::size_t>(it - ids_.begin())].get();
   }
 
-  /// Returns an id that is greater than all earlier ids.
   [[nodiscard]] LinkId next_id() { return LinkId{next_id_++}; }
   /// Adds a link, which keeps its address until it is erased. `id` is the last result of next_id().
   Link& add(LinkId id, LinkSession session) {
     const auto slot = static_cast<std::size_t>(std::ranges::find(slots_used_, false) - slots_used_.begin());
-    // All allocations come first, so that a failure leaves no link without its state.
+    // Allocate first, so that a failed allocation cannot leave a half-built link in `links_`.
     slots_used_.resize(std::max(slots_used_.size(), slot + 1));
     for (LinkTable* table : tables_) table->create(slot);
     auto link = std::make_unique<Link>(id, slot, std::move(session), origins_);
@@ -84,7 +83,6 @@ class Links {
     ids_.erase(it);
   }
 
-  /// Marks the handshake as complete, and indexes the link by the peer's origin.
   void establish(Link& link) {
     link.session.phase_ = LinkSession::Phase::established;
     const Origin peer = link.peer().origin;

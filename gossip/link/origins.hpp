@@ -17,7 +17,8 @@ class Origins {
   using Number = std::uint32_t;
 
   [[nodiscard]] std::optional<Number> find(Origin origin) const;
-  /// Numbers the new origins in `updates`. Stops at limits::digest_rows_max, as peers can invent origins.
+  /// Assigns a number to each new origin in `updates`. At most limits::digest_rows_max origins get one,
+  /// because a faulty peer could report any number of origins.
   void add(const Stamps& updates);
   /// Frees every number whose entry in `used` is false.
   void keep_only(const std::vector<bool>& used);
@@ -55,8 +56,8 @@ class StampColumn {
   std::vector<Hlc> stamps_;
 };
 
-/// Returns the highest GC horizon that exceeds the peer's watermark for the same origin, or zero. Up to that
-/// stamp, the peer may hold values whose overwrites this node no longer remembers.
+/// Returns the highest GC horizon that is above the peer's watermark for the same origin, or zero. This node
+/// has forgotten writes up to that stamp which the peer may lack, so the peer's older values may be stale.
 [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons, const StampColumn& peer_watermarks);
 
 }  // namespace geolru::gossip

@@ -15,13 +15,12 @@
 
 namespace geolru::gossip {
 
-/// Control messages, such as digests and heartbeats, keep a small window when data has used up the budget.
+/// When the send budget of all links is used up, data must wait, but each link may still send a few control
+/// messages, such as heartbeats.
 enum class Priority : std::uint8_t { data, control };
 
-/// Returns the peer's name and address, for log lines.
 [[nodiscard]] Words name_of(const Link& link);
 
-/// Returns the number of records that carry a value.
 [[nodiscard]] std::uint64_t values_in(std::span<const crdt::Outgoing> records);
 
 class Outbox {
@@ -46,7 +45,7 @@ class Outbox {
   void taken(Link& link, std::size_t bytes);
   /// Called when a link closes. Returns the link's unsent bytes to the shared budget.
   void forget(const Link& link) { unsent_ -= link.window.unsent(); }
-  /// While the shared budget has space, calls `resume` once for each link that waits for it, oldest first.
+  /// Calls `resume` for each link that waits for the shared send budget, oldest first, until it is used up.
   void give_turns(const Links& links, const std::function<void(Link&)>& resume);
   /// Returns the link's deferred messages, so that a caller can add a message that can_send() refused.
   [[nodiscard]] static Deferred& defer(Link& link) { return link.window.deferred_; }
@@ -68,7 +67,6 @@ class Outbox {
   }
   /// Logs the summaries of rate-limited lines that are due, or all summaries if `flush` is set.
   void flush_log_if_due(Now now, bool flush);
-  /// Returns the time at which flush_log_if_due() must next be called.
   [[nodiscard]] SteadyMs log_due() const { return log_book_.due(); }
 
  private:
@@ -79,7 +77,7 @@ class Outbox {
   std::deque<Output> outputs_;
   LogBook log_book_;
   std::size_t unsent_ = 0;    // Invariant: the sum of the unsent bytes of all links.
-  std::deque<LinkId> turns_;  // Invariant: holds each link with `has_turn_`, and perhaps closed links.
+  std::deque<LinkId> turns_;  // Invariant: holds all links that wait for the budget, and maybe closed ones.
 };
 
 }  // namespace geolru::gossip

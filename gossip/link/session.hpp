@@ -14,7 +14,7 @@ class LinkSession {
   enum class Phase : std::uint8_t { connecting, greeting, established };
 
   struct Dialled {
-    Address as;                      ///< The seed or member address, which may be a name.
+    Address as;                      ///< The seed's or member's address before DNS resolution.
     Origin expected = Origin::none;  ///< The member that is expected to answer, if any.
     bool presumed_dead = false;      ///< The expected member has not been heard from for a long time.
   };
@@ -22,7 +22,6 @@ class LinkSession {
   /// Starts the session of an accepted connection.
   LinkSession(SteadyMs now, Address remote)
       : phase_{Phase::greeting}, remote_{std::move(remote)}, opened_at_{now} {}
-  /// Starts the session of a connection that is being dialled.
   LinkSession(SteadyMs now, Address remote, Dialled dialled)
       : is_dialled_{true}, remote_{std::move(remote)}, dialled_{std::move(dialled)}, opened_at_{now} {}
 
@@ -46,7 +45,6 @@ class LinkSession {
   [[nodiscard]] const Address& remote() const { return remote_; }
   /// Returns the socket's local address, which is empty unless the driver has reported it.
   [[nodiscard]] const Address& local() const { return local_; }
-  /// Returns the name of the TCP congestion control, as the driver has reported it.
   [[nodiscard]] const std::string& congestion() const { return congestion_; }
   [[nodiscard]] SteadyMs opened_at() const { return opened_at_; }
   [[nodiscard]] Hlc hello_member_stamp() const { return hello_member_stamp_; }

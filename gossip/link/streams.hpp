@@ -20,20 +20,18 @@ class PeerProgress {
     learn_stamps(gc_horizons_, digest.gc_horizons);
   }
   void on_watermarks(const Stamps& reported) { watermarks_.learn(reported); }
-  /// Called with the watermarks of a heartbeat of the live stream.
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
   void set_quarantined(bool is_quarantined) { is_quarantined_ = is_quarantined; }
-  /// Drops the watermarks and GC horizons that are older than `horizon`.
   void forget_before(WallMs horizon) {
     std::erase_if(gc_horizons_, [&](const auto& row) { return row.second.ms() < horizon; });
     watermarks_.forget_before(horizon);
   }
-  /// Drops the watermark of each origin whose entry in `numbers` is true.
+  /// Drops the watermark of each origin whose number in Origins indexes a true entry of `numbers`.
   void forget(const std::vector<bool>& numbers) { watermarks_.forget(numbers); }
 
   [[nodiscard]] const StampColumn& watermarks() const { return watermarks_; }
   [[nodiscard]] const Stamps& gc_horizons() const { return gc_horizons_; }
-  /// Returns the last live heartbeat's watermarks, which name the origins that the peer streams or relays.
+  /// Returns the watermarks in the peer's last regular heartbeat: one per origin whose writes the peer sends.
   [[nodiscard]] const Stamps& streamed() const { return streamed_; }
   /// Returns true if the peer streams to nobody, because its clock is wrong.
   [[nodiscard]] bool is_quarantined() const { return is_quarantined_; }
@@ -44,7 +42,6 @@ class PeerProgress {
   bool is_quarantined_ = false;
 };
 
-/// The role that each side of a link has in the other side's topology.
 class LinkRoles {
  public:
   void set_role(Role role) { role_ = role; }
@@ -55,7 +52,8 @@ class LinkRoles {
   [[nodiscard]] Role role() const { return role_; }
   /// Returns whether the peer streams to this node, and whether this node is to relay that stream.
   [[nodiscard]] Role peer_role() const { return peer_role_; }
-  /// Returns true if the peer's store is assumed full when this node's is. It then gets only loads it owns.
+  /// Returns true if the peer is a neighbour with no more capacity than this node, and so is assumed to be
+  /// full when this node is. A full node sends such a peer a loaded value only if the peer owns the key.
   [[nodiscard]] bool is_full() const { return is_full_; }
 
  private:
@@ -69,21 +67,18 @@ class LinkStreams {
   enum class Out : std::uint8_t { idle, scanning, live };
   enum class In : std::uint8_t { unrequested, requested, live };
 
-  // Sender changes the outbound state.
   void become_idle() { out_ = Out::idle; }
   void become_scanning() { out_ = Out::scanning; }
   void become_live() { out_ = Out::live; }
 
-  // CatchUpClient and Receiver change the inbound state.
   void on_requested(bool is_relayed) {
     in_ = In::requested;
     is_relay_requested_ = is_relayed;
   }
   void on_caught_up() { in_ = In::live; }
   void on_inbound_ended() { in_ = In::unrequested; }
-  /// Called when a digest announces a stream, and with 0 when the peer has stopped it.
+  /// Called with the number of the stream that the peer says it is sending, or with 0 once it has stopped.
   void on_announced(std::uint32_t stream) { announced_stream_ = stream; }
-  /// Called for each message that belongs to a stream.
   void on_message(std::uint32_t stream) { in_stream_ = stream; }
   void on_peer_watermark(Hlc watermark) { peer_watermark_ = std::max(peer_watermark_, watermark); }
 
@@ -92,9 +87,9 @@ class LinkStreams {
   /// Returns the stream number of the last accepted records or heartbeat.
   [[nodiscard]] std::uint32_t in_stream() const { return in_stream_; }
   [[nodiscard]] std::uint32_t announced_stream() const { return announced_stream_; }
-  /// Returns true if this node was to relay the peer's writes when it last requested a catch-up.
+  /// Returns true if this node was the relay for the peer's writes when it last requested a catch-up.
   [[nodiscard]] bool is_relay_requested() const { return is_relay_requested_; }
-  /// Returns the watermark of the peer's own writes, as far as its stream has delivered them.
+  /// Returns the stamp up to which this link has delivered all of the peer's own writes.
   [[nodiscard]] Hlc peer_watermark() const { return peer_watermark_; }
 
  private:

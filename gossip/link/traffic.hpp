@@ -25,13 +25,12 @@ class LinkActivity {
     bytes_in_ += bytes;
   }
   void on_frame_sent(std::size_t bytes) { bytes_out_ += bytes; }
-  /// Called when the network has taken bytes, or has none left to take.
+  /// Called when the socket accepts outgoing bytes, and periodically while no bytes are waiting to be sent.
   void on_taken(SteadyMs now) { taken_at_ = now; }
-  /// Called while either side has a use for the link.
   void on_needed(SteadyMs now) { needed_at_ = now; }
   /// Called when the peer is asked for a value or a lease.
   void on_value_requested(SteadyMs now) { value_requested_at_ = value_requested_at_.value_or(now); }
-  /// Called when the peer learns of a large value or requests a chunk, so more chunk requests are likely.
+  /// Called when the peer is told of a large value or requests a chunk of one. It will likely request more.
   void on_chunks_expected(SteadyMs now) { serves_chunks_until_ = now + timing::chunk_request_wait; }
 
   /// Returns true if the peer has sent nothing for `timeout` since a request for a value. Fetches skip such a
@@ -54,7 +53,8 @@ class LinkActivity {
   std::uint64_t bytes_in_ = 0, bytes_out_ = 0;
 };
 
-/// Detects that a peer which relays this node's writes has stopped reading, and so sends no more receipts.
+/// Detects that a peer which relays this node's writes has stopped reading. Such a peer no longer sends
+/// receipts, the messages that report how many bytes it has read.
 class ReceiptWatch {
  public:
   /// Called after records were sent. `bytes_out` is the total number of bytes sent on the link so far.
@@ -65,7 +65,7 @@ class ReceiptWatch {
   void on_receipt(std::uint64_t bytes) {
     if (bytes >= awaited_bytes_) waiting_since_.reset();
   }
-  /// Returns the time from which the peer counts as stuck, given when its last bytes arrived.
+  /// Returns when the peer counts as stuck if no receipt arrives. `heard_at` is its last sign of life.
   [[nodiscard]] SteadyMs overdue_at(SteadyMs heard_at, Ms round_trip) const {
     if (!waiting_since_) return SteadyMs::max();
     return std::max(*waiting_since_, heard_at) + round_trip * 3 / 2 + timing::receipt_wait;
@@ -87,10 +87,10 @@ struct Deferred {
   bool heartbeat = false;  ///< A heartbeat with acknowledgements.
   bool receipt = false;
   bool members = false;  ///< The full list of members.
-  bool stopped = false;  ///< The digest that reports a stopped stream.
-  bool request = false;  ///< The digest that requests a catch-up or a resync.
-  bool report = false;   ///< The digest that requests the peer's digest.
-  bool digest = false;   ///< A digest without a request.
+  bool stopped = false;  ///< The message that tells the peer that this node has stopped streaming.
+  bool request = false;  ///< The request for a catch-up or a resync.
+  bool report = false;   ///< The request for the peer's watermarks.
+  bool digest = false;   ///< This node's watermarks and GC horizons, without a request.
   std::optional<Refused> refused;
   std::vector<crdt::KeyHash> ended_leases;  ///< Keys whose lease has ended; at most limits::claims_max.
   std::optional<CatchUp> catch_up;
@@ -115,7 +115,7 @@ class SendWindow {
 
   std::size_t unsent_ = 0;
   bool is_blocked_ = false;
-  bool has_turn_ = false;  // The link is queued for the budget that all links share.
+  bool has_turn_ = false;  // The link waits in Outbox::turns_ for space in the send budget of all links.
   Deferred deferred_;
 };
 
