@@ -16,7 +16,8 @@ namespace geolru::gossip {
 
 namespace {
 
-/// Maximum number of scans for one peer. This node starts no audit while it has this many scans in total.
+/// Maximum number of store scans queued for one peer's audits. This node also starts no audit of its own
+/// while this many scans are queued for all peers together.
 constexpr std::ptrdiff_t scans_max = 4;
 
 unsigned bits_for(std::size_t slots, std::size_t slots_each, unsigned bits_max) {
@@ -84,7 +85,7 @@ void Auditor::audit(Now now) {
   Link& link = *links_.find(peers[random_.below(peers.size())]);
   auto range = settled_range(now, link);
   const crdt::StoreStats held = store_.stats();
-  // The record of a clear counts as neither live nor a stub, and may be all that the store holds.
+  // The statistics omit the record that clear() writes. Count it, since the store may hold nothing else.
   const std::size_t slots = held.live + held.stubs + (store_.peek(crdt::clear_hash) ? 1 : 0);
   if (!range || slots == 0) return;
   range->slice_bits = bits_for(slots, limits::audit_slots_target, crdt::AuditRange::slice_bits_max);
@@ -152,7 +153,8 @@ void Auditor::finish(Now, Link& link, Listing& listing) {
 void Auditor::on_audit(Now now, Link& link, const Audit& audit) {
   if (replica_.is_quarantined() || !outbox_.can_send(link, Priority::data)) return;
   AuditState& state = states_[link];
-  // Two nodes that audit each other at once also recheck at once, so an expected recheck is not rate-limited.
+  // Audits are rate-limited, but the peer's reply to this node's audit is exempt. If two nodes audit each
+  // other at the same time, that reply closely follows the peer's own audit and would be ignored.
   const bool is_expected = audit.again && std::exchange(state.recheck_due, false);
   if (!is_expected && now.steady < state.next_accepted) return;
   state.next_accepted = now.steady + timing::audits_apart;
@@ -185,7 +187,8 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
   if (replica_.is_quarantined() || !outbox_.can_send(link, Priority::data)) return;
   if (versions.answer && std::exchange(states_[link].versions_due, false))
     begin_list(now, link.id, versions.range, versions.parts, false);
-  // The writes that a catch-up has yet to bring would look like orphans, and be fetched twice without pacing.
+  // Fetch nothing while a catch-up is arriving. The writes that it has yet to deliver would look like a dead
+  // node's lost writes, and would be transferred a second time, without rate control.
   const auto sends_catch_up = [&](const auto& entry) { return catch_up_client_.is_receiving(*entry.second); };
   if (std::ranges::any_of(links_.established(), sends_catch_up)) return;
   Fetch fetch{.whole = true};
@@ -198,7 +201,7 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
     orphans += is_covered ? 0 : 1;
     fetch.wanted.push_back({record.meta.hash, record.meta.version()});
   }
-  // A second audit may miss the same writes before they arrive, so only one repair runs at a time.
+  // Fetch from this peer only once at a time, or a second audit could request the same writes again.
   if (fetch.wanted.empty() || now.steady < states_[link].repairs_until) return;
   states_[link].repairs_until = now.steady + timing::repair_wait;
   stats_.audit_orphans += orphans;
@@ -217,8 +220,9 @@ void Auditor::on_versions(Now now, Link& link, const ReceivedVersions& versions)
 bool Auditor::lacks(Now now, const crdt::Meta& meta) {
   const auto held = store_.peek(meta.hash);
   if (held && held->meta.version() >= meta.version()) return false;
-  // The key may be absent because its stub was dropped, which happens only if the stub is too old or raises a
-  // GC horizon. Checking both after the lookup also catches a stub that is dropped concurrently.
+  // This node may have had the write and then dropped its stub (the version kept without a value). In that
+  // case the write is past the retention time, or at or below a GC horizon. Both are checked after the lookup
+  // above, so that a stub which another thread drops meanwhile is noticed too.
   if (meta.as_of.ms() + store_.options().retention() <= store_.clock().now(now.wall)) return false;
   return std::ranges::none_of(replica_.gc_horizons(),
                               [&](const auto& row) { return meta.as_of <= row.second; });

@@ -32,7 +32,6 @@ class Auditor : Component {
   /// Advances the oldest scan by a bounded number of slots, since the store may have millions.
   void resume(Now now);
   void forget(LinkId gone) { mismatches_.erase(gone); }
-  /// Called when this node leaves. Cancels all scans, and starts no further audits.
   void stop();
 
   [[nodiscard]] std::string_view check() const {
@@ -48,9 +47,8 @@ class Auditor : Component {
     SteadyMs next_accepted{};   // The peer's audits are ignored before this time.
     SteadyMs repairs_until{};   // Until this time the peer may still answer a request for missing writes.
     bool recheck_due = false;   // The peer was sent an audit, and may answer with the parts that differ.
-    bool versions_due = false;  // The peer was sent a recheck, and may answer with its versions.
+    bool versions_due = false;  // The peer was sent a second audit, and may answer with its versions.
   };
-  /// The parts of a key range whose checksums differed in a peer's audit.
   struct Mismatch {
     crdt::AuditRange range;
     crdt::Parts parts;
@@ -65,7 +63,6 @@ class Auditor : Component {
     crdt::AuditList scan;
     bool answer = false;  // Whether the peer should reply with its own list of versions.
   };
-  /// An incremental pass over the whole store, for the audit with one peer.
   struct Scan {
     LinkId link{};
     std::variant<Summing, Listing> job;

@@ -7,9 +7,11 @@
 namespace geolru::gossip {
 namespace {
 
-/// A peer without a link is assumed to have all writes made this long before its last acknowledgement.
+/// A disconnected peer is assumed to have the writes of all nodes up to this long before the last stamp that
+/// it acknowledged to this node.
 constexpr Ms acknowledgement_margin = timing::unreachable_after;
-/// An evicted large value is kept one to two such periods after its record was sent, while peers pull chunks.
+/// Peers download a large value in chunks after they receive its record. If the value is evicted meanwhile,
+/// it stays in memory for between one and two times this duration.
 constexpr Ms large_value_hold{2'000};
 
 }  // namespace
@@ -41,7 +43,8 @@ void Backlog::note_members() {
   for (const auto& [origin, member] : membership_.all()) {
     if (origin == store_.self()) continue;
     const bool is_near = member.region == options_.region;
-    // Two nodes that cannot be dialled never link. The nodes that relay between them keep the stubs instead.
+    // If neither this node nor the member accepts connections, the two never link, so do not wait for the
+    // member's acknowledgements. The nodes that relay between the two wait for them instead.
     if (member.left || (!is_dialable && member.address.empty())) {
       neighbours_.erase(origin);
       if (!is_near) left.insert(member.region);
@@ -111,8 +114,8 @@ std::optional<Hlc> Backlog::acknowledged_by_absent(Now now) const {
   return least;
 }
 
-/// Returns each origin's lowest watermark among all peers. Requests a digest from each peer whose reported
-/// watermarks are below `needed`, because a peer's heartbeats acknowledge only the origins streamed to it.
+/// Returns each origin's lowest watermark among all peers. Asks peers that are below `needed` for all their
+/// watermarks, because a peer's heartbeats acknowledge only the origins that this node streams to it.
 Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
   const auto& links = links_.established();
   Stamps all = watermarks_.all();
@@ -125,7 +128,8 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     for (std::size_t i = 0; i < links.size(); ++i) {
       const auto& [peer, link] = links[i];
-      // A peer has its own writes, and holds no value that was overwritten before the peer started.
+      // A peer needs no stubs for its own writes. Nor does it need stubs for writes from before it started,
+      // because it never held the values that those writes replaced.
       const Hlc implied = peer == origin ? watermark : std::min(watermark, Hlc::at(link->peer().began));
       const Hlc theirs = std::max(link->progress.watermarks().find(origin), implied);
       stamp = std::min(stamp, theirs);
@@ -153,13 +157,15 @@ void Backlog::update_acknowledged(Now now) {
   if (!by_absent && links_.established().empty()) {
     acknowledged_.reset();
   } else if (is_due) {
-    // Aim to have the older half of the stubs' time span acknowledged before the store must drop any stub.
+    // `needed` is the middle of the period for which the store has all stubs. Peers that have acknowledged
+    // less are asked for their watermarks now, so that they answer before the store has to drop stubs.
     const WallMs oldest = pressure.horizon.ms();
     const Hlc needed = Hlc::at(oldest + (store_.clock().now(now.wall) - oldest) / 2);
     acknowledged_ = std::make_shared<const Stamps>(acknowledged_by_all(by_absent, needed));
     acknowledged_at_ = now.steady;
   } else if (!acknowledged_) {
-    // Computing the table costs origins × links. An empty one is safe: the store only keeps more stubs.
+    // Start with an empty table, which only makes the store keep more stubs. The real table takes origins ×
+    // links steps to compute, so it is built only when memory for stubs runs short.
     acknowledged_ = std::make_shared<const Stamps>();
   }
   store_.keep_unacknowledged(acknowledged_);
@@ -168,7 +174,8 @@ void Backlog::update_acknowledged(Now now) {
 // -- Values ------------------------------------------------------------------------------------------
 
 void Backlog::update_streamed(Now now) {
-  // A peer that is catching up has no ring cursor, and may need every value that was unsent when it began.
+  // While a peer is not yet receiving live changes, it may need any value that is still unsent. `is_blocked`
+  // then stops the "sent" position from advancing, so that the store keeps those values.
   bool is_blocked = links_.established().empty() && awaits_first_link(now, options_.connect_timeout);
   bool serves_chunks = false;
   std::vector<const Link*> live;

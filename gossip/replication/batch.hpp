@@ -18,7 +18,7 @@ struct Batch {
   Hlc newest;   // The highest stamp in `records`.
   Frame frame;  // `records` encoded, once a link has needed the frame.
 
-  /// The records for peers whose stores are full, with loaded values omitted. Empty if there are no loads.
+  /// `records` without the values that came from a loader, for peers that are full. Empty if none did.
   std::vector<crdt::Outgoing> for_full;
   Frame frame_for_full;
   struct Omitted {
@@ -27,8 +27,9 @@ struct Batch {
   };
   std::vector<Omitted> omitted;
 
-  /// Builds `for_full`. A loader ran because no neighbour held the key, so a full peer that does not own the
-  /// key would discard the value. Values from `set` are kept, since any peer may be serving the old value.
+  /// Builds `for_full` by omitting the values that came from a loader. A load shows that no neighbour held
+  /// the key, so a full peer would discard the value unless it owns the key. Values written by `set` stay in,
+  /// since any peer may have readers of the old value.
   void leave_out_loads(const crdt::Owners& owners);
   /// Returns `for_full` with the values that `peer` owns restored, or nothing if `peer` owns none of them.
   [[nodiscard]] std::vector<crdt::Outgoing> for_owner(Origin peer) const;

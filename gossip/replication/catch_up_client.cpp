@@ -13,11 +13,11 @@ void CatchUpClient::on_begin(Link& link, const Digest& digest) {
                                       .first_gc_horizons = link.progress.gc_horizons()};
     if (resyncs_with(link)) forget_confirmed();
   } else if (requests_[link].resumed_from && digest.requests == requests_[link].count) {
-    // A resumed catch-up keeps the watermarks of its first start. Writes that reached the sender later may
-    // lie in slots that its scan had already passed.
+    // Keep the watermarks from when the catch-up first began. The sender's current ones may include newer
+    // writes that its scan will not send, because they lie in the part of the store already scanned.
     requests_[link].current = requests_[link].resumed_from;
   } else {
-    requests_[link].current = CatchUp{};  // The peer resumed an old request, so no watermark may rise.
+    requests_[link].current = CatchUp{};  // Resumed from an outdated request: adopt no watermarks.
   }
   requests_[link].current->stream = digest.begins;
   link.streams.on_announced(digest.begins);
@@ -28,9 +28,11 @@ void CatchUpClient::on_begin(Link& link, const Digest& digest) {
 void CatchUpClient::keep_catch_up(Now now, Link& link) {
   CatchUpRequest& state = requests_[link];
   if (!state.current || state.current->resume_token.empty()) return;
-  // A peer that does not stream to this node is asked only for resyncs, so its catch-up would never resume.
+  // This node requests plain catch-ups only from peers that stream their writes to it. With any other peer,
+  // only a resync would be requested again, so nothing else is worth saving.
   if (link.roles.peer_role() == Role::none && !state.current->resync) return;
-  // If this link made progress, delay large catch-ups from other peers: this peer will probably resume soon.
+  // If the catch-up advanced on this link, the peer will probably reconnect and finish it soon. Large
+  // catch-ups from other peers then wait for a while, since they would send the same data.
   const bool has_moved =
       !state.resumed_from || state.current->resume_token != state.resumed_from->resume_token;
   if (has_moved) {
@@ -71,8 +73,9 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
     return;  // The peer stopped before it saw this node's last request.
   link.streams.on_inbound_ended();
   claim_source(now, link, Ms{0});
-  // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous one. A retry
-  // would probably fail too, for example while two clocks disagree or a relay has no space for stubs.
+  // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous stream did.
+  // The cause probably persists: for example, two clocks disagree, or a relaying peer is so short of memory
+  // that it forgets writes before it has forwarded them.
   const bool was_useless = link.streams.in_stream() < link.streams.announced_stream() || resyncs_with(link);
   const SteadyMs stopped_before = std::exchange(requests_[link].stopped_at, now.steady);
   if (was_useless || now.steady < stopped_before + timing::stops_apart) back_off(now, link);
@@ -96,7 +99,8 @@ void CatchUpClient::on_role_changed(Now now, Link& link) {
   if (link.roles.peer_role() == Role::none) {
     link.streams.on_inbound_ended();
   } else if (link.streams.in() != Link::In::unrequested) {
-    // Earlier writes were stored but not relayed, so a new ingress must receive them again.
+    // This node may now have to relay the peer's writes to its region. It stored the earlier writes without
+    // relaying them, so it requests a new catch-up.
     request(now, link, Request::catch_up);
   }
 }
@@ -109,15 +113,16 @@ void CatchUpClient::gossip(Now now) {
     (link.is_near() ? near : far).push_back(&link);
     is_served = is_served || link.roles.peer_role() != Role::none;
   }
-  // One digest in five goes to another region.
   const std::vector<Link*>& peers = near.empty() || (!far.empty() && random_.below(5) == 0) ? far : near;
-  // An empty node takes its first copy from one peer, so it invites no pushes that would duplicate the copy.
+  // A digest invites the peer to send the writes that this node lacks. Send none before the first catch-up
+  // has completed, or a second peer would send the whole data set as well.
   if (peers.empty() || (!ever_caught_up_ && links_.size() > 1 && is_served)) return;
   Link& link = *peers[random_.below(peers.size())];
   digests_.send(now, link, wants_no_push(now, link) ? Request::nothing : Request::push);
 }
 
-/// Returns true if a push would replace a catch-up that can resume, or repeat what another peer is sending.
+/// Returns true if this peer should not be invited to send missing writes. Either another peer is already
+/// sending them, or doing so would replace an interrupted catch-up that can still be resumed.
 bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
   if (requests_[link].deferred_at && now.steady - *requests_[link].deferred_at < timing::defer_max)
     return true;
@@ -155,8 +160,8 @@ void CatchUpClient::request_if_due(Now now) {
     begin_resync(now, *least, least_behind);
 }
 
-/// Called while the peer has dropped stubs of writes that this node may lack. Returns true if a resync should
-/// start. A resync drops values, so this node first waits in case a stream still delivers those writes.
+/// Called while the peer has forgotten writes that this node may lack. Returns true if a resync should start.
+/// A resync discards cached values, so this node first waits in case those writes still arrive.
 bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   CatchUpRequest& state = requests_[link];
   if (!state.behind_since) state.behind_since = now.steady;
@@ -192,12 +197,11 @@ void CatchUpClient::claim_source(Now now, const Link& link, Ms span) {
   if (!has_other_source(now, link)) source_ = {.peer = link.peer().origin, .until = now.steady + span};
 }
 
-/// Delays the next request to this peer, after a catch-up or a resync that did not help.
 void CatchUpClient::back_off(Now now, const Link& link) {
   requests_[link].not_before = now.steady + timing::request_retry.after(requests_[link].resyncs);
 }
 
-/// Returns true if an ordinary catch-up from another peer can supply all writes that `forgetful` has dropped.
+/// Returns true if another peer can still send all the writes that the peer `forgetful` has forgotten.
 bool CatchUpClient::may_hear_from_others(const Link& forgetful) const {
   for (const auto& [origin, other] : links_.established()) {
     if (replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
@@ -220,11 +224,11 @@ void CatchUpClient::request_again(Now now, Link& link) {
     send_request(now, link, resyncs_with(link) ? Request::resync : Request::catch_up);
 }
 
-/// Sends the digest that requests a catch-up or a resync, with a resume token if an earlier one can resume.
 void CatchUpClient::send_request(Now now, Link& link, Request what) {
   CatchUpRequest& state = requests_[link];
   if (!outbox_.can_send(link, Priority::control)) return Digests::defer(link, what);
-  // Start again if this node now relays but did not relay the first part, which the region would then miss.
+  // Do not resume if this node must now relay the records to its region but did not relay those received so
+  // far. The region would never get that first part.
   const bool resumes = state.current && state.current->resync == (what == Request::resync) &&
                        (state.current->relayed || !link.streams.is_relay_requested());
   if (!resumes) state.current.reset();

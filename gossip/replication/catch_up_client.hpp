@@ -18,11 +18,11 @@ struct CatchUp {
   std::uint32_t stream = 0;
   bool resync = false;
   bool relayed = false;      ///< This node has relayed the records to its region.
-  Stamps watermarks;         ///< The sender's watermarks at the first start. They are adopted at the end.
-  Stamps first_gc_horizons;  ///< The sender's first GC horizons. A resync raises the watermarks to them.
+  Stamps watermarks;         ///< The sender's watermarks when the catch-up first began; adopted at its end.
+  Stamps first_gc_horizons;  ///< The sender's initial GC horizons; a resync adopts them as watermarks.
   Stamps gc_horizons;        ///< The sender's highest GC horizons so far. A resync's end adopts them.
   ResumeToken resume_token;  ///< The scan's position after the last fully accepted message.
-  SteadyMs lost_at{};        ///< When a link was last lost after it had advanced the catch-up.
+  SteadyMs lost_at{};        ///< When the last link on which the catch-up made progress was lost.
 };
 
 class CatchUpClient : Component {
@@ -31,7 +31,6 @@ class CatchUpClient : Component {
                 Sender& sender)
       : Component{context}, digests_{digests}, replica_{replica}, watermarks_{watermarks}, sender_{sender} {}
 
-  /// Called after any event that may allow a request. The next request_if_due() then looks at all links.
   void schedule_requests() { is_due_ = true; }
   /// Sends the requests for catch-ups and resyncs that are allowed now, if schedule_requests() was called.
   void request_if_due(Now now);
@@ -45,26 +44,22 @@ class CatchUpClient : Component {
 
   // -- The catch-up under way ------------------------------------------------------------------------
 
-  /// Called when the peer's digest announces the start of a catch-up.
   void on_begin(Link& link, const Digest& digest);
-  /// Called when the peer's digest reports that the peer has stopped its stream.
   void on_stopped(Now now, Link& link, const Digest& digest);
-  /// Called when the peer starts or ceases to stream to this node, or to use it as its ingress.
+  /// Called when the peer starts or stops streaming to this node, or using this node to relay its writes.
   void on_role_changed(Now now, Link& link);
   /// Called when the peer's records arrive. While they are a catch-up, other peers' large catch-ups wait.
   void on_records(Now now, const Link& link) {
     if (link.streams.in() == Link::In::requested) claim_source(now, link, timing::catch_up_stall);
   }
-  /// Returns the catch-up that is under way on this stream, if any.
   [[nodiscard]] std::optional<CatchUp> catch_up_of(const Link& link, std::uint32_t stream) const {
     const std::optional<CatchUp>& current = requests_[link].current;
     return current && current->stream == stream ? current : std::nullopt;
   }
-  /// Returns true while the peer sends this node a catch-up.
   [[nodiscard]] bool is_receiving(const Link& link) const {
     return requests_[link].current && requests_[link].current->stream == link.streams.announced_stream();
   }
-  /// Called when the last heartbeat of a catch-up is refused. The next catch-up starts from the beginning.
+  /// Called when this node rejects the end of a catch-up. The next catch-up starts from the beginning.
   void discard_catch_up(const Link& link) { requests_[link].current.reset(); }
   void on_end_accepted(const Link& link) {
     requests_[link].current = requests_[link].resumed_from = std::nullopt;
@@ -86,9 +81,10 @@ class CatchUpClient : Component {
   [[nodiscard]] bool ends_resync_with(const Link& link) const {
     return resyncs_with(link) && resync_->ending;
   }
-  /// Returns the tag with which the store marks the entries that the resync peer confirms.
+  /// Returns the tag to put on each entry that the peer confirms it also holds. When the resync ends, old
+  /// values without such a tag are dropped.
   [[nodiscard]] crdt::Confirming confirming() const { return resync_->confirming; }
-  /// Called when all records of the resync have arrived. Starts to drop the values the peer did not confirm.
+  /// Called when all records of the resync have arrived. Starts dropping old values that the peer lacks.
   void begin_ending(Now now, CatchUp promised, std::uint32_t stream);
   /// Keeps watermarks that arrive while unconfirmed values are being dropped, and applies them afterwards.
   void advance_at_end(const Stamps& watermarks) { learn_stamps(resync_->ending->watermarks, watermarks); }
@@ -105,7 +101,7 @@ class CatchUpClient : Component {
     SteadyMs not_before{};                 // Earliest time of the next request.
     SteadyMs stopped_at{};                 // When the peer last stopped a stream.
     std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
-    unsigned resyncs = 0;                  // Resyncs that have left this node behind the same peer.
+    unsigned resyncs = 0;                  // Number of resyncs with this peer since this node last kept up.
     std::optional<SteadyMs> deferred_at;   // Since when the request waits for another peer's catch-up.
     std::optional<CatchUp> resumed_from;   // The catch-up that the last request asked to resume.
     std::optional<CatchUp> current;        // The catch-up that is under way.
@@ -122,7 +118,7 @@ class CatchUpClient : Component {
     std::string peer_name, peer_region;  // For the log, since the link may be gone by the end.
     SteadyMs begun_at{};
     LinkId with{};                     // Empty while the link to the peer is lost.
-    SteadyMs lost_at{};                // When a link was last lost after it had advanced the resync.
+    SteadyMs lost_at{};                // When the last link on which the resync made progress was lost.
     bool has_advanced = false;         // The current link has delivered a resume token.
     Hlc up_to;                         // The peer confirms the entries with stamps up to here.
     crdt::ConfirmingRanges confirmed;  // Tags of the entries confirmed before the last resume token.

@@ -1,5 +1,4 @@
-// gossip/replication/catch_up_resync.cpp – resyncs with a peer that has forgotten writes which this node
-// lacks.
+// gossip/replication/catch_up_resync.cpp – resyncs with a peer that has forgotten writes this node lacks.
 //
 // The peer sends the entries that this node lacks, and confirms the older ones that it holds. This node then
 // drops every older value that was not confirmed, because a forgotten write may have overwritten it, and
@@ -36,13 +35,12 @@ void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
   request(now, link, Request::resync);
 }
 
-/// Returns true if a resync with this link's peer is suspended, and waits to be resumed.
 bool CatchUpClient::awaits_resync_with(const Link& link) const {
   return resync_ && resync_->with == LinkId{} && !resync_->ending && resync_->peer == link.peer().origin;
 }
 
-/// Returns the stamp of the newest stub that is old enough for the peer to drop. A resync asks for
-/// confirmations up to this stamp, since the peer may drop more stubs meanwhile. Each costs a few bytes.
+/// Returns the stamp up to which writes are old enough for the peer to forget them. The peer may do so during
+/// a resync, so the resync asks it to confirm all entries up to this stamp, at a few bytes per entry.
 Hlc CatchUpClient::settled(Now now) const {
   return Hlc::at(store_.clock().now(now.wall) - store_.options().stub_age_min);
 }
@@ -50,14 +48,16 @@ Hlc CatchUpClient::settled(Now now) const {
 void CatchUpClient::resume_resync(Now now, Link& link) {
   resync_->with = link.id;
   resync_->up_to = std::max(resync_->up_to, settled(now));
-  // Confirmations after the last resume token are discarded. The peer repeats those that still hold.
+  // Use a new tag, so that entries confirmed after the last resume token no longer count as confirmed. The
+  // peer resumes its scan at that token, and confirms them again if it still holds them.
   resync_->confirming = store_.begin_confirming();
   replica_.expect_gc_horizons(link.progress.gc_horizons());
   outbox_.log(now, Severity::info, Topic::resync, link, "go on with the resync with ", name_of(link));
   request(now, link, Request::resync);
 }
 
-/// Called when all records up to a resume token have arrived. Makes their confirmations outlast the link.
+/// Called when all records up to a resume token have arrived. Saves the tag of the entries that the peer has
+/// confirmed so far, so that they stay confirmed if the link is lost.
 void CatchUpClient::confirm_up_to_token() {
   resync_->has_advanced = true;
   crdt::ConfirmingRanges& confirmed = resync_->confirmed;
@@ -88,7 +88,7 @@ void CatchUpClient::suspend_resync(Now now) {
 
 void CatchUpClient::expire_suspended_resync(Now now) {
   if (!resync_ || resync_->with != LinkId{} || resync_->ending) return;
-  // A resync that has taken long is worth a longer wait.
+  // The longer the resync has run, the more work would be lost, so the longer its peer may take to return.
   const Ms timeout =
       std::clamp((resync_->lost_at - resync_->begun_at) / 10, timing::resync_kept, timing::resync_kept_most);
   if (now.steady - resync_->lost_at >= timeout) abandon_resync();

@@ -9,10 +9,10 @@
 
 namespace geolru::gossip {
 
-/// Limits the bytes of a catch-up that the peer has not read yet. Socket buffers can hold seconds of a bulk
-/// copy, and live changes would wait behind it. The window is the measured delivery rate times the shortest
-/// round trip plus `queue_time`, so a live change waits about `queue_time` at any bandwidth (compare BBR,
-/// Cardwell et al. 2016).
+/// Limits how many bytes of a catch-up may be sent but not yet read by the peer. Otherwise socket buffers
+/// could hold seconds of bulk data, and new writes would wait behind it. The limit is delivery rate ×
+/// (shortest round trip + `queue_time`), so a new write waits about `queue_time` at any bandwidth (compare
+/// BBR, Cardwell et al. 2016).
 class CatchUpWindow {
  public:
   static constexpr Ms queue_time{250};

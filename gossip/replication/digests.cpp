@@ -23,8 +23,9 @@ void Digests::send(Now now, Link& link, Request request) {
 }
 
 void Digests::complete(Now now, Link& link, Digest& digest) {
-  // The store may have dropped the stub of an own write that is newer than this node's own watermark. Raise
-  // the watermark first, or the peer would conclude that this node lacks that write, and distrust its values.
+  // Advance this node's own watermark first. The store may already have forgotten a local write that is newer
+  // than that watermark. The digest would then show a GC horizon above the watermark, so the peer would
+  // conclude that this node missed the write, and would treat this node's values as possibly stale.
   replica_.advance_own(now);
   DigestState& state = states_[link];
   // If both hellos hashed the same origins, the first digest lists their watermarks by position.
@@ -57,7 +58,8 @@ void Digests::on_hello(const Link& link, std::uint64_t origins_hash) {
 bool Digests::on_digest(Link& link, const Digest& digest) {
   DigestState& state = states_[link];
   if (!digest.known.empty()) {
-    // `known` has no origin ids, so it is valid only in a first digest, for the origins in both hellos.
+    // `known` lists watermarks by position, without origin ids. That is valid only in the peer's first
+    // digest, and only if the handshake showed that both nodes know the same origins.
     if (!state.hello_origins || state.has_heard || state.hello_origins->origins.size() != digest.known.size())
       return false;
     Stamps reported;

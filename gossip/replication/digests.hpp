@@ -28,7 +28,6 @@ class Digests : Component {
   /// Adds the watermarks and GC horizons that rose since the link's last digest, and sends the digest. The
   /// caller must have checked the send window.
   void complete(Now now, Link& link, Digest& digest);
-  /// Schedules a digest with this request for when the send window has space.
   static void defer(Link& link, Request request);
 
   /// Called when this node sends its hello. Returns the hash of the known origins, which the hello carries.
@@ -36,7 +35,8 @@ class Digests : Component {
   /// Called with the peer's hash of the origins that it knows. If both nodes know the same origins, their
   /// first digests list the watermarks by position, without the origins' ids.
   void on_hello(const Link& link, std::uint64_t origins_hash);
-  /// Updates `link.progress`. Returns false if the digest omits origins that the hellos did not agree on.
+  /// Records the peer's watermarks and GC horizons in `link.progress`. Returns false if the digest lists
+  /// watermarks by position although the two nodes have no agreed list of origins.
   [[nodiscard]] bool on_digest(Link& link, const Digest& digest);
   [[nodiscard]] bool has_heard(const Link& link) const { return states_[link].has_heard; }
 

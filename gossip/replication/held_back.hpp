@@ -1,6 +1,6 @@
 // gossip/replication/held_back.hpp – holds records whose stamps are too far ahead of a peer's clock, until
-// the peer will accept them. Each record is a snapshot, so that constant overwrites cannot starve its key.
-// Not thread-safe: the engine serialises all calls.
+// the peer will accept them. It keeps the record and not just the key, since the newest version of a key that
+// is overwritten constantly would always be too far ahead. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <cstdint>
@@ -38,7 +38,6 @@ class HeldBack {
     bytes_ -= taken;
   }
 
-  /// Returns the sequence number that the next record will get.
   [[nodiscard]] Turn turn() const { return next_turn_; }
   /// Returns true if every record with a sequence number below `turn` has been taken.
   [[nodiscard]] bool none_before(Turn turn) const { return turns_.empty() || *turns_.begin() >= turn; }

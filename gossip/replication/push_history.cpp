@@ -28,7 +28,8 @@ void PushHistory::on_pong(Now now, const Link& link, SteadyMs sent_at) {
   InFlight& sent = in_flight_[link];
   if (!sent.ended_at || sent_at < *sent.ended_at) return;
   sent.is_push = false;
-  // Two heartbeats left in this millisecond, and the echo may answer the one before the catch-up's end.
+  // An echo identifies a heartbeat only by its send time. If another heartbeat was sent in the same
+  // millisecond as the one that ended the catch-up, this echo does not prove that the end has arrived.
   if (sent.shares_ping && sent_at == *sent.ended_at) return;
   InFlight confirmed = std::exchange(sent, {});
   if (confirmed.orphans.empty() && confirmed.pushed.empty()) return;
@@ -55,7 +56,6 @@ const PushHistory::Delivered* PushHistory::delivered_to(const Link& link) {
   return &it->second;
 }
 
-/// If the table is full, evicts the peer with the oldest confirmation among those without a link.
 void PushHistory::evict_to_fit() {
   if (delivered_.size() < links_.size() + limits::catch_ups_kept_max) return;
   delivered_.erase(std::ranges::min_element(delivered_, {}, [&](const auto& row) {

@@ -20,17 +20,18 @@ class PushHistory {
   /// The writes that a peer has confirmed, over any link.
   struct Delivered {
     Stamps up_to;     ///< The peer holds each origin's writes up to this stamp.
-    Orphans orphans;  ///< The orphan writes of the peer's last catch-up.
+    Orphans orphans;  ///< The last writes of dead nodes, as delivered by the latest catch-up.
     SteadyMs at{};    ///< Time of the last confirmation.
   };
 
   explicit PushHistory(Links& links) : links_{links} {}
 
-  /// Called when a catch-up begins. It carries `orphans`, and if it is a push, all writes up to `pushed`.
+  /// Called when a catch-up begins. `orphans` summarises the last writes of dead nodes that it will deliver.
+  /// If it is an anti-entropy push, it also delivers each origin's writes up to the stamp in `pushed`.
   void on_begin(const Link& link, Orphans orphans, Stamps pushed, bool is_push);
   /// Called just before the last heartbeat of the catch-up is sent.
   void on_end_sent(Now now, const Link& link);
-  /// Called when the stream is stopped. A catch-up whose end was not sent has delivered nothing for certain.
+  /// Called when the stream is stopped. Forgets an unfinished catch-up, as the peer will never confirm it.
   void on_stopped(const Link& link);
   /// Called when the peer refuses a record. Stops counting the last catch-up's writes as delivered.
   void on_refused(const Link& link);
@@ -40,9 +41,9 @@ class PushHistory {
 
   /// Returns true from the start of a push until the peer has answered its end.
   [[nodiscard]] bool awaits_answer(const Link& link) const { return in_flight_[link].is_push; }
-  /// Returns true if exactly these orphan writes of `origin` were sent to the peer, confirmed or not.
+  /// Returns true if the peer was already sent the writes of the dead node `origin` that `summary` describes.
   [[nodiscard]] bool has_sent(const Link& link, Origin origin, const crdt::OrphanSummary& summary) const;
-  /// Returns the writes that the peer has confirmed, or null. Drops rows that its watermarks have reached.
+  /// Returns the writes that the peer has confirmed beyond its own watermarks, or null if there is no entry.
   [[nodiscard]] const Delivered* delivered_to(const Link& link);
 
  private:

@@ -8,7 +8,6 @@
 namespace geolru::gossip {
 namespace {
 
-/// Number of records whose memory in the store is prefetched together before they are merged.
 constexpr std::size_t prefetch_batch = 16;
 
 }  // namespace
@@ -79,7 +78,8 @@ void Receiver::refuse_record(Now now, Link& link, const ReceivedRecords& receive
   if (refusals_.size() >= limits::refusals_max) refusals_.pop_front();
   refusals_.push_back({.hash = meta.hash, .version = meta.version(), .from = link.peer().name});
   store_.void_loads(meta);
-  // A record sent ahead of the catch-up has no stream to refuse. The stream will send the record again.
+  // An `early` record is a best-effort copy sent outside the stream, which will deliver it again later. So
+  // there is no need to tell the peer that it was refused.
   if (!received.early) refuse(now, link, link.streams.in_stream(), meta.stamp);
 }
 
@@ -167,8 +167,9 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   if (!heartbeat.complete && heartbeat.stream != streams_[link].live) return;
   std::optional<CatchUp> promised =
       heartbeat.complete ? catch_up_client_.catch_up_of(link, heartbeat.stream) : std::nullopt;
-  // A resync's watermarks pass over writes that the peer no longer has, so they are true only after dropping
-  // the unconfirmed values. Ignore them unless this node is running that resync.
+  // The watermarks that end a resync include writes that the peer has forgotten and never sent. They are safe
+  // only if this node drops the values that those writes may have replaced, as it does in its own resync. So
+  // ignore them unless this node is running that resync.
   if (heartbeat.resync && (!promised || !promised->resync || !catch_up_client_.resyncs_with(link))) {
     if (promised) catch_up_client_.discard_catch_up(link);
     return;
@@ -196,7 +197,7 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   }
   // While a resync is still dropping unconfirmed values, new watermarks wait for its end.
   if (catch_up_client_.ends_resync_with(link)) return catch_up_client_.advance_at_end(watermarks);
-  // This must precede advance_watermarks(): the old watermark tells which writes this node never relayed.
+  // Call this before advance_watermarks(): it reads the old watermark as the point where relaying began.
   if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);
   replica_.advance_watermarks(now, watermarks);
   if (heartbeat.complete) catch_up_client_.complete_catch_up(now, link, promised && promised->relayed);

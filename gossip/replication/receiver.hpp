@@ -37,7 +37,8 @@ class Receiver : Component {
   [[nodiscard]] Verdict on_digest(Now now, Link& link, const Digest& digest);
   [[nodiscard]] Verdict on_records(Now now, Link& link, const ReceivedRecords& received);
   void on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat);
-  /// Called every round. Sends receipts to peers that may use this node as ingress and have sent it data.
+  /// Called every round. Reports the number of bytes read to each peer that has sent data and may be using
+  /// this node to relay its writes.
   void on_tick();
 
   // Each of these sends its message, or defers it while the send window is full.
@@ -47,7 +48,7 @@ class Receiver : Component {
 
   /// Returns the number of heartbeats received. Each may have moved a watermark or an acknowledgement.
   [[nodiscard]] std::uint64_t heartbeats() const { return heartbeats_; }
-  /// Returns the last refused write of a key, if it is still remembered. Explains why a key is missing.
+  /// Returns the key's last refused write, if it is still remembered. Used to diagnose a missing key.
   [[nodiscard]] std::optional<Refusal> refusal_of(crdt::KeyHash hash) const;
 
  private:

@@ -48,7 +48,7 @@ bool Replica::take_news(Now now, const Link& link, const crdt::Incoming& record,
   const auto admitted = store_.clock().admit(record.meta.stamp.hlc, now.wall);
   if (!admitted) return false;
   crdt::ApplyRules rules = rules_for(link, is_late);
-  rules.relay = false;  // The writer's stream delivers the record again, and it is relayed then.
+  rules.relay = false;  // The record will also arrive on the writer's stream, and is relayed then.
   rules.provenance = crdt::Provenance::fetched;
   rules.is_missed = true;
   return take(now, link, record, *admitted, rules, is_late) == crdt::Applied::stored;
@@ -90,7 +90,8 @@ void Replica::advance_watermarks(Now now, const Stamps& watermarks) {
     if (origin == store_.self() || stamp.ms() < horizon) continue;
     static_cast<void>(store_.clock().admit(std::min(stamp, admissible.counts), now.wall));
     origin_evictor_.evict_for_watermark(now, origin);
-    // Count the watermark's age as time without progress, so that a long-dead origin is stalled at once.
+    // An old watermark shows that its origin has been silent since then. Count that time as a stall, so that
+    // an origin which died long ago is recognised at once, without a further timeout.
     const Ms in_time = store_.options().max_drift + timing::remote_heartbeat_idle;
     const Ms stalled_for = store_.clock().now(now.wall) - stamp.ms() - in_time;
     watermarks_.advance(origin, stamp, admissible, now.steady, stalled_for);

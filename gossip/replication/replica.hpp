@@ -24,12 +24,13 @@ class Replica : Component {
   [[nodiscard]] const Stamps& gc_horizons();
   /// Invalidates the cached GC horizons, so that expired horizons are dropped.
   void refresh_gc_horizons() { gc_horizons_revision_ = ~std::uint64_t{0}; }
-  /// Judges incoming records as if this node already had the GC horizons that the running resync will adopt.
+  /// Called during a resync with the GC horizons that this node will adopt at its end. Incoming records are
+  /// checked against those horizons from now on.
   void expect_gc_horizons(const Stamps& gc_horizons) { learn_stamps(expected_gc_horizons_, gc_horizons); }
   void forget_expected_gc_horizons() { expected_gc_horizons_.clear(); }
-  /// Returns the newest stamp among the stubs dropped up to `gc_horizons` whose writes this node may never
-  /// have received, or zero. Values here up to that stamp may be stale. This node's own writes are ignored:
-  /// it has them all, although its own watermark may lag by a round.
+  /// Returns the highest of `gc_horizons` that is above this node's watermark for the same origin, or zero.
+  /// This node may have missed a write that is now forgotten, so its values up to that stamp may be stale.
+  /// Its own origin is skipped, since it has all its own writes even if its watermark lags by a round.
   [[nodiscard]] Hlc unsafe_up_to(const Stamps& gc_horizons) const {
     return gossip::unsafe_up_to(gc_horizons, watermarks_.all(), store_.self());
   }
@@ -46,11 +47,13 @@ class Replica : Component {
 
   // -- Records of peers ------------------------------------------------------------------------------
 
-  /// Returns the stamp up to which the peer may hold values whose overwrites this node no longer remembers. A
-  /// late (held-back or forwarded) record may predate the peer's watermarks, so `is_late` ignores them.
+  /// Returns the stamp up to which the peer's values may be stale, because the peer may have missed writes
+  /// that this node has since forgotten. Set `is_late` for a record that was delayed or forwarded. Such a
+  /// record may be older than the peer's reported watermarks, so those are then ignored.
   [[nodiscard]] Hlc unsafe_for(const Link& link, bool is_late = false);
   [[nodiscard]] crdt::ApplyRules rules_for(const Link& link, bool is_late = false);
-  /// Merges a record. Updates `rules` and retries if the GC horizons have changed or an origin was evicted.
+  /// Merges a record into the store. Refreshes `rules` and retries if the GC horizons changed meanwhile, or
+  /// if the store's table of origins was full and an entry could be freed.
   [[nodiscard]] crdt::Applied take(Now now, const Link& link, const crdt::Incoming& record,
                                    crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late = false);
   /// Merges a fetched record whose version this node does not know. Returns true if its value was stored.
@@ -68,18 +71,19 @@ class Replica : Component {
   /// Advances this node's own watermark to now. All earlier writes are in the store.
   void advance_own(Now now) { advance_own_to(now, store_.clock().tick(now.wall)); }
   void advance_own_to(Now now, Hlc at);
-  /// Called when this node's clock is found wrong, which freezes its own watermark. Raises the watermark to
-  /// the last own write. Otherwise this node would seem to lack that write once a peer has dropped its stub.
+  /// Called when this node's clock is found wrong, after which its own watermark stops advancing. Raises that
+  /// watermark to the last local write. Otherwise, once a peer had forgotten that write, this node would
+  /// appear to have missed it.
   void advance_own_to_last_write(Now now);
   /// Called every round. Gives the store the watermarks, so that stubs above them are the last to be dropped.
   void keep_uncovered(Now now);
-  /// Raises this node's watermarks to those that a peer has sent, as far as the local clock admits them.
+  /// Raises this node's watermarks to those that a peer has sent, within the limits of admissible_at().
   void advance_watermarks(Now now, const Stamps& watermarks);
   /// Applies watermarks that arrived too far ahead of the clock, up to the present time plus max_drift.
   void apply_early_watermarks(Now now);
-  /// Returns the limits for a peer's watermarks: they count up to max_drift ahead of this node's clock, and
-  /// not at all beyond twice that. Stubs outlive values by only 2 × max_drift, so a sender that is further
-  /// ahead may have expired the stub that invalidates a value which is still live here.
+  /// Returns two limits for a peer's watermarks. A watermark is capped at max_drift ahead of this node's
+  /// clock, and is ignored if it is over 2 × max_drift ahead. Nodes remember an overwrite only that much
+  /// longer than the old value lives, so such a sender may have forgotten one whose old value is live here.
   [[nodiscard]] Watermarks::Admissible admissible_at(Now now) const;
 
   // -- Records for peers -----------------------------------------------------------------------------

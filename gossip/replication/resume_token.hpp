@@ -1,7 +1,7 @@
-// gossip/replication/resume_token.hpp – encodes the position of a catch-up scan, which the receiver returns
-// on a new link, so that the sender keeps no state. A token holds the sender's origin, the head of each
-// shard's change ring when the scan entered that shard, and the position in the last shard. No token is sent
-// while records are held back, since it would cover unsent records, nor with a catch-up's last records.
+// gossip/replication/resume_token.hpp – encodes how far a catch-up has scanned the sender's store. After a
+// reconnect, the receiver sends the token back, so the sender can resume without having kept any state.
+// A token holds the sender's origin, the position in the shard being scanned, and, for each shard reached so
+// far, the head of its change ring at the time when the scan entered the shard.
 #pragma once
 
 #include "crdt/store/scan.hpp"
@@ -11,7 +11,7 @@ namespace geolru::gossip {
 
 [[nodiscard]] ResumeToken make_resume_token(Origin incarnation, const crdt::Visited& visited);
 
-/// Returns an empty position if the token is of another incarnation or malformed (peers can forge it).
+/// Returns an empty position if another run of this node made the token, or if the peer sent a malformed one.
 [[nodiscard]] crdt::Visited read_resume_token(const ResumeToken& token, Origin incarnation);
 
 }  // namespace geolru::gossip

@@ -48,7 +48,8 @@ void Sender::send_stopped(Now now, Link& link) {
 
 void Sender::on_refused(Now now, Link& link, const Refused& refused) {
   pushes_.on_refused(link);
-  // Compare stream numbers, not states: the stream may already be idle when its catch-up's end is refused.
+  // Ignore a refusal of an earlier stream. The stream's state cannot tell this: the current stream may
+  // already be idle when the peer refuses the last message of its catch-up.
   if (refused.stream != streams_[link].id) return;
   ++stats_.refused_by_peers;
   const WallMs admits = refused.stamp.hlc.ms() - Ms{refused.wait_ms};
@@ -98,7 +99,7 @@ void Sender::pump(Now now, Link& link) {
 
 void Sender::pump_all(Now now) {
   scan_looks_ = 0;
-  const std::uint64_t dirty = store_.take_dirty();  // Any later write wakes the engine again.
+  const std::uint64_t dirty = store_.take_dirty();  // Clears the flags, so the next write wakes the engine.
   heads_.resize(store_.shard_count());
   for (std::size_t shard = 0; shard < heads_.size(); ++shard)
     heads_[shard] = store_.head(shard, (dirty >> shard & 1) != 0);
@@ -119,7 +120,6 @@ std::optional<Hlc> Sender::admitted_by(Now now, const Link& link) const {
   return Hlc::end_of(*theirs + store_.clock().drift_max() - timing::rounding);
 }
 
-/// Moves the records that are too far ahead of the peer's clock from `records` to the link's held-back queue.
 void Sender::hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records) {
   const auto admitted = admitted_by(now, link);
   if (!admitted) return;
@@ -201,7 +201,8 @@ void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const
 /// Sets the end of the next pass over the change rings. Returns false if that pass would send nothing.
 bool Sender::begin_pass(Link& link) {
   OutboundStream& stream = streams_[link];
-  // While a heartbeat waits for held-back records, add no other. A later watermark includes this pass.
+  // Only one heartbeat can wait behind delayed records. While one does, this pass ends without a heartbeat,
+  // and a later heartbeat's watermarks include its changes.
   const bool watermarks = heartbeats_[link].round_due && !stream.pending;
   bool has_news = false;
   for (std::size_t shard = 0; shard < store_.shard_count(); ++shard) {
@@ -257,7 +258,6 @@ Batch* Sender::find_batch(const Link& link, crdt::Changes which, std::size_t& ne
   return nullptr;
 }
 
-/// Reads as many changes from the link's cursor as fit into one message.
 Batch Sender::drain_batch(Link& link, crdt::Changes which) {
   Batch batch{.which = which, .from = streams_[link].cursor, .to = streams_[link].cursor};
   std::vector<crdt::Outgoing>& records = batch.records;
@@ -276,7 +276,6 @@ Batch Sender::drain_batch(Link& link, crdt::Changes which) {
   return batch;
 }
 
-/// Returns the encoded message of `records`. Encodes it into `frame` on first use.
 const Frame& Sender::frame_of(Frame& frame, std::vector<crdt::Outgoing>& records) {
   if (frame) return frame;
   Message message{Records{.records = std::move(records)}};
@@ -293,7 +292,8 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
   }
   const bool is_whole = batch.for_full.empty() || !link.roles.is_full();
   if (!is_whole) {
-    // Only one message is sure to fit the window, so re-encode the batch with the values that this peer owns.
+    // The shared message omits loaded values, but this peer needs those of the keys that it owns. A second
+    // message might not fit the send window, so encode one message for this peer alone.
     std::vector<crdt::Outgoing> own = batch.for_owner(link.peer().origin);
     if (!own.empty()) return send_records(now, link, own, {});
   }

@@ -33,44 +33,34 @@ class Sender : Component {
 
   /// Sends pending records and heartbeats on the link, until its send window is full.
   void pump(Now now, Link& link);
-  /// Pumps every link, if the store has changed since the last call or a heartbeat has become due.
+  /// Calls pump() for every link, if the store has changed since the last call or schedule_pump() was called.
   void pump_all(Now now);
-  /// Makes the next pump_all() visit every link, even if the store has not changed.
   void schedule_pump() { pump_due_ = true; }
-  /// Returns the number of new changes that the last pump_all() found in the store.
   [[nodiscard]] std::uint64_t changes_found() const { return changes_found_; }
-  /// Called when the handshake is complete and the link's role is set.
   void on_established(Now now, Link& link);
-  /// Called when the peer reports how many bytes of the link it has read.
   void on_receipt(Now now, Link& link, const Receipt& receipt);
   /// Ends the stream and tells the peer, which then requests a new catch-up.
   void stop_stream(Now now, Link& link);
   void send_stopped(Now now, Link& link);
-  /// Stops streaming changes. If the last heartbeat of a catch-up still waits for the peer's clock, it is
-  /// sent later all the same, because the peer may need it to finish a resync.
+  /// Stops streaming changes. A catch-up's final heartbeat may still be queued behind records that are too
+  /// far ahead of the peer's clock. That heartbeat is still sent, since the peer may need it to end a resync.
   void end_live(Link& link);
   /// Called when the peer rejects a stamp too far ahead of its clock. Pauses the stream, with back-off.
   void on_refused(Now now, Link& link, const Refused& refused);
-  /// Called when the peer acknowledges more of this node's writes.
   void on_ack(const Link& link) { streams_[link].refusals = 0; }
-  /// Called when the peer echoes the heartbeat sent at `sent_at`, and so has read all earlier messages.
   void on_pong(Now now, Link& link, SteadyMs sent_at) { pushes_.on_pong(now, link, sent_at); }
   /// Called every round. Retries a refused stream, and stops waiting for a digest that does not come.
   void on_tick(Now now, Link& link);
-  /// Called when records have arrived that must be relayed.
   void schedule_relay() { is_relay_due_ = true; }
   /// Sends the records that wait to be relayed. Returns false if there were none.
   bool relay_if_due(Now now);
-  /// Returns true while the link has records or a heartbeat left to send.
   [[nodiscard]] bool is_draining(const Link& link) const;
-  /// Returns true until the peer has answered the last anti-entropy push.
   [[nodiscard]] bool awaits_push_answer(const Link& link) const { return pushes_.awaits_answer(link); }
   [[nodiscard]] const crdt::RingCursor& cursor(const Link& link) const { return streams_[link].cursor; }
   [[nodiscard]] const HeldBack& held_back(const Link& link) const { return streams_[link].held; }
   /// Sets a timer for the time at which the peer's clock will accept the first held-back record.
   void await_held(Now now, const Link& link);
   void forget(Link& link) { abandon_scan(link); }
-  /// Called when this node begins a new incarnation.
   void start_over() { pushes_.clear(); }
 
   // -- Catch-ups -------------------------------------------------------------------------------------
@@ -82,7 +72,6 @@ class Sender : Component {
                       const ResumeToken& resume_token = {});
   /// Called when the peer's digest invites an anti-entropy push. Starts one if the peer lacks writes.
   void consider_push(Now now, Link& link);
-  /// Called when the peer requests a catch-up or a resync.
   void on_catch_up_request(Now now, Link& link, Hlc resync_up_to, const ResumeToken& resume_token);
 
   // -- Heartbeats ------------------------------------------------------------------------------------

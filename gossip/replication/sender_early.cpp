@@ -16,7 +16,6 @@ void Sender::on_established(Now now, Link& link) {
   update_early(now, link);
 }
 
-/// Moves the link's cursor past all changes made so far.
 void Sender::skip_changes(Link& link) {
   OutboundStream& stream = streams_[link];
   stream.cursor.next.resize(store_.shard_count());

@@ -1,5 +1,4 @@
-// gossip/replication/sender_heartbeats.cpp – sends heartbeats, with the watermarks of this node and of
-// relayed origins.
+// gossip/replication/sender_heartbeats.cpp – sends heartbeats with this node's own and relayed watermarks.
 #include <algorithm>
 #include <numeric>
 #include <utility>
@@ -77,9 +76,9 @@ void Sender::request_report(Now now, Link& link) {
   digests_.send_note(link, Request::report);
 }
 
-/// Returns the stamp up to which the peer may hold values whose overwrites this node no longer remembers, or
-/// zero. This node's own writes up to `own` count as delivered, because dropping an unsent one would have
-/// stopped the stream. Relayed writes have no such guarantee.
+/// Returns the stamp of the newest write that this node has forgotten and the peer may lack, or zero. Local
+/// writes up to `own` count as delivered, because the stream stops if one is forgotten before it is sent.
+/// Writes that this node relays have no such guarantee.
 Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
   Hlc highest;
   for (const auto& [origin, gc_horizon] : replica_.gc_horizons()) {
@@ -95,8 +94,8 @@ void Sender::on_report(Now now, Link& link) {
   heartbeats_[link].report_requested_at.reset();
   const bool is_behind = !unsafe_beyond(link, watermarks_.of(store_.self())).is_zero();
   if (link.streams.out() == Link::Out::live && is_behind) stop_stream(now, link);
-  // Push the writes that the peer lacks from before this node began to relay. Wait for the answer to the last
-  // push first, because on a slow link this digest may predate that push.
+  // If the peer still lacks writes that this node received before it began to relay, send them in a push. Do
+  // so only once the previous push is acknowledged, since on a slow link this digest may predate it.
   Stamps watermarks = relayed_watermarks();
   if (link.streams.out() == Link::Out::live && takes_push(link) && hold_back_uncovered(link, watermarks))
     start_catch_up(now, link, {}, true);
@@ -111,7 +110,8 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   }
   if (!heartbeats_[link].acknowledged.is_zero())
     crdt::raise_stamp(heartbeat.acknowledged, link.peer().origin, heartbeats_[link].acknowledged);
-  // The peer reads an echo as acceptance of all earlier records, so omit it while a refusal is still unsent.
+  // Echoing the peer's last heartbeat tells the peer that all records before it were accepted. So omit the
+  // echo while the message that refuses one of them is still waiting to be sent.
   link.clock.next_ping(now, !link.window.deferred().refused, heartbeat);
   outbox_.send(link, heartbeat);
 }

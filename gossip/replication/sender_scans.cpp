@@ -1,5 +1,4 @@
-// gossip/replication/sender_scans.cpp – sends catch-ups, resyncs and anti-entropy pushes, by scanning the
-// store.
+// gossip/replication/sender_scans.cpp – scans the store to send catch-ups, resyncs and anti-entropy pushes.
 #include <algorithm>
 #include <utility>
 
@@ -29,7 +28,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
     return;
   }
   end_stream(link);
-  Outbox::defer(link).stopped = false;  // A deferred stop must not follow the start of the new stream.
+  Outbox::defer(link).stopped = false;  // Cancel an unsent "stopped": it would end the new stream.
   streams_[link].resume_at.reset();
   ++streams_[link].id;
   ++stats_.catch_ups;
@@ -37,8 +36,9 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   const crdt::Visited visited = read_resume_token(resume_token, store_.self());
   const bool is_resumed = !visited.heads.empty();
   if (is_resumed) ++stats_.catch_ups_resumed;
-  // A full scan also sends the writes that this node never relayed. A resumed scan may skip some of them, so
-  // the watermarks of relayed origins are withheld until the peer reports having those writes.
+  // `relayed_from` withholds an origin's watermark while the peer may lack writes from before this node began
+  // to relay that origin. A full scan sends those writes, so nothing needs to be withheld. A resumed scan may
+  // skip some, so the watermarks are withheld until the peer reports having the writes.
   heartbeats_[link].relayed_from.clear();
   if (is_resumed) {
     for (const auto& [origin, watermark] : relayed_watermarks())
@@ -50,14 +50,15 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   catch_up.sent_token.clear();
   Stamps held_there = link.progress.watermarks().sorted();
   if (is_push) leave_out_delivered(link, held_there);
-  // Note the last writes of dead origins before the scan, which may miss any that arrive later. A resumed
-  // scan skips slots, so it counts as delivering none of them.
+  // Record which writes of dead nodes this scan will deliver. Do so before it starts, since it may miss
+  // writes that arrive later. A resumed scan skips part of the store, so it is credited with none of them.
   pushes_.on_begin(link, is_resumed ? PushHistory::Orphans{} : orphans(now),
                    is_push ? watermarks_.all() : Stamps{}, is_push);
   catch_up.scan = store_.begin_scan({std::move(held_there), catch_up.resync_up_to}, visited);
   link.streams.become_scanning();
-  // Build the digest after begin_scan(), so that each dropped stub shows in the digest's GC horizons or in
-  // the scan's result. Build it before pump(), so that the scan finds every write up to its watermarks.
+  // Build the digest after begin_scan(): a write forgotten earlier then shows in the digest's GC horizons,
+  // and one forgotten later is reported by the scan. Build the digest before pump() starts scanning, so that
+  // the scan finds every write that the digest's watermarks promise.
   Digest digest = digests_.without_rows(link, Request::nothing);
   digest.begins = streams_[link].id;
   digest.resumes = is_resumed;
@@ -76,8 +77,8 @@ void Sender::pump_scan(Now now, Link& link) {
   const bool resyncing = !catch_up.resync_up_to.is_zero();
   std::vector<crdt::Outgoing> records;
   bool done = false;
-  // All scans share one budget of slots for each turn of the loop, and the oldest link goes first. If the
-  // scans advanced evenly, the change rings could overrun before any of them ended.
+  // All scans share one budget of slots per turn of the event loop, and the oldest link uses it first. If all
+  // scans advanced evenly, each would take so long that the ring buffers of changes could overflow meanwhile.
   while (!done && scan_looks_ < limits::slots_per_turn_max && outbox_.can_send(link, Priority::data) &&
          streams_[link].held.has_space() && catch_up.window.is_open()) {
     // This node may have missed overwrites whose stubs are gone, so its values up to `unsafe` may be stale. A
@@ -109,8 +110,9 @@ void Sender::finish_scan(Now now, Link& link) {
   }
   streams_[link].sends_early = false;
   const bool resyncing = !scans_[link].resync_up_to.is_zero();
-  // If a stub was forgotten before the scan reached it, the peer may have missed an overwrite. The watermarks
-  // must not cover that write, except in a resync, where the peer drops every value that was not confirmed.
+  // `missed` describes the writes that the store forgot before the scan reached them. If the peer may lack
+  // one, stop, because ending the catch-up would tell the peer that it has them all. A resync may end, since
+  // the peer then drops every old value that this node did not confirm.
   if (!resyncing && !unsafe_up_to(missed, link.progress.watermarks()).is_zero()) {
     ++stats_.closes_withheld;
     stop_stream(now, link);
@@ -121,7 +123,7 @@ void Sender::finish_scan(Now now, Link& link) {
   heartbeat_in_turn(now, link, std::move(end));
 }
 
-/// Summarises the writes that silent origins made after their last watermark, which no watermark will show.
+/// Summarises, for each node that seems dead, the stored writes that it made after its last watermark.
 PushHistory::Orphans Sender::orphans(Now now) const {
   PushHistory::Orphans all;
   for (const Origin origin : store_.origins_held()) {  // Includes origins that never sent a watermark.
@@ -132,7 +134,8 @@ PushHistory::Orphans Sender::orphans(Now now) const {
   return all;
 }
 
-/// Raises `held_there`, up to which a push skips writes, past the writes that the peer has already confirmed.
+/// A push skips each origin's writes up to its stamp in `held_there`. Raises those stamps so that the push
+/// also skips the writes that the peer confirmed after earlier catch-ups.
 void Sender::leave_out_delivered(const Link& link, Stamps& held_there) {
   const PushHistory::Delivered* delivered = pushes_.delivered_to(link);
   if (delivered == nullptr) return;
@@ -170,7 +173,8 @@ void Sender::consider_push(Now now, Link& link) {
     const bool lags =
         is_believed && ours > theirs && (is_stalled || ours.ms() - theirs.ms() > timing::lag_worth_pushing);
     if (!lags) {
-      // Watermarks cannot show whether a peer has a dead origin's last writes, so push them once.
+      // A dead node's last writes lie above its final watermark, so watermarks cannot show whether the peer
+      // has them. Push those writes once.
       if (!is_stalled) continue;
       const auto summary = store_.orphan_summary(origin, ours);
       if (summary.empty() || pushes_.has_sent(link, origin, summary)) continue;

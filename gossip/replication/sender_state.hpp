@@ -31,20 +31,19 @@ struct OutboundStream {
   bool yields_to_scan = false;        ///< New writes filled the send window, so the catch-up goes next.
 };
 
-/// The state of the heartbeats to one peer. Heartbeats carry watermarks.
 struct WatermarkState {
   bool round_due = false;          ///< The next pass over the change rings ends with a heartbeat.
   bool answer_due = false;         ///< The next heartbeat asks the peer to acknowledge at once.
   SteadyMs sent_at{};              ///< When watermarks were last sent.
   std::uint64_t sent_changes = 0;  ///< The store's change count when a heartbeat was last scheduled.
-  std::optional<SteadyMs> report_requested_at;  ///< Set while watermarks wait for a fresh digest of the peer.
-  Hlc acknowledged;                             ///< The last watermark acknowledged for the peer's writes.
+  std::optional<SteadyMs> report_requested_at;  ///< When the peer was asked for its current watermarks.
+  Hlc acknowledged;                             ///< How far this node has acknowledged the peer's writes.
   /// For each relayed origin, the stamp at which relaying began. That origin's watermark is withheld until
   /// the peer has reached this stamp by other means, because the earlier writes were not relayed.
   Stamps relayed_from;
 };
 
-/// The catch-up that this node sends to one peer. Only `window` outlasts the scan.
+/// The catch-up that this node sends to one peer. `window` carries over from one catch-up to the next.
 struct CatchUpScan {
   crdt::Scan scan;
   Hlc resync_up_to;        ///< A resync confirms all entries up to this stamp. Zero in a plain catch-up.

@@ -16,7 +16,7 @@ namespace geolru::gossip {
 struct Transfer {
   crdt::Version version;
   std::size_t value_bytes = 0;  // The size that the record announced.
-  LinkId announcer{};           // The link in whose queue the transfer waits; zero if no holder is known.
+  LinkId announcer{};           // The link to a peer that has the value; zero if no such peer is known.
   LinkId source{};              // The link on which chunks are being requested; zero while waiting.
   std::vector<LinkId> lacking;  // The peers that failed to supply the value.
   std::size_t key_bytes = 0;    // The key's length. The first chunk sets it and `content_hash`.
@@ -31,7 +31,6 @@ struct Transfer {
   [[nodiscard]] bool has_begun() const { return content_hash != 0; }
   [[nodiscard]] std::size_t content_bytes() const { return key_bytes + value_bytes; }
   [[nodiscard]] bool lacks(LinkId link) const { return std::ranges::find(lacking, link) != lacking.end(); }
-  /// Discards the chunks received so far, and frees their memory.
   void start_over() {
     content = std::string{};
     content_hash = 0;

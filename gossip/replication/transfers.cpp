@@ -53,8 +53,8 @@ Transfers::Turn Transfers::note_miss(crdt::KeyHash hash) {
   return Turn::later;
 }
 
-/// Queues a transfer. It goes to the front if a reader waits for it, or if it holds chunks that other
-/// transfers could evict. Outdated queue entries are skipped later, when they reach the front.
+/// Queues a transfer. It goes to the front if a reader waits for it, or if it is partly received, since its
+/// chunks may be discarded while it waits. Outdated queue entries are skipped when they reach the front.
 void Transfers::enqueue(std::deque<crdt::KeyHash>& queue, Map::iterator it) {
   if (queue.size() >= 2 * limits::transfers_waiting_max)
     std::erase_if(queue, [&](crdt::KeyHash one) { return !transfers_.contains(one); });
@@ -66,13 +66,13 @@ void Transfers::enqueue(std::deque<crdt::KeyHash>& queue, Map::iterator it) {
   }
 }
 
-/// Returns true if the transfer has made no progress for too long, or a newer write has replaced its stub.
 bool Transfers::is_obsolete(Now now, Map::iterator it) const {
   return now.steady - it->second.progress_at >= timing::lost_transfer_max ||
          store_.wanted(it->first, now.wall) != it->second.version;
 }
 
-/// Unless the peer is sending a value, starts the next transfer queued for it, or one with no known holder.
+/// Starts downloading the next value from this peer, unless a download from it is already running. The value
+/// is either one that this peer announced, or one that no peer is known to hold.
 void Transfers::start(Now now, Link& link) {
   if (!link.is_established() || link.progress.is_quarantined()) return;
   start_sourceless(now, link, true);
@@ -89,7 +89,7 @@ void Transfers::start(Now now, Link& link) {
   start_sourceless(now, link, false);
 }
 
-/// Asks this peer for a value that has no known holder. With `begun`, only for a partly received value.
+/// Asks this peer for a value that no peer is known to hold. If `begun`, only partly received values qualify.
 void Transfers::start_sourceless(Now now, Link& link, bool begun) {
   for (std::size_t i = 0; !queues_[link].running && i < sourceless_.size();) {
     const auto it = transfers_.find(sourceless_[i]);
@@ -199,7 +199,7 @@ bool Transfers::append(Link& link, Transfer& transfer, const ReceivedChunk& chun
     transfer.content.reserve(transfer.content_bytes());
   }
   if (transfer.key_bytes != chunk.key_bytes || (begins && transfer.content_hash != content_hash)) {
-    // A cloned node can write two values with the same version. Their chunks must not be mixed.
+    // Clones of one process can write different values with the same version. Do not mix their chunks.
     transfer.start_over();
     queues_[link].has_first = false;
     return false;
@@ -258,7 +258,6 @@ void Transfers::give_up_source(const Link& link, Map::iterator it) {
   lose_source(it);
 }
 
-/// Queues a transfer to continue from any other peer that holds the value.
 void Transfers::lose_source(Map::iterator it) {
   leave_source(it->second);
   it->second.announcer = LinkId{};
@@ -303,7 +302,7 @@ void Transfers::on_chunk_request(Now now, Link& link, const ChunkRequest& reques
 }
 
 void Transfers::send_chunks(Now now, Link& link) {
-  // A catch-up keeps the send window full, so the backlog limit would starve chunks while one runs.
+  // Ignore backlog_bytes_max during a catch-up, which keeps the link so full that no chunk would be sent.
   const bool is_scanning = link.streams.out() == Link::Out::scanning;
   while (!queues_[link].to_answer.empty() && (is_scanning || link.window.unsent() < backlog_bytes_max) &&
          outbox_.can_send(link, Priority::data)) {

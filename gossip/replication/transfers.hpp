@@ -25,7 +25,8 @@ class Transfers : Component {
   };
   /// Called when a peer sends a record without its large value. Queues a transfer if the value is wanted.
   void await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited);
-  /// Whether a value has no transfer from a known holder, is queued behind other values, or is arriving.
+  /// When a value will be downloaded: `none` if no download from a known peer is planned, `later` if it is
+  /// queued behind other values, and `now` if it is arriving.
   enum class Turn : std::uint8_t { none, later, now };
   /// Called when a local reader misses a key. Moves the key's transfer, if any, to the front of its queue.
   Turn note_miss(crdt::KeyHash hash);
@@ -53,10 +54,8 @@ class Transfers : Component {
   [[nodiscard]] bool is_busy(Now now, const Link& link) const {
     return queues_[link].running || link.activity.is_serving_chunks(now.steady);
   }
-  /// Returns true if the peer waits for chunks.
   [[nodiscard]] bool has_requests(const Link& link) const { return !queues_[link].to_answer.empty(); }
   void on_chunk_request(Now now, Link& link, const ChunkRequest& request);
-  /// Answers the peer's chunk requests, as far as the send window allows.
   void send_chunks(Now now, Link& link);
 
  private:

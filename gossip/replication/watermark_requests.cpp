@@ -61,7 +61,7 @@ void WatermarkRequests::answer_due(Now now) {
         if (Link* const neighbour = links_.find(id)) answer(*neighbour);
       }
     }
-    // A caller may name a write that was never made, which no watermark may reach, so requests time out.
+    // Requests also time out, because a caller may pass a bogus stamp that the watermark never reaches.
     const bool is_over = writer == nullptr || writer->streams.peer_watermark() >= forwarded.up_to ||
                          now.steady - forwarded.at >= writer->clock.round_trip() + timing::round_interval;
     it = is_over ? forwarded_.erase(it) : std::next(it);

@@ -24,7 +24,6 @@ class WatermarkRequests : Component {
   void answer_due(Now now);
 
  private:
-  /// The requests that this node forwarded to one writer.
   struct Forwarded {
     Hlc up_to;                 // The stamp of the latest write that a neighbour waits for.
     SteadyMs at{};             // When the last request was forwarded.
