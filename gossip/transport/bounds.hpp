@@ -14,34 +14,35 @@ using crdt::Ms;
 inline constexpr std::size_t read_buffer_bytes = 64 * 1024;
 /// Maximum number of reads from one link per turn of the event loop, so that no link starves the others.
 inline constexpr int reads_per_turn_max = 4;
-/// Maximum number of bytes written to one link per turn of the event loop, and per system call.
+/// Maximum number of bytes written to one link per iteration ("turn") of the event loop.
 inline constexpr std::size_t written_per_turn_max = 1024 * 1024;
 inline constexpr std::size_t write_bytes_max = 256 * 1024;
 inline constexpr std::size_t write_buffers_max = 64;
-/// Maximum number of times that one turn performs the engine's outputs before it polls the sockets again.
+/// Maximum number of batches of engine output that the event loop handles before it polls the sockets again.
 inline constexpr int rounds_per_turn_max = 4;
 inline constexpr int accepts_per_turn_max = 64;
 
-/// Maximum number of bytes accepted from a peer during the TLS handshake, in total and per read.
+/// Maximum total number of bytes that a peer may send during the TLS handshake.
 inline constexpr std::size_t handshake_bytes_max = 64 * 1024;
 inline constexpr std::size_t handshake_read_bytes = 8 * 1024;
 /// Maximum size of an unencrypted handshake message. Even a post-quantum ClientHello is below 2 KiB.
 inline constexpr std::size_t clear_message_bytes_max = 16 * 1024;
-inline constexpr int handshake_steps_per_turn_max = 8;  ///< Each step may compute a signature.
+inline constexpr int handshake_steps_per_turn_max = 8;  ///< A step may compute a signature, which is slow.
 /// Maximum length of the common name of a peer's certificate in a log line.
 inline constexpr std::size_t subject_bytes_max = 128;
 
 inline constexpr std::size_t record_bytes = 16 * 1024;  ///< Plaintext size of a full TLS record.
-/// Maximum number of TLS records encrypted with one key. AES-GCM allows 2^24.5 (RFC 8446, 5.5).
+/// A TLS link changes its key after this many records. The limit for AES-GCM is 2^24.5 (RFC 8446, 5.5).
 inline constexpr std::uint64_t records_per_key_max = std::uint64_t{1} << 22;
-/// Buffer size for the plaintext of one read, which may also complete a TLS record from an earlier read.
+/// Size of the buffer for the bytes decrypted from one read. It is larger than the read buffer, because a
+/// read may also complete a TLS record that began in an earlier read.
 inline constexpr std::size_t opened_bytes_max = read_buffer_bytes + 2 * record_bytes;
 
 /// How long the listener pauses when accept() keeps failing, for example for lack of descriptors.
 inline constexpr Ms accept_pause{100};
 /// Delay before TLS or secret files that failed to load are read again although they have not changed.
 inline constexpr Ms reread_pause{60'000};
-/// How long a disconnected link may take to deliver its remaining output, and how often delivery is checked.
+/// How long a connection that is being closed may take to deliver its remaining output.
 inline constexpr Ms disconnect_max{1'000};
 inline constexpr Ms disconnect_check{20};
 
@@ -51,17 +52,19 @@ inline constexpr std::chrono::microseconds bbr_round_trip_min{5'000};
 inline constexpr Ms round_trip_check{2'000};
 
 inline constexpr std::size_t lookups_at_once_max = 4;
-/// A DNS lookup that takes this long may never end, and stops counting against `lookups_at_once_max`. Its
-/// thread cannot be cancelled, so `lookup_threads_max` limits all resolver threads, stuck or not.
+/// A DNS lookup that takes this long is considered stuck, and no longer counts against `lookups_at_once_max`.
+/// Its thread cannot be cancelled, so it still counts against `lookup_threads_max`.
 inline constexpr Ms lookup_stuck{30'000};
 inline constexpr std::size_t lookup_threads_max = 64;
 
-/// After a turn with `busy_writes` or more changes, the loop sleeps for `busy_pause` to batch wake-ups.
+/// If the event loop finds at least this many new writes in the store, it sleeps for `busy_pause` before its
+/// next iteration. More writes accumulate meanwhile, and share one wake-up.
 inline constexpr std::uint64_t busy_writes = 8;
 inline constexpr std::chrono::microseconds busy_pause{200};
 
-/// The store is swept in one step per `sweep_period`. A full pass takes `sweep_pass`, or longer if a step
-/// would exceed `sweep_slots_max`. Counting the slots takes every lock, so it runs once per `census_period`.
+/// Interval between the steps of the sweep that frees expired entries. The steps are sized to cover the store
+/// in `sweep_pass`, but visit at most `sweep_slots_max` slots each. Sizing them requires a count of the
+/// slots, which takes all the store's locks and is therefore repeated only once per `census_period`.
 inline constexpr Ms sweep_period{100};
 inline constexpr Ms sweep_pass{2'000};
 inline constexpr Ms census_period{2'000};

@@ -25,7 +25,7 @@ class PlainLink {
   }
 };
 
-/// Both alternatives have these methods:
+/// Converts between a connection's plaintext and the bytes on its socket. Both types have these methods:
 /// - is_open() returns true after the handshake. Until then, call TlsLink::feed() and advance_handshake(),
 ///   not open().
 /// - next(queue) returns the bytes to write to the socket. TLS removes the frames it encrypts from `queue`.

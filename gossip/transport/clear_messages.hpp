@@ -51,7 +51,7 @@ class ClearMessages {
 
   static constexpr std::uint64_t handshake_type = 22;
 
-  std::uint64_t header_ = 0, message_header_ = 0;  // Header bytes are shifted in from the right.
+  std::uint64_t header_ = 0, message_header_ = 0;
   int header_bytes_ = 0, message_header_bytes_ = 0;
   std::uint64_t record_left_ = 0, message_left_ = 0;  // Bytes that have yet to arrive.
   bool is_handshake_ = false;

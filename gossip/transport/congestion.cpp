@@ -16,7 +16,8 @@ bool tune_congestion(int socket) {
   tcp_info info{};
   socklen_t size = sizeof info;
   if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
-  // The minimum excludes queueing delay, which CUBIC itself causes. ~0 means that there is no sample yet.
+  // Use the shortest round trip, because the others include time spent in queues that the sender itself
+  // fills. The kernel reports ~0 until it has measured a round trip.
   const std::chrono::microseconds shortest{info.tcpi_min_rtt};
   if (info.tcpi_min_rtt == ~0U || shortest < bbr_round_trip_min) return false;
   constexpr std::string_view bbr = "bbr";

@@ -139,7 +139,8 @@ Connection::Flushed Connection::flush() {
 }
 
 void Connection::disconnect(SteadyMs give_up_at) {
-  // A pending dial has nothing to deliver, and a refused one leaves its SYN unacknowledged forever.
+  // If the connection was never established, there is no output to wait for. Waiting could even last until
+  // the timeout, because the kernel counts the SYN of a refused connection as unacknowledged forever.
   const bool has_begun = state_ != State::dialling;
   if (!has_begun) queue_.clear();
   if (is_active()) uv_read_stop(stream());
@@ -191,7 +192,7 @@ void Connection::on_read(uv_stream_t* stream, ssize_t bytes, const uv_buf_t* buf
 }
 
 void Connection::read(std::span<const std::byte> wire) {
-  // Reading from an unauthenticated peer stops until the handshake has processed these bytes.
+  // The peer is not yet authenticated, so read no more until advance_handshake() has processed these bytes.
   if (state_ == State::handshaking) {
     uv_read_stop(stream());
     std::get<TlsLink>(bytes_).feed(wire);

@@ -26,24 +26,24 @@ class ConnectionOwner {
   virtual void handshake_due(Connection& connection) = 0;
   /// Called with received plaintext. `bytes` is empty if only part of a TLS record has arrived.
   virtual void received(Connection& connection, std::span<const std::byte> bytes) = 0;
-  /// Called when a connection reaches its read limit. The owner must call resume_reading() in the next turn.
+  /// Called when a connection stops reading because it has read `reads_per_turn_max` times in this iteration
+  /// of the event loop. The owner must call resume_reading() in the next iteration.
   virtual void read_paused(Connection& connection) = 0;
   /// Called when the socket has accepted `bytes` more plaintext bytes of the queued frames.
   virtual void taken(Connection& connection, std::size_t bytes) = 0;
   virtual void lost(Connection& connection, const char* reason) = 0;
   /// Called when the TLS handshake fails, or when TLS reports an error or a shutdown on an open connection.
   virtual void failed(Connection& connection, const TlsProblem& problem) = 0;
-  /// Return scratch buffers for the wire bytes and for the plaintext of one read.
   virtual std::span<char> read_buffer() = 0;
   virtual std::span<std::byte> open_buffer() = 0;
-  /// Returns the number of the event loop's current turn.
+  /// Returns a counter that increases with each iteration of the event loop.
   [[nodiscard]] virtual std::uint64_t turns() const = 0;
 
  protected:
   ~ConnectionOwner() = default;
 };
 
-/// Closes a connection. It makes no more callbacks, but stays allocated until libuv has closed the handle.
+/// Deleter that closes a connection. Callbacks stop at once; the memory is freed when libuv has closed it.
 struct CloseConnection {
   void operator()(Connection* connection) const;
 };
@@ -69,25 +69,25 @@ class Connection {
   /// Returns true if the peer has sent any byte of a TLS handshake, and always for a plain connection.
   [[nodiscard]] bool has_received() const;
 
-  /// Queues a frame until the next flush().
   void send(Frame frame);
 
   struct Flushed {
-    std::size_t taken = 0;  ///< Plaintext bytes written. They are not also reported to the owner's taken().
+    std::size_t taken = 0;  ///< Plaintext bytes written. ConnectionOwner::taken() is not called for them.
     bool again = false;     ///< The write limit of this turn was reached, so the caller must flush again.
     int error = 0;
   };
   /// Writes queued frames until the socket is full or `written_per_turn_max` is reached.
   [[nodiscard]] Flushed flush();
 
-  /// Stops reading. The owner releases the connection once delivered() is true, or at `give_up_at`.
+  /// Starts a graceful close: stops reading, but keeps writing the queued frames. The owner must destroy the
+  /// connection once delivered() is true, or at `give_up_at` at the latest.
   void disconnect(SteadyMs give_up_at);
   /// Returns true if the peer's kernel has acknowledged all output, or never will.
   [[nodiscard]] bool delivered() const;
   [[nodiscard]] bool is_disconnecting() const { return state_ == State::disconnecting; }
   [[nodiscard]] SteadyMs give_up_at() const { return give_up_at_; }
 
-  /// Requests BBR once the round trip is known to be long. Returns true if congestion() may have changed.
+  /// Switches to BBR congestion control if the round trip is long. Returns true if this call requested BBR.
   bool tune_congestion();
   [[nodiscard]] std::string congestion() const { return congestion_of(file()); }
 
@@ -131,9 +131,9 @@ class Connection {
   int reads_ = 0;  // Number of reads during the loop turn `reads_turn_`.
   std::uint64_t reads_turn_ = 0;
   SteadyMs give_up_at_{};
-  bool is_tuned_ = false;  // BBR has been requested.
+  bool is_tuned_ = false;  // The kernel has been asked to use BBR congestion control.
 
-  OutQueue queue_;             // Frames that the ByteLink has not fully consumed.
+  OutQueue queue_;             // Outgoing frames that have yet to be encrypted or written.
   std::size_t in_flight_ = 0;  // Wire bytes of the pending uv_write().
 
   uv_tcp_t tcp_{};

@@ -10,8 +10,8 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// Returns the address to advertise, with port 0 replaced by the bound port. The default has no host, so that
-/// peers fill in the host that they see.
+/// Returns the address that peers should dial: `configured`, with port 0 replaced by `port`. If `configured`
+/// is empty, returns ":port", and each peer fills in the host from which it sees this node connect.
 std::string advertised(const std::string& configured, std::uint16_t port) {
   if (configured.empty()) return gossip::to_address("", port);
   const auto parsed = parse_host_port(configured);
@@ -35,7 +35,8 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
       waker_{std::make_shared<Waker>(loop_.get())},
       upkeep_{store},
       open_buffer_(tls_ ? opened_bytes_max : 0) {
-  // On failure, the waker's handle must be closed explicitly, because a resolver thread may share the waker.
+  // If construction fails, close the waker's libuv handle explicitly. The Waker's destructor may run too late
+  // for that, because a resolver thread may share ownership of the Waker.
   try {
     if (!options.listen.empty()) {
       auto socket = listen_at(options.listen);
@@ -94,7 +95,8 @@ std::size_t Driver::fetch(std::span<const crdt::KeyHash> hashes) {
   return hashes.size();
 }
 
-/// Ending a claim may send records to the key's owner, so a failed allocation here can lose records.
+/// Ends this node's lease on loading a key, which may send the loaded value to a peer. A failed allocation
+/// could lose that message, so it is handled as on the loop thread: all connections are dropped.
 void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {
   const auto end = [&](Engine& engine, Now now) {
     guarded([&] { engine.end_claim(now, hash, id, result); });
@@ -143,7 +145,8 @@ void Driver::shut_down() {
   loop_.finish();
 }
 
-/// Called after every input to the engine. Records its deadline, and discards its outputs after shutdown.
+/// Called after every input to the engine. Records when the engine must next be woken. If the event loop has
+/// ended, also discards the engine's outputs, because nothing would perform them.
 void Driver::note_input() {
   while (closed_ && engine_->poll()) {
   }
@@ -183,7 +186,8 @@ void Driver::do_turn(Now now) {
   if (std::exchange(progressed_, false)) progress_notice_();
 }
 
-/// Checks the system clock for steps. Runs first, so that the whole turn uses the same wall clock offset.
+/// Checks whether the system clock has jumped, which may adjust the node's wall clock. Runs first in each
+/// iteration of the event loop, so that the node's clock is not adjusted in the middle of an iteration.
 void Driver::check_clock() {
   const SteadyMs steady = steady_now();
   if (!clock_.is_due(steady)) return;
@@ -241,7 +245,7 @@ bool Driver::is_done(SteadyMs now) {
     const crdt::Lock lock{engine_mutex_};
     if (!leave_by_) return false;
     if (now >= *leave_by_) return true;
-    // The engine may have queued its goodbyes after this turn performed the outputs.
+    // Wait for pending outputs too: another thread's leave() may have just queued the goodbye messages.
     if (!engine_->gone() || engine_->has_output() || !outputs_.empty()) return false;
   }
   if (!std::exchange(is_draining_, true)) {
@@ -252,8 +256,8 @@ bool Driver::is_done(SteadyMs now) {
   return connections_.empty();
 }
 
-/// Retries the choice of congestion control. A new connection may have had no round-trip sample yet, because
-/// its first packets were lost.
+/// Periodically switches connections with a long round trip to BBR congestion control. Checking only on
+/// connect is not enough: if the first packets were lost, the round trip is still unknown then.
 void Driver::tune_congestion(SteadyMs now) {
   if (now < next_tuning_) return;
   next_tuning_ = now + round_trip_check;
@@ -269,7 +273,8 @@ void Driver::drop_all(const std::string& reason) {
   handshakes_due_.clear();
   disconnected_.clear();
   report_events();
-  // Each link is reported to the engine before it is erased, so the next turn can resume if this throws too.
+  // Erase a connection only after the engine has been told. If telling the engine runs out of memory, the
+  // connection is still in the map, and the next call of drop_all() tries again.
   for (auto each = connections_.begin(); each != connections_.end(); each = connections_.erase(each))
     input([&](Engine& engine, Now now) { engine.disconnected(now, each->first, reason); });
 }
@@ -306,7 +311,7 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
     upkeep_.on_change(steady_now());
     const auto link = connection.link();
     auto& reader = connection.reader();
-    if (!reader.error().empty()) return;  // The engine has seen the error and will disconnect.
+    if (!reader.error().empty()) return;  // An earlier call told the engine, which will disconnect.
     reader.feed(bytes);
     const crdt::Lock lock{engine_mutex_};
     const auto now = clock_.read();

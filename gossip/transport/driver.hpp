@@ -1,4 +1,4 @@
-// gossip/transport/driver.hpp – runs an engine on the network: performs its outputs and reports events to it.
+// gossip/transport/driver.hpp – connects an Engine, the protocol's state machine, to sockets and timers.
 // Only the loop thread may use a Driver, except for the methods marked as thread-safe.
 #pragma once
 
@@ -35,10 +35,10 @@ class Driver final : private ConnectionOwner {
   Driver(const Driver&) = delete;
   Driver& operator=(const Driver&) = delete;
 
-  /// Runs the event loop on the calling thread, until the departure that leave() starts is complete.
+  /// Runs the event loop on the calling thread. Returns after leave(), once the node has left the cluster.
   void run();
 
-  // The remaining public methods are thread-safe. Loop documents them.
+  // The remaining public methods are thread-safe. See loop.hpp for their documentation.
   void wake() { waker_->wake(); }
   void with_engine(const std::function<void(Engine&, Now)>& call);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
@@ -59,7 +59,7 @@ class Driver final : private ConnectionOwner {
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
  private:
-  // Socket events that are queued while outputs are performed, and reported to the engine afterwards.
+  // Records that a socket has accepted `bytes` of output. Queued, and later passed to the engine.
   struct Taken {
     LinkId link;
     std::size_t bytes;
@@ -70,7 +70,7 @@ class Driver final : private ConnectionOwner {
   };
   using LinkEvent = std::variant<Taken, Lost>;
 
-  // The event loop, in driver.cpp.
+  // The event loop, in driver.cpp. A "turn" is one iteration of the loop.
   void turn() noexcept;
   void do_turn(Now now);
   void run_engine(Now now);
@@ -81,18 +81,16 @@ class Driver final : private ConnectionOwner {
   void tune_congestion(SteadyMs now);
   void shut_down();
   void note_input() REQUIRES(engine_mutex_);
-  /// Returns the connection of `link`, or null if it has been closed.
   [[nodiscard]] Connection* find(LinkId link) const;
 
-  /// Calls `feed(engine, now)` under the engine's mutex.
   void input(auto&& feed) {
     const crdt::Lock lock{engine_mutex_};
     feed(*engine_, clock_.read());
     note_input();
   }
 
-  /// Runs `work` and keeps its exceptions from passing through libuv. Only a failed allocation can throw, and
-  /// it may lose output of any link, so the next turn drops all connections.
+  /// Runs `work` and catches its exceptions, which must not pass through libuv. Only a failed allocation can
+  /// throw. It may have lost outgoing data for any peer, so the loop's next iteration drops all connections.
   void guarded(auto&& work) noexcept {
     try {
       work();
@@ -140,16 +138,16 @@ class Driver final : private ConnectionOwner {
 
   LogThread log_thread_;
   NodeClock& clock_;
-  const bool allows_plain_;                // Plain links may go beyond loopback.
+  const bool allows_plain_;                // Unencrypted links to other machines are allowed.
   const std::unique_ptr<TlsContext> tls_;  // Null if links are plain.
   std::uint16_t port_ = 0;
   std::atomic<std::uint64_t> handshakes_{0};  // Number of successful TLS handshakes.
   std::array<std::atomic<std::uint64_t>, tls_failures> tls_failures_{};
-  std::atomic<int> steps_in_turn_{0};  // Most handshake steps that any turn has run.
+  std::atomic<int> steps_in_turn_{0};  // Most TLS handshake steps run in one iteration of the loop.
 
   crdt::Mutex engine_mutex_;
   std::unique_ptr<Engine> engine_ GUARDED_BY(engine_mutex_);
-  SteadyMs deadline_ GUARDED_BY(engine_mutex_){};   // The engine's deadline as of its last input.
+  SteadyMs deadline_ GUARDED_BY(engine_mutex_){};   // When Engine::wake() must next be called.
   SteadyMs armed_for_ GUARDED_BY(engine_mutex_){};  // When the loop's timer fires.
   std::optional<SteadyMs> leave_by_ GUARDED_BY(engine_mutex_);
   bool closed_ GUARDED_BY(engine_mutex_) = false;  // The loop has ended; outputs are discarded.
@@ -160,10 +158,10 @@ class Driver final : private ConnectionOwner {
 
   crdt::Mutex fetch_mutex_;
   std::vector<crdt::KeyHash> to_fetch_ GUARDED_BY(fetch_mutex_);
-  std::atomic<bool> expedite_due_{false};  // Set before Waker::wake(), and read after Waker::take().
-  std::atomic<bool> failed_{false};        // An allocation failed, so links may have lost bytes.
+  std::atomic<bool> expedite_due_{false};  // The loop thread has yet to handle a call of expedite().
+  std::atomic<bool> failed_{false};        // An allocation failed, so all connections must be dropped.
 
-  // These members belong to the loop thread. Other threads use only `waker_` and `is_alone_`.
+  // Only the loop thread uses the following members, except for `waker_` and `is_alone_`.
   UvLoop loop_;
   const std::shared_ptr<Waker> waker_;
   Handle<uv_timer_t> timer_;
@@ -176,7 +174,7 @@ class Driver final : private ConnectionOwner {
   std::deque<Output> outputs_;        // Outputs taken from the engine and not yet performed.
   std::vector<LinkEvent> events_;
   std::vector<LinkId> to_flush_;  // Links that may have output to write.
-  std::vector<LinkId> paused_;    // Links that reached the read limit of this turn.
+  std::vector<LinkId> paused_;    // Links that may not read again until the loop's next iteration.
   std::vector<LinkId> disconnected_;
   std::deque<LinkId> handshakes_due_;  // Links that wait for a handshake step, oldest first.
   LogBook log_book_;                   // Rate-limits the transport's own warnings.
@@ -184,10 +182,10 @@ class Driver final : private ConnectionOwner {
   std::vector<char> read_buffer_ = std::vector<char>(read_buffer_bytes);
   std::vector<std::byte> open_buffer_;  // Holds decrypted bytes. Empty if links are plain.
   std::uint64_t turns_ = 0;
-  SteadyMs next_tuning_{};    // When the round trips of connections are next checked.
-  bool progressed_ = false;   // A peer may have acknowledged a write in this turn.
-  bool busy_ = false;         // The last turn found at least `busy_writes` changes.
-  bool is_draining_ = false;  // The engine has left, and the last connections are draining.
+  SteadyMs next_tuning_{};   // When the round trips of connections are next checked.
+  bool progressed_ = false;  // A peer may have acknowledged a write, so `progress_notice_` must be called.
+  bool busy_ = false;  // The store is being written often, so the loop's next iteration starts with a pause.
+  bool is_draining_ = false;  // The node has left the cluster, and only waits for its output to arrive.
 };
 
 }  // namespace geolru::gossip::transport

@@ -6,8 +6,9 @@
 
 namespace geolru::gossip::transport {
 
-/// Alternates between reporting events to the engine and performing its outputs, for a bounded number of
-/// rounds. Remaining work waits for the next turn, so that the sockets are polled in between.
+/// Passes queued socket events to the engine, and then carries out the engine's requests, such as sends. Each
+/// can cause more of the other, so this repeats, but at most `rounds_per_turn_max` times. Remaining work
+/// waits for the event loop's next iteration, so that the sockets are polled in between.
 void Driver::perform_outputs() {
   for (int round = 0; round < rounds_per_turn_max; ++round) {
     report_events();
@@ -21,11 +22,12 @@ void Driver::perform_outputs() {
   }
 }
 
-/// Moves the engine's outputs to `outputs_`. Returns true if there are outputs to perform.
 bool Driver::take_outputs() {
-  if (!outputs_.empty()) return true;  // A failed allocation interrupted the previous batch.
+  if (!outputs_.empty()) return true;  // Left over from a batch that ran out of memory.
   const crdt::Lock lock{engine_mutex_};
-  if (failed_) return false;  // A heartbeat must not follow lost records, because it would cover them.
+  // A failed allocation may have lost outgoing writes. Send nothing more, because the next heartbeat would
+  // tell the peer that it has received those writes.
+  if (failed_) return false;
   engine_->poll(outputs_);
   return !outputs_.empty();
 }

@@ -9,7 +9,6 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// Returns the short reason that the engine logs for a link that TLS ended.
 const char* disconnect_reason(TlsFailure failure) {
   switch (failure) {
     case TlsFailure::secret:
@@ -33,7 +32,8 @@ ByteLink Driver::make_byte_link(TlsRole role, const Address& remote) {
   return TlsLink{*tls_, role, tls_->spelling_for(remote)};
 }
 
-/// Refuses plain links beyond loopback. Checks the bound address, since a name may resolve to any interface.
+/// Throws if other machines could reach `socket` without TLS, unless Options::insecure allows that. Checks
+/// the bound address instead of `listen`, because a host name may resolve to any interface.
 void Driver::check_listening(const std::string& listen, const FileDescriptor& socket) const {
   if (tls_ || allows_plain_ || is_loopback(local_address(socket.get()))) return;
   throw std::invalid_argument{"geolru: Options::listen is \"" + listen +
@@ -54,8 +54,9 @@ TlsStats Driver::tls_stats() const {
   return stats;
 }
 
-/// Advances a bounded number of pending TLS handshakes, oldest first. One step can cost as much as 1,000
-/// messages. Also logs the summaries of suppressed warnings, and failures to reload the TLS or secret files.
+/// Advances pending TLS handshakes, oldest first. The number of steps is limited, because one step can take
+/// as long as handling 1,000 messages. Also logs summaries of rate-limited warnings, and failed reloads of
+/// the credential files.
 void Driver::advance_handshakes(Now now) {
   std::vector<Log> folded;
   log_book_.on_tick(now.steady, is_draining_, folded);
@@ -71,7 +72,7 @@ void Driver::advance_handshakes(Now now) {
       continue;
     }
     to_flush_.push_back(link);
-    connection = find(link);  // A callback of the last step may have released the connection.
+    connection = find(link);  // advance_handshake() runs callbacks, which may destroy the connection.
     if (connection != nullptr && !connection->is_handshaking()) ++handshakes_;
   }
   if (steps > steps_in_turn_) steps_in_turn_ = steps;

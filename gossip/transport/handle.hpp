@@ -14,7 +14,6 @@
 
 namespace geolru::gossip::transport {
 
-/// Throws std::system_error if the result of a libuv call is negative.
 inline void check_uv(int result, const char* what) {
   if (result < 0) throw std::system_error(-result, std::generic_category(), what);
 }
@@ -32,7 +31,8 @@ class UvLoop {
       if (std::ranges::find(before, fd) == before.end()) io_uring_ = fd;
     };
     check_uv(uv_loop_init(&loop_), "uv_loop_init");
-    // libuv would open this spare descriptor with the first TCP handle, where OpenFiles cannot record it.
+    // libuv keeps a spare descriptor for when the process runs out, and would open it later by itself. Open
+    // it now, so that it is recorded below and a forked child closes it.
     loop_.emfile_fd = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     OpenFiles::for_each_io_uring(note_if_new);
     for (const int fd : files()) change.opened(fd);
@@ -55,8 +55,8 @@ class UvLoop {
   [[nodiscard]] uv_loop_t* get() { return &loop_; }
 
  private:
-  /// Free descriptors required before uv_loop_init. Its first call in a process opens an epoll instance and
-  /// up to two io_uring instances, and then aborts if it cannot open the global signal pipe.
+  /// Number of descriptors that must be free before uv_loop_init(), which may otherwise abort the process.
+  /// Its first call opens an epoll instance, up to two io_uring instances and both ends of a signal pipe.
   static constexpr std::size_t descriptors_to_start = 5;
 
   /// Returns the loop's own descriptors. libuv has no function for this, but its struct layout is stable.

@@ -31,7 +31,6 @@ class Housekeeper {
   Housekeeper(const Housekeeper&) = delete;
   Housekeeper& operator=(const Housekeeper&) = delete;
 
-  /// Moves `entries` into the work list without allocating.
   void add(Entries& entries) {
     const crdt::Lock lock{mutex_};
     entries_.splice(entries_.end(), entries);
@@ -46,7 +45,7 @@ class Housekeeper {
   }
 
  private:
-  /// Runs the due entries, each with the lock released, and returns the time of the next run.
+  /// Runs each entry that is due, releasing the mutex during its call. Returns when the next run is due.
   SteadyMs run_due_entries() REQUIRES(mutex_) {
     const SteadyMs now{steady_now().time_since_epoch() / sweep_period * sweep_period};
     SteadyMs next = now + census_period;
@@ -69,7 +68,7 @@ class Housekeeper {
     while (!is_ending_) {
       has_new_entry_ = false;
       const SteadyMs next = run_due_entries();
-      // If the work takes longer than its period, the pause still lets waiting threads take the lock.
+      // Wait at least 1 ms even if work is overdue, so that other threads get a chance to take the mutex.
       lock.wait_for(work_changed_, std::max(next - steady_now(), Ms{1}),
                     [this]() REQUIRES(mutex_) { return is_ending_ || has_new_entry_; });
     }

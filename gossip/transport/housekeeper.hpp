@@ -1,5 +1,5 @@
-// gossip/transport/housekeeper.hpp – one thread for the periodic work of all local caches. Thread-safe.
-// The thread starts with the first chore and is joined with the last, so that the library can be unloaded.
+// gossip/transport/housekeeper.hpp – one thread for the periodic work of all caches without peers.
+// Thread-safe. The thread runs only while a Chore exists, so that the library can be unloaded afterwards.
 #pragma once
 
 #include <functional>
@@ -11,7 +11,7 @@ namespace geolru::gossip::transport {
 
 class Housekeeper;
 
-/// Runs a function on a thread that all chores share: at once, and then whenever due, until destruction.
+/// A periodic task on a shared background thread. It first runs at once, and repeats until it is destroyed.
 class Chore {
  public:
   /// Does a bounded amount of work and returns the time of its next call. It must neither block nor throw.
@@ -20,7 +20,7 @@ class Chore {
 
   /// Throws std::system_error if the thread cannot be started.
   explicit Chore(Work work);
-  /// Waits for a call of the function that is in progress.
+  /// If the work function is running, waits for it to return.
   ~Chore();
   Chore(const Chore&) = delete;
   Chore& operator=(const Chore&) = delete;

@@ -15,7 +15,8 @@ class Listener {
  public:
   struct Events {
     std::function<void(FileDescriptor socket, const Address& remote)> accepted;
-    std::function<void(const std::string& problem)> paused;  ///< Called once until an accept succeeds again.
+    /// Called when accepting pauses after an error. It is not called again until an accept has succeeded.
+    std::function<void(const std::string& problem)> paused;
     std::function<SteadyMs()> now;
   };
 
@@ -25,9 +26,7 @@ class Listener {
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
 
-  /// Starts accepting again if the listener is paused and the pause has elapsed.
   void resume(SteadyMs now);
-  /// Returns the end of the current pause, if there is one.
   [[nodiscard]] std::optional<SteadyMs> resume_at() const { return resume_at_; }
 
  private:

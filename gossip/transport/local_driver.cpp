@@ -14,7 +14,7 @@ LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clo
       clock_{clock},
       engine_{options.engine, store, clock_.read()},
       upkeep_{store} {
-  // No link will use the TLS or secret files, but a wrong path is reported as on a node with peers.
+  // A cache without peers needs no credentials. Load them anyway, so that a wrong path is still reported.
   if (!options.security.is_plain()) static_cast<void>(TlsContext{options.security, options.engine.cluster});
   chore_.emplace([this](SteadyMs period_start) { return turn(period_start); });
 }
@@ -42,7 +42,8 @@ void LocalDriver::forward_log() {
 SteadyMs LocalDriver::turn(SteadyMs period_start) noexcept {
   try {
     const Now now = clock_.read();
-    static_cast<void>(clock_.on_tick(now.steady, PeerMedian{}));  // Corrects coarse_now() after a suspend.
+    // The clock's cheap reading, coarse_now(), lags after a system suspend until on_tick() corrects it.
+    static_cast<void>(clock_.on_tick(now.steady, PeerMedian{}));
     upkeep_.run({.steady = period_start, .wall = now.wall});
     log_.join_if_idle();
     const crdt::Lock lock{engine_mutex_};

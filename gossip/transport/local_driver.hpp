@@ -1,5 +1,5 @@
-// gossip/transport/local_driver.hpp – runs the engine and the sweeps of a cache without peers. Thread-safe.
-// Unlike Driver, it has no descriptor and no permanent thread: its periodic work runs as a Chore.
+// gossip/transport/local_driver.hpp – runs the engine of a cache without peers, and frees expired entries.
+// Thread-safe. It opens no descriptors, and its periodic work runs on a thread that all such caches share.
 #pragma once
 
 #include <functional>
@@ -31,7 +31,7 @@ class LocalDriver {
   NodeClock& clock_;
   crdt::Mutex engine_mutex_;
   Engine engine_ GUARDED_BY(engine_mutex_);
-  Upkeep upkeep_;               // Used only by the chore.
+  Upkeep upkeep_;
   std::optional<Chore> chore_;  // Declared last, because the chore uses the other members.
 };
 

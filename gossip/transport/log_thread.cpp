@@ -16,7 +16,7 @@ LogThread::LogThread(Function log, Lifetime lifetime) : log_{std::move(log)}, li
 }
 
 void LogThread::start() {
-  if (thread_.joinable()) thread_.join();  // The previous thread has left run().
+  if (thread_.joinable()) thread_.join();  // The previous thread is exiting, so the join is short.
   const SignalsBlocked blocked;
   thread_ = std::thread{[this] { run(); }};
   is_running_ = true;

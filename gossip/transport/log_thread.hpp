@@ -28,7 +28,7 @@ class LogThread {
   LogThread(const LogThread&) = delete;
   LogThread& operator=(const LogThread&) = delete;
 
-  /// Queues a line without waiting for the log function. If the queue is full, counts the line as lost.
+  /// Queues a line without waiting for the log function. If the queue is full, drops the line and counts it.
   void post(Log&& line) noexcept;
 
   /// Stops accepting lines, waits up to `timeout` for the queued lines to be logged, and drops the rest.
@@ -36,7 +36,7 @@ class LogThread {
   void finish(Ms timeout);
   /// Calls finish() with a timeout of 1 s, then joins the thread. The log function must not call this method.
   void join();
-  /// Frees the stack of a thread that has ended for lack of lines.
+  /// Joins the thread if it has exited because the queue was empty, which frees its stack.
   void join_if_idle();
 
  private:

@@ -11,7 +11,6 @@
 
 namespace geolru::gossip {
 
-/// Holds a Driver if the store is replicated, and a LocalDriver otherwise.
 struct Loop::State {
   State(LoopOptions options, crdt::Store& store, NodeClock& clock) {
     if (!store.options().replicated) {

@@ -1,5 +1,5 @@
-// gossip/transport/loop.hpp – runs one engine over TCP, with a libuv loop on a background thread.
-// Engines of unreplicated stores share one thread instead. Thread-safe: a mutex guards the engine.
+// gossip/transport/loop.hpp – runs an Engine, the protocol's state machine, in the background. Thread-safe.
+// A replicated cache gets its own thread with a libuv loop. Caches without peers all share one thread.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@
 namespace geolru::gossip {
 
 struct LoopOptions {
-  /// On a listening node, an empty `advertise` becomes ":port", and port 0 in it becomes the bound port.
+  /// If the node listens and `engine.advertise` is empty or has port 0, the Loop fills in the bound port.
   EngineOptions engine;
   /// "host:port", "[v6]:port", or ":port" for all interfaces. Port 0 picks a free port. Empty: do not listen.
   std::string listen;
@@ -35,32 +35,33 @@ class Loop {
   Loop(const Loop&) = delete;
   Loop& operator=(const Loop&) = delete;
 
-  /// Wakes the loop to stream new changes of the store. Cheap if a wake-up is already pending.
+  /// Wakes the loop thread to send the store's new writes to peers. Cheap if a wake-up is already pending.
   void wake();
 
-  /// Runs `call` on the calling thread under the engine's mutex. The loop thread then performs the outputs.
+  /// Runs `call` on this thread with the engine locked. Any resulting I/O happens later, on the loop thread.
   void with_engine(const std::function<void(Engine&, Now)>& call);
 
-  /// Sets the callback that the loop thread runs, without the engine's mutex, after each turn in which a peer
-  /// may have acknowledged a write. Set it before any thread waits for acknowledgements.
+  /// Sets a callback for when a peer may have acknowledged a write. The loop thread calls it without holding
+  /// the engine's mutex. Set the callback before any thread waits for acknowledgements.
   void on_progress(std::function<void()> notice);
 
-  /// Asks all peers for acknowledgements (Engine::expedite), without blocking. Calls in one turn are merged.
+  /// Asks all peers to acknowledge this node's writes now. Does not block. Calls close together are merged.
   void expedite();
 
   /// Returns true if the node has no connections. Does not block.
   [[nodiscard]] bool is_alone() const;
-  /// Queues fetches of the values of stubs (Engine::fetch), without blocking. Returns how many leading hashes
-  /// were accepted: none if there are no connections, and fewer than all if the queue is full.
+  /// Queues requests to fetch the values of these keys from peers, without blocking. Returns how many keys,
+  /// from the front of `hashes`, were queued: none without connections, and not all if the queue fills up.
   std::size_t fetch(std::span<const crdt::KeyHash> hashes);
 
-  /// Sets the loop thread's callback for the end of a fetch. Set it before fetching. It must not throw.
+  /// Sets the callback that the loop thread calls when a fetch ends. Set it first. It must not throw.
   void on_fetch_ended(std::function<void(crdt::KeyHash, bool found)> notice);
 
-  /// Request and end the lease on loading a key. See Engine::claim and Engine::end_claim.
+  /// Asks the node responsible for a key for its value, or else for the lease (the permission) to load it.
   void claim(crdt::KeyHash hash, ClaimId id);
+  /// Releases the lease that claim() obtained, or withdraws the request if it is still unanswered.
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
-  /// Sets the loop thread's callback for the answer to a claim. Set it before claiming. It must not throw.
+  /// Sets the callback that gets claim()'s answers on the loop thread. Set it first. It must not throw.
   void on_claimed(std::function<void(const Claimed&)> notice);
 
   /// Leaves the cluster, flushes output for at most `flush_for`, and joins the thread. Idempotent.

@@ -1,5 +1,5 @@
 // gossip/transport/node_clock.hpp – reads the system's clocks, and derives the node's wall time from them.
-// No other part of the library reads a clock. Thread-safe, except that only one thread may review the clock.
+// No other part of the library reads a clock. Thread-safe, except that only one thread may call on_tick().
 #pragma once
 
 #include <time.h>
@@ -42,9 +42,8 @@ class NodeClock {
                      offset}};
   }
 
-  /// Returns true if it is time to call on_tick().
   [[nodiscard]] bool is_due(SteadyMs now) const { return now >= next_review_; }
-  /// Checks whether the system clock has stepped (WallTime::on_tick), and recalibrates coarse_now().
+  /// Checks whether the system clock has jumped, and returns the jump if so. Also recalibrates coarse_now().
   std::optional<ClockStep> on_tick(SteadyMs now, const PeerMedian& peers);
   /// Called when on_tick() will not run again. From then on, coarse_now() returns now().
   void end_reviews() { coarse_offset_.store(exact, std::memory_order_relaxed); }
@@ -53,7 +52,8 @@ class NodeClock {
   static constexpr std::int64_t exact = std::numeric_limits<std::int64_t>::min();
 
   WallTime wall_;
-  // Wall time minus the coarse clock, which stops during a suspend. If `exact`, coarse_now() calls now().
+  // Milliseconds that coarse_now() adds to CLOCK_MONOTONIC_COARSE to get the wall time. They include the time
+  // spent suspended, which that clock omits. The special value `exact` makes coarse_now() call now() instead.
   std::atomic<std::int64_t> coarse_offset_{exact};
   SteadyMs next_review_{};
 };

@@ -27,7 +27,7 @@ constexpr std::size_t files_max = 1 << 20;
 // These globals have no destructors, because threads may still open and close descriptors during exit.
 constinit crdt::Mutex mutex;
 constinit std::bitset<files_max> noted GUARDED_BY(mutex);
-constinit std::size_t noted_end GUARDED_BY(mutex) = 0;  // Exceeds every recorded descriptor.
+constinit std::size_t noted_end GUARDED_BY(mutex) = 0;  // One past the highest descriptor ever recorded.
 
 }  // namespace
 
@@ -82,7 +82,7 @@ void OpenFiles::require_free(std::size_t count) {
 /// Avoids std::filesystem, whose directory iterator terminates the process if an allocation fails.
 void OpenFiles::for_each_io_uring(const std::function<void(int)>& visit) {
   const std::unique_ptr<DIR, int (*)(DIR*)> files{::opendir("/proc/self/fd"), ::closedir};
-  if (!files) return;  // There is no /proc.
+  if (!files) return;
   // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread uses this directory stream.
   while (const dirent* const each = ::readdir(files.get())) {
     std::array<char, 32> target{};

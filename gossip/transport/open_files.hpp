@@ -1,4 +1,4 @@
-// gossip/transport/open_files.hpp – tracks the library's descriptors for a forked child to close.
+// gossip/transport/open_files.hpp – records the library's descriptors, so that a forked child can close them.
 // Thread-safe.
 #pragma once
 
@@ -9,9 +9,8 @@ namespace geolru::gossip::transport {
 
 class OpenFiles {
  public:
-  /// A non-recursive lock that keeps other threads from forking. Hold it while opening or closing a
-  /// descriptor and recording the change, so that a child sees an exact record. Do not block while holding
-  /// it.
+  /// A scoped, non-recursive lock that delays fork() in other threads. Hold it from opening or closing a
+  /// descriptor until that is recorded, so that a child closes the right ones. Do not block while holding it.
   class Change {
    public:
     Change();
@@ -19,7 +18,7 @@ class OpenFiles {
     Change(const Change&) = delete;
     Change& operator=(const Change&) = delete;
 
-    /// Record a descriptor. Negative descriptors are ignored; those from 2^20 up stay open in a child.
+    /// Records `fd` so that a forked child closes it. Does nothing if `fd` is negative, or 2^20 or higher.
     void opened(int fd) const;
     void closed(int fd) const;
   };

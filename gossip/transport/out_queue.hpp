@@ -47,7 +47,6 @@ class OutQueue {
     return next;
   }
 
-  /// Removes `bytes` bytes from the front of the queue.
   void consume(std::size_t bytes) {
     offset_ += bytes;
     while (!frames_.empty() && offset_ >= frames_.front()->size()) {

@@ -73,7 +73,8 @@ KeyPtr PemFile::key_of(const X509& certificate) const {
   KeyPtr key{PEM_read_bio_PrivateKey(text.stream(), nullptr, no_password, nullptr)};
   if (!key && is_encrypted) refuse("holds a key that needs a password. Decrypt it with `openssl pkey`");
   if (!key) refuse("holds a key that cannot be read: " + last_error());
-  // SSL_CTX would miss a key of the wrong type, as it compares a key only with a certificate of that type.
+  // Check the pair here, because SSL_CTX_use_PrivateKey() compares a key only with a certificate of the same
+  // algorithm. It would accept an RSA key together with an ECDSA certificate, for example.
   if (X509_check_private_key(&certificate, key.get()) != 1) {
     const std::string found = type_of(key.get());
     const std::string wanted = type_of(X509_get0_pubkey(&certificate));

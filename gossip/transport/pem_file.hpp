@@ -27,13 +27,11 @@ using KeyPtr = OpenSslPtr<EVP_PKEY, EVP_PKEY_free>;
 /// One file of Options::tls. Failures throw std::invalid_argument with the option, the path and the cause.
 class PemFile {
  public:
-  /// `member` is the name of the option within Options::tls.
   PemFile(const char* member, std::string path) : file_{std::string{"tls."} + member, std::move(path)} {}
 
   /// Reads all certificates in the file, in order. The result is never empty.
   [[nodiscard]] std::vector<CertificatePtr> certificates() const;
 
-  /// Reads the private key in the file, which must belong to `certificate`.
   [[nodiscard]] KeyPtr key_of(const X509& certificate) const;
 
   /// Throws an error that names the file, followed by `why`, as in "holds no private key".

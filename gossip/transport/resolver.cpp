@@ -31,8 +31,8 @@ void resolve_seed(Answer& answer) noexcept {
   }
 }
 
-/// The C library does not unload a shared object while a thread has one of its thread_local destructors
-/// pending. A thread_local KeepsLoaded thus lets a detached lookup thread safely outlive dlclose().
+/// Each lookup thread has a thread_local KeepsLoaded, so that its code stays mapped after dlclose(). This
+/// works because the C library does not unload a shared object with pending thread_local destructors.
 struct KeepsLoaded {
   ~KeepsLoaded() {}  // NOLINT(modernize-use-equals-default): a trivial destructor is not registered.
 };
@@ -48,7 +48,7 @@ struct Resolver::Shared {
   std::list<Answer> running GUARDED_BY(mutex);  // Holds one entry per thread in a lookup.
   std::list<Answer> answers GUARDED_BY(mutex);
   std::size_t threads GUARDED_BY(mutex) = 0;
-  std::size_t starting GUARDED_BY(mutex) = 0;  // Threads that have not yet created their KeepsLoaded.
+  std::size_t starting GUARDED_BY(mutex) = 0;  // New threads that do not yet keep the library loaded.
   std::condition_variable started;
   bool abandoned GUARDED_BY(mutex) = false;
 
@@ -57,7 +57,8 @@ struct Resolver::Shared {
     answered();
   }
 
-  /// Returns true if `seed` is queued or backing off. Each hung lookup costs a thread, and doubles the pause.
+  /// Returns true if `seed` is already queued, or if it is too early to retry it. Each unfinished lookup of
+  /// the name occupies a thread, so the delay before a retry doubles with each of them.
   [[nodiscard]] bool is_pending(SteadyMs now, const std::string& seed) const REQUIRES(mutex) {
     Ms pause = lookup_stuck;
     SteadyMs last{};
@@ -69,7 +70,6 @@ struct Resolver::Shared {
     return now < last || std::ranges::find(waiting, seed, &Answer::seed) != waiting.end();
   }
 
-  /// Starts another thread for the waiting names, unless a thread limit has been reached.
   static void add_thread(const std::shared_ptr<Shared>& shared, SteadyMs now) REQUIRES(shared->mutex);
 };
 

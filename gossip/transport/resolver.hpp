@@ -23,18 +23,18 @@ struct Answer {
 
 class Resolver {
  public:
-  /// `answered` is called on any thread when take() has a new answer. Its captures may outlive the Resolver.
+  /// `answered` is called, on any thread, when take() has a new answer. A lookup thread may keep the function
+  /// object alive after the Resolver has been destroyed.
   explicit Resolver(std::function<void()> answered);
   /// Abandons the lookups in progress. Their threads keep the library loaded until they end.
   ~Resolver();
   Resolver(const Resolver&) = delete;
   Resolver& operator=(const Resolver&) = delete;
 
-  /// Starts resolving `seed` ("host:port"); a numeric host is answered at once. A lookup may hang, so callers
-  /// should retry. While lookups of a name hang, retries of that name are subject to exponential back-off.
+  /// Starts resolving `seed` ("host:port"); an IP address is answered at once. A lookup may hang, so callers
+  /// should retry. While it hangs, retries are ignored until an exponential back-off has elapsed.
   void look_up(SteadyMs now, std::string seed);
 
-  /// Returns the answers that have arrived since the last call.
   [[nodiscard]] std::list<Answer> take();
 
  private:

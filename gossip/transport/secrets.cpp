@@ -11,10 +11,10 @@ std::vector<std::string> read_secrets(const TextFile& file) {
   const std::string advice = "; write one secret a line, as `openssl rand -base64 32` prints it";
   const WipedText read = file.read();
   const std::string& content = read.text;
-  // Binary data would be split at any newline bytes in it, into secrets that the operator never chose.
+  // Reject binary files: any newline bytes in one would split it into secrets that the operator never chose.
   const auto is_binary = [](unsigned char c) { return c < 0x20 && c != '\n' && c != '\t'; };
   if (std::ranges::any_of(content, is_binary)) file.refuse("is not text" + advice);
-  // The first line of a PEM file is the same everywhere, and must never become a secret.
+  // Reject PEM files. Each line becomes a secret, and anyone could guess the "-----BEGIN" line.
   if (content.find("-----BEGIN ") != std::string::npos) file.refuse("is a PEM file" + advice);
 
   std::vector<std::string> secrets;

@@ -22,7 +22,7 @@ struct TlsFiles {
 struct Security {
   std::vector<std::string> secrets;  ///< The node dials with the first secret, and accepts all of them.
   std::optional<TlsFiles> files;
-  bool insecure = false;         ///< Plain links may leave this machine.
+  bool insecure = false;         ///< Allows unencrypted links to and from other machines.
   std::string secret_file = {};  ///< Path of a file that is used instead of `secrets`.
 
   [[nodiscard]] bool is_plain() const { return secrets.empty() && secret_file.empty() && !files; }
@@ -39,7 +39,7 @@ enum class TlsFailure : std::uint8_t {
 inline constexpr std::size_t tls_failures = static_cast<std::size_t>(TlsFailure::unfinished) + 1;
 
 struct TlsStats : TlsCounters {
-  int steps_in_turn = 0;  ///< The most handshake steps that any turn of the event loop has run.
+  int steps_in_turn = 0;  ///< The most TLS handshake steps that ran in one iteration of the event loop.
 };
 
 }  // namespace geolru::gossip

@@ -19,12 +19,12 @@ class SilentCloses {
     return ++run.closes >= closes_min && now - run.since >= duration_min;
   }
 
-  /// Called for every other outcome of dialling `remote`.
+  /// Resets the count for `remote`. Called when a dial to it has any outcome but a close without an answer.
   void forget(const Address& remote) { runs_.erase(remote); }
 
  private:
   static constexpr std::size_t closes_min = 3;
-  static constexpr Ms duration_min{2'000};  // This is longer than a node takes to leave.
+  static constexpr Ms duration_min{2'000};  // Longer than a node takes to shut down.
 
   struct Run {
     SteadyMs since;

@@ -26,7 +26,6 @@ SocketAddress copy_address(const sockaddr* address, socklen_t size) {
   return copy;
 }
 
-/// Converts an IPv4-mapped IPv6 address to IPv4, and returns any other address unchanged.
 SocketAddress unmapped(const SocketAddress& address) {
   if (address.storage.ss_family != AF_INET6) return address;
   sockaddr_in6 six{};
@@ -46,7 +45,6 @@ Lookup any_address(std::uint16_t port) {
   return any;
 }
 
-/// Calls `open`, and records the descriptor that it returns in OpenFiles.
 FileDescriptor open_noted(auto open) {
   const OpenFiles::Change change;
   FileDescriptor opened{open()};

@@ -11,7 +11,7 @@
 
 namespace geolru::gossip::transport {
 
-/// Owns a descriptor that its opener recorded in OpenFiles. The destructor closes it and drops the record.
+/// Owns a descriptor. The destructor closes it, and removes it from OpenFiles, where the caller recorded it.
 class FileDescriptor {
  public:
   FileDescriptor() = default;
@@ -60,7 +60,7 @@ struct Accepted {
   Address remote;
   int error = 0;
 };
-/// Accepts the next pending connection as a non-blocking socket. On failure, `error` holds errno.
+/// Accepts the next pending connection as a non-blocking socket. On failure, the result's `error` is errno.
 [[nodiscard]] Accepted accept_one(const FileDescriptor& listening);
 
 /// Returns true if the peer's kernel has acknowledged every byte written to this socket, or never will.

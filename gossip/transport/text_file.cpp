@@ -15,7 +15,7 @@ namespace geolru::gossip::transport {
 
 namespace {
 
-/// Maximum file size, which stops a path such as /dev/urandom. A bundle of all public CAs has about 200 KiB.
+/// Maximum file size, in case the path is /dev/urandom or similar. All public CAs take about 200 KiB.
 constexpr std::size_t file_mib_max = 16;
 
 std::string unreadable() { return "cannot be read: " + std::generic_category().message(errno); }
@@ -25,7 +25,7 @@ std::string unreadable() { return "cannot be read: " + std::generic_category().m
 WipedText::~WipedText() { OPENSSL_cleanse(text.data(), text.size()); }
 
 WipedText TextFile::read() const {
-  // The mode "e" sets close-on-exec, which OpenSSL's functions that take a path do not.
+  // Open the file here, with close-on-exec (mode "e"), because OpenSSL would open it without that flag.
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file{std::fopen(path.c_str(), "re"), std::fclose};
   if (!file) refuse(unreadable());
   // Any private key fits into the first chunk, so no reallocation leaves an unwiped copy of the key behind.

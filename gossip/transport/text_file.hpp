@@ -17,7 +17,7 @@ struct WipedText {
   std::string text;
 };
 
-/// Every method throws std::invalid_argument, which names the option, the path and the cause.
+/// A file named by an option. Failures throw std::invalid_argument with the option, the path and the cause.
 struct TextFile {
   /// File metadata that changes whenever the file's content changes.
   struct Fingerprint {
@@ -29,7 +29,7 @@ struct TextFile {
   /// Returns the text with LF as its line end, without a byte-order mark, and with every line trimmed.
   [[nodiscard]] WipedText read() const;
 
-  /// The fingerprint of a pipe is constant, because a pipe can be read only once.
+  /// Returns a constant for a pipe, so that it never seems to have changed: a pipe cannot be read twice.
   [[nodiscard]] Fingerprint fingerprint() const;
 
   /// Throws an error that names the option and the path, followed by `why`, as in "holds no secret".

@@ -144,7 +144,7 @@ SslContextPtr TlsContext::make() const {
   SSL_CTX_set_max_early_data(context, 0);
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_max_cert_list(context, static_cast<long>(handshake_bytes_max));
-  // A node that uses secrets loads no CA, so it rejects every certificate, as client and as server.
+  // Verify certificates even if this node uses secrets. It then trusts no CA, and so rejects them all.
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, verify_peer);
   SSL_CTX_set_session_id_context(context, session_context, sizeof session_context);
   if (files_) {
@@ -173,8 +173,8 @@ void TlsContext::use_files(SSL_CTX* context) const {
     if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get()) != 1)
       ca.refuse("holds a certificate that cannot be used: " + last_error());
   }
-  // Every certificate in the CA file is a trust anchor. By default OpenSSL requires a chain to end in a root,
-  // and trusting the root would admit the certificates of all its other intermediate CAs.
+  // Let a chain end at any certificate in the CA file, even an intermediate CA. Otherwise the file would have
+  // to contain the root, and peers certified by any other intermediate CA of that root could join too.
   require(X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN) == 1,
           "partial chains");
 }
@@ -238,7 +238,7 @@ void TlsContext::on_refused(const std::string& address) {
   ++refusals_[address];
 }
 
-/// Supplies the pre-shared key of a dialling node. Ignores the hash, because all cipher suites use SHA-256.
+/// OpenSSL's callback for the client's pre-shared key. Ignores the EVP_MD, as all our suites use SHA-256.
 int TlsContext::offer_key(SSL* ssl, const EVP_MD*, const unsigned char** identity, std::size_t* size,
                           SSL_SESSION** session) {
   const TlsFindings& findings = findings_of(ssl);
@@ -254,7 +254,8 @@ int TlsContext::find_key(SSL* ssl, const unsigned char* identity, std::size_t si
   const std::string_view wanted{reinterpret_cast<const char*>(identity), size};
   const auto key = std::ranges::find(keys, wanted, &PreSharedKey::identity);
   *session = nullptr;
-  if (key == keys.end()) return 1;  // The handshake then fails, as there is no certificate to fall back on.
+  // For an unknown key, OpenSSL falls back to certificates. This node has none, so the handshake fails.
+  if (key == keys.end()) return 1;
   *session = session_of(ssl, *key);
   return *session != nullptr ? 1 : 0;
 }
@@ -266,7 +267,8 @@ bool TlsContext::may_join(X509* certificate) const {
   return files_->allow.empty() || std::ranges::any_of(files_->allow, matches);
 }
 
-/// Called with OpenSSL's verdict on each certificate of a chain, the peer's own last. Applies the allow list.
+/// OpenSSL calls this for each certificate of the peer's chain, ending with the peer's own. Accepts a
+/// certificate if OpenSSL found it valid. The peer's own certificate must also match the allow list.
 int TlsContext::verify_peer(int is_valid, X509_STORE_CTX* chain) {
   const auto* ssl =
       static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));

@@ -67,14 +67,13 @@ std::optional<TlsProblem> TlsLink::advance_handshake() {
   return explain();
 }
 
-/// Checks that the peer is authenticated. OpenSSL already enforces that, but all security depends on it.
+/// Checks that the peer is authenticated. This repeats OpenSSL's own check, as a defence in depth.
 bool TlsLink::is_authenticated() const {
   if (SSL_version(ssl_.get()) != TLS1_3_VERSION) return false;
   if (context_->has_secrets()) return SSL_session_reused(ssl_.get()) == 1;
   return SSL_get0_peer_certificate(ssl_.get()) != nullptr && SSL_get_verify_result(ssl_.get()) == X509_V_OK;
 }
 
-/// Classifies a failure from OpenSSL's error queue and from the findings of the verification callback.
 TlsProblem TlsLink::explain() const {
   const unsigned long error = ERR_peek_error();
   const int reason = ERR_GET_REASON(error);
@@ -126,7 +125,7 @@ WriteBuffers TlsLink::next(OutQueue& queue) {
   return rest;
 }
 
-/// Encrypts queued frames into as few TLS records as possible, so that small frames share one record's tag.
+/// Encrypts queued frames. Small frames are packed into one TLS record, to save the overhead per record.
 void TlsLink::seal(OutQueue& queue) {
   std::array<std::byte, record_bytes> record;
   ERR_clear_error();

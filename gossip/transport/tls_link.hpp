@@ -22,7 +22,7 @@ struct TlsProblem {
 class TlsLink {
  public:
   /// `context` must outlive the link. No OpenSSL state is allocated before the first advance_handshake().
-  /// `spelling` comes from TlsContext::spelling_for(), and matters only to a link that dials.
+  /// `spelling` selects the variant of the secret that a client offers; see TlsContext::spelling_for().
   TlsLink(TlsContext& context, TlsRole role, std::size_t spelling = 0)
       : context_{&context}, role_{role}, spelling_{spelling} {}
 
@@ -30,11 +30,11 @@ class TlsLink {
   /// Buffers received handshake bytes for the next advance_handshake().
   void feed(std::span<const std::byte> wire) { fed_.insert(fed_.end(), wire.begin(), wire.end()); }
   [[nodiscard]] bool was_fed() const { return !fed_.empty() || handshake_bytes_ > 0; }
-  /// Runs one step of the handshake, which may compute a signature. If there is no problem and is_open() is
-  /// still false, more input is needed. The caller must send the output of next() even after a problem.
+  /// Runs one step of the handshake, which may compute a signature. If it succeeds but is_open() is still
+  /// false, feed() more input. Send the output of next() even on failure: it may hold a TLS alert.
   [[nodiscard]] std::optional<TlsProblem> advance_handshake();
 
-  // These methods are documented at ByteLink.
+  // See byte_link.hpp for the documentation of next(), on_written() and has_output().
   [[nodiscard]] WriteBuffers next(OutQueue& queue);
   [[nodiscard]] std::size_t on_written(OutQueue& queue, std::size_t wire_bytes);
   [[nodiscard]] bool has_output(const OutQueue& queue) const;

@@ -12,7 +12,8 @@ class Upkeep {
  public:
   explicit Upkeep(crdt::Store& store) : store_{store} {}
 
-  /// Sweeps the next part of the store if a step is due. An empty store is only recounted, not swept.
+  /// Frees the expired entries in the next part of the store, if that is due. While the store is empty, only
+  /// checks once per `census_period` whether it still is.
   void run(Now now) {
     if (now.steady < due_) return;
     if (now.steady >= census_due_) {

@@ -17,8 +17,8 @@ class Waker {
 
   /// Wakes the loop. Costs one atomic operation if a wake-up is already pending. Does nothing after close().
   void wake() {
-    // Unlike a load, an exchange reads the newest value, so a consumed wake-up is never mistaken for a
-    // pending one. It also publishes the caller's earlier writes to the turn that consumes the wake-up.
+    // A plain load could see a stale `true` after the loop has cleared the flag, and this wake-up would be
+    // lost. The exchange sees the latest value, and makes the caller's earlier writes visible to the loop.
     if (due_.exchange(true, std::memory_order_acq_rel)) return;
     const CancellationDisabled disabled;
     const crdt::Lock lock{mutex_};
@@ -28,7 +28,7 @@ class Waker {
   /// Returns true if wake() was called since the previous take(). Only the loop thread calls this method.
   [[nodiscard]] bool take() { return due_.exchange(false, std::memory_order_acq_rel); }
 
-  /// Closes the libuv handle. Only the loop thread calls this method.
+  /// Makes later calls of wake() do nothing. Only the loop thread calls this method.
   void close() {
     const crdt::Lock lock{mutex_};
     async_.reset();
