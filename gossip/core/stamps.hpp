@@ -14,7 +14,7 @@ namespace geolru::gossip {
 /// Raises the stamp of `origin` to `to`. A new origin is ignored once the table has limits::digest_rows_max
 /// rows, because a faulty peer could report any number of origins.
 void learn_stamp(Stamps& stamps, Origin origin, Hlc to);
-/// Applies learn_stamp() to `updates`, in any order. Merges a large batch instead of inserting each row.
+/// Raises each origin's stamp to its stamp in `updates`, which need not be sorted. The row limit applies.
 void learn_stamps(Stamps& stamps, Stamps updates);
 
 }  // namespace geolru::gossip

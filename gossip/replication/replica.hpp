@@ -75,7 +75,8 @@ class Replica : Component {
   /// watermark to the last local write. Otherwise, once a peer had forgotten that write, this node would
   /// appear to have missed it.
   void advance_own_to_last_write(Now now);
-  /// Called every round. Gives the store the watermarks, so that stubs above them are the last to be dropped.
+  /// Called every round. Tells the store up to which stamp this node has all writes of each origin. The store
+  /// drops newer stubs (versions without a value) last, because losing one can force a resync.
   void keep_uncovered(Now now);
   /// Raises this node's watermarks to those that a peer has sent, within the limits of admissible_at().
   void advance_watermarks(Now now, const Stamps& watermarks);

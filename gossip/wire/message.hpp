@@ -293,7 +293,7 @@ struct Claim {
   crdt::Version above = {};   ///< In `ask`: the sender needs a value with a later version than this.
   bool or_same = false;       ///< In `ask`: the sender can use the version `above` as well.
   bool is_held = false;       ///< In `ask`: the owner that was asked before said that the lease is taken.
-  bool is_passed_on = false;  ///< In `value`: the owner only forwards this value, and may not have stored it.
+  bool is_passed_on = false;  ///< The sender only forwards the value; it might not hold a copy itself.
   std::vector<crdt::Outgoing> records = {};  ///< At most one record, with a value that is not large.
   /// The sequence number of one of the requesting node's claims. In `ask`: its newest claim. In `granted`:
   /// the claim that is answered. In `value`: claims up to this number are older than any load that is running
