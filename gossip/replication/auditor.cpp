@@ -101,7 +101,8 @@ void Auditor::audit(Now now) {
 void Auditor::begin_audit(Now now, LinkId link, const crdt::AuditRange& range, crdt::Parts parts,
                           bool again) {
   Audit audit{.range = range, .key = random_.next(), .again = again, .parts = std::move(parts)};
-  begin(now, {link, Summing{.scan = {.range = range, .key = audit.key}, .audit = std::move(audit)}});
+  const auto key = audit.key;
+  begin(now, {link, Summing{.scan = {.range = range, .key = key}, .audit = std::move(audit)}});
 }
 
 void Auditor::resume(Now now) {

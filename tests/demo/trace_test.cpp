@@ -59,12 +59,11 @@ TEST_CASE("trace: every ordinary form gives the requests of the clean file", "[s
       "a, 30, 60, 0\rb, 40, 0, 15\ra, 30, 60, 20\r",
       "\"a\";\"30\";\"60\";\"0\"\n\"b\";40.0;0;15\na;30;60;20\n",
       "  a    30  60   0\n \n  b\t40   0  15  \n\n  a    30  60  20\n",
-      "\xef\xbb\xbf# recorded, as always, on Monday\na 30 60 0 # first\n#no data\nb 40 0 15\n#x\na 30 60 "
-      "20\n",
+      "\xef\xbb\xbf# recorded, as ever, on Monday\na 30 60 0 # first\n#no data\nb 40 0 15\n#x\na 30 60 20\n",
       "key size ttl t_ms\na 30 60 0\nb 40 0 15\nkey size ttl t_ms\na 30 60 20\n",
       "Requests of 2024\n\nKey,Size (bytes),lifetime,Time (ms)\na,30,60,0\nb,40,0,15\na,30,60,20\n",
-      "timestamp,op,key,ttl_ms,size\n1700000000000,get,a,60000,30\n1700000000015,get,b,0,40\n1700000000020,"
-      "get,a,60000,30\n",
+      ("timestamp,op,key,ttl_ms,size\n1700000000000,get,a,60000,30\n1700000000015,get,b,0,40\n"
+       "1700000000020,get,a,60000,30\n"),
       "a 30B 1min 0 GET\nb 040 0 15 GET\na 30 60s 0.02s GET\n"};
   for (const std::string& form : forms) {
     CAPTURE(form);

@@ -142,7 +142,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("owners: then who kept the key before", "gossip/fetch/fetcher.cpp",
      "if (order.size() > owners->copies()) break;", "if (order.size() >= owners->copies()) break;"),
     ("owners: then who wrote it", "gossip/fetch/fetcher.cpp",
-     "  add(writer);\n  // Until", "  // Until"),
+     "    return order;\n  }\n  add(writer);\n", "    return order;\n  }\n"),
     ("owners: another region is looked around in", "gossip/fetch/fetcher.cpp",
      "  if (!begin(now, wanted.hash, Fetching::Reach::region)) return false;\n  const auto begun",
      "  if (now.wall != WallMs{}) return false;\n  const auto begun"),
