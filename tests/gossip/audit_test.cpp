@@ -296,3 +296,25 @@ TEST_CASE("audit: a large store is summed up some slots a turn, and streams in b
   CHECK(a.stats().audits > before);
   CHECK(turns >= 30'000 / geolru::crdt::limits::slots_per_turn_max);
 }
+
+TEST_CASE("audit: nothing is repaired during a catch-up", "[gossip]") {
+  Wires wires;
+  Wires::Node& node = wires.add();
+  Wires::Stranger& stranger = wires.stranger(node);
+  wires.say(stranger, hello_of(wires, node));
+  wires.run(100ms);
+  const Hlc now = Hlc::at(wires.wall(node));
+  // The node has no watermark of this origin yet, so the write looks like an orphan.
+  Versions versions{.range = {.up_to = now}, .parts = {0}};
+  versions.records.push_back(
+      {{.hash = node.store->hash("key"), .stamp = {now, Origin{99}}, .as_of = now, .ttl_ms = 3'600'000}, {}});
+
+  wires.say(stranger, Digest{.role = Role::member});
+  wires.say(stranger, Digest{.role = Role::member, .begins = 1, .requests = 1});
+  wires.say(stranger, versions);
+  CHECK(missed(stranger).empty());
+
+  wires.say(stranger, Heartbeat{.stream = 1, .complete = true});
+  wires.say(stranger, versions);
+  CHECK(missed(stranger).size() == 1);
+}

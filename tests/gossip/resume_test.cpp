@@ -488,3 +488,28 @@ TEST_CASE("catch-up: one that goes on leaves out what the peer has closed meanwh
   CHECK(t.node.stats().catch_ups_resumed == 1);
   CHECK(t.node.stats().records_out - early == 1);
 }
+
+TEST_CASE_METHOD(Dialogue, "catch-up: a node that serves data waits for its source for a limited time",
+                 "[stream]") {
+  catch_node_up({{third, now(-20s)}});
+  say(Digest{.request = Request::stopped, .role = Role::member, .requests = 1});
+  REQUIRE(takes_ask(peer, Request::catch_up));
+  say(Digest{.role = Role::member, .begins = 2, .requests = 2});
+
+  // A second peer has many writes that the node lacks, while the source's catch-up never ends.
+  auto& other = greet(hello_of(wires, node, Origin{78}));
+  wires.say(other, Digest{.watermarks = {{third, now()}}, .role = Role::member});
+  geolru::crdt::Store store = store_of(theirs);
+  const auto send_records_for = [&](Ms span) {
+    for (Ms passed{0}; passed < span; passed += 500ms) {
+      store.set("k", "v", hour, wires.wall(node));
+      say(Records{.stream = 2, .records = {*store.peek(store.hash("k"))}});
+      wires.say(other, Heartbeat{});
+      wires.run(500ms);
+    }
+  };
+  send_records_for(9s);
+  CHECK_FALSE(takes_ask(other, Request::catch_up));
+  send_records_for(2s);
+  CHECK(takes_ask(other, Request::catch_up));
+}
