@@ -7,6 +7,7 @@
 #include "crdt/limits.hpp"
 
 namespace geolru::gossip {
+namespace limits = crdt::limits;
 
 /// The reason of a Goodbye is truncated to this size, so that it fits the frame limit of the handshake.
 inline constexpr std::size_t reason_bytes_max = 1024;
