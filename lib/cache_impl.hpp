@@ -105,8 +105,9 @@ struct Cache::Impl {
 
   /// Waits until `holds` returns true. Calls `hurry` at once and then at intervals, since a message may be
   /// lost with its link. Returns false after `timeout`, or when the cache is closed.
-  [[nodiscard]] bool wait_for_engine(const std::function<bool(gossip::Engine&, gossip::Now)>& holds,
-                                     const std::function<void()>& hurry, crdt::Ms timeout);
+  [[nodiscard, gnu::visibility("hidden")]] bool wait_for_engine(
+      const std::function<bool(gossip::Engine&, gossip::Now)>& holds, const std::function<void()>& hurry,
+      crdt::Ms timeout);
   void note_progress();
   void close();
 
