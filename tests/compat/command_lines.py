@@ -104,6 +104,9 @@ def _(world):
             for answer in (released, today):
                 answer["get"]["buckets"].append([0, 0])
                 answer["set"]["buckets"].append([0, 0])
+        if line == "latency":  # Likewise until the first sample.
+            for histogram in (*released["latency"], *today["latency"]):
+                histogram["buckets"].append([0, 0])
         expect_shape(line, released, today)
         for key in ("found", "value", "loaded", "here", "acknowledged", "served"):
             expect(released.get(key) == today.get(key), f"{line}: {key} is {today.get(key)}")
