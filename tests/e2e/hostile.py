@@ -123,7 +123,8 @@ def large_values_at_once(world):
     eventually(is_quiet, "no more arrive", within=60)
     grown = peak_mb(a) - before
     world.note(f"400 MiB for a cache of 64 MiB took {grown:.0f} MiB at most")
-    expect(grown < world.memory_bound(110), f"400 MiB for a cache of 64 MiB took {grown:.0f} MiB")
+    # The bound on memory includes the reserve of 64 MiB.
+    expect(grown < world.memory_bound(110 + 64), f"400 MiB for a cache of 64 MiB took {grown:.0f} MiB")
 
 
 @case("hostile: a connection that is cut in the middle is made again and loses nothing")
