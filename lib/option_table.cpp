@@ -112,6 +112,13 @@ void set_option(Options& options, std::string_view name, std::string_view text) 
   set_from(name, find_option(name), options, text);
 }
 
+std::vector<std::string_view> option_names() {
+  std::vector<std::string_view> names;
+  names.reserve(option_table().size());
+  for (const OptionSetter& setter : option_table()) names.push_back(setter.name);
+  return names;
+}
+
 std::optional<std::string> secret_from_env() { return read_variable("GEOLRU_SECRET"); }
 
 Options options_from_env(Options defaults) {

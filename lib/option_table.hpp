@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include <geolru/options.hpp>
+#include <geolru/config.hpp>
 
 namespace geolru {
 
@@ -27,10 +27,6 @@ struct OptionSetter {
 /// Returns the setter called `name`. Throws std::invalid_argument, which lists the known names, if there is
 /// none.
 [[nodiscard]] const OptionSetter& find_option(std::string_view name);
-
-/// Sets the option called `name`. Throws std::invalid_argument, which names the option, if it is unknown or
-/// the text cannot be parsed.
-void set_option(Options& options, std::string_view name, std::string_view text);
 
 /// Returns the value of `GEOLRU_SECRET` as it is, unless the variable is unset or blank.
 [[nodiscard]] std::optional<std::string> secret_from_env();

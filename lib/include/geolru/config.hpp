@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <string_view>
+#include <vector>
 
 #include <geolru/export.hpp>
 #include <geolru/options.hpp>
@@ -21,19 +22,31 @@ namespace geolru {
 /// unit. Throws std::invalid_argument, which names the cause, for anything else. Thread-safe.
 [[nodiscard]] GEOLRU_API std::chrono::milliseconds parse_duration(std::string_view text);
 
+/// Sets the member of `options` that is called `name` from text: `set_option(options, "ttl", "10m")`. The
+/// members of `Options::tls` have the prefix "tls_".
+///
+/// - Sizes and durations are read by parse_size() and parse_duration().
+/// - Booleans are true, yes, on or 1, and false, no, off or 0.
+/// - Commas or line ends separate the items of a list. Seeds may also be separated by spaces or semicolons.
+/// - Names, paths and addresses are taken as they are.
+///
+/// Throws std::invalid_argument, and changes nothing, if the name is unknown or the text cannot be parsed.
+/// The message names the option, or lists the known ones. The constructor of Cache checks the ranges.
+GEOLRU_API void set_option(Options& options, std::string_view name, std::string_view text);
+
+/// Returns the names that set_option() accepts: those of the members of Options, except for callbacks and
+/// other objects. The views refer to static strings that end with a zero. Thread-safe.
+[[nodiscard]] GEOLRU_API std::vector<std::string_view> option_names();
+
 /// Returns `defaults` with the options replaced that the environment sets.
 ///
 ///     // GEOLRU_CAPACITY_BYTES=256MiB GEOLRU_TTL=10min GEOLRU_SEEDS=a:7400,b:7400 GEOLRU_SECRET=...
 ///     geolru::Cache cache{geolru::options_from_env({.listen = ":7400", .log = geolru::log_to_stderr})};
 ///
-/// Each member of Options but the callbacks has a variable: `GEOLRU_` and its name in upper case. The members
-/// of `Options::tls` are `GEOLRU_TLS_CERTIFICATE`, `GEOLRU_TLS_KEY`, `GEOLRU_TLS_CA` and `GEOLRU_TLS_ALLOW`.
+/// Each of option_names() has a variable, `GEOLRU_` and the name in upper case, such as `GEOLRU_TLS_CA`. Its
+/// value is read as by set_option().
 ///
 /// - A variable that is empty or blank counts as unset. White space around a value is ignored.
-/// - Sizes and durations are read by parse_size() and parse_duration(). Booleans are true, yes, on or 1, and
-///   false, no,
-///   off or 0.
-/// - Commas or line ends separate the items of a list. Seeds may also be separated by spaces or semicolons.
 /// - `GEOLRU_SECRET` holds one secret, which may contain any character. It goes before those of
 ///   `GEOLRU_SECRETS`.
 ///
