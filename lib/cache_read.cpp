@@ -82,6 +82,23 @@ std::optional<Value> Cache::get(std::string_view key) {
   return impl().miss(key, Reading::get);
 }
 
+bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool* hit) {
+  {
+    crdt::Store& store = impl().store;
+    const auto reading = store.begin_reading();
+    const auto prepared = store.prepare(reading, key);
+    const crdt::Block* block = store.find(reading, key, prepared, impl_->clock.coarse_now());
+    if (hit != nullptr) *hit = block != nullptr;
+    if (block != nullptr) [[likely]] {
+      reader(block->value());
+      return true;
+    }
+  }
+  const std::optional<Value> loaded = impl().miss(key, Reading::get);
+  if (loaded) reader(loaded->view());
+  return loaded.has_value();
+}
+
 std::optional<Value> Cache::fetch(std::string_view key) {
   bool hit = false;
   return look_up(key, Reading::fetch, hit);

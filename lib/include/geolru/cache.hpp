@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <compare>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -100,6 +101,17 @@ class GEOLRU_API Cache {
   /// and then calls the loader, like `get_or_load`. An entry may be served a few milliseconds after it
   /// expired.
   [[nodiscard]] std::optional<Value> get(std::string_view key);
+
+  /// Like `get`, but passes the value to `reader(std::string_view)` in place, without a copy or a reference
+  /// count. Returns false on a miss. Faster than `get` where threads read the same large value at once.
+  ///
+  /// The view is valid only during the call. `reader` holds no lock, and may throw and use the cache. Keep it
+  /// brief, since the cache frees no replaced value while it runs, and do not switch fibers in it.
+  template <std::invocable<std::string_view> Reader>
+  bool read(std::string_view key, Reader&& reader) {
+    auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
+    return read_in_place(key, ReaderRef::to(call), nullptr);
+  }
 
   /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not
   /// fit the processor's caches, since the cache misses of several keys overlap. Not a snapshot: other
@@ -291,12 +303,14 @@ class GEOLRU_API Cache {
     }
   };
   using LoaderRef = CallRef<std::optional<std::string>, std::string_view>;
+  using ReaderRef = CallRef<void, std::string_view>;
   using LoadedMany = std::vector<std::pair<std::string, std::string>>;
   using ManyLoaderRef = CallRef<LoadedMany, std::span<const std::string_view>>;
 
   // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit.
   // Pointers may be null.
   enum class Reading : std::uint8_t { get, fetch };
+  bool read_in_place(std::string_view key, ReaderRef reader, bool* hit);
   std::optional<Value> look_up(std::string_view key, Reading reading, bool& hit);
   std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,
                                                  std::vector<bool>* hits);
