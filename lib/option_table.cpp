@@ -26,6 +26,13 @@ Eviction parse_eviction(std::string_view input) {
   throw std::invalid_argument{text::quote(input) + " is not an eviction policy; write lru or sieve"};
 }
 
+/// Parses "0.1" or "10%".
+double parse_share(std::string_view input) {
+  const std::string_view trimmed = text::trim(input);
+  if (trimmed.ends_with('%')) return text::parse_number(trimmed.substr(0, trimmed.size() - 1), "share") / 100;
+  return text::parse_number(input, "share");
+}
+
 std::size_t parse_whole(std::string_view input) { return text::parse_count(input); }
 std::string verbatim(std::string_view input) { return std::string{input}; }
 std::vector<std::string> parse_addresses(std::string_view input) { return text::split_list(input); }
@@ -68,6 +75,10 @@ constexpr OptionSetter option_setters[] = {
     {"copies", assign<&Options::copies, parse_whole>},
     {"load_wait", assign<&Options::load_wait, parse_duration>},
     {"secret_file", assign<&Options::secret_file, verbatim>},
+    {"refresh_after", assign<&Options::refresh_after, parse_duration>},
+    {"stale_if_error", assign<&Options::stale_if_error, parse_duration>},
+    {"empty_ttl", assign<&Options::empty_ttl, parse_duration>},
+    {"ttl_jitter", assign<&Options::ttl_jitter, parse_share>},
 };
 
 /// Runs a setter, and puts `source` in front of its error message.

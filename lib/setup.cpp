@@ -89,8 +89,24 @@ crdt::Eviction to_eviction(Eviction eviction) {
 
 bool is_replicated(const Options& options) { return !options.listen.empty() || !options.seeds.empty(); }
 
+void check_entry_defaults(const Options& options) {
+  if (options.refresh_after) check_duration("refresh_after", *options.refresh_after, limits::ttl_max);
+  if (options.stale_if_error < Ms::zero() || options.stale_if_error >= options.max_ttl) {
+    refuse("Options::stale_if_error is " + in_ms(options.stale_if_error) +
+           "; set it to 0 or more, and below Options::max_ttl, which is " + in_ms(options.max_ttl));
+  }
+  if (options.empty_ttl < Ms::zero())
+    refuse("Options::empty_ttl is " + in_ms(options.empty_ttl) + "; set it to 0 or more");
+  const bool is_share = options.ttl_jitter >= 0 && options.ttl_jitter <= 1;  // False for NaN.
+  if (!is_share) {
+    refuse("Options::ttl_jitter is " + std::to_string(options.ttl_jitter) +
+           "; set it to a share from 0 to 1, such as 0.1 for TTLs that are up to 10 % shorter");
+  }
+}
+
 void check_times(const Options& options) {
   check_duration("max_ttl", options.max_ttl, limits::ttl_max);
+  check_entry_defaults(options);
   if (options.ttl) {
     if (*options.ttl > options.max_ttl) {
       refuse("Options::ttl, " + in_ms(*options.ttl) + ", is above Options::max_ttl, " +

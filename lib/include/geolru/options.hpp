@@ -174,6 +174,28 @@ struct Options {
   /// again before the next handshake, and existing links stay. While the file is missing or invalid, the
   /// previous secrets stay in use, and the log says so.
   std::string secret_file = {};
+
+  /// Age at which a value is loaded again while it is still served; positive. The next hit of a call that has
+  /// a loader starts the refresh, and one node of the region runs it. `get_or_load_async` and `loader` refresh
+  /// in the background. In `get_or_load` the first caller runs its loader, and the others are served. A failed
+  /// refresh keeps the value, and is retried with back-off. A refresh that finds nothing ends the value.
+  /// Unset, or not below the TTL: values are not refreshed.
+  std::optional<std::chrono::milliseconds> refresh_after = std::nullopt;
+
+  /// For this long after a value's TTL, a load of its key that fails, or that runs past
+  /// `SetOptions::wait_at_most`, returns the expired value. Other reads miss it. A value that was erased,
+  /// cleared or overwritten is never returned. The TTL is shortened if both together exceed `max_ttl`, so this
+  /// must be below `max_ttl`. 0: expired values are never returned.
+  std::chrono::milliseconds stale_if_error{0};
+
+  /// How long the cluster remembers that a loader returned nullopt. Meanwhile loads of the key return nullopt
+  /// without calling their loader, and `get` and `contains` miss. A write of the key ends that. Clamped to
+  /// `max_ttl`. 0: nullopt is not remembered.
+  std::chrono::milliseconds empty_ttl{0};
+
+  /// Each TTL is shortened by a random share up to this, so that entries which were written together do not
+  /// expire together. `refresh_after` is shortened by the same share. From 0 to 1.
+  double ttl_jitter = 0;
 };
 
 /// Options of a single write.
@@ -182,10 +204,32 @@ struct SetOptions {
   /// `Options::ttl`.
   std::optional<std::chrono::milliseconds> ttl = std::nullopt;
 
-  /// For `get_or_load` and `get_or_load_many`: how long the call waits for other callers' loaders of the same
-  /// keys. Then it returns the held values or nullopt. Zero or less: it does not wait. Unset: no limit. Does
-  /// not limit a loader that the call runs itself.
+  /// For loads: how long the call waits for other callers' loaders of the same keys. Then it returns the held
+  /// values or nullopt. Zero or less: it does not wait. Unset: no limit. Does not limit the call's own loader,
+  /// except in `get_or_load_async` while there is an expired value to return (`stale_if_error`).
   std::optional<std::chrono::milliseconds> wait_at_most = std::nullopt;
+
+  /// Replaces `Options::refresh_after` for this entry. Zero or less throws std::invalid_argument.
+  std::optional<std::chrono::milliseconds> refresh_after = std::nullopt;
+
+  /// Replaces `Options::stale_if_error` for this entry. With zero, a load also declines the expired value that
+  /// an earlier write left. Throws std::invalid_argument if it is negative, or not below `Options::max_ttl`.
+  std::optional<std::chrono::milliseconds> stale_if_error = std::nullopt;
+
+  /// Replaces `Options::empty_ttl` for this load. Less than zero throws std::invalid_argument.
+  std::optional<std::chrono::milliseconds> empty_ttl = std::nullopt;
+
+  /// Names by which `Cache::erase_tag` removes the entry; at most 8.
+  std::vector<std::string> tags = {};
+};
+
+/// A loader's value, with options that depend on what the loader read.
+struct Loaded {
+  std::string value = {};
+
+  /// `ttl`, `refresh_after` and `stale_if_error` replace those of the call where they are set. `tags` are added
+  /// to those of the call. The other members are ignored.
+  SetOptions options = {};
 };
 
 }  // namespace geolru
