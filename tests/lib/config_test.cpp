@@ -137,6 +137,10 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
                         {"GEOLRU_INSECURE", "Yes"},
                         {"GEOLRU_COPIES", "2"},
                         {"GEOLRU_LOAD_WAIT", "4s"},
+                        {"GEOLRU_REFRESH_AFTER", "5s"},
+                        {"GEOLRU_STALE_IF_ERROR", "6s"},
+                        {"GEOLRU_EMPTY_TTL", "7s"},
+                        {"GEOLRU_TTL_JITTER", "25 %"},
                         {"GEOLRU_SECRET_FILE", "/s"}};
   REQUIRE(variables.size() == option_table().size());
   const Environment environment{variables};
@@ -144,6 +148,9 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
   CHECK(got.capacity_bytes == std::size_t{256} << 20);
   CHECK(got.capacity_entries == 10);
   CHECK(got.copies == 2);
+  CHECK(std::vector{*got.refresh_after, got.stale_if_error, got.empty_ttl} ==
+        std::vector<std::chrono::milliseconds>{5s, 6s, 7s});
+  CHECK(got.ttl_jitter == 0.25);
   CHECK(std::vector{*got.ttl, got.max_ttl, got.connect_timeout, got.gossip_interval, got.max_drift,
                     got.fetch_timeout,
                     got.load_wait} == std::vector<std::chrono::milliseconds>{10min, 48h, 1s, 2s, 3s, 0s, 4s});
