@@ -178,8 +178,10 @@ void Backlog::update_streamed(Now now) {
   // then stops the "sent" position from advancing, so that the store keeps those values.
   bool is_blocked = links_.established().empty() && awaits_first_link(now, options_.connect_timeout);
   bool serves_chunks = false;
+  bool has_neighbours = false;
   std::vector<const Link*> live;
   for (const auto& [origin, link] : links_.established()) {
+    has_neighbours = has_neighbours || link->is_near();
     if (link->roles.role() == Role::none) continue;
     serves_chunks = serves_chunks || link->activity.is_serving_chunks(now.steady);
     if (link->streams.out() == Link::Out::live) {
@@ -191,6 +193,7 @@ void Backlog::update_streamed(Now now) {
   const bool is_overdue = now.steady - checkpoint_at_ >= large_value_hold;
   for (std::size_t shard = 0; shard < streamed_.size(); ++shard) {
     crdt::Streamed& streamed = streamed_[shard];
+    streamed.has_neighbours = has_neighbours;
     streamed.next = is_blocked ? std::min(streamed.next, store_.head(shard)) : crdt::Streamed::everything;
     for (const Link* link : live) streamed.next = std::min(streamed.next, sender_.cursor(*link).next[shard]);
     if (is_overdue) streamed.next_large = std::max(streamed.next_large, checkpoint_[shard]);

@@ -123,9 +123,7 @@ def large_values_at_once(world):
     eventually(is_quiet, "no more arrive", within=60)
     grown = peak_mb(a) - before
     world.note(f"400 MiB for a cache of 64 MiB took {grown:.0f} MiB at most")
-    # A node built with AddressSanitizer can grow by more than 110 MiB here.
-    allowance = 64 if b"__asan_init" in world.binary.read_bytes() else 0
-    expect(grown < world.memory_bound(110 + allowance), f"400 MiB for a cache of 64 MiB took {grown:.0f} MiB")
+    expect(grown < world.memory_bound(110), f"400 MiB for a cache of 64 MiB took {grown:.0f} MiB")
 
 
 @case("hostile: a connection that is cut in the middle is made again and loses nothing")

@@ -147,5 +147,31 @@ TEST_CASE_METHOD(Cluster, "backlog: a burst larger than its node reaches a neigh
   CHECK(reserve_of(writer) == 0);
 }
 
+TEST_CASE_METHOD(Cluster, "backlog: the values of other regions take the reserve only for a neighbour",
+                 "[backlog]") {
+  const bool has_neighbour = GENERATE(false, true);
+  CAPTURE(has_neighbour);
+  Setup of_relay = in_region("a");
+  of_relay.store.capacity_entries = 2;
+  of_relay.store.reserve_bytes = std::size_t{8} << 20;
+  Node& relay = wires.add(of_relay);
+  Node& far = wires.add(joining({&relay}, in_region("b")));
+  if (has_neighbour) wires.add(joining({&relay}, in_region("a")), Wires::Listens::no);
+  run(5s);
+  // The writes reach the store as they do from a link, and the engine has no turn in between.
+  for (int i = 0; i < 50; ++i) {
+    const std::string key = std::to_string(i);
+    const crdt::Hlc stamp = far.store->clock().tick(wires.wall(far));
+    const crdt::Incoming write{.meta = {relay.store->hash(key), {stamp, far.store->self()}, stamp, 60'000},
+                               .has_value = true,
+                               .key = key,
+                               .value = "v"};
+    const crdt::WallMs wall = wires.wall(relay);
+    relay.store->apply(write, relay.store->clock().admit(stamp, wall).value(),
+                       {.relay = true, .provenance = crdt::Provenance::streamed}, wall);
+  }
+  CHECK((reserve_of(relay) != 0) == has_neighbour);
+}
+
 }  // namespace
 }  // namespace geolru::gossip
