@@ -10,6 +10,8 @@ lib_sources = files(
   'loader.cpp',
   'loader_fetch.cpp',
   'log.cpp',
+  'metric_table.cpp',
+  'metrics.cpp',
   'option_table.cpp',
   'setup.cpp',
   'stats.cpp',
@@ -49,6 +51,8 @@ geolru_lib = library('geolru',
 
 install_subdir('include/geolru', install_dir : get_option('includedir'))
 install_data('tsan.supp', install_dir : get_option('datadir') / 'geolru', install_tag : 'devel')
+install_data('../monitoring/alerts.yml', '../monitoring/dashboard.json', install_dir : get_option('datadir') / 'geolru',
+  install_tag : 'devel')
 
 geolru_dep = declare_dependency(link_with : geolru_lib, include_directories : lib_inc)
 meson.override_dependency('geolru', geolru_dep)

@@ -158,6 +158,7 @@ lib_tests = files(
   'lib/load_many_test.cpp',
   'lib/load_test.cpp',
   'lib/local_test.cpp',
+  'lib/metrics_test.cpp',
   'lib/options_test.cpp',
   'lib/read_test.cpp',
   'lib/region_test.cpp',
@@ -238,6 +239,7 @@ if with_demo.allowed() and have_demo
     is_parallel : false, timeout : 600)
 endif
 
+subdir('monitoring')
 subdir('service')
 
 if with_demo.allowed()

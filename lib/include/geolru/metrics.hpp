@@ -1,0 +1,38 @@
+// geolru/metrics.hpp – the statistics and health of a cache in Prometheus' text format. Thread-safe.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+#include <geolru/cache.hpp>
+#include <geolru/export.hpp>
+
+namespace geolru {
+
+/// The Content-Type of an HTTP response whose body is the result of prometheus_text().
+inline constexpr char prometheus_content_type[] = "text/plain; version=0.0.4; charset=utf-8";
+
+/// Returns the metrics of `cache`, to be served at /metrics or appended to the program's own.
+///
+/// - Each of `counter_names` is a counter called `geolru_NAME_total`.
+/// - The gauges of Stats are in bytes and seconds.
+/// - `geolru_staleness_seconds` and `geolru_staleness_of_all_seconds` have a sample for each other region.
+/// - `geolru_ready`, `geolru_caught_up` and `geolru_problem` report Health.
+///
+/// In a label, a byte that is not valid UTF-8 appears as `\xNN`. The call takes every lock of the store in
+/// turn, like `Cache::stats`, so make it once for each scrape.
+[[nodiscard]] GEOLRU_API std::string prometheus_text(const Cache& cache);
+
+/// One of several caches in a process.
+struct NamedCache {
+  std::string_view name;  ///< The value of the label `cache`.
+  const Cache& cache;
+};
+
+/// Returns the metrics of several caches, which the label `cache` tells apart. Their single texts cannot be
+/// concatenated, because the format allows each metric only once. Throws std::invalid_argument if two caches
+/// have the same name.
+[[nodiscard]] GEOLRU_API std::string prometheus_text(std::span<const NamedCache> caches);
+
+}  // namespace geolru

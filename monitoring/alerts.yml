@@ -1,0 +1,117 @@
+# Alert rules for the metrics of geolru::prometheus_text. List this file under `rule_files` in prometheus.yml.
+# docs/operations.md explains each signal.
+groups:
+  - name: geolru
+    rules:
+      - alert: GeolruProblem
+        expr: geolru_problem{code!="catching_up"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} reports the problem {{ $labels.code }}"
+          description: The cache keeps serving, but may miss writes of other nodes. Its health() and its log give the cause.
+
+      - alert: GeolruNotCaughtUp
+        expr: geolru_caught_up == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has lacked writes of its peers for 10 minutes"
+          description: Compare the write rate with the bandwidth of the node's links.
+
+      - alert: GeolruRegionStale
+        expr: geolru_staleness_seconds > 60
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind {{ or $labels.exported_region $labels.region }}"
+          description: The node may serve values that the other region has changed or erased. Check the link between the regions.
+
+      - alert: GeolruWritesLost
+        expr: increase(geolru_audit_repairs_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "An audit repaired lost writes on {{ $labels.instance }}"
+          description: This is a bug or faulty memory. Report it with the logs of both nodes.
+
+      - alert: GeolruValuesDroppedByResync
+        expr: increase(geolru_values_dropped_by_resync_total[15m]) > 0
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.instance }} dropped values in a resync"
+          description: Expect more loads. Give the peer that the log names more capacity, or lower max_ttl.
+
+      - alert: GeolruReserveInUse
+        expr: geolru_reserve_bytes > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B of unacknowledged writes"
+          description: A member or a region is absent or slow.
+
+      - alert: GeolruNodeEmptied
+        expr: increase(geolru_lives_from_nothing_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} emptied its cache"
+          description: The node's clock ran ahead. Find out what moved it.
+
+      - alert: GeolruFramesRejected
+        expr: increase(geolru_rejected_frames_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} received bytes that break the protocol"
+          description: Another program talks to the cache's port, or the network damages bytes.
+
+      - alert: GeolruPeerTooSlow
+        expr: increase(geolru_streams_lost_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A peer cannot keep up with the writes of {{ $labels.instance }}"
+          description: Check the CPU and the link of that peer.
+
+      - alert: GeolruLoadsTooSlow
+        expr: increase(geolru_rights_timed_out_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: info
+        annotations:
+          summary: "Loaders of {{ $labels.instance }} or its neighbours take longer than load_wait"
+          description: Several nodes then load the same key. Speed up the source, or raise load_wait.
+
+      - alert: GeolruLoadsFailing
+        expr: rate(geolru_loads_failed_total[5m]) / rate(geolru_loads_total[5m]) > 0.05
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the loads of {{ $labels.instance }} fail"
+          description: Check the source behind the cache.
+
+      - alert: GeolruLinksUnstable
+        expr: increase(geolru_links_lost_total[5m]) > 0 or increase(geolru_ingress_failovers_total[5m]) > 0
+        for: 30m
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.instance }} has kept losing links for 30 minutes"
+          description: Unless nodes are restarting, the network is unstable.
+
+      - alert: GeolruMemoryPinned
+        expr: geolru_pinned_bytes / geolru_capacity_bytes > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Callers on {{ $labels.instance }} hold values worth {{ $value | humanizePercentage }} of the capacity"
+          description: The program keeps Value objects for too long. Copy the bytes that it needs later.

@@ -1,0 +1,29 @@
+# For `promtool test rules`: a passing fault raises no alert, and a lasting one raises the right alert.
+rule_files: [../../monitoring/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'geolru_problem{instance="a", code="refused"}', values: 0 1 0 1x20}
+      - {series: 'geolru_problem{instance="a", code="catching_up"}', values: 1x23}
+      - {series: 'geolru_staleness_seconds{instance="a", region="west"}', values: 0 90 0 120x20}
+      - {series: 'geolru_loads_total{instance="a"}', values: 0+100x23}
+      - {series: 'geolru_loads_failed_total{instance="a"}', values: 0+1x3 53+50x19}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="GeolruProblem"}', value: 1}
+          - {labels: '{alertname="GeolruRegionStale"}', value: 1}
+          - {labels: '{alertname="GeolruLoadsFailing"}', value: 1}
+    alert_rule_test:
+      - alertname: GeolruRegionStale
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: a, region: west, severity: critical}
+            exp_annotations:
+              summary: a is 2m 0s behind west
+              description: The node may serve values that the other region has changed or erased. Check the link between the regions.
