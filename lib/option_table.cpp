@@ -79,6 +79,7 @@ constexpr OptionSetter option_setters[] = {
     {"stale_if_error", assign<&Options::stale_if_error, parse_duration>},
     {"empty_ttl", assign<&Options::empty_ttl, parse_duration>},
     {"ttl_jitter", assign<&Options::ttl_jitter, parse_share>},
+    {"share_port", assign<&Options::share_port, parse_boolean>},
 };
 
 /// Runs a setter, and puts `source` in front of its error message.

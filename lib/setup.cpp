@@ -17,6 +17,8 @@
 #include <utility>
 #include <vector>
 
+#include <geolru/config.hpp>
+
 #include "crdt/limits.hpp"
 #include "crdt/mix.hpp"
 #include "crdt/text.hpp"
@@ -312,6 +314,7 @@ gossip::LoopOptions loop_options(const Options& options) {
                  .copies = options.copies,
                  .seed = draw_unique()};
   loop.listen = options.listen;
+  loop.share_port = options.share_port;
   loop.security = security(options);
   if (options.log) {
     loop.log = [log = options.log](gossip::Severity severity, std::string_view text) {
@@ -361,6 +364,8 @@ Setup prepare(const Options& given) {
           .loop = loop_options(options),
           .ttl = options.ttl.value_or(options.max_ttl)};
 }
+
+void check_options(const Options& options) { static_cast<void>(prepare(options)); }
 
 std::uint64_t draw_unique() {
   // A restored virtual machine or a container may repeat its entropy: clock, process and count differ all the

@@ -162,6 +162,7 @@ lib_tests = files(
   'lib/options_test.cpp',
   'lib/read_test.cpp',
   'lib/region_test.cpp',
+  'lib/shared_port_test.cpp',
   'lib/replication_test.cpp',
   'lib/threads_test.cpp',
   'lib/typed_test.cpp',

@@ -39,17 +39,17 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
   // for that, because a resolver thread may share ownership of the Waker.
   try {
     if (!options.listen.empty()) {
-      auto socket = listen_at(options.listen);
+      auto [socket, taken] = open_port(options);
       check_listening(options.listen, socket);
       if (const auto bound = parse_host_port(local_address(socket.get()))) port_ = bound->port;
       options.engine.advertise = advertised(options.engine.advertise, port_);
       const auto paused = [this](const std::string& problem) {
         input([&](Engine& engine, Now now) { engine.starved(now, problem); });
       };
-      listener_ = std::make_unique<Listener>(
-          loop_.get(), std::move(socket),
-          Listener::Events{
-              .accepted = std::bind_front(&Driver::accept, this), .paused = paused, .now = steady_now});
+      const Listener::Events events{
+          .accepted = std::bind_front(&Driver::accept, this), .paused = paused, .now = steady_now};
+      listener_ = std::make_unique<Listener>(loop_.get(), std::move(socket), events);
+      if (!taken.empty()) standby_ = std::make_unique<Standby>(loop_.get(), std::move(taken), events);
     }
     timer_ = make_handle(uv_timer_init, "uv_timer_init", this, loop_.get());
     prepare_ = make_handle(uv_prepare_init, "uv_prepare_init", this, loop_.get());
@@ -138,6 +138,7 @@ void Driver::shut_down() {
   }
   resolver_.reset();
   listener_.reset();
+  standby_.reset();
   connections_.clear();
   waker_->close();
   timer_.reset();
@@ -250,6 +251,7 @@ bool Driver::is_done(SteadyMs now) {
   }
   if (!std::exchange(is_draining_, true)) {
     listener_.reset();
+    standby_.reset();
     for (const auto& [link, connection] : connections_) disconnect(link, now + disconnect_max);
     close_delivered(now);
   }

@@ -19,6 +19,7 @@
 #include "gossip/transport/loop.hpp"
 #include "gossip/transport/notice.hpp"
 #include "gossip/transport/resolver.hpp"
+#include "gossip/transport/shared_port.hpp"
 #include "gossip/transport/silent_closes.hpp"
 #include "gossip/transport/tls_context.hpp"
 #include "gossip/transport/upkeep.hpp"
@@ -167,6 +168,7 @@ class Driver final : private ConnectionOwner {
   Handle<uv_timer_t> timer_;
   Handle<uv_prepare_t> prepare_;
   std::unique_ptr<Listener> listener_;
+  std::unique_ptr<Standby> standby_;  // Null unless another process had the port at the start.
   std::unique_ptr<Resolver> resolver_;
   Upkeep upkeep_;
   std::map<LinkId, ConnectionPtr> connections_;

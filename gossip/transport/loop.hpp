@@ -22,6 +22,8 @@ struct LoopOptions {
   std::function<void(Severity, std::string_view)> log;
   /// How peers are authenticated. Plain links beyond loopback are refused unless `security.insecure` is set.
   Security security;
+  /// If the port of `listen` is in use, share it as shared_port.hpp describes, instead of throwing.
+  bool share_port = false;
 };
 
 class Loop {

@@ -13,6 +13,7 @@ transport_sources = files(
   'pem_file.cpp',
   'resolver.cpp',
   'secrets.cpp',
+  'shared_port.cpp',
   'socket.cpp',
   'text_file.cpp',
   'tls_context.cpp',

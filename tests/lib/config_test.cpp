@@ -136,6 +136,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
                         {"GEOLRU_TLS_ALLOW", "Cache Node,b"},
                         {"GEOLRU_INSECURE", "Yes"},
                         {"GEOLRU_COPIES", "2"},
+                        {"GEOLRU_SHARE_PORT", "on"},
                         {"GEOLRU_LOAD_WAIT", "4s"},
                         {"GEOLRU_REFRESH_AFTER", "5s"},
                         {"GEOLRU_STALE_IF_ERROR", "6s"},
@@ -163,6 +164,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
   CHECK(got.tls.allow == Strings{"Cache Node", "b"});
   CHECK(got.eviction == Eviction::sieve);
   CHECK(got.insecure);
+  CHECK(got.share_port);
 }
 
 TEST_CASE("config: a blank variable keeps the default, and GEOLRU_SECRET is one secret as given", "[lib]") {

@@ -55,4 +55,8 @@ GEOLRU_API void set_option(Options& options, std::string_view name, std::string_
 /// ignores the environment.
 [[nodiscard]] GEOLRU_API Options options_from_env(Options defaults = {});
 
+/// Throws the std::invalid_argument that the constructor of Cache would throw for these options, without
+/// opening a port or a file. For programs that read their configuration long before they start the cache.
+GEOLRU_API void check_options(const Options& options);
+
 }  // namespace geolru

@@ -196,6 +196,12 @@ struct Options {
   /// Each TTL is shortened by a random share up to this, so that entries which were written together do not
   /// expire together. `refresh_after` is shortened by the same share. From 0 to 1.
   double ttl_jitter = 0;
+
+  /// Lets several processes of one host use the same `listen`, as the workers of a pre-fork server do. If the
+  /// port is in use, this node listens on a free port instead, advertises that one, and joins through the
+  /// shared port. When the shared port becomes free, one of these nodes takes it over within 200 ms. Other
+  /// hosts must be able to dial the free ports, too. False: the constructor throws if the port is in use.
+  bool share_port = false;
 };
 
 /// Options of a single write.
