@@ -230,8 +230,10 @@ foreach suite : suites
     include_directories : root_inc, implicit_include_directories : false, cpp_args : flags, override_options : 'unity=off')
   programs += {suite[0] : program}
   unit_programs += program
+  # tests/run runs the suites without threads, which only compute, in the time that the other tests wait.
+  labels = ['unit', suite[4] ? 'threads' : 'compute'] + (suite[0] == 'sim' ? ['long'] : [])
   test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1200, depends : plugin,
-    workdir : meson.project_build_root(), suite : 'unit')
+    workdir : meson.project_build_root(), suite : labels)
 endforeach
 alias_target('unit-tests', unit_programs)
 

@@ -42,7 +42,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - separate tsan-e2e arm64
+          - separate asan-long tsan-e2e arm64
           - swarm-long
           - fuzz
           - mutants

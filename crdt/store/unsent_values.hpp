@@ -23,7 +23,7 @@ struct Streamed {
 
   std::uint64_t next = everything;
   std::uint64_t next_large = everything;  ///< For large values, which peers pull after they got the event.
-  bool has_neighbours = true;  ///< The writes of other nodes are relayed to neighbours only.
+  bool has_neighbours = true;             ///< The writes of other nodes are relayed to neighbours only.
 
   [[nodiscard]] bool covers(std::uint64_t event, const Block& block) const {
     const bool is_own = block.provenance() == Provenance::written || block.provenance() == Provenance::loaded;

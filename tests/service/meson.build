@@ -3,4 +3,4 @@ service = executable('service', 'routing.cpp', 'service.cpp', dependencies : [ge
   include_directories : root_inc, implicit_include_directories : false)
 
 test('service', find_program('run'), args : [meson.project_build_root(), '--short'], depends : service,
-  env : test_env, is_parallel : false, timeout : 600)
+  env : test_env, is_parallel : false, timeout : 600, suite : 'long')
