@@ -23,6 +23,7 @@ crdt_sources = files(
   'store/store_load.cpp',
   'store/store_replication.cpp',
   'store/unsent_values.cpp',
+  'store/use_order.cpp',
   'stubs/stub_bucket.cpp',
   'stubs/stub_table.cpp',
   'table/index.cpp',

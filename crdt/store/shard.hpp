@@ -24,6 +24,7 @@
 #include "crdt/store/scan.hpp"
 #include "crdt/store/stub_pressure.hpp"
 #include "crdt/store/unsent_values.hpp"
+#include "crdt/store/use_order.hpp"
 #include "crdt/stubs/stub_table.hpp"
 #include "crdt/table/index.hpp"
 
@@ -315,6 +316,13 @@ class Shard {
   /// Ends the visit, and adds to `scan.missed` the GC horizons that rose since the scan began.
   void end_visit(Scan& scan, Scan::Visit& visit) const;
 
+  /// Advances a walk in order of use by a few groups of the index. Returns the number of slots examined.
+  std::size_t walk_by_use(UseOrder::Visit& visit, WallMs now, std::vector<Outgoing>& out);
+  /// Returns whether eviction would take an unread entry, judging by a sample of the entries near a place.
+  [[nodiscard]] bool has_entries_to_spare(Place near) const;
+  /// Marks an entry as read, and moves its last use back to about the given band of a UseOrder.
+  void backdate(const Block& block, unsigned band) const;
+
   // -- Inspection ------------------------------------------------------------------------------------
 
   /// Checks every invariant. Returns the name of the first that is violated, or an empty string.
@@ -407,6 +415,7 @@ class Shard {
     met_due_ = std::min(met_due_, expires);
   }
 
+  void begin_pass_by_use(UseOrder::Visit& visit);
   [[nodiscard]] bool can_answer_from_ring(const ScanFilter& filter) const;
   bool scan_changes(const ScanFilter& filter, Scan::Visit& visit, ScanStep& step) const;
   bool scan_slots(const ScanFilter& filter, Scan::Visit& visit, ScanStep& step) const;

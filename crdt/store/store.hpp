@@ -29,6 +29,7 @@
 #include "crdt/store/stats.hpp"
 #include "crdt/store/stub_pressure.hpp"
 #include "crdt/store/unsent_values.hpp"
+#include "crdt/store/use_order.hpp"
 #include "crdt/store/write.hpp"
 #include "crdt/table/placement.hpp"
 
@@ -120,6 +121,18 @@ class Store {
   /// Sets which members of the region own which keys. Null means that this node owns every key.
   void share_keys(const std::shared_ptr<const Owners>& owners);
   [[nodiscard]] bool shares_keys() const { return shares_keys_.load(std::memory_order_relaxed); }
+
+  /// Appends the next values that may be sent, most recently used first, and examines about `slots` slots for
+  /// that. Returns true when the walk is complete. Every value that stays in the store is appended once, or
+  /// more often if it is used during the walk. Does not record a use.
+  bool walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out);
+  /// Returns whether a value of this key would probably displace no entry that is owned or read here.
+  [[nodiscard]] bool has_spare_room(KeyHash hash);
+  /// Protects a key's entry like an entry that was read, because this node has become an owner of the key. A
+  /// `band` above 0 (see UseOrder) moves the entry back in the order of use, to about that band.
+  void own(KeyHash hash, unsigned band = 0);
+  /// Puts a key's entry on probation until its next read, because another node has become its owner.
+  void disown(KeyHash hash);
 
   /// Returns the version to fetch for a missed key: the version of its stub, if the value could still be
   /// served. If the key is unknown and keys are shared, returns the zero version, which stands for any.

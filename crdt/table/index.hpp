@@ -211,7 +211,7 @@ class Index {
   [[nodiscard]] std::size_t size() const { return size_; }
   void prefetch_size() const { __builtin_prefetch(&size_, 1); }
   [[nodiscard]] std::size_t cells() const { return cells_of(groups()); }
-  [[nodiscard]] static std::size_t cells_of(std::size_t groups) { return groups * group_cells; }
+  [[nodiscard]] static constexpr std::size_t cells_of(std::size_t groups) { return groups * group_cells; }
   [[nodiscard]] std::size_t groups() const { return table().count; }
   /// Returns the size of the index. The growth of a rebuild is counted step by step, so that no single write
   /// has to evict for all of it.

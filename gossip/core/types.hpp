@@ -37,6 +37,12 @@ struct EngineOptions {
   Ms load_wait{2'000};     ///< Longest wait for another node's load of a key. 0 disables shared loads.
   std::size_t copies = 0;  ///< Nodes per region that must hold each key. 0 means all nodes.
   std::uint64_t seed = 0;  ///< Seeds all randomness in the engine, including new origins.
+  /// Determines this node's share of the region's keys, so that a restart with the same identity gets the
+  /// same share. 0 means that the origin, which is new in every run, determines the share.
+  std::uint64_t identity = 0;
+  /// True if the store is saved after leave(). The values that leave() hands over then displace nothing that
+  /// a neighbour owns, so that stopping a whole region node by node does not evict the last nodes' shares.
+  bool saves_store = false;
 };
 
 /// Asks the driver to look up a name, and then to call resolved().

@@ -1,0 +1,37 @@
+// crdt/store/use_order.hpp – the state of a walk over a store's values, most recently used first.
+//
+// The store keeps no list in order of use, and sorting would need memory for every entry. A walk therefore
+// divides the entries into a few bands by the time of their last use, and makes one pass over the index for
+// each band. It takes linear time and constant memory. The order within a band is arbitrary.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "crdt/table/placement.hpp"
+
+namespace geolru::crdt {
+
+/// A default-constructed UseOrder begins a walk, which `Store::walk_by_use` advances. Not thread-safe.
+struct UseOrder {
+  /// Number of bands. They hold about equally many entries, unless many entries were last used at one tick.
+  static constexpr unsigned bands = 8;
+
+  /// The walk's state in one shard. Times are ticks of that shard.
+  struct Visit {
+    std::uint32_t began = 0;                      ///< When the first pass began.
+    std::uint32_t previous_pass = 0, pass = 0;    ///< When the previous and the current pass began.
+    std::array<std::uint32_t, bands> age_max{};   ///< The greatest age at `began` of an entry of each band.
+    Place next{};                                 ///< The current pass has visited all places before this.
+    unsigned passes_begun = 0, passes_ended = 0;  ///< These differ while a pass is under way.
+  };
+
+  unsigned band = 0;  ///< The band of the values that the last call appended. Band 0 is the most recent.
+  std::vector<Visit> visits = {};  ///< Indexed by shard.
+  std::size_t turn = 0;            ///< The shard that is visited next. The shards take turns.
+  std::size_t shards_done = 0;     ///< Number of shards in which the pass for `band` has ended.
+};
+
+}  // namespace geolru::crdt
