@@ -6,6 +6,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include <geolru/testing.hpp>
+
 namespace geolru {
 namespace {
 
@@ -14,6 +16,12 @@ constexpr crdt::Ms flush_for{1'000};
 /// Without a loop, writers sweep expired entries: each `writes_per_sweep` writes some slots.
 constexpr std::uint32_t writes_per_sweep = 16;
 constexpr std::size_t slots_per_sweep = 64;
+
+/// Returns a function that reads the manual clock, or an empty one if there is none.
+std::function<crdt::Ms()> elapsed_by(const std::shared_ptr<ManualClock>& clock) {
+  if (!clock) return nullptr;
+  return [clock] { return clock->elapsed(); };
+}
 
 }  // namespace
 
@@ -24,7 +32,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       default_loader{std::move(options.loader)},
       name{setup.loop.engine.name},
       clock{replicated ? gossip::WallTime::Follows::the_system_clock : gossip::WallTime::Follows::nothing,
-            setup.store.max_drift},
+            setup.store.max_drift, elapsed_by(options.clock)},
       store{setup.store, setup.origin},
       loader{
           {store, clock, loop, throttle, inherited, [this](const crdt::Written& written) { wrote(written); }},

@@ -109,6 +109,11 @@ void check_entry_defaults(const Options& options) {
 void check_times(const Options& options) {
   check_duration("max_ttl", options.max_ttl, limits::ttl_max);
   check_entry_defaults(options);
+  if (options.clock && is_replicated(options)) {
+    refuse(
+        "Options::clock is set, but the nodes of a cluster must follow real time; use it without "
+        "Options::listen and Options::seeds");
+  }
   if (options.ttl) {
     if (*options.ttl > options.max_ttl) {
       refuse("Options::ttl, " + in_ms(*options.ttl) + ", is above Options::max_ttl, " +

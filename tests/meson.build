@@ -159,6 +159,7 @@ lib_tests = files(
   'lib/load_test.cpp',
   'lib/local_test.cpp',
   'lib/metrics_test.cpp',
+  'lib/manual_clock_test.cpp',
   'lib/options_test.cpp',
   'lib/read_test.cpp',
   'lib/region_test.cpp',

@@ -42,7 +42,9 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
 
 /// Peers can push the hybrid clock at most `max_drift` ahead of the wall time, so a lead of twice that means
 /// that this node's own clock was wrong. Its writes would then beat newer ones, so the store is emptied.
+/// A cache without peers has no such conflicts.
 void Incarnation::check_own_clock(Now now) {
+  if (!store_.options().replicated) return;
   const Ms ahead = store_.clock().ahead_of(now.wall);
   if (ahead <= 2 * store_.clock().drift_max()) return;
   new_incarnation(now, "its hybrid clock is " + std::to_string(ahead.count()) + " ms ahead of its wall time",

@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <optional>
 
@@ -21,12 +22,13 @@ namespace geolru::gossip {
 
 class NodeClock {
  public:
-  NodeClock(WallTime::Follows follows, Ms drift_max);
+  /// If `elapsed` is set, the wall time is that of this call plus its result, and real time does not move it.
+  NodeClock(WallTime::Follows follows, Ms drift_max, std::function<Ms()> elapsed = nullptr);
 
-  [[nodiscard]] WallMs now() const { return wall_.at(steady_now()); }
+  [[nodiscard]] WallMs now() const { return wall_at(steady_now()); }
   [[nodiscard]] Now read() const {
     const SteadyMs steady = steady_now();
-    return {.steady = steady, .wall = wall_.at(steady)};
+    return {.steady = steady, .wall = wall_at(steady)};
   }
 
   /// Returns a wall time that may be a few milliseconds old, at a fifth of the cost of now(). That suffices
@@ -51,6 +53,14 @@ class NodeClock {
  private:
   static constexpr std::int64_t exact = std::numeric_limits<std::int64_t>::min();
 
+  [[nodiscard]] WallMs wall_at(SteadyMs steady) const {
+    if (elapsed_) [[unlikely]]
+      return manual_start_ + elapsed_();
+    return wall_.at(steady);
+  }
+
+  const std::function<Ms()> elapsed_;
+  const WallMs manual_start_;
   WallTime wall_;
   // Milliseconds that coarse_now() adds to CLOCK_MONOTONIC_COARSE to get the wall time. They include the time
   // spent suspended, which that clock omits. The special value `exact` makes coarse_now() call now() instead.

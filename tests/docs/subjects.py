@@ -56,7 +56,7 @@ def wanted(top):
             yield "docs/operations.md", name, f"Why::{enum.split()[0]}::{name}"
     for field in fields_of(options, "Options"):
         yield "docs/configuration.md", field, f"Options::{field}"
-        if field not in ("loader", "log", "tls"):
+        if field not in ("clock", "loader", "log", "tls"):
             yield "docs/configuration.md", f"GEOLRU_{field.upper()}", f"the variable of Options::{field}"
     for field in fields_of(options, "TlsFiles"):
         yield "docs/configuration.md", f"GEOLRU_TLS_{field.upper()}", f"the variable of TlsFiles::{field}"

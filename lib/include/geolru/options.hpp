@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +14,8 @@
 #include <geolru/export.hpp>
 
 namespace geolru {
+
+class ManualClock;
 
 /// Severity of a line for `Options::log`.
 enum class LogLevel : std::uint8_t {
@@ -202,6 +205,10 @@ struct Options {
   /// shared port. When the shared port becomes free, one of these nodes takes it over within 200 ms. Other
   /// hosts must be able to dial the free ports, too. False: the constructor throws if the port is in use.
   bool share_port = false;
+
+  /// For tests: the cache's time stands still, except when this clock is advanced. See <geolru/testing.hpp>.
+  /// Only for a local cache. Null: real time.
+  std::shared_ptr<ManualClock> clock = nullptr;
 };
 
 /// Options of a single write.
@@ -227,6 +234,10 @@ struct SetOptions {
 
   /// Names by which `Cache::erase_tag` removes the entry; at most 8.
   std::vector<std::string> tags = {};
+
+  /// For `Cache::update` of a key that has an entry: the new value takes over that entry's expiry and tags, and
+  /// the other members are ignored. Use it for a count within a fixed window.
+  bool keep_ttl = false;
 };
 
 /// A loader's value, with options that depend on what the loader read.
