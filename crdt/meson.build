@@ -1,4 +1,5 @@
 crdt_sources = files(
+  'attributes.cpp',
   'clock.cpp',
   'eviction/owners.cpp',
   'eviction/lru.cpp',
@@ -13,6 +14,7 @@ crdt_sources = files(
   'memory/limbo.cpp',
   'memory/thread_number.cpp',
   'register.cpp',
+  'store/erased_tags.cpp',
   'store/shard.cpp',
   'store/shard_bounds.cpp',
   'store/shard_forgetting.cpp',

@@ -28,6 +28,7 @@ enum class Absence : std::uint8_t {
   too_large,    ///< The value is larger than the store can ever hold.
   /// Evicted without having been read here. Only the eviction rules tell it from `evicted`.
   evicted_unread,
+  tag_erased,  ///< One of the value's tags was erased.
 };
 
 /// A time span in eight bits: exact below 32 ms, then within a sixteenth, up to 508 s, which stands for all

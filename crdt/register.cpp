@@ -37,7 +37,8 @@ std::weak_ordering compare(const Incoming& a, const Incoming& b) {
   const auto value_hash = [](const Incoming& r) { return XXH3_64bits(r.value.data(), r.value.size()); };
   if (const auto order = value_hash(a) <=> value_hash(b); order != 0) return order;
   if (const auto order = a.key <=> b.key; order != 0) return order;
-  return a.value <=> b.value;
+  if (const auto order = a.value <=> b.value; order != 0) return order;
+  return a.attributes <=> b.attributes;
 }
 
 }  // namespace geolru::crdt

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "crdt/stamp.hpp"
+#include "crdt/tag.hpp"
 
 namespace geolru::crdt {
 
@@ -31,6 +32,8 @@ struct Meta {
   [[nodiscard]] WallMs expires() const { return as_of.ms() + Ms{ttl_ms}; }
 };
 
+[[nodiscard]] inline bool is_tag_erase(const Meta& meta) { return meta.deleted && is_tag_hash(meta.hash); }
+
 /// Identifies one part of a resync. Numbers are never reused within a store, because a later resync may have
 /// to confirm the same entries again.
 enum class Confirming : std::uint32_t {};
@@ -44,13 +47,14 @@ struct Incoming {
   std::string_view value;
   std::uint32_t large_bytes = 0;  ///< Size of a value that the sender holds and sends in chunks; otherwise 0.
   bool is_held = false;           ///< The sender holds the value but omits it.
+  std::string_view attributes = {};  ///< The value's attributes, which must be valid; see attributes.hpp.
 };
 
 /// Returns a hash that identifies a value, so that its chunks may come from several senders. Never 0.
 [[nodiscard]] std::uint64_t hash_content(std::string_view content);
 
 /// The order merges decide by: version, place in the log, deletion, expiry, then, where both have a value,
-/// its hash, the key and the value. The greater register wins, so merging is commutative, associative and
+/// its hash, the key, the value and its attributes. The greater register wins, so merging is commutative, associative and
 /// idempotent, also for equal versions with different content, which a cloned node can make. A register
 /// without a value is equal to the same with a value: a stub confirms nothing and denies nothing.
 [[nodiscard]] std::weak_ordering compare(const Incoming& a, const Incoming& b);

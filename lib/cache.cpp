@@ -8,6 +8,7 @@
 #include "lib/cache_impl.hpp"
 #include "lib/inspect.hpp"
 #include "lib/setup.hpp"
+#include "lib/tags.hpp"
 
 namespace geolru {
 namespace {
@@ -16,6 +17,12 @@ namespace limits = crdt::limits;
 
 void check_value(std::string_view value) {
   if (value.size() > limits::value_bytes_max) refuse_size("value", value.size(), limits::value_bytes_max);
+}
+
+crdt::EntryOptions entry_options_of(const crdt::Store& store, const SetOptions& options) {
+  crdt::EntryOptions entry;
+  add_tags(entry.tags, store, options.tags);
+  return entry;
 }
 
 }  // namespace
@@ -62,13 +69,18 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   check_value(value);
   const crdt::Ms ttl = impl().ttl_of(options);
   const WriteThrottle::Permit permit{impl().throttle, key.size() + value.size()};
+  if (!options.tags.empty()) [[unlikely]] {
+    const crdt::EntryOptions entry = entry_options_of(impl().store, options);
+    return impl().wrote(impl().store.set(key, value, ttl, impl().clock.now(), entry));
+  }
   crdt::Store::Draft draft = impl().store.draft(key, value);
   const crdt::Written written = impl().store.set(std::move(draft), ttl, impl().clock.now());
   return impl().wrote(written);
 }
 
 WriteToken Cache::set(std::string_view key, std::span<const std::byte> value, SetOptions options) {
-  return set(key, std::string_view{reinterpret_cast<const char*>(value.data()), value.size()}, options);
+  return set(key, std::string_view{reinterpret_cast<const char*>(value.data()), value.size()},
+             std::move(options));
 }
 
 WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::string_view>> entries,
@@ -78,10 +90,12 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
     check_value(value);
   }
   const crdt::Ms ttl = impl().ttl_of(options);
+  const crdt::EntryOptions entry = entry_options_of(impl().store, options);
   return impl().write_many(
       entries.size(), [&](std::size_t i) { return entries[i].first; },
       [&](std::size_t i) { return entries[i].first.size() + entries[i].second.size(); },
       [&](std::size_t i, crdt::KeyHash hash, crdt::WallMs wall) {
+        if (!entry.empty()) return impl().store.set(entries[i].first, entries[i].second, ttl, wall, entry);
         return impl().store.set(entries[i].first, hash, entries[i].second, ttl, wall);
       });
 }
@@ -103,6 +117,11 @@ WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
 
 WriteToken Cache::clear() {
   const crdt::Written written = impl().store.clear(impl().clock.now());
+  return impl().wrote(written);
+}
+
+WriteToken Cache::erase_tag(std::string_view tag) {
+  const crdt::Written written = impl().store.erase_tag(impl().store.tag(tag), impl().clock.now());
   return impl().wrote(written);
 }
 

@@ -27,6 +27,10 @@ Why::State to_state(const crdt::Explanation& explanation) {
       return Why::State::cleared;
     case crdt::Explanation::State::expired:
       return Why::State::expired;
+    case crdt::Explanation::State::tag_erased:
+      return Why::State::tag_erased;
+    case crdt::Explanation::State::known_absent:
+      return Why::State::absent;
     case crdt::Explanation::State::absent:
       break;
   }
@@ -40,6 +44,8 @@ Why::State to_state(const crdt::Explanation& explanation) {
       return Why::State::turned_away;
     case crdt::Absence::too_large:
       return Why::State::too_large;
+    case crdt::Absence::tag_erased:
+      return Why::State::tag_erased;
     case crdt::Absence::doubtful:
       break;
   }
@@ -66,7 +72,7 @@ Why Cache::why(std::string_view key) const {
     why.came = static_cast<Why::Came>(explanation.provenance);
     why.origin = to_hexadecimal(version.origin);
     why.written = to_time(explanation.meta.stamp.hlc.ms());
-    why.expires = to_time(explanation.meta.expires());
+    why.expires = to_time(explanation.meta.expires() - explanation.stale_for);
     why.came_after = explanation.arrived_after;
     if (version.origin == impl().store.self()) {
       why.writer = impl().name;
@@ -98,7 +104,9 @@ std::string to_string(const Why& why) {
                                      "known of, but its value never came",
                                      "doubtful: it may have been overwritten",
                                      "another key has the same hash",
-                                     "larger than the cache has room for"};
+                                     "larger than the cache has room for",
+                                     "one of its tags was erased",
+                                     "known to be absent: a loader found no value"};
   static constexpr std::array ways{"here",      "by a loader here", "streamed", "relayed",
                                    "caught up", "resynced",         "fetched"};
   std::string text = states[static_cast<std::size_t>(why.state)];

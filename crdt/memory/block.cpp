@@ -10,40 +10,46 @@ namespace geolru::crdt {
 
 namespace {
 
-std::size_t content_bytes(std::string_view key, std::string_view value, bool is_load) {
-  return key.size() + value.size() + Block::stamp_bytes(is_load);
+std::size_t content_bytes(std::string_view key, std::string_view value, bool is_load,
+                          std::string_view attributes) {
+  return key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size();
 }
 
 }  // namespace
 
-Block* Block::make_in(void* memory, Home home, std::string_view key, std::string_view value, bool is_load) {
+Block* Block::make_in(void* memory, Home home, std::string_view key, std::string_view value, bool is_load,
+                      std::string_view attributes) {
   static_assert(offsetof(Block, key_size_) + sizeof key_size_ == header_bytes);
   static_assert(SizeClass::bytes_min >= sizeof(Block));
   static_assert(limits::value_bytes_max < 1 << 24 && limits::key_bytes_max < 1 << 16);
-  auto* block = new (memory)
-      Block{static_cast<std::uint16_t>(key.size()), static_cast<std::uint32_t>(value.size()), is_load, home};
+  auto* block =
+      new (memory) Block{static_cast<std::uint16_t>(key.size()), static_cast<std::uint32_t>(value.size()),
+                         is_load, !attributes.empty(), home};
   char* to = block->bytes();
   if (!key.empty()) std::memcpy(to, key.data(), key.size());
   if (!value.empty()) std::memcpy(to + key.size(), value.data(), value.size());
+  if (!attributes.empty())
+    std::memcpy(to + key.size() + value.size() + stamp_bytes(is_load), attributes.data(), attributes.size());
   return block;
 }
 
-Block* Block::make(Arena& arena, std::string_view key, std::string_view value, bool is_load) {
+Block* Block::make(Arena& arena, std::string_view key, std::string_view value, bool is_load,
+                   std::string_view attributes) {
   Home home{};
-  void* const memory = arena.allocate(header_bytes + content_bytes(key, value, is_load), home);
-  return make_in(memory, home, key, value, is_load);
+  void* const memory = arena.allocate(header_bytes + content_bytes(key, value, is_load, attributes), home);
+  return make_in(memory, home, key, value, is_load, attributes);
 }
 
-Block* Block::make(std::string_view key, std::string_view value, bool is_load) {
-  void* const memory = ::operator new(footprint(content_bytes(key, value, is_load)));
-  return make_in(memory, Home::heap, key, value, is_load);
+Block* Block::make(std::string_view key, std::string_view value, bool is_load, std::string_view attributes) {
+  void* const memory = ::operator new(footprint(content_bytes(key, value, is_load, attributes)));
+  return make_in(memory, Home::heap, key, value, is_load, attributes);
 }
 
 Block* Block::make_moved(Arena& arena) const noexcept {
   Home home{};
   void* const memory = arena.allocate_to_move(bytes_in_all(), home);
   if (memory == nullptr) return nullptr;
-  Block* const moved = make_in(memory, home, key(), value(), is_load());
+  Block* const moved = make_in(memory, home, key(), value(), is_load(), attributes().bytes());
   moved->set_write(as_of(), stamp(), ttl_ms(), origin());
   moved->kept_ = kept_;
   moved->note_use(use());

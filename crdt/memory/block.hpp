@@ -2,6 +2,7 @@
 // Shared by reference count. Thread-safe as each part says.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "crdt/attributes.hpp"
 #include "crdt/memory/arena.hpp"
 #include "crdt/memory/retired.hpp"
 #include "crdt/provenance.hpp"
@@ -29,11 +31,12 @@ class Block {
   static constexpr std::size_t use_bytes = 23;
 
   /// Returns a new block with one reference, which the caller owns. If `is_load` is set, the block has extra
-  /// space for the stamp. Throws std::bad_alloc.
+  /// space for the stamp. `attributes` must be valid. Throws std::bad_alloc.
   [[nodiscard]] static Block* make(Arena& arena, std::string_view key, std::string_view value,
-                                   bool is_load = false);
+                                   bool is_load = false, std::string_view attributes = {});
   /// Like the above, for a block that belongs to no cache. Allocates on the heap.
-  [[nodiscard]] static Block* make(std::string_view key, std::string_view value, bool is_load = false);
+  [[nodiscard]] static Block* make(std::string_view key, std::string_view value, bool is_load = false,
+                                   std::string_view attributes = {});
 
   // -- Before it is published ------------------------------------------------------------------------
 
@@ -82,6 +85,24 @@ class Block {
   [[nodiscard]] std::uint32_t ttl_ms() const { return ttl_ms_; }
   [[nodiscard]] WallMs expires() const { return as_of().ms() + Ms{ttl_ms_}; }
 
+  [[nodiscard]] bool has_attributes() const { return has_attributes_ != 0; }
+  [[nodiscard]] Attributes attributes() const {
+    if (!has_attributes()) return {};
+    const char* const first = bytes() + content().size() + stamp_bytes(is_load());
+    return Attributes{{first, Attributes::size_for(*first)}};
+  }
+  /// Whether the entry records that the source has no value for the key.
+  [[nodiscard]] bool is_absent() const { return attributes().is_absent(); }
+  /// Returns the logical expiry. From then until `expires()`, the entry is stale.
+  [[nodiscard]] WallMs fresh_until() const {
+    return std::min(as_of().ms() + attributes().fresh_for().value_or(Ms{ttl_ms_}), expires());
+  }
+  /// Returns when the entry should be loaded again, or WallMs::max() if never.
+  [[nodiscard]] WallMs refresh_at() const {
+    const std::optional<Ms> after = attributes().refresh_after();
+    return after ? as_of().ms() + *after : WallMs::max();
+  }
+
   [[nodiscard]] Use use() const {
     const std::uint32_t bits = use_.load(std::memory_order_relaxed);
     return {.tick = bits >> 1, .read = (bits & 1) != 0};
@@ -98,7 +119,7 @@ class Block {
   [[nodiscard]] static constexpr std::size_t footprint(std::size_t bytes) {
     return Arena::footprint(header_bytes + bytes);
   }
-  /// Returns the bytes that a block has after its value.
+  /// Returns the bytes that a block has between its value and its attributes.
   [[nodiscard]] static constexpr std::size_t stamp_bytes(bool is_load) { return is_load ? sizeof(Hlc) : 0; }
   /// Whether only the cache refers to the block. A reader may take a reference right after.
   [[nodiscard]] bool is_unshared() const { return refs_.load(std::memory_order_relaxed) == 1; }
@@ -113,20 +134,21 @@ class Block {
   }
 
  private:
-  // The key follows the header, and the value follows the key.
+  // The header is followed by the key, the value, the stamp of a load, and the attributes.
   static constexpr std::size_t header_bytes = 34;
   static constexpr unsigned home_bits = 6;  // log2 of addresses
 
-  Block(std::uint16_t key_size, std::uint32_t value_size, bool is_load, Home home)
+  Block(std::uint16_t key_size, std::uint32_t value_size, bool is_load, bool has_attributes, Home home)
       : value_size_{value_size & 0xffffff},
         is_load_{is_load},
+        has_attributes_{has_attributes},
         home_{static_cast<unsigned>(home) & 0x3fU},
         key_size_{key_size} {}
   [[nodiscard]] static Block* make_in(void* memory, Home home, std::string_view key, std::string_view value,
-                                      bool is_load);
+                                      bool is_load, std::string_view attributes);
   [[nodiscard]] Home home() const { return Home{static_cast<std::uint8_t>(home_)}; }
   [[nodiscard]] std::size_t bytes_in_all() const {
-    return header_bytes + content().size() + stamp_bytes(is_load());
+    return header_bytes + content().size() + stamp_bytes(is_load()) + attributes().bytes().size();
   }
   [[nodiscard]] bool is_load() const { return is_load_ != 0; }
   [[nodiscard]] const char* bytes() const { return reinterpret_cast<const char*>(this) + header_bytes; }
@@ -166,6 +188,7 @@ class Block {
   mutable std::atomic<std::uint32_t> refs_{1};
   std::uint32_t value_size_ : 24;
   std::uint32_t is_load_ : 1;
+  std::uint32_t has_attributes_ : 1;
   std::uint32_t home_ : home_bits;
   std::uint16_t key_size_;  // Must be the last member: the key starts in the padding after it.
 };

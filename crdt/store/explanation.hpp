@@ -18,10 +18,13 @@ struct Explanation {
     cleared,
     expired,
     absent,  ///< The key is a stub; see `absence`.
+    tag_erased,
+    known_absent,  ///< The entry records that the source has no value.
   };
   State state = State::unknown;
   Absence absence = Absence::never_came;
-  Meta meta;  ///< The write that won here, unless the state is `unknown`.
+  Meta meta;       ///< The write that won here, unless the state is `unknown`.
+  Ms stale_for{};  ///< The part of the write's TTL that follows its logical expiry.
   Provenance provenance = Provenance::written;
   /// Approximate delay from the write until it, or its value, arrived, by this node's clock.
   Ms arrived_after{};

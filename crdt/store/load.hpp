@@ -19,7 +19,8 @@ class Store;
 /// load began, and wall time - `max_drift` - 1 ms. No node whose clock is within `max_drift` stamps a later
 /// write at or below the second time. A node that has not yet seen the held version can stamp a later write
 /// below the first time, and that write would lose against the load. In that case the loaded entry expires
-/// within `max_drift` of the held version, and the next load of the key is not affected.
+/// within `max_drift` of the held version, and the next load of the key is not affected. The last erase of
+/// each of the result's tags counts like a clear.
 class Load {
  public:
   /// Describes a load for `Store::is_current`. Any thread may keep a copy, also after the load has ended.
@@ -30,6 +31,13 @@ class Load {
     WallMs ends_by{};  ///< The latest expiry of the loaded entry.
     Origin incarnation = Origin::none;
     std::uint32_t resync_steps = 0;  ///< The store's `resync_steps_` when the load began.
+    std::uint64_t tag_erases = 0;    ///< `Store::tag_erases()` when the load began.
+    Hlc clock = {};  ///< The hybrid clock when the load began. No erase known by then is later.
+    Hlc writes_from{
+        ~std::uint64_t{0}};  ///< Other nodes stamp the writes that follow the begin from this time on.
+
+    /// Whether a later write may lose against the load, which limits the entry's lifetime to `max_drift`.
+    [[nodiscard]] bool is_cut() const { return as_of > writes_from; }
   };
 
   Load(Load&& other) noexcept { *this = std::move(other); }

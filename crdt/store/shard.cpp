@@ -9,9 +9,11 @@
 
 namespace geolru::crdt {
 
-Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve)
+Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve,
+             const ErasedTags& erased_tags)
     : epochs_{readers},
       arena_{arena},
+      erased_tags_{erased_tags},
       options_{options},
       policy_{EvictionPolicy::make(options.eviction)},
       ring_{options.ring_events},
@@ -38,6 +40,32 @@ Known Shard::find(const LookupKey& key) const {
   known.stub = stubs_.at(known.spot);
   known.is_forgotten = is_forgotten(*known.stub);
   return known;
+}
+
+/// Finishes `look_up` for an entry with attributes. Not inlined, so that other reads do not pay for it.
+[[gnu::noinline]] const Block* Shard::read_attributed(const Block& block, WallMs now) {
+  if (!has_fresh_value(block, now) || !survives_tag_erases(block)) return nullptr;
+  note_read(block);
+  return &block;
+}
+
+const Block* Shard::look_up_held(const Index::Probe& probe, Hlc cleared_at, Place place, std::string_view key,
+                                 WallMs now) {
+  const Block* block = Index::look_up(probe, place, key);
+  if (block == nullptr || block->expires() <= now || block->as_of() <= cleared_at) return nullptr;
+  if (!survives_tag_erases(*block)) return nullptr;
+  note_read(*block);
+  return block;
+}
+
+/// For readers without the lock. `Store::begin_from_nothing` forgets the erased tags after the entries. A
+/// reader may have found its block before that and the empty table afterwards, so it looks the key up again.
+bool Shard::survives_tag_erases(const Block& block) const {
+  if (is_tag_erased(block, block.as_of())) return false;
+  if (!erased_tags_.was_reset()) return true;
+  const Place place = place_of(block);
+  const Block* const current = Index::look_up(probe_for(place), place, block.key());
+  return current == &block;
 }
 
 Meta Shard::meta_of(const Block& block, KeyHash hash) const {
@@ -69,7 +97,9 @@ Stub Shard::stub_of(const Block& block, Place place, Absence absence) const {
 }
 
 bool Shard::may_revive(const Known& known, WallMs now) const {
-  if (!known.is_stub() || known.stub->deleted || known.stub->absence == Absence::too_large) return false;
+  if (!known.is_stub() || known.stub->deleted || known.stub->absence == Absence::too_large ||
+      known.stub->absence == Absence::tag_erased)
+    return false;
   const Meta meta = meta_of(*known.stub);
   return meta.expires() > now && meta.version() > cleared_;
 }
@@ -290,7 +320,8 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence) {
   } catch (const std::bad_alloc&) {
     is_kept = false;
   }
-  const bool lacks_space = absence != Absence::never_came && absence != Absence::doubtful;
+  const bool lacks_space =
+      absence != Absence::never_came && absence != Absence::doubtful && absence != Absence::tag_erased;
   if (is_kept && lacks_space) keep_if_unsent(block, stub.place);
   drop_entry(cell, stub.place);
   if (is_kept) return add_stub(spot, stub);

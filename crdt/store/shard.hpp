@@ -19,6 +19,7 @@
 #include "crdt/register.hpp"
 #include "crdt/retention_priority.hpp"
 #include "crdt/store/change_ring.hpp"
+#include "crdt/store/erased_tags.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/origins.hpp"
 #include "crdt/store/scan.hpp"
@@ -76,7 +77,8 @@ struct Known {
 class Shard {
  public:
   /// The shard allocates blocks in `arena`, and retires them to `readers`.
-  Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve);
+  Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve,
+        const ErasedTags& erased_tags);
   ~Shard();
   Shard(const Shard&) = delete;
   Shard& operator=(const Shard&) = delete;
@@ -97,9 +99,14 @@ class Shard {
     // A write with exactly the time of a clear counts as cleared here. The tie is broken by origin, and
     // origins can be read only under the lock.
     if (block == nullptr || block->expires() <= now || block->as_of() <= cleared_at) return nullptr;
+    if (block->has_attributes()) [[unlikely]]
+      return read_attributed(*block, now);
     note_read(*block);
     return block;
   }
+  /// Like `look_up`, but also returns entries that are stale or known to be absent.
+  [[nodiscard]] const Block* look_up_held(const Index::Probe& probe, Hlc cleared_at, Place place,
+                                          std::string_view key, WallMs now);
   /// Records that a local reader used the entry.
   void note_read(const Block& block) {
     const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);
@@ -124,13 +131,22 @@ class Shard {
   [[nodiscard]] Version version_of(const Block& block) const {
     return {block.as_of(), origins_[block.origin()].origin};
   }
-  /// Returns whether the entry may be served at `now`, because it is neither expired nor cleared.
+  /// Returns whether one of the tags of an entry with this `as_of` was erased.
+  [[nodiscard]] bool is_tag_erased(const Block& block, Hlc as_of) const {
+    return erased_tags_.is_prepared() && erased_tags_.covers(block.attributes(), as_of);
+  }
+  /// Returns whether the entry is in force at `now`: it is not expired, cleared or erased by a tag. Only such
+  /// an entry may be sent to peers. It may still be stale or known to be absent.
   [[nodiscard]] bool serves(const Block& block, WallMs now) const {
-    return block.expires() > now && version_of(block) > cleared_;
+    return block.expires() > now && version_of(block) > cleared_ && !is_tag_erased(block, block.as_of());
+  }
+  /// Returns whether a read at `now` returns the entry's value.
+  [[nodiscard]] bool is_hit(const Block& block, WallMs now) const {
+    return serves(block, now) && has_fresh_value(block, now);
   }
   /// Returns the block to serve for `key`, or null. `known` is the result of `find(key)`.
   [[nodiscard]] const Block* served(const Known& known, const LookupKey& key, WallMs now) const {
-    const bool is_served = known.cell && serves(*known.block(), now) && known.block()->key() == key.key;
+    const bool is_served = known.cell && is_hit(*known.block(), now) && known.block()->key() == key.key;
     return is_served ? known.block() : nullptr;
   }
   /// Returns whether `known` is a stub whose value could be stored and served if it arrived now.
@@ -284,7 +300,7 @@ class Shard {
   [[nodiscard]] const ChangeRing& ring() const { return ring_; }
   [[nodiscard]] UnsentValues& unsent() { return unsent_; }
   /// Returns the value to send for a slot: `block`, or the unsent value of a stub. Returns null if there is
-  /// none, or if it is expired or cleared.
+  /// none, or if it is expired, cleared or erased by a tag.
   [[nodiscard]] const Block* value_to_send(const Meta& meta, const Block* block, WallMs now) const;
   Drained drain(std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes, WallMs now,
                 std::vector<Outgoing>& out);
@@ -348,6 +364,11 @@ class Shard {
     return (tick + 2) & EvictionPolicy::tick_mask;
   }
   std::uint32_t count_tick();
+  [[nodiscard]] static bool has_fresh_value(const Block& block, WallMs now) {
+    return !block.has_attributes() || (!block.is_absent() && block.fresh_until() > now);
+  }
+  [[nodiscard]] const Block* read_attributed(const Block& block, WallMs now);
+  [[nodiscard]] bool survives_tag_erases(const Block& block) const;
   [[nodiscard]] KeyHash hash_of(const Block& block) const {
     return hash_key(block.key(), options_.hash_seed);
   }
@@ -429,6 +450,7 @@ class Shard {
   std::atomic<bool> has_stubs_{false};
   EpochDomain& epochs_;
   Arena& arena_;
+  const ErasedTags& erased_tags_;
   const ShardOptions options_;
   Index index_;
 
@@ -476,6 +498,7 @@ class Shard {
   std::optional<Stub> clear_;  // The record of the last clear. It is always kept until its retention ends.
   std::size_t next_sample_at_ = 0;  // The stubs are not sampled again until there are this many.
   WallMs reconsidered_at_{};
+  std::uint64_t tag_erases_swept_ = 0;  // The count of tag erases at the last sweep.
 
   Reserve& reserve_;
   UnsentValues unsent_{reserve_};

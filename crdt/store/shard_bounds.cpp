@@ -57,7 +57,8 @@ std::size_t Shard::advance_hand(const Block* spare, WallMs now, Live live) {
     }
     ++taken;
     ++expirations;
-    if (!is_past_retention(block.stamp(), now)) return make_stub(cell, Absence::never_came);
+    if (!is_past_retention(block.stamp(), now))
+      return make_stub(cell, is_tag_erased(block, block.as_of()) ? Absence::tag_erased : Absence::never_came);
     drop_entry(cell, place_of(block));
   });
   hand_.advance();
@@ -208,6 +209,8 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, Wa
 bool Shard::sweep(WallMs now, std::size_t looks) {
   note_time(now);
   reconsider_stubs(now);
+  if (const std::uint64_t count = erased_tags_.count(); std::exchange(tag_erases_swept_, count) != count)
+    note_due(WallMs::min());
   if (free_dropped(looks) != 0) return false;
   shrink_index();
   if (round_ == 0) forget_origins_past(now);

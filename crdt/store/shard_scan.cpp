@@ -19,7 +19,8 @@ constexpr std::size_t events_ahead = 4;
 
 void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
   const BlockRef& block = record.block;
-  const std::size_t size = record_overhead_bytes + (block && !is_large(*block) ? block->content().size() : 0);
+  std::size_t size = record_overhead_bytes;
+  if (block && !is_large(*block)) size += block->content().size() + block->attributes().bytes().size();
   bytes -= std::min(bytes, size);
   out.push_back(std::move(record));
 }
@@ -98,7 +99,8 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
 
 const Block* Shard::value_to_send(const Meta& meta, const Block* block, WallMs now) const {
   if (meta.expires() <= now || meta.version() <= cleared_) return nullptr;
-  return block != nullptr || unsent_.empty() ? block : unsent_.find(options_.placement.place_of(meta.hash));
+  if (block == nullptr && !unsent_.empty()) block = unsent_.find(options_.placement.place_of(meta.hash));
+  return block == nullptr || is_tag_erased(*block, meta.as_of) ? nullptr : block;
 }
 
 Scan::Visit Shard::begin_visit(const Visited& visited, std::size_t number) const {

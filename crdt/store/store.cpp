@@ -72,6 +72,7 @@ Store::Store(const StoreOptions& options, Origin self)
       placement_{options.placement_secret},
       arena_{Arena::make(options.capacity_bytes)},
       reserve_{std::make_unique<Reserve>(options.reserve_bytes)},
+      erased_tags_{options.capacity_bytes},
       self_{static_cast<std::uint64_t>(self)},
       clock_{options.max_drift},
       epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
@@ -90,7 +91,7 @@ Store::Store(const StoreOptions& options, Origin self)
                            .hash_seed = options.hash_seed,
                            .placement = placement_};
   for (std::size_t i = 0; i < count; ++i) {
-    shards_.push_back(std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_));
+    shards_.push_back(std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_));
     bytes_empty_ += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
   }
   bytes_ = bytes_empty_;
@@ -106,6 +107,13 @@ BlockRef Store::get(std::string_view key, WallMs wall) {
   return BlockRef::share(find(reading, key, prepare(reading, key), wall));
 }
 
+BlockRef Store::get_held(std::string_view key, WallMs wall) {
+  const EpochDomain::Guard reading = begin_reading();
+  const Lookup wanted = prepare(reading, key);
+  return BlockRef::share(
+      wanted.shard->look_up_held(wanted.probe, wanted.cleared_at, wanted.place, key, clock_.now(wall)));
+}
+
 LookupKey Store::lookup_key(KeyHash key_hash, std::string_view key) const {
   return {key_hash, placement_.place_of(key_hash), key};
 }
@@ -114,7 +122,7 @@ std::optional<Ms> Store::ttl(std::string_view key, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(hash(key), key)};
   const Block* block = locked.served(now);
-  return block == nullptr ? std::nullopt : std::optional{block->expires() - now};
+  return block == nullptr ? std::nullopt : std::optional{block->fresh_until() - now};
 }
 
 BlockRef Store::get_unused(std::string_view key, WallMs wall) {
@@ -134,7 +142,15 @@ BlockRef Store::get_unused(std::string_view key, WallMs wall) {
   return set({wanted, make_block(wanted, value, false)}, ttl, wall);
 }
 
+Written Store::set(std::string_view key, std::string_view value, Ms ttl, WallMs wall,
+                   const EntryOptions& entry) {
+  const EntryPlan plan{entry, Ms::zero(), ttl, options_.max_ttl};
+  return set(draft(key, value, false, plan.attributes()), plan.ttl(), wall);
+}
+
 Written Store::erase(std::string_view key, KeyHash key_hash, WallMs wall) {
+  if (is_tag_hash(key_hash)) [[unlikely]]
+    return erase_tag(tag_of(key_hash), wall);
   return write(lookup_key(key_hash, key), {}, true, options_.max_ttl, wall);
 }
 
@@ -143,6 +159,12 @@ Written Store::clear(WallMs wall) {
   const Written written = write(lookup_key(clear_hash), {}, true, options_.max_ttl, wall);
   spread_clear({written.stamp.hlc, written.stamp.origin});
   return written;
+}
+
+Written Store::erase_tag(Tag erased, WallMs wall) {
+  erased_tags_.prepare();
+  const Lock clearing{clear_mutex_};
+  return write(lookup_key(tag_hash(erased)), {}, true, options_.max_ttl, wall);
 }
 
 void Store::prepare_writes(std::span<const KeyHash> next) const {
@@ -156,19 +178,22 @@ void Store::prepare_writes(std::span<const KeyHash> next) const {
 }
 
 /// No guard is held during the copy: a large one takes milliseconds, in which no thread could free a block.
-[[gnu::flatten]] Store::Draft Store::draft(std::string_view key, std::string_view value, bool is_load) const {
+[[gnu::flatten]] Store::Draft Store::draft(std::string_view key, std::string_view value, bool is_load,
+                                           std::string_view attributes) const {
   const LookupKey wanted = lookup_key(hash(key), key);
   const Shard& shard = *prepare(begin_reading(), wanted.place).shard;
   shard.prefetch_for_write();
-  Draft draft{wanted, make_block(wanted, value, is_load)};
+  Draft draft{wanted, make_block(wanted, value, is_load, attributes)};
   const EpochDomain::Guard reading = begin_reading();
   shard.probe_for(wanted.place).prefetch_block(wanted.place, line_bytes);
   return draft;
 }
 
-BlockRef Store::make_block(const LookupKey& key, std::string_view value, bool is_load) const {
-  if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load))) return {};
-  return BlockRef{Block::make(*arena_, key.key, value, is_load)};
+BlockRef Store::make_block(const LookupKey& key, std::string_view value, bool is_load,
+                           std::string_view attributes) const {
+  if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size()))
+    return {};
+  return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
 }
 
 /// If `block` is empty and `deletes` is false, the value was too large, and the write becomes a stub.
@@ -192,6 +217,8 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
                       .at = written.stamp.hlc.ms(),
                       .absence = is_too_large ? Absence::too_large : Absence::never_came,
                       .streams = Streams::writers});
+    // Noted under the lock, so the erase is in force here before any watermark covers it.
+    if (is_tag_erase(meta)) erased_tags_.note(tag_of(key.hash), meta.as_of);
     if (is_too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
     written.wake = note_change(index);
     debt = settle(shard, put, MayGo::any);

@@ -22,6 +22,7 @@
 #include "crdt/register.hpp"
 #include "crdt/retention_priority.hpp"
 #include "crdt/store/audit.hpp"
+#include "crdt/store/erased_tags.hpp"
 #include "crdt/store/explanation.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/options.hpp"
@@ -55,11 +56,13 @@ class Store {
   /// A look-up that has begun to prefetch. See store_read.hpp.
   struct Lookup;
   [[nodiscard]] Lookup prepare(const EpochDomain::Guard& reading, std::string_view key) const;
-  /// Returns the entry of `key` and records the read, or returns null if none may be served. Takes no lock.
+  /// Returns the entry of `key` and records the read, or returns null if none may be served. An entry that is stale or known to be absent is a miss. Takes no lock.
   [[nodiscard]] const Block* find(const EpochDomain::Guard& reading, std::string_view key,
                                   const Lookup& wanted, WallMs wall);
   /// Like `find`, but returns a counted reference that the caller may keep.
   [[nodiscard]] BlockRef get(std::string_view key, WallMs wall);
+  /// Like `get`, but also returns an entry that is stale or known to be absent, and counts no hit or miss.
+  [[nodiscard]] BlockRef get_held(std::string_view key, WallMs wall);
   /// Returns the remaining TTL of `key`, or nullopt on a miss. Does not change the LRU order.
   [[nodiscard]] std::optional<Ms> ttl(std::string_view key, WallMs wall);
 
@@ -72,6 +75,8 @@ class Store {
   Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall) {
     return set(draft(key, value), ttl, wall);
   }
+  /// Like the above, with attributes. A stale period follows `ttl`, which is shortened to fit max_ttl.
+  Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall, const EntryOptions& entry);
   Written erase(std::string_view key, WallMs wall) { return erase(key, hash(key), wall); }
   /// A key that is about to be written, and its new block. The block is empty if the value does not fit.
   struct Draft {
@@ -80,17 +85,21 @@ class Store {
   };
   /// Splits `set` into two steps. `draft` copies the value and prefetches for `set`, and the caller reads its
   /// clock while the prefetches are in flight.
-  [[nodiscard]] Draft draft(std::string_view key, std::string_view value, bool is_load = false) const;
+  [[nodiscard]] Draft draft(std::string_view key, std::string_view value, bool is_load = false,
+                            std::string_view attributes = {}) const;
   Written set(Draft&& draft, Ms ttl, WallMs wall);
   /// Variants of `set` and `erase` for keys whose hashes were passed to `prepare_writes`.
   Written set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl, WallMs wall);
   Written erase(std::string_view key, KeyHash key_hash, WallMs wall);
   Written clear(WallMs wall);
+  /// Removes every older entry with this tag, also entries that arrive later. Throws std::bad_alloc.
+  Written erase_tag(Tag tag, WallMs wall);
+  [[nodiscard]] Tag tag(std::string_view name) const { return tag_of(hash(name)); }
 
   /// Begins a load. Must be called before the loader reads anything. Throws std::bad_alloc.
   [[nodiscard]] Load begin_load(std::string_view key, WallMs wall);
   /// Returns the key's value, without recording a use, if it may be served and differs from `rejected`.
-  /// Otherwise begins a load.
+  /// Also returns an entry that is known to be absent. Otherwise begins a load.
   [[nodiscard]] std::variant<BlockRef, Load> find_or_begin_load(std::string_view key,
                                                                 std::optional<std::string_view> rejected,
                                                                 WallMs wall);
@@ -99,7 +108,18 @@ class Store {
   /// have been forgotten, or if the value would not fit even after evicting all other values. A value that
   /// does not fit changes nothing on any node, but `explain` reports it. Otherwise behaves like `set`.
   std::optional<Loaded> finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
-                                    WallMs wall);
+                                    WallMs wall, const EntryOptions& entry = {});
+  /// Ends a load that found no value by removing the key's entry. The removal competes with other writes as
+  /// the load's result would have. Returns nullopt, and changes nothing, if that result would be void.
+  std::optional<Written> finish_load_empty(Load load, std::string_view key, WallMs wall);
+
+  /// Returns the number of tag erases that this store has seen.
+  [[nodiscard]] std::uint64_t tag_erases() const { return erased_tags_.count(); }
+  /// Returns whether an erase of one of these tags has arrived since the load began, which makes a result with
+  /// that tag void. May be called after the load has ended.
+  [[nodiscard]] bool is_tag_erased_since(const Load::Begun& load, const Tags& tags) const {
+    return erased_tags_.came_since(load.tag_erases, tags);
+  }
 
   /// Returns whether a load is under way and nothing has overtaken it: no write of its key, clear, resync or
   /// new incarnation. Only then may a new caller take its result.
@@ -273,7 +293,7 @@ class Store {
   /// Reports which write of `key` won here, how it arrived, and why it is or is not served. Does not change
   /// the LRU order.
   [[nodiscard]] Explanation explain(std::string_view key, WallMs wall);
-  /// Returns whether the record has a value that is neither expired nor cleared.
+  /// Returns whether the record has a value that is not expired, cleared or erased by a tag.
   [[nodiscard]] bool serves(const Outgoing& held, WallMs wall);
 
   [[nodiscard]] StoreStats stats();
@@ -295,7 +315,8 @@ class Store {
     return static_cast<std::uint64_t>(place) & (shards_.size() - 1);
   }
   [[nodiscard]] std::size_t shard_of(KeyHash hash) const { return shard_of(placement_.place_of(hash)); }
-  [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load) const;
+  [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load,
+                                    std::string_view attributes = {}) const;
   Written write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall);
   [[nodiscard]] std::size_t bytes_alone(std::size_t bytes) const;
   [[nodiscard]] std::optional<Absence> why_no_space(const LookupKey& key, std::size_t bytes) const;
@@ -330,6 +351,8 @@ class Store {
   [[nodiscard]] bool may_be_overwritten(Hlc load) const;
   [[nodiscard]] Load begin_load(const LockedKey& locked, WallMs wall);
   void give_up(const Load& load);
+  [[nodiscard]] bool lift_above_tags(Load::Begun& load, const Tags& tags);
+  std::optional<Loaded> store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall);
   void note_gc_horizon(Hlc gc_horizon);
   bool note_change(std::size_t shard);
   void spread_clear(Version version);
@@ -343,6 +366,7 @@ class Store {
   Placement placement_;
   const Arena::Owned arena_;  // Declared early, because it must outlive the members whose blocks it holds.
   const std::unique_ptr<Reserve> reserve_;
+  ErasedTags erased_tags_;
   std::vector<std::unique_ptr<Shard>> shards_;
   std::atomic<std::uint64_t> self_;  // An Origin. See `new_incarnation` for how it changes.
   HybridClock clock_;
@@ -368,7 +392,7 @@ class Store {
 
   std::mutex compaction_mutex_;  // Held to begin and to end a round of compaction.
 
-  // Serialises `clear` with `begin_from_nothing`, since a clear stamped by the old clock would hide the
+  // Serialises `clear` and `erase_tag` with `begin_from_nothing`, since a clear stamped by the old clock would hide the
   // writes stamped by the new one. Taken before all other locks.
   Mutex clear_mutex_;
 

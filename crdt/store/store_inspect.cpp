@@ -83,17 +83,23 @@ Explanation Store::explain(std::string_view key, WallMs wall) {
   explanation.provenance = known.cell ? known.block()->provenance() : known.stub->provenance;
   explanation.arrived_after =
       known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();
+  if (known.cell) explanation.stale_for = known.block()->expires() - known.block()->fresh_until();
   if (explanation.meta.deleted) {
     explanation.state = Explanation::State::erased;
   } else if (explanation.meta.version() <= locked.shard.cleared()) {
     explanation.state = Explanation::State::cleared;
-  } else if (explanation.meta.expires() <= now) {
+  } else if (known.cell ? locked.shard.is_tag_erased(*known.block(), explanation.meta.as_of)
+                        : known.absence() == Absence::tag_erased) {
+    explanation.state = Explanation::State::tag_erased;
+  } else if (explanation.meta.expires() - explanation.stale_for <= now) {
     explanation.state = Explanation::State::expired;
   } else if (!known.cell) {
     explanation.state = Explanation::State::absent;
+  } else if (known.block()->key() != key) {
+    explanation.state = Explanation::State::other_key;
   } else {
     explanation.state =
-        known.block()->key() == key ? Explanation::State::served : Explanation::State::other_key;
+        known.block()->is_absent() ? Explanation::State::known_absent : Explanation::State::served;
   }
   return explanation;
 }
@@ -123,7 +129,8 @@ StoreStats Store::stats() {
     if (const Hlc stamp = shard->oldest_stub(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
   }
   // The arena does not count blocks that lie on the heap.
-  sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena;
+  sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena +
+                       erased_tags_.bytes();
   if (oldest != WallMs::max()) sum.horizon = oldest;
   return sum;
 }

@@ -15,13 +15,14 @@ Incoming as_incoming(const Meta& meta, const Block* block) {
   if (block != nullptr) {
     held.key = block->key();
     held.value = block->value();
+    held.attributes = block->attributes().bytes();
   }
   return held;
 }
 
 /// Returns the bytes that the record's block needs after its header, once the value has arrived.
 std::size_t bytes_of(const Incoming& in) {
-  return (in.has_value ? in.key.size() + in.value.size() : in.large_bytes) +
+  return (in.has_value ? in.key.size() + in.value.size() + in.attributes.size() : in.large_bytes) +
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
 }
 
@@ -69,7 +70,8 @@ bool Store::is_outdated(const ApplyRules& rules) const {
   // The value is copied before the lock is taken. The copy is seldom wasted.
   BlockRef block;
   if (in.has_value && !no_space && meta.expires() > now && meta.as_of > rules.unsafe_up_to)
-    block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc)};
+    block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc, in.attributes)};
+  if (is_tag_erase(meta)) erased_tags_.prepare();
   Applied applied = Applied::unchanged;
   const Block* put = nullptr;
   MayGo may_go = MayGo::any;
@@ -80,16 +82,23 @@ bool Store::is_outdated(const ApplyRules& rules) const {
     if (is_outdated(rules)) return Applied::outdated;
     const Known known = shard->find(key);
     const bool wins = !known || compare(as_incoming(shard->meta_of(key, known), known.block()), in) < 0;
+    // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
+    if (is_tag_erase(meta) && (wins || shard->meta_of(key, known).version() != meta.version()))
+      erased_tags_.note(tag_of(meta.hash), meta.as_of);
     const Streams streams = rules.relay ? Streams::relays : Streams::nobody;
     if (rules.confirms != Confirming{}) shard->prepare_confirming();
     if (wins) {
       if (!shard->can_add_origin(meta.stamp.origin)) return Applied::refused;
       if (meta.version() <= shard->cleared()) block = {};
-      const bool is_unsafe = meta.as_of <= rules.unsafe_up_to;
+      Absence absence = meta.as_of <= rules.unsafe_up_to ? Absence::doubtful : Absence::never_came;
+      if (block && shard->is_tag_erased(*block, meta.as_of)) {
+        block = {};
+        absence = Absence::tag_erased;
+      }
       put = shard->put(meta, key, known, std::move(block),
                        {.provenance = rules.provenance,
                         .at = wall,
-                        .absence = no_space.value_or(is_unsafe ? Absence::doubtful : Absence::never_came),
+                        .absence = no_space.value_or(absence),
                         .streams = streams,
                         .is_from_afar = rules.is_from_afar});
       applied = put != nullptr ? Applied::stored : Applied::stubbed;
@@ -178,10 +187,11 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
   const std::size_t index = shard_of(key.place);
   MayGo may_go = MayGo::any;
   if (!in.has_value || hash(in.key) != in.meta.hash) return Applied::unchanged;
-  const auto no_space = why_no_space(key, bytes_of(in));
+  std::optional<Absence> refusal = why_no_space(key, bytes_of(in));
+  if (erased_tags_.covers(Attributes{in.attributes}, in.meta.as_of)) refusal = Absence::tag_erased;
   // Copied before the lock: it may have megabytes.
   const bool is_load = in.meta.as_of != in.meta.stamp.hlc;
-  BlockRef block{no_space ? nullptr : Block::make(*arena_, in.key, in.value, is_load)};
+  BlockRef block{refusal ? nullptr : Block::make(*arena_, in.key, in.value, is_load, in.attributes)};
   const Block* put = nullptr;
   Meta meta;
   Debt debt;
@@ -192,21 +202,21 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
     if (!shard->may_revive(known, now)) return Applied::unchanged;
     meta = shard->meta_of(key, known);
     if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_up_to) return Applied::unchanged;
-    if (no_space == Absence::turned_away) return Applied::unchanged;
-    if (no_space) {
-      shard->note_absence(known, *no_space);
+    if (refusal == Absence::turned_away) return Applied::unchanged;
+    if (refusal) {
+      shard->note_absence(known, *refusal);
     } else {
       if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
-        block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load)};
+        block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load, in.attributes)};
       put = shard->revive(key, known, std::move(block), rules.is_missed,
                           {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
       if (rules.relay) note_change(index);
     }
-    if (!rules.is_missed && !no_space) may_go = shard->may_go_for(in.meta.hash);
+    if (!rules.is_missed && !refusal) may_go = shard->may_go_for(in.meta.hash);
     debt = settle(shard, put, may_go);
   }
   admit(index, key, put, meta, may_go, debt);
-  return no_space ? Applied::unchanged : Applied::stored;
+  return refusal ? Applied::unchanged : Applied::stored;
 }
 
 Scan Store::begin_scan(ScanFilter filter, const Visited& visited) {
@@ -365,6 +375,7 @@ void Store::begin_from_nothing(Origin self, WallMs wall) {
     shard->forget_everything(std::move(prepared[i]));
     shard->free_dropped(limits::slots_per_turn_max / shards_.size());
   }
+  erased_tags_.reset();
   {
     const Lock upkeep{upkeep_mutex_};
     adopted_gc_horizons_.clear();
@@ -438,7 +449,8 @@ std::optional<Outgoing> Store::give(KeyHash key_hash, WallMs wall) {
 bool Store::serves(const Outgoing& held, WallMs wall) {
   Shard& shard = *shards_[shard_of(held.meta.hash)];
   const std::lock_guard lock{shard.mutex};
-  return held.block && held.meta.expires() > clock_.now(wall) && held.meta.version() > shard.cleared();
+  return held.block && held.meta.expires() > clock_.now(wall) && held.meta.version() > shard.cleared() &&
+         !shard.is_tag_erased(*held.block, held.meta.as_of);
 }
 
 }  // namespace geolru::crdt

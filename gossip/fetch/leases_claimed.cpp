@@ -173,7 +173,7 @@ void Leases::take_value(Now now, Link& link, const ReceivedClaim& offer) {
   if (merge_offer(now, link, record, offer.is_passed_on))
     return answer_and_prune(claim, every_ticket, {.hash = hash, .answer = Claimed::Answer::found});
   if (offer.round_ticket != 0)
-    answer_waiters(claim, offer.round_ticket, answer_by_result(hash, LoadResult::of(record.value)));
+    answer_waiters(claim, offer.round_ticket, answer_by_result(hash, LoadResult::of(record)));
   if (claim.waiters.empty()) return drop_claiming(hash);
   claim.refused = record.meta.version();
   claim.was_forwarded = offer.is_passed_on;
@@ -182,7 +182,8 @@ void Leases::take_value(Now now, Link& link, const ReceivedClaim& offer) {
   request_lease(now, hash, claim);
 }
 
-/// Tries to store an offered record. Returns true if reads here now find that version or a later one.
+/// Tries to store an offered record. Returns true if this node now holds that version or a later one, and it
+/// is not stale. A stale value is kept for loads that fail, but does not answer a claim.
 bool Leases::merge_offer(Now now, Link& link, const crdt::Incoming& record, bool is_passed_on) {
   // With `is_passed_on`, the owner relays a loaded value even if it knows of a later write. This node may
   // have seen that write and forgotten it, so it stores only a value newer than all forgotten writes.
@@ -192,7 +193,8 @@ bool Leases::merge_offer(Now now, Link& link, const crdt::Incoming& record, bool
     static_cast<void>(replica_.take_news(now, link, record, is_passed_on));
   }
   const auto held = store_.peek(record.meta.hash);
-  return held && held->meta.version() >= record.meta.version() && store_.serves(*held, now.wall);
+  return held && held->meta.version() >= record.meta.version() && store_.serves(*held, now.wall) &&
+         held->block->fresh_until() > store_.clock().now(now.wall);
 }
 
 void Leases::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result) {

@@ -161,16 +161,17 @@ void Leases::forward_result(Now now, const Link& from, const ReceivedClaim& end)
   const auto held = leases_.find(hash);
   if (held == leases_.end()) return;
   const crdt::Incoming& record = end.records.front();
-  const crdt::Outgoing loaded{record.meta, crdt::BlockRef{crdt::Block::make(record.key, record.value)}};
+  const crdt::Outgoing loaded{
+      record.meta, crdt::BlockRef{crdt::Block::make(record.key, record.value, false, record.attributes)}};
   const bool ends_lease = held->second.holder == from.id;
-  const bool is_result = ends_lease && end.result == LoadResult::Kind::value && end.lease != 0 &&
+  const bool is_result = ends_lease && LoadResult{.kind = end.result}.is_answer() && end.lease != 0 &&
                          end.lease == held->second.number;
   const auto waiting = std::exchange(held->second.queue, {});
   if (ends_lease) leases_.erase(held);
   for (Claimant each : waiting) {
     if (each.who == from.id) continue;
     if (each.who == this_node) {
-      const LoadResult result = is_result ? LoadResult{LoadResult::Kind::value, loaded.block} : LoadResult{};
+      const LoadResult result = is_result ? LoadResult::of(record) : LoadResult{};
       if (!serve(now, hash, each, result)) take_request(now, hash, each);
       continue;
     }
@@ -185,6 +186,12 @@ std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash, con
   if (!held) return std::nullopt;
   const crdt::Version version = held->meta.version();
   if (version < claimant.above || (version == claimant.above && !claimant.or_same)) return std::nullopt;
+  if (!held->block->has_attributes()) return held;
+  // An offer without a record ends the claim. If the claimant cannot use the value, it needs the lease instead.
+  const Link* const link = links_.find(claimant.who);
+  if (link != nullptr && link->peer().version < protocol_version_of_attributes) return std::nullopt;
+  const bool has_record = link != nullptr && !crdt::is_large(*held->block);
+  if (!has_record && held->block->fresh_until() <= store_.clock().now(now.wall)) return std::nullopt;
   return held;
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gossip/core/address.hpp"
+#include "gossip/wire/withhold.hpp"
 
 namespace geolru::gossip {
 
@@ -18,6 +19,12 @@ std::optional<Output> Outbox::poll() {
 Frame Outbox::encode_once(const Message& message) {
   ++stats_.encodings;
   return encode(message);
+}
+
+Frame Outbox::encode_for(const Link& link, const Message& message) {
+  if (link.peer().version >= protocol_version_of_attributes) return encode_once(message);
+  const std::optional<Message> withheld = without_attributed_values(message);
+  return encode_once(withheld ? *withheld : message);
 }
 
 void Outbox::send(Link& link, Frame frame) {

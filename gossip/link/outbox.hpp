@@ -34,9 +34,12 @@ class Outbox {
 
   // -- Messages --------------------------------------------------------------------------------------
 
-  void send(Link& link, const Message& message) { send(link, encode_once(message)); }
+  void send(Link& link, const Message& message) { send(link, encode_for(link, message)); }
   void send(Link& link, Frame frame);
-  /// Encodes a message into a frame that can be sent on several links.
+  /// Encodes a message for one link, without the values that its peer would misread.
+  [[nodiscard]] Frame encode_for(const Link& link, const Message& message);
+  /// Encodes a message into a frame that can be sent on several links. If it has values with attributes, every
+  /// peer must understand them.
   [[nodiscard]] Frame encode_once(const Message& message);
 
   /// Returns true if the send window has space. Otherwise marks the link as blocked, to be resumed later.

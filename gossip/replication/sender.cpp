@@ -5,6 +5,8 @@
 #include <span>
 #include <utility>
 
+#include "gossip/wire/withhold.hpp"
+
 namespace geolru::gossip {
 
 namespace {
@@ -180,7 +182,7 @@ void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& reco
                           .wants_receipt = header.is_paced,
                           .records = std::move(records),
                           .resume_token = std::move(header.resume_token)}};
-  const Frame frame = outbox_.encode_once(message);
+  const Frame frame = outbox_.encode_for(link, message);
   records = std::move(std::get<Records>(message).records);
   if (header.is_paced)
     scans_[link].window.on_sent(now.steady, link.activity.bytes_out(),
@@ -298,6 +300,8 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
     if (!own.empty()) return send_records(now, link, own, {});
   }
   std::vector<crdt::Outgoing>& records = is_whole ? batch.records : batch.for_full;
+  if (link.peer().version < protocol_version_of_attributes && has_attributes(records))
+    return send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
   send_frame(now, link, frame_of(is_whole ? batch.frame : batch.frame_for_full, records), records);
 }
 

@@ -56,7 +56,7 @@ void Sender::pump_early(Now now, Link& link) {
       std::erase_if(batch.records,
                     [&](const crdt::Outgoing& each) { return each.meta.stamp.hlc > *admitted; });
     if (batch.records.empty()) continue;
-    const Frame frame = outbox_.encode_once(Records{.early = true, .records = batch.records});
+    const Frame frame = outbox_.encode_for(link, Records{.early = true, .records = batch.records});
     send_frame(now, link, frame, batch.records);
   }
 }

@@ -182,7 +182,7 @@ std::optional<Transfers::Ended> Transfers::on_chunk(Now now, Link& link, const R
     } else if (append(link, transfer, chunk)) {
       transfer.progress_at = now.steady;
       const bool is_last = transfer.content.size() == transfer.content_bytes();
-      if (const auto ended = is_last ? complete(now, link, it) : std::nullopt) return ended;
+      if (const auto ended = is_last ? complete(now, link, it, chunk.attributes) : std::nullopt) return ended;
     }
   }
   resume(now, link);
@@ -229,13 +229,15 @@ void Transfers::leave_source(Transfer& transfer) {
   has_freed_space_ = lacks_space_;
 }
 
-std::optional<Transfers::Ended> Transfers::complete(Now now, Link& link, Map::iterator it) {
+std::optional<Transfers::Ended> Transfers::complete(Now now, Link& link, Map::iterator it,
+                                                    std::string_view attributes) {
   const crdt::KeyHash hash = it->first;
   Transfer& transfer = it->second;
   const std::string_view content = transfer.content;
   crdt::Incoming record{.has_value = true,
                         .key = content.substr(0, transfer.key_bytes),
-                        .value = content.substr(transfer.key_bytes)};
+                        .value = content.substr(transfer.key_bytes),
+                        .attributes = attributes};
   record.meta.hash = store_.hash(record.key);
   record.meta.as_of = transfer.version.as_of;
   record.meta.stamp = {transfer.version.as_of, transfer.version.origin};

@@ -68,7 +68,8 @@ class Transfers : Component {
   [[nodiscard]] bool make_space_for(std::size_t value_bytes);
   void request_chunks(Now now, Link& link, Map::iterator it);
   [[nodiscard]] bool append(Link& link, Transfer& transfer, const ReceivedChunk& chunk);
-  [[nodiscard]] std::optional<Ended> complete(Now now, Link& link, Map::iterator it);
+  [[nodiscard]] std::optional<Ended> complete(Now now, Link& link, Map::iterator it,
+                                              std::string_view attributes);
   void leave_source(Transfer& transfer);
   void give_up_source(const Link& link, Map::iterator it);
   void lose_source(Map::iterator it);

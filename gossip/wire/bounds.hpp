@@ -23,6 +23,9 @@ inline constexpr std::uint8_t flag_deleted = 1;
 inline constexpr std::uint8_t flag_value = 2;
 inline constexpr std::uint8_t flag_large = 4;
 inline constexpr std::uint8_t flag_held = 8;
+inline constexpr std::uint8_t flag_attributed = 16;
+
+constexpr bool has_inline_value(std::uint8_t flag) { return flag == flag_value || flag == flag_attributed; }
 
 static_assert(limits::key_bytes_max <= 0xffff, "key sizes are 16 bits");
 static_assert(limits::value_bytes_max <= 0xffffffff, "value sizes are 32 bits");

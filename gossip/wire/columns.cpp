@@ -11,7 +11,8 @@ namespace {
 std::uint8_t flags(const crdt::Outgoing& record) {
   if (record.meta.deleted) return flag_deleted;
   if (!record.block) return record.is_held ? flag_held : 0;
-  return crdt::is_large(*record.block) ? flag_large : flag_value;
+  if (crdt::is_large(*record.block)) return flag_large;
+  return record.block->has_attributes() ? flag_attributed : flag_value;
 }
 
 void fill_times(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
@@ -58,7 +59,7 @@ void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes&
   for (const crdt::Outgoing& record : records) {
     const std::uint8_t flagged = flags(record);
     flag.add(flagged);
-    if (flagged != flag_value) {
+    if (!has_inline_value(flagged)) {
       hashes.set(hash++, static_cast<std::uint64_t>(record.meta.hash));
       if (flagged == flag_large) large_sizes.add(record.block->value().size());
       continue;
@@ -68,6 +69,7 @@ void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes&
     const std::string_view content = record.block->content();
     if (!content.empty()) std::memcpy(bytes, content.data(), content.size());
     bytes += content.size();
+    if (flagged == flag_attributed) bytes = std::ranges::copy(record.block->attributes().bytes(), bytes).out;
   }
 }
 
@@ -86,11 +88,11 @@ RecordSizes::RecordSizes(const std::vector<crdt::Outgoing>& records) : count{rec
       ++large;
       large_size.see(record.block->value().size());
     }
-    if (flagged != flag_value) continue;
+    if (!has_inline_value(flagged)) continue;
     ++values;
     key_size.see(record.block->key().size());
     value_size.see(record.block->value().size());
-    bytes += record.block->content().size();
+    bytes += record.block->content().size() + record.block->attributes().bytes().size();
   }
   std::sort(origins.begin(), origins.end());
   origins.erase(std::unique(origins.begin(), origins.end()), origins.end());

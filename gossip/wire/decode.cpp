@@ -238,16 +238,15 @@ bool is_large(std::uint32_t value_bytes) {
 }
 
 /// Reads the flags and the sizes of large values. Returns the number of records with an inline value.
-std::size_t read_flags(schema::Records::Reader from, Incomings& to) {
-  ColumnReader<std::uint8_t> flags{from.getFlags(), to.size()};
+std::size_t read_flags(schema::Records::Reader from, ColumnReader<std::uint8_t> flags, Incomings& to) {
   std::size_t values = 0;
   std::vector<crdt::Incoming*> large;
   for (crdt::Incoming& record : to) {
     const std::uint8_t flag = flags.take();
-    require(flag <= flag_held && std::popcount(flag) <= 1, "unknown flags");
+    require(flag <= flag_attributed && std::popcount(flag) <= 1, "unknown flags");
     record.meta.deleted = flag == flag_deleted;
     record.is_held = flag == flag_held;
-    record.has_value = flag == flag_value;
+    record.has_value = has_inline_value(flag);
     values += record.has_value;
     if (flag == flag_large) large.push_back(&record);
   }
@@ -260,7 +259,8 @@ std::size_t read_flags(schema::Records::Reader from, Incomings& to) {
 }
 
 void read_content(schema::Records::Reader from, const DecodeRules& rules, Incomings& to) {
-  const std::size_t values = read_flags(from, to);
+  ColumnReader<std::uint8_t> flags{from.getFlags(), to.size()};
+  const std::size_t values = read_flags(from, flags, to);
   const auto hashes = from.getHashes();
   require(hashes.size() == to.size() - values, "a column of another length");
   ColumnReader<std::uint16_t> key_sizes{from.getKeySizes(), values};
@@ -274,9 +274,15 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, Incomi
   };
   unsigned hash = 0;
   for (crdt::Incoming& record : to) {
+    const bool has_attributes = flags.take() == flag_attributed;
     if (record.has_value) {
       record.key = cut(key_sizes.take(), limits::key_bytes_max);
       record.value = cut(value_sizes.take(), limits::whole_value_bytes_max);
+      if (has_attributes) {
+        require(!bytes.empty(), "invalid attributes");
+        record.attributes = cut(crdt::Attributes::size_for(bytes.front()), crdt::Attributes::bytes_max);
+        require(crdt::are_valid_attributes(record.attributes, record.value.size()), "invalid attributes");
+      }
       record.meta.hash = crdt::hash_key(record.key, rules.hash_seed);
     } else {
       record.meta.hash = crdt::KeyHash{hashes[hash++]};
@@ -349,6 +355,12 @@ ReceivedChunk decode_one(schema::Chunk::Reader from) {
   const std::size_t content = std::size_t{to.key_bytes} + to.value_bytes;
   require(to.key_bytes <= limits::key_bytes_max && is_large(to.value_bytes), "a size out of bounds");
   require(to.offset < content, "a piece of nothing");
+  if (const std::size_t rest = content - to.offset;
+      rest <= limits::chunk_bytes_max && rest < to.bytes.size()) {
+    to.attributes = to.bytes.substr(rest);
+    to.bytes = to.bytes.substr(0, rest);
+    require(crdt::are_valid_attributes(to.attributes, to.value_bytes), "invalid attributes");
+  }
   require(to.bytes.size() == std::min(content - to.offset, limits::chunk_bytes_max),
           "a piece of another size");
   return to;

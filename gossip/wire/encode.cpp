@@ -331,7 +331,9 @@ Frame encode_one(const ChunkRequest& request) {
 Frame encode_one(const Chunk& chunk) {
   std::string_view bytes;
   if (chunk.block) bytes = chunk.block->content().substr(chunk.offset, limits::chunk_bytes_max);
-  const std::size_t size = capnp::sizeInWords<schema::Chunk>() + words(bytes.size());
+  const bool is_last = chunk.block && chunk.offset + bytes.size() == chunk.block->content().size();
+  const std::string_view attributes = is_last ? chunk.block->attributes().bytes() : std::string_view{};
+  const std::size_t size = capnp::sizeInWords<schema::Chunk>() + words(bytes.size() + attributes.size());
   return build(size, [&](schema::Message::Builder root) {
     auto to = root.initChunk();
     fill_wanted(chunk.wanted, to);
@@ -340,7 +342,9 @@ Frame encode_one(const Chunk& chunk) {
     to.setValueSize(static_cast<std::uint32_t>(chunk.block->value().size()));
     to.setKeySize(static_cast<std::uint16_t>(chunk.block->key().size()));
     to.setContentHash(chunk.content_hash);
-    std::memcpy(to.initBytes(static_cast<unsigned>(bytes.size())).begin(), bytes.data(), bytes.size());
+    kj::byte* const data = to.initBytes(static_cast<unsigned>(bytes.size() + attributes.size())).begin();
+    std::memcpy(data, bytes.data(), bytes.size());
+    std::ranges::copy(attributes, data + bytes.size());
   });
 }
 

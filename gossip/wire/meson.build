@@ -9,6 +9,7 @@ wire_sources = files(
   'frame.cpp',
   'rows.cpp',
   'schema.cpp',
+  'withhold.cpp',
 )
 
 # Generated code is included as a system header, which no warning of ours looks into.

@@ -131,7 +131,8 @@ struct Records {
 
   flags @3 :List(UInt8);
   # Constant. 0: a stub; 1: deleted; 2: has a value; 4: has a large value, which is sent in chunks;
-  # 8: a stub of a value that the sender holds and the receiver may hold.
+  # 8: a stub of a value that the sender holds and the receiver may hold;
+  # 16 (since protocol 6): has a value with attributes, which crdt/attributes.hpp encodes.
 
   ttlsMs @4 :List(UInt32);         # Constant. A TTL counts from the record's as-of time.
   origins @5 :List(UInt64);        # The distinct origins of the records, ascending. Never 0.
@@ -145,7 +146,7 @@ struct Records {
 
   keySizes @10 :List(UInt16);      # Constant. The key sizes of the records with a value, in order.
   valueSizes @11 :List(UInt32);    # Constant. The value sizes of the records with a value, in order.
-  bytes @12 :Data;                 # The key and then the value of each record with a value, concatenated.
+  bytes @12 :Data;                 # For each record with a value: its key, its value and any attributes.
   largeSizes @13 :List(UInt32);    # Constant. The sizes of the large values (over 256 KiB), in order.
   resumeToken @14 :Data;           # The scan's position after these records. Opaque; at most 520 bytes.
 
@@ -223,7 +224,10 @@ struct Chunk {
   valueSize @4 :UInt32;
   keySize @5 :UInt16;
   contentHash @6 :UInt64;  # XXH3 of key and value, or 0 if it was not requested.
-  bytes @7 :Data;       # Empty if the sender no longer holds the version. Both sizes are then 0.
+
+  bytes @7 :Data;
+  # Empty if the sender no longer holds the version. Both sizes are then 0. Since protocol 6, the value's
+  # attributes, if any, follow the bytes of its last chunk.
 }
 
 struct AuditRange {

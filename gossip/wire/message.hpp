@@ -36,6 +36,8 @@ inline constexpr std::uint32_t protocol_version_of_owners = 5;
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
 /// The first protocol version with Receipt, WatermarkRequest and the `early` flag of Records.
 inline constexpr std::uint32_t protocol_version_of_receipts = 6;
+/// The first protocol version in which values have attributes. See withhold.hpp.
+inline constexpr std::uint32_t protocol_version_of_attributes = 6;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -215,7 +217,8 @@ struct ReceivedChunk {
   std::uint64_t content_hash = 0;
   std::uint32_t key_bytes = 0;
   std::uint32_t value_bytes = 0;
-  std::string_view bytes;  ///< Empty if the sender no longer holds the version.
+  std::string_view bytes;            ///< Empty if the sender no longer holds the version.
+  std::string_view attributes = {};  ///< The value's attributes. Only the last chunk has them.
 };
 
 /// Answers a Fetch with the values that the sender has, and lists the other keys as `missing`.
@@ -262,10 +265,17 @@ struct LoadResult {
   [[nodiscard]] static LoadResult of(std::string_view bytes) {
     return {Kind::value, crdt::BlockRef{crdt::Block::make({}, bytes)}};
   }
+  /// Returns the result that a load stored as this record.
+  [[nodiscard]] static LoadResult of(const crdt::Incoming& record) {
+    return crdt::Attributes{record.attributes}.is_absent() ? LoadResult{.kind = Kind::nothing}
+                                                           : of(record.value);
+  }
   /// Returns whether the loader finished with a value or with "not found", which other callers can share.
   [[nodiscard]] bool is_answer() const { return kind == Kind::value || kind == Kind::nothing; }
-  /// Returns whether the loader returned the value in `block`.
-  [[nodiscard]] bool is(const crdt::Block& block) const { return value && value->value() == block.value(); }
+  /// Returns whether `block` holds this result: the loader's value, or the record that there is none.
+  [[nodiscard]] bool is(const crdt::Block& block) const {
+    return block.is_absent() ? kind == Kind::nothing : value && value->value() == block.value();
+  }
   /// Returns this result, or Kind::withheld if the value is too large for a message.
   [[nodiscard]] LoadResult for_peers() const {
     const bool fits = !value || value->value().size() <= crdt::limits::whole_value_bytes_max;

@@ -152,10 +152,9 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "return needed > options_.capacity_bytes ? std::optional{Absence::turned_away} : std::nullopt;",
      "return std::nullopt;"),
     ("room: the result of a load that is too large changes nothing", "crdt/store/store_load.cpp",
-     "    return std::nullopt;\n  }\n  const std::size_t index",
-     "    return Loaded{write(wanted, {}, false, ttl, wall)};\n  }\n  const std::size_t index"),
+     "if (result.block) return store_load(", "if (!key.empty()) return store_load("),
     ("room: what can never fit is not fetched again", "crdt/store/store_replication.cpp",
-     "      shard->note_absence(known, *no_space);\n", ""),
+     "      shard->note_absence(known, *refusal);\n", ""),
     # The order of eviction.
     ("order: a small shard is exact", "crdt/store/shard_bounds.cpp",
      "step = live() <= limits::entries_exact ? round : met * round / live() + 1;", "step = 2;"),

@@ -183,7 +183,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("large: a newer write ends it", "gossip/replication/transfers.cpp",
      "if (store_.wanted(it->first, now.wall) != transfer.version) {", "if (false) {"),
     ("large: what arrives displaces nothing that is read here", "crdt/store/store_replication.cpp",
-     "    if (!rules.is_missed && !no_space) may_go = shard->may_go_for(in.meta.hash);\n", ""),
+     "    if (!rules.is_missed && !refusal) may_go = shard->may_go_for(in.meta.hash);\n", ""),
     ("large: what was evicted does not come back by itself", "crdt/store/store_replication.cpp",
      "version() == version &&\n         locked.known.absence() == Absence::never_came;",
      "version() == version;"),

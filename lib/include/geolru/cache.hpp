@@ -231,6 +231,12 @@ class GEOLRU_API Cache {
   /// Removes every entry of the cluster that is older than this call, also entries that arrive later.
   WriteToken clear();
 
+  /// Removes every entry of the cluster that has this tag (`SetOptions::tags`) and is older than this call, also
+  /// entries that arrive later. It is one small write, whatever the number of entries. Loads with the tag that
+  /// are running are not stored. A node remembers a bounded number of erased tags exactly; beyond that, an erase
+  /// may also remove some older entries with other tags. Entries without tags are never affected.
+  WriteToken erase_tag(std::string_view tag);
+
   /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write
   /// of the same cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache
   /// is a local one; true at once if `wanted` is zero or the token names no write.

@@ -15,7 +15,7 @@ struct Why {
   enum class State : std::uint8_t {
     served,      ///< `get` finds it.
     never_seen,  ///< No write of the key is known, or the last is forgotten.
-    expired,     ///< Its time to live is over.
+    expired,     ///< Its time to live is over. It may still be held for `stale_if_error`.
     erased,      ///< `erase` won.
     cleared,     ///< It is older than a `clear`.
     evicted,     ///< Evicted for lack of memory. A read fetches it again.
@@ -28,6 +28,9 @@ struct Why {
     /// Larger than this cache can hold, even without other entries. For the result of a loader this is
     /// remembered until its TTL ends, or until some other results were too large.
     too_large,
+    /// It is older than an `erase_tag` of one of its tags, or of a tag that this node cannot tell from them.
+    tag_erased,
+    absent,  ///< A loader found no value, and that is remembered for `empty_ttl`.
   };
   enum class Came : std::uint8_t {
     written,    ///< By this cache's `set` or `erase`.

@@ -1,0 +1,97 @@
+// crdt/store/erased_tags.hpp – remembers, in bounded memory, when each tag was last erased. Thread-safe, and
+// queries take no lock.
+//
+// The table is an index for readers. The erase itself is a stub, which replication and snapshots carry.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "crdt/attributes.hpp"
+#include "crdt/mutex.hpp"
+
+namespace geolru::crdt {
+
+/// Maps each tag to an upper bound on the numbers that were recorded for it. The bound is exact while the tag
+/// has a row. When a bucket overflows, the row with the lowest number folds into a cell, which keeps a maximum
+/// for many tags. The owner serialises changes, and `at_most` is wait-free.
+class TagMaxima {
+ public:
+  static constexpr std::size_t bucket_bytes = 256;
+
+  explicit TagMaxima(std::size_t buckets) : buckets_(buckets) {}
+
+  void raise(Tag tag, std::uint64_t number) noexcept;
+  [[nodiscard]] std::uint64_t at_most(Tag tag) const noexcept;
+  void reset() noexcept;
+  [[nodiscard]] std::size_t bytes() const { return buckets_.size() * bucket_bytes; }
+
+ private:
+  static constexpr std::size_t rows = 16;
+  static constexpr std::size_t cells = 8;
+
+  /// A row holds the low 32 bits of its tag. The high bits choose the bucket.
+  struct alignas(64) Bucket {
+    std::array<std::atomic<std::uint32_t>, rows> ids{};
+    std::array<std::atomic<std::uint64_t>, rows> numbers{};
+    std::array<std::atomic<std::uint64_t>, cells> folded{};
+  };
+  static_assert(sizeof(Bucket) == bucket_bytes);
+
+  [[nodiscard]] std::size_t bucket_of(Tag tag) const {
+    return (static_cast<std::uint64_t>(tag) >> (tag_bits - 32)) * buckets_.size() >> 32;
+  }
+
+  std::vector<Bucket> buckets_;
+};
+
+class ErasedTags {
+ public:
+  /// The size of the table depends on the store's capacity. Nothing is allocated before `prepare`.
+  explicit ErasedTags(std::size_t capacity_bytes);
+
+  /// Allocates the table, unless it exists. Must precede `note`. Throws std::bad_alloc.
+  void prepare();
+  /// Records an erase of the tag. It kills the entries whose `as_of` is at or below `at`, and voids the
+  /// running loads with that tag. An `at` of zero only voids the loads.
+  void note(Tag tag, Hlc at) noexcept;
+  /// Forgets the times of all erases. Called after the store has forgotten its entries.
+  void reset() noexcept;
+
+  /// Returns the number of erases that were noted.
+  [[nodiscard]] std::uint64_t count() const { return count_.load(std::memory_order_acquire); }
+  /// Returns whether an entry with these attributes and this `as_of` counts as erased. May be true of an
+  /// entry whose tags were not erased, if the table has overflowed.
+  [[nodiscard]] bool covers(Attributes attributes, Hlc as_of) const;
+  /// Returns the latest time at which one of the tags counts as erased, or zero.
+  [[nodiscard]] Hlc erased_at(const Tags& tags) const;
+  /// Returns whether an erase of one of the tags may have been noted since `count()` returned `count`.
+  [[nodiscard]] bool came_since(std::uint64_t count, const Tags& tags) const;
+  /// Returns true from the start of the first `reset`.
+  [[nodiscard]] bool was_reset() const { return was_reset_.load(std::memory_order_acquire); }
+  [[nodiscard]] bool is_prepared() const { return tables() != nullptr; }
+  [[nodiscard]] std::size_t bytes() const;
+
+ private:
+  struct Tables {
+    TagMaxima times;     // The `as_of` of each tag's latest erase.
+    TagMaxima arrivals;  // The value of `count_` after each tag's last erase. Only running loads need it.
+  };
+
+  [[nodiscard]] const Tables* tables() const { return published_.load(std::memory_order_acquire); }
+
+  // Members that readers use.
+  const std::size_t buckets_;
+  std::atomic<const Tables*> published_{nullptr};
+  std::atomic<bool> was_reset_{false};
+
+  alignas(64) std::atomic<std::uint64_t> count_{0};
+  Mutex mutex_;  // May be taken under a shard's lock. No other lock is taken under it.
+  std::unique_ptr<Tables> tables_ GUARDED_BY(mutex_);
+};
+
+}  // namespace geolru::crdt

@@ -1,0 +1,63 @@
+// crdt/tag.hpp – tags, which name groups of entries, and the key hashes under which their erases travel. Plain
+// values.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+#include "crdt/stamp.hpp"
+
+namespace geolru::crdt {
+
+/// The low 40 bits of the hash of a tag's name. If two names collide, erasing one erases both.
+enum class Tag : std::uint64_t {};
+inline constexpr unsigned tag_bits = 40;
+
+[[nodiscard]] constexpr Tag tag_of(KeyHash hash) {
+  return Tag{static_cast<std::uint64_t>(hash) & ((std::uint64_t{1} << tag_bits) - 1)};
+}
+
+/// The high 24 bits of every hash that `tag_hash` returns.
+inline constexpr std::uint64_t tag_prefix = 0x7a6e5d;
+
+/// Returns the reserved key hash whose erase erases the tag. Nodes that know no tags store and relay that
+/// erase like any other.
+[[nodiscard]] constexpr KeyHash tag_hash(Tag tag) {
+  return KeyHash{tag_prefix << tag_bits | static_cast<std::uint64_t>(tag)};
+}
+
+/// One key in 2^24 has such a hash too. Erasing that key also erases a tag that almost surely does not exist.
+[[nodiscard]] constexpr bool is_tag_hash(KeyHash hash) {
+  return static_cast<std::uint64_t>(hash) >> tag_bits == tag_prefix;
+}
+
+/// The tags of one entry: a small set, in ascending order.
+class Tags {
+ public:
+  static constexpr std::size_t size_max = 8;
+
+  /// Returns false, and changes nothing, if the tag is new and the set is full.
+  bool add(Tag tag) {
+    if (std::find(begin(), end(), tag) != end()) return true;
+    if (size_ == size_max) return false;
+    std::size_t at = size_++;
+    for (; at > 0 && tags_[at - 1] > tag; --at) tags_[at] = tags_[at - 1];
+    tags_[at] = tag;
+    return true;
+  }
+
+  [[nodiscard]] const Tag* begin() const { return tags_.data(); }
+  [[nodiscard]] const Tag* end() const { return tags_.data() + size_; }
+  [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] bool empty() const { return size_ == 0; }
+
+  friend bool operator==(const Tags&, const Tags&) = default;
+
+ private:
+  std::array<Tag, size_max> tags_{};
+  std::size_t size_ = 0;
+};
+
+}  // namespace geolru::crdt
