@@ -37,7 +37,7 @@ inline constexpr std::size_t slots_per_turn_max = 8 * 1024;
 inline constexpr std::size_t ring_events_min = 64;
 inline constexpr std::size_t ring_events_max = 1 << 16;
 /// Maximum number of running loads that one shard tracks. The results of further loads are not stored.
-inline constexpr std::size_t loads_per_shard_max = 4'096;
+inline constexpr std::size_t loads_per_shard_max = 16'384;
 /// Stubs younger than this are not dropped for lack of stub budget.
 inline constexpr Ms stub_age_min{10'000};
 /// Maximum memory that a replicated cache uses beyond its capacity, for writes that other nodes do not have

@@ -8,7 +8,6 @@
 #include "lib/cache_impl.hpp"
 #include "lib/inspect.hpp"
 #include "lib/setup.hpp"
-#include "lib/tags.hpp"
 
 namespace geolru {
 namespace {
@@ -17,12 +16,6 @@ namespace limits = crdt::limits;
 
 void check_value(std::string_view value) {
   if (value.size() > limits::value_bytes_max) refuse_size("value", value.size(), limits::value_bytes_max);
-}
-
-crdt::EntryOptions entry_options_of(const crdt::Store& store, const SetOptions& options) {
-  crdt::EntryOptions entry;
-  add_tags(entry.tags, store, options.tags);
-  return entry;
 }
 
 }  // namespace
@@ -46,7 +39,10 @@ Cache::Cache(Options options) {
       this);
 }
 
-Cache::~Cache() { close(); }
+Cache::~Cache() {
+  if (impl_) impl_->async.stop();
+  close();
+}
 
 void Cache::close() {
   if (impl_) impl_->close();
@@ -67,12 +63,11 @@ std::optional<std::chrono::milliseconds> Cache::ttl(std::string_view key) const 
 WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions options) {
   check_key(key);
   check_value(value);
-  const crdt::Ms ttl = impl().ttl_of(options);
+  impl().policy.check(options);
+  const auto [ttl, entry] = impl().policy.for_set(options);
   const WriteThrottle::Permit permit{impl().throttle, key.size() + value.size()};
-  if (!options.tags.empty()) [[unlikely]] {
-    const crdt::EntryOptions entry = entry_options_of(impl().store, options);
+  if (!entry.empty()) [[unlikely]]
     return impl().wrote(impl().store.set(key, value, ttl, impl().clock.now(), entry));
-  }
   crdt::Store::Draft draft = impl().store.draft(key, value);
   const crdt::Written written = impl().store.set(std::move(draft), ttl, impl().clock.now());
   return impl().wrote(written);
@@ -89,12 +84,12 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
     check_key(key);
     check_value(value);
   }
-  const crdt::Ms ttl = impl().ttl_of(options);
-  const crdt::EntryOptions entry = entry_options_of(impl().store, options);
+  impl().policy.check(options);
   return impl().write_many(
       entries.size(), [&](std::size_t i) { return entries[i].first; },
       [&](std::size_t i) { return entries[i].first.size() + entries[i].second.size(); },
       [&](std::size_t i, crdt::KeyHash hash, crdt::WallMs wall) {
+        const auto [ttl, entry] = impl().policy.for_set(options);
         if (!entry.empty()) return impl().store.set(entries[i].first, entries[i].second, ttl, wall, entry);
         return impl().store.set(entries[i].first, hash, entries[i].second, ttl, wall);
       });

@@ -23,34 +23,31 @@ std::function<crdt::Ms()> elapsed_by(const std::shared_ptr<ManualClock>& clock) 
   return [clock] { return clock->elapsed(); };
 }
 
+Loader::LoadOne to_load_one(decltype(Options::loader) loader) {
+  if (!loader) return nullptr;
+  return [load = std::move(loader)](std::string_view key) { return detail::to_loaded(load(key)); };
+}
+
 }  // namespace
 
 Cache::Impl::Impl(Setup&& setup, Options&& options)
-    : default_ttl{setup.ttl},
-      replicated{setup.store.replicated},
+    : replicated{setup.store.replicated},
       region{std::move(options.region)},
-      default_loader{std::move(options.loader)},
+      default_loader{to_load_one(std::move(options.loader))},
       name{setup.loop.engine.name},
       clock{replicated ? gossip::WallTime::Follows::the_system_clock : gossip::WallTime::Follows::nothing,
             setup.store.max_drift, elapsed_by(options.clock)},
       store{setup.store, setup.origin},
-      loader{
-          {store, clock, loop, throttle, inherited, [this](const crdt::Written& written) { wrote(written); }},
-          replicated ? options.fetch_timeout : crdt::Ms::zero(),
-          options.load_wait},
+      policy{options, store, draw_unique()},
+      loader{{store, clock, loop, throttle, policy, inherited,
+              [this](const crdt::Written& written) { wrote(written); }},
+             replicated ? options.fetch_timeout : crdt::Ms::zero(),
+             options.load_wait},
       loop{std::move(setup.loop), store, clock} {
   if (!replicated) return;
   loop.on_progress([this] { note_progress(); });
   loop.on_fetch_ended([this](crdt::KeyHash hash, bool found) { loader.on_fetch_ended(hash, found); });
   loop.on_claimed([this](const gossip::Claimed& claimed) { loader.on_claimed(claimed); });
-}
-
-crdt::Ms Cache::Impl::checked_ttl(crdt::Ms ttl) const {
-  if (ttl <= crdt::Ms::zero()) {
-    throw std::invalid_argument{"geolru: SetOptions::ttl is " + std::to_string(ttl.count()) +
-                                " ms; make it positive, or erase the key"};
-  }
-  return std::min(ttl, store.options().max_ttl);
 }
 
 void Cache::Impl::keep_up() {

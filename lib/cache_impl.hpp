@@ -21,6 +21,8 @@
 #include "crdt/mutex.hpp"
 #include "crdt/store/store.hpp"
 #include "gossip/transport/loop.hpp"
+#include "lib/async_calls.hpp"
+#include "lib/entry_policy.hpp"
 #include "lib/forking.hpp"
 #include "lib/loader.hpp"
 #include "lib/setup.hpp"
@@ -54,11 +56,6 @@ struct Cache::Impl {
   /// Returns the result of `get` or `fetch` for a key that this node does not hold.
   [[nodiscard]] std::optional<Value> miss(std::string_view key, Reading reading);
 
-  /// The TTL a write gets. Throws std::invalid_argument.
-  [[nodiscard]] crdt::Ms ttl_of(const SetOptions& options) const {
-    return options.ttl ? checked_ttl(*options.ttl) : default_ttl;
-  }
-  [[nodiscard]] crdt::Ms checked_ttl(crdt::Ms ttl) const;
   /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep.
   WriteToken wrote(const crdt::Written& written) {
     if (written.wake) loop.wake();
@@ -111,16 +108,17 @@ struct Cache::Impl {
   void note_progress();
   void close();
 
-  const crdt::Ms default_ttl;
   const bool replicated;
   const std::string region;
-  decltype(Options::loader) default_loader;
+  const Loader::LoadOne default_loader;
   const std::string name;
 
   gossip::NodeClock clock;
   crdt::Store store;
   WriteThrottle throttle{store};
+  const EntryPolicy policy;
   Loader loader;
+  AsyncCalls async{loader};
   std::atomic<bool> closed{false};
   std::atomic<std::uint32_t> writes_after_close{0};
 

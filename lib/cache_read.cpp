@@ -9,19 +9,6 @@
 #include "lib/cache_impl.hpp"
 
 namespace geolru {
-namespace {
-
-/// Returns a Miss for each key without a value. `rejected` is empty or has an element for each key.
-std::vector<Miss> misses_among(std::span<const std::string_view> keys, std::span<std::optional<Value>> values,
-                               std::span<const Value> rejected = {}) {
-  std::vector<Miss> misses;
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (!values[i]) misses.push_back({keys[i], &values[i], rejected.empty() ? nullptr : &rejected[i]});
-  }
-  return misses;
-}
-
-}  // namespace
 
 std::optional<Value> Cache::Impl::find(std::string_view key) {
   const auto reading = store.begin_reading();
@@ -63,7 +50,7 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
     loader.fetch({&missed, 1});
   } else if (default_loader) {
     check_key(key);
-    loader.load(missed, default_loader, {.ttl = default_ttl, .wait_at_most = std::nullopt});
+    loader.load(missed, default_loader, {});
   } else {
     loader.fetch_in_background(key);
   }
@@ -136,12 +123,12 @@ std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::strin
 std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const SetOptions& options,
                                  const Value* rejected, bool* hit) {
   Impl& cache = impl();
-  const crdt::Ms ttl = cache.ttl_of(options);
+  cache.policy.check(options);
   std::optional<Value> value = rejected ? std::nullopt : cache.find(key);
   if (hit != nullptr) *hit = value.has_value();
   if (value) return value;
   check_key(key);
-  cache.loader.load({key, &value, rejected}, loader, {.ttl = ttl, .wait_at_most = options.wait_at_most});
+  cache.loader.load({key, &value, rejected}, loader, options);
   return value;
 }
 
@@ -150,11 +137,10 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
                                                    std::span<const Value> rejected, std::vector<bool>* hits) {
   Impl& cache = impl();
   for (const std::string_view key : keys) check_key(key);
-  const crdt::Ms ttl = cache.ttl_of(options);
+  cache.policy.check(options);
   auto values =
       rejected.empty() ? cache.find_many(keys, hits) : std::vector<std::optional<Value>>(keys.size());
-  cache.loader.load_many(misses_among(keys, values, rejected), loader,
-                         {.ttl = ttl, .wait_at_most = options.wait_at_most});
+  cache.loader.load_many(misses_among(keys, values, rejected), loader, options);
   return values;
 }
 

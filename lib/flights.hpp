@@ -7,10 +7,9 @@
 #pragma once
 
 #include <array>
-#include <chrono>
-#include <condition_variable>
 #include <cstddef>
 #include <exception>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,21 +20,37 @@
 
 #include "crdt/mutex.hpp"
 #include "crdt/store/store.hpp"
+#include "lib/miss.hpp"
+#include "lib/wakeup.hpp"
 
 namespace geolru {
-
-/// Longer timeouts are cut to this, so that no deadline overflows.
-inline constexpr crdt::Ms wait_max = std::chrono::hours{24 * 365};
 
 /// The load of one key, as its followers see it.
 class Flight {
  public:
-  /// Waits for the outcome, no longer than `at_most` if given. Returns false on a timeout. Throws
-  /// std::logic_error if the wait would never end, because the leader waits for the calling thread, directly
-  /// or through other flights.
-  [[nodiscard]] bool wait(std::optional<crdt::Ms> at_most);
-  /// Returns the result of a flight that has ended, or throws its exception.
-  [[nodiscard]] std::optional<Value> outcome();
+  struct Outcome {
+    std::optional<Value> value = std::nullopt;
+    std::exception_ptr error = nullptr;
+  };
+
+  /// Has a waker woken when the flight ends. The flight must outlive this object.
+  class Follower {
+   public:
+    Follower(Flight& flight, Waker& waker);
+    ~Follower();
+    Follower(const Follower&) = delete;
+    Follower& operator=(const Follower&) = delete;
+
+    /// Called in a forked child, which must not take the flight's lock.
+    void abandon() { flight_ = nullptr; }
+
+   private:
+    Flight* flight_;
+    std::list<Waker*>::iterator place_;
+  };
+
+  /// Returns nullopt until the flight has ended.
+  [[nodiscard]] std::optional<Outcome> outcome();
 
  private:
   friend class Flights;
@@ -48,13 +63,11 @@ class Flight {
   Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
 
   crdt::Mutex mutex_;
-  std::condition_variable ended_;
-  bool has_ended_ GUARDED_BY(mutex_) = false;
-  std::optional<Value> result_ GUARDED_BY(mutex_);
-  std::exception_ptr error_ GUARDED_BY(mutex_);
+  std::list<Waker*> followers_ GUARDED_BY(mutex_);
+  std::optional<Outcome> outcome_ GUARDED_BY(mutex_);
 };
 
-/// Records, for its lifetime, the flights whose loader the calling thread runs. Flight::wait uses these
+/// Records, for its lifetime, the flights whose loader the calling thread runs. Waiting uses these
 /// records to detect deadlocks. They cover the whole process, since a loader may use other caches.
 class Leading {
  public:
@@ -66,11 +79,36 @@ class Leading {
   /// The flight must outlive this object.
   void add(Flight& flight) { flight.next_led_ = std::exchange(first_, &flight); }
 
+  /// Returns whether the calling thread runs the loader of `flight`.
+  [[nodiscard]] static bool includes(const Flight& flight);
+  /// The same, but looks no further out than a Leading without flights. That marks a callback, which is no part
+  /// of the loader that happens to run it by fulfilling a promise.
+  [[nodiscard]] static bool is_loader_of(const Flight& flight);
+
  private:
   friend class Waiting;
   Flight* first_ = nullptr;
   const Leading* const outer_;  // The enclosing load of this thread, or null.
 };
+
+/// Records, for its lifetime, that the flights which the calling thread leads wait for another flight.
+class Waiting {
+ public:
+  /// Throws std::logic_error if the wait would never end, because the leader of `flight` waits for the calling
+  /// thread, directly or through other flights.
+  explicit Waiting(const Flight& flight);
+  ~Waiting();
+  Waiting(const Waiting&) = delete;
+  Waiting& operator=(const Waiting&) = delete;
+
+ private:
+  friend class Leading;
+  template <typename Visit>
+  static void for_each_led(Visit visit);
+};
+
+/// Throws the std::logic_error of a loader that waits for itself.
+[[noreturn]] void refuse_own_key();
 
 /// The flights of one cache.
 class Flights {
@@ -84,24 +122,27 @@ class Flights {
   /// One caller's part in a flight.
   struct Seat {
     std::shared_ptr<Flight> flight;  ///< Null if no load is needed.
-    bool leads = false;              ///< The caller has yet to call `complete` or `fail`.
+    bool leads = false;              ///< The caller has yet to call `end`.
     std::optional<crdt::Load> load;  ///< The leader's load in the store.
   };
 
-  /// Joins the flight of `key`, or begins one. If the store has a value other than `rejected` by now, no
-  /// flight begins, and `held` is set instead.
-  [[nodiscard]] Seat join(std::string_view key, const Value* rejected, crdt::WallMs now,
-                          std::optional<Value>& held);
-  /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew,
-  /// so that writes during the wait do not void it. Returns the stored value instead, if there is one other
-  /// than `rejected`.
-  [[nodiscard]] std::optional<Value> restart(std::string_view key, const Value* rejected, crdt::WallMs now,
-                                             Seat& seat);
+  /// Which flights a caller follows.
+  enum class Sharing : std::uint8_t {
+    any,
+    /// Only those whose loader the calling thread runs, where Waiting then reports the cycle. For a blocking
+    /// call on the callback thread, which any other flight may need in order to end.
+    own_only,
+  };
 
-  /// Ends a flight with a result. The leader stores the result first, so that later callers find it.
-  void complete(std::string_view key, Seat& seat, const std::optional<Value>& result);
-  /// Ends a flight with the exception that is being handled.
-  void fail(std::string_view key, Seat& seat);
+  /// Joins the flight of the key, or begins one. If the store has a value that `miss` accepts by now, no flight
+  /// begins, and the value is filled in instead.
+  [[nodiscard]] Seat join(const Miss& miss, Sharing sharing, crdt::WallMs now);
+  /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew.
+  /// Returns false, and fills in the value instead, if the store has one that `miss` accepts.
+  [[nodiscard]] bool restart(const Miss& miss, crdt::WallMs now, Seat& seat);
+  /// Ends a flight, and wakes its followers. The leader stores the result first, so that later callers find
+  /// it.
+  void end(std::string_view key, Seat& seat, Flight::Outcome outcome);
 
  private:
   struct KeyHasher {
@@ -119,9 +160,7 @@ class Flights {
   [[nodiscard]] Part& part_of(std::string_view key) {
     return in_flight_[KeyHasher{}(key) % in_flight_.size()];
   }
-  [[nodiscard]] std::optional<Value> find_or_begin(std::string_view key, const Value* rejected,
-                                                   crdt::WallMs now, Seat& seat);
-  void end(std::string_view key, Seat& seat, const std::optional<Value>& result, std::exception_ptr error);
+  [[nodiscard]] bool find_or_begin(const Miss& miss, crdt::WallMs now, Seat& seat);
 
   crdt::Store& store_;
   std::array<Part, 16> in_flight_;

@@ -3,58 +3,49 @@
 #include "lib/loader.hpp"
 
 #include <algorithm>
+#include <list>
 #include <stdexcept>
 #include <unordered_map>
 
+#include "lib/fetching.hpp"
 #include "lib/forking.hpp"
+#include "lib/key_load.hpp"
+#include "lib/scheduler.hpp"
 
 namespace geolru {
 namespace {
 
-void check_loaded(std::string_view value) {
-  if (value.size() <= crdt::limits::value_bytes_max) return;
-  throw std::length_error{"geolru: the loader returned " + std::to_string(value.size()) +
-                          " bytes; a value has at most " + std::to_string(crdt::limits::value_bytes_max)};
+/// A thread that flights may depend on must not wait for them without a timeout.
+Flights::Sharing blocking_sharing(const SetOptions& options) {
+  const bool may_deadlock = !options.wait_at_most && Scheduler::depends_on_this_thread();
+  return may_deadlock ? Flights::Sharing::own_only : Flights::Sharing::any;
 }
 
-/// Returns the loaded value for each of `keys`, or null where the loader returned none.
-std::unordered_map<std::string_view, const std::string*> index_by_key(
-    std::span<const std::string_view> keys, std::span<const std::pair<std::string, std::string>> loaded) {
-  std::unordered_map<std::string_view, const std::string*> values;
-  values.reserve(keys.size());
-  for (const std::string_view key : keys) values.emplace(key, nullptr);
-  for (const auto& [key, value] : loaded) {
-    const auto place = values.find(key);
-    if (place == values.end()) {
+/// Blocks until the flight that `load` follows has ended, or until `deadline`.
+void wait_for_leader(KeyLoad& load, gossip::SteadyMs deadline, Sleeper& sleeper) {
+  std::optional<Waiting> waiting;
+  if (deadline == no_deadline) waiting.emplace(load.flight());
+  sleeper.block_on([&] { return load.follow(deadline); });
+}
+
+/// Passes each load its part of a loader's result.
+void distribute(std::span<KeyLoad* const> loads, std::vector<std::pair<std::string, Loaded>> loaded) {
+  std::unordered_multimap<std::string_view, KeyLoad*> by_key;
+  by_key.reserve(loads.size());
+  for (KeyLoad* load : loads) by_key.emplace(load->key(), load);
+  for (auto& [key, value] : loaded) {
+    auto [each, end] = by_key.equal_range(key);
+    if (each == end) {
       throw std::logic_error{"geolru: the loader returned a value for \"" + key.substr(0, 100) +
                              "\", a key that it was not given"};
     }
-    check_loaded(value);
-    place->second = &value;
+    // A repeated key has several loads if a write overtook the first one.
+    for (; std::next(each) != end; ++each) each->second->accept(value);
+    each->second->accept(std::move(value));
   }
-  return values;
 }
 
 }  // namespace
-
-/// If the loader forked and this is the child, abandons the parent's loads without touching the store.
-class Loader::AbandonOnFork {
- public:
-  AbandonOnFork(const bool& inherited, std::span<Request> requests)
-      : inherited_{inherited}, requests_{requests} {}
-  ~AbandonOnFork() {
-    if (!inherited_) return;
-    for (Request& each : requests_) {
-      if (each.seat.load) each.seat.load->abandon();
-    }
-  }
-  AbandonOnFork(const AbandonOnFork&) = delete;
-  AbandonOnFork& operator=(const AbandonOnFork&) = delete;
-
- private:
-  const bool& inherited_;
-  const std::span<Request> requests_;
-};
 
 Loader::Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait)
     : cache_{std::move(parts)},
@@ -62,136 +53,109 @@ Loader::Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait)
       load_wait_{load_wait},
       flights_{cache_.store} {}
 
-void Loader::load(const Miss& miss, const LoadOne& loader, const Call& call) {
-  std::optional<std::string> loaded;
-  const auto source = [&](std::span<Request> one) {
-    loaded = loader(one.front().miss.key);
-    if (!loaded) return;
-    check_loaded(*loaded);
-    one.front().loaded = &*loaded;
-  };
-  Request request{.miss = miss};
-  lead({&request, 1}, std::cref(source), call.ttl, true);
-  follow({&request, 1}, call.wait_at_most);
+void Loader::load(const Miss& miss, const LoadOne& loader, const SetOptions& options) {
+  Sleeper sleeper;
+  KeyLoad load{*this, miss, options, sleeper};
+  load.join(blocking_sharing(options));
+  try {
+    if (load.leads()) sleeper.block_on([&] { return load.ask_other_nodes(); });
+    if (load.leads()) {
+      Leading leading;
+      leading.add(load.flight());
+      load.begin_loader();
+      std::optional<Loaded> loaded = loader(miss.key);
+      if (cache_.inherited) refuse_inherited();
+      load.accept(std::move(loaded));
+      load.store();
+    }
+  } catch (...) {
+    load.fail(current_error());
+    if (is_thread_ending()) throw;
+  }
+  if (load.follows()) wait_for_leader(load, deadline_after(options.wait_at_most), sleeper);
+  if (load.error()) std::rethrow_exception(load.error());
 }
 
-void Loader::load_many(std::vector<Miss> misses, const LoadMany& loader, const Call& call) {
+void Loader::load_many(std::vector<Miss> misses, const LoadMany& loader, const SetOptions& options) {
   fetch(misses);
-  std::vector<Request> requests;
-  requests.reserve(misses.size());
+  Sleeper sleeper;
+  std::list<KeyLoad> all;
   for (const Miss& miss : misses) {
-    if (!*miss.value) requests.push_back({.miss = miss});
+    if (!*miss.value) all.emplace_back(*this, miss, options, sleeper);
   }
+  for (auto next = all.begin(); next != all.end();) {
+    std::vector<KeyLoad*> group;
+    for (; next != all.end() && group.size() < loads_at_once; ++next) group.push_back(&*next);
+    lead_many(group, loader, options);
+  }
+  const gossip::SteadyMs deadline = deadline_after(options.wait_at_most);
+  for (KeyLoad& load : all) {
+    if (load.follows()) wait_for_leader(load, deadline, sleeper);
+    if (load.error()) std::rethrow_exception(load.error());
+  }
+}
 
-  std::vector<std::pair<std::string, std::string>> loaded;
-  const auto source = [&](std::span<Request> group) {
+/// Joins the flight of each key, and ends those that this call has begun with one call of the loader.
+void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) {
+  std::vector<KeyLoad*> led;
+  led.reserve(group.size());
+  try {
+    Leading leading;
     std::vector<std::string_view> keys;
-    keys.reserve(group.size());
-    for (const Request& each : group) {
-      if (each.seat.leads) keys.push_back(each.miss.key);
+    for (KeyLoad* load : group) {
+      load->join(blocking_sharing(options));
+      if (!load->leads()) continue;
+      led.push_back(load);
+      leading.add(load->flight());
+      keys.push_back(load->key());
     }
-    loaded = loader(keys);
-    const auto values = index_by_key(keys, loaded);
-    for (Request& each : group) {
-      if (each.seat.leads) each.loaded = values.at(each.miss.key);
-    }
-  };
-  for (std::span<Request> rest = requests; !rest.empty();) {
-    const auto group = rest.first(std::min(rest.size(), loads_at_once));
-    lead(group, std::cref(source), call.ttl, false);
-    rest = rest.subspan(group.size());
-  }
-  follow(requests, call.wait_at_most);
-}
-
-/// Joins the flight of each key, and ends the flights that this call has begun. `takes_lease` requires a
-/// single request.
-void Loader::lead(std::span<Request> requests, const Source& source, crdt::Ms ttl, bool takes_lease) {
-  const AbandonOnFork abandon_on_fork{cache_.inherited, requests};
-  Lease lease{*this};
-  try {
-    for (Request& each : requests) {
-      each.seat = flights_.join(each.miss.key, each.miss.rejected, cache_.clock.now(), *each.miss.value);
-      each.follows = each.seat.flight && !each.seat.leads;
-    }
-    const bool asks = takes_lease && requests.front().seat.leads && may_fetch();
-    if (!asks || !ask_other_nodes(requests.front(), lease)) run_loader(requests, source, ttl, lease);
-  } catch (...) {
-    lease.end();
-    for (Request& each : requests) {
-      if (each.seat.leads && !cache_.inherited) flights_.fail(each.miss.key, each.seat);
-    }
-    throw;
-  }
-  // The lease ends first. Otherwise the next caller would find it held by this node, and load outside the
-  // rounds.
-  lease.end();
-  for (Request& each : requests) {
-    if (each.seat.leads) flights_.complete(each.miss.key, each.seat, *each.miss.value);
-  }
-}
-
-/// Calls the loader for the requests that lead, and stores its values.
-void Loader::run_loader(std::span<Request> requests, const Source& source, crdt::Ms ttl, Lease& lease) {
-  using Kind = gossip::LoadResult::Kind;
-  Leading leading;
-  std::uint64_t unfinished = 0;
-  for (Request& each : requests) {
-    if (!each.seat.leads) continue;
-    leading.add(*each.seat.flight);
-    ++unfinished;
-  }
-  if (unfinished == 0) return;
-  loads_ += unfinished;
-  lease.set_result({.kind = Kind::failed});
-  try {
-    source(requests);
+    if (led.empty()) return;
+    for (KeyLoad* load : led) load->begin_loader();
+    auto loaded = loader(keys);
     if (cache_.inherited) refuse_inherited();
-    for (Request& each : requests) {
-      if (!each.seat.leads) continue;
-      crdt::BlockRef block = store_result(each, ttl);
-      --unfinished;
-      if (block) each.miss.value->emplace(*block, block->value());
-      const Kind kind = block ? Kind::value : Kind::nothing;
-      lease.set_result({kind, std::move(block)});
-    }
+    distribute(led, std::move(loaded));
+    for (KeyLoad* load : led) load->store();
   } catch (...) {
-    loads_failed_ += unfinished;
+    const std::exception_ptr error = current_error();
+    for (KeyLoad* load : led) {
+      if (load->leads()) load->fail(error);
+    }
     throw;
   }
 }
 
-/// Tries to store the loader's value. Returns the value whether or not it was stored, or null if there is
-/// none.
-crdt::BlockRef Loader::store_result(Request& request, crdt::Ms ttl) {
-  if (request.loaded == nullptr) {
-    ++loads_empty_;
-    return {};
-  }
-  const std::string_view key = request.miss.key;
-  const std::string& value = *request.loaded;
-  const WriteThrottle::Permit permit{cache_.throttle, key.size() + value.size()};
-  auto written = cache_.store.finish_load(*std::move(request.seat.load), key, value, ttl, cache_.clock.now());
-  if (written) cache_.on_write(*written);
-  if (written && written->block) return std::move(written->block);
-  ++loads_not_stored_;
-  return crdt::BlockRef{crdt::Block::make({}, value)};
+void Loader::fetch(std::span<const Miss> misses) {
+  if (!may_fetch()) return;
+  Sleeper sleeper;
+  Fetching fetching{*this, misses, sleeper};
+  sleeper.block_on([&] { return fetching.poll(); });
 }
 
-/// Takes the outcomes of the flights that other callers lead. After a timeout, takes the stored value
-/// instead.
-void Loader::follow(std::span<Request> requests, std::optional<crdt::Ms> wait_at_most) {
-  std::optional<gossip::SteadyMs> deadline;
-  if (wait_at_most) deadline = gossip::steady_now() + std::clamp(*wait_at_most, crdt::Ms::zero(), wait_max);
-  for (Request& each : requests) {
-    if (!each.follows) continue;
-    ++loads_shared_;
-    if (each.seat.flight->wait(deadline ? std::optional{*deadline - gossip::steady_now()} : std::nullopt)) {
-      *each.miss.value = each.seat.flight->outcome();
-    } else {
-      take_stored(each.miss);
-    }
-  }
+void Loader::fetch_in_background(std::string_view key) {
+  if (!may_fetch() || cache_.loop.is_alone()) return;
+  const crdt::KeyHash hash = cache_.store.hash(key);
+  if (!cache_.store.may_be_wanted(hash, cache_.clock.now())) return;
+  if (fetch_rate_limiter_.may_ask(hash, gossip::steady_now())) cache_.loop.fetch({&hash, 1});
+}
+
+bool Loader::may_fetch() const {
+  return fetch_timeout_ != crdt::Ms::zero() && !closed_.load(std::memory_order_acquire);
+}
+
+bool Loader::is_worth_fetching(const Miss& miss) {
+  if (!may_fetch() || cache_.loop.is_alone()) return false;
+  if (cache_.store.wanted(cache_.store.hash(miss.key), cache_.clock.now())) return true;
+  take_stored(miss);
+  return false;
+}
+
+/// Fills in the stored value, without counting another hit or use. Returns false if there is none that the
+/// caller accepts.
+bool Loader::take_stored(const Miss& miss) {
+  const crdt::BlockRef held = cache_.store.get_unused(miss.key, cache_.clock.now());
+  if (!held || !miss.accepts(*held)) return false;
+  miss.fill(*held);
+  return true;
 }
 
 void Loader::close() {

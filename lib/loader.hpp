@@ -1,6 +1,9 @@
 // lib/loader.hpp – handles the misses of a cache: fetches values from other nodes, and calls the
-// application's loaders.
-// Thread-safe. loader.cpp runs loads; loader_fetch.cpp waits for other nodes.
+// application's loaders. Thread-safe.
+//
+// Loader holds the state that all calls share, and runs the blocking calls. The steps of a fetch are in
+// fetching.hpp, and those of a load in key_load.hpp. The asynchronous calls in async_calls.hpp take the same
+// steps.
 #pragma once
 
 #include <atomic>
@@ -14,11 +17,13 @@
 #include <vector>
 
 #include <geolru/counters.hpp>
+#include <geolru/options.hpp>
 #include <geolru/value.hpp>
 
 #include "crdt/limits.hpp"
 #include "crdt/store/store.hpp"
 #include "gossip/transport/loop.hpp"
+#include "lib/entry_policy.hpp"
 #include "lib/fetch_rate_limiter.hpp"
 #include "lib/flights.hpp"
 #include "lib/waits.hpp"
@@ -30,18 +35,13 @@ namespace geolru {
 inline constexpr std::size_t loads_at_once = 1'024;
 static_assert(loads_at_once <= crdt::limits::loads_per_shard_max, "the results of all can be stored");
 
-/// A key that a call has missed.
-struct Miss {
-  std::string_view key;
-  std::optional<Value>* value;      ///< Receives the result.
-  const Value* rejected = nullptr;  ///< A value that the caller cannot decode. It counts as absent.
-};
+class KeyLoad;
 
 class Loader {
  public:
-  using LoadOne = std::function<std::optional<std::string>(std::string_view)>;
+  using LoadOne = std::function<std::optional<Loaded>(std::string_view)>;
   using LoadMany =
-      std::function<std::vector<std::pair<std::string, std::string>>(std::span<const std::string_view>)>;
+      std::function<std::vector<std::pair<std::string, Loaded>>(std::span<const std::string_view>)>;
 
   /// The parts of the cache that a Loader uses. The constructor does not use them, so they need not be
   /// constructed yet.
@@ -50,26 +50,26 @@ class Loader {
     gossip::NodeClock& clock;
     gossip::Loop& loop;
     WriteThrottle& throttle;
+    const EntryPolicy& policy;
     const bool& inherited;                               ///< True in a forked child.
     std::function<void(const crdt::Written&)> on_write;  ///< Called after a loaded value was stored.
-  };
-  /// The settings of one call.
-  struct Call {
-    crdt::Ms ttl;
-    std::optional<crdt::Ms> wait_at_most;  ///< Limits all waits for other callers' loaders together.
   };
 
   /// A `fetch_timeout` of zero means that other nodes are never asked.
   Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait);
 
   /// Loads one key. In a region that shares its keys, the loader runs under the key's lease.
-  void load(const Miss& miss, const LoadOne& loader, const Call& call);
+  void load(const Miss& miss, const LoadOne& loader, const SetOptions& options);
   /// Fetches many keys together, and loads the rest without leases.
-  void load_many(std::vector<Miss> misses, const LoadMany& loader, const Call& call);
+  void load_many(std::vector<Miss> misses, const LoadMany& loader, const SetOptions& options);
   /// Waits up to `fetch_timeout` for other nodes, and fills in the values that they give.
-  void fetch(std::span<const Miss> misses) { fetch(misses, fetch_timeout_); }
+  void fetch(std::span<const Miss> misses);
   /// Asks other nodes for a value, for the benefit of later reads. Does not wait.
   void fetch_in_background(std::string_view key);
+  /// Returns whether another node may give the value. If not, fills in a value that came since the miss.
+  [[nodiscard]] bool is_worth_fetching(const Miss& miss);
+  /// Returns false in a cache that never asks other nodes, and after `close`.
+  [[nodiscard]] bool may_fetch() const;
 
   /// Called on the loop thread.
   void on_fetch_ended(crdt::KeyHash hash, bool found) { fetches_.answer(hash, found); }
@@ -83,28 +83,10 @@ class Loader {
   void add_counters(Counters& counters);
 
  private:
-  class Lease;
-  class AbandonOnFork;
+  friend class Fetching;
+  friend class KeyLoad;
 
-  /// A miss on its way through a load.
-  struct Request {
-    Miss miss;
-    Flights::Seat seat = {};
-    bool follows = false;
-    const std::string* loaded = nullptr;  // The loader's value; null if the source has none.
-  };
-  /// Calls the application's loader for the requests that lead, and sets their `loaded`.
-  using Source = std::function<void(std::span<Request>)>;
-
-  void lead(std::span<Request> requests, const Source& source, crdt::Ms ttl, bool takes_lease);
-  void run_loader(std::span<Request> requests, const Source& source, crdt::Ms ttl, Lease& lease);
-  [[nodiscard]] crdt::BlockRef store_result(Request& request, crdt::Ms ttl);
-  void follow(std::span<Request> requests, std::optional<crdt::Ms> wait_at_most);
-
-  [[nodiscard]] bool ask_other_nodes(Request& request, Lease& lease);
-  [[nodiscard]] bool may_fetch() const;
-  void fetch(std::span<const Miss> misses, crdt::Ms timeout);
-  [[nodiscard]] std::vector<Miss> fetch_batch(std::span<const Miss> misses, gossip::SteadyMs deadline);
+  void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options);
   bool take_stored(const Miss& miss);
 
   const Parts cache_;
@@ -114,32 +96,12 @@ class Loader {
   Waits<crdt::KeyHash, bool> fetches_;  // The answer says whether the value was found.
   Waits<gossip::ClaimId, gossip::Claimed> claims_;
   std::atomic<std::uint64_t> last_claim_{0};
+  std::atomic<std::size_t> bytes_fetched_{0};  // By all calls. Wraps around.
   std::atomic<bool> closed_{false};
 
   std::atomic<std::uint64_t> loads_{0}, loads_empty_{0}, loads_failed_{0}, loads_shared_{0},
       loads_not_stored_{0};
   std::atomic<std::uint64_t> decode_misses_{0}, undecodable_hits_{0}, hits_reported_{0};
-};
-
-/// A claim on the lease of a key. Ending it tells the region how the load ended.
-class Loader::Lease {
- public:
-  explicit Lease(Loader& loader) : loader_{loader} {}
-  ~Lease() { end(); }
-  Lease(const Lease&) = delete;
-  Lease& operator=(const Lease&) = delete;
-
-  /// Claims the lease, and waits for the answer.
-  [[nodiscard]] gossip::Claimed claim(crdt::KeyHash hash);
-  void set_result(gossip::LoadResult result) { result_ = std::move(result); }
-  /// Ends the lease, or withdraws a claim that was not answered. Does nothing if there is neither.
-  void end() noexcept;
-
- private:
-  Loader& loader_;
-  crdt::KeyHash hash_{};
-  std::optional<gossip::ClaimId> id_;
-  gossip::LoadResult result_;
 };
 
 }  // namespace geolru

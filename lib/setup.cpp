@@ -364,10 +364,7 @@ Setup prepare(const Options& given) {
   check_seeds(options);
   const crdt::StoreOptions store = store_options(options);
   check_capacity(options.capacity_bytes, store);
-  return {.origin = crdt::Origin{draw_unique()},
-          .store = store,
-          .loop = loop_options(options),
-          .ttl = options.ttl.value_or(options.max_ttl)};
+  return {.origin = crdt::Origin{draw_unique()}, .store = store, .loop = loop_options(options)};
 }
 
 void check_options(const Options& options) { static_cast<void>(prepare(options)); }

@@ -13,7 +13,6 @@ struct Setup {
   crdt::Origin origin{};
   crdt::StoreOptions store;
   gossip::LoopOptions loop;
-  crdt::Ms ttl{};  ///< Of writes that name none.
 };
 
 /// Throws std::invalid_argument, which names the fault and the remedy.

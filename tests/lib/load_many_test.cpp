@@ -22,11 +22,11 @@ using namespace geolru::test;
 namespace {
 
 using Keys = std::vector<std::string_view>;
-using Loaded = std::map<std::string, std::string>;
+using Rows = std::map<std::string, std::string>;
 
 /// Each key as its own value.
-Loaded echo(std::span<const std::string_view> keys) {
-  Loaded loaded;
+Rows echo(std::span<const std::string_view> keys) {
+  Rows loaded;
   for (const std::string_view key : keys) loaded.emplace(key, key);
   return loaded;
 }
@@ -45,7 +45,7 @@ TEST_CASE("load many: one loader call for what is missed, and the values in the 
   std::vector<std::string> asked;
   const auto loader = [&](std::span<const std::string_view> keys) {
     asked.assign(keys.begin(), keys.end());
-    Loaded loaded = echo(keys);
+    Rows loaded = echo(keys);
     loaded.erase("none");
     return loaded;
   };
@@ -146,7 +146,7 @@ TEST_CASE("load many: an exception reaches all that wait, and the next call load
   std::atomic<bool> has_thrown{false};
   std::thread leader{[&] {
     try {
-      static_cast<void>(cache.get_or_load_many(keys, [&](auto) -> Loaded {
+      static_cast<void>(cache.get_or_load_many(keys, [&](auto) -> Rows {
         begun.count_down();
         eventually([&] { return cache.stats().loads_shared == 1; });
         throw std::runtime_error{"the source is down"};
@@ -169,12 +169,12 @@ TEST_CASE("load many: nothing of a loader call is stored that returns too much",
   const std::string too_long(crdt::limits::value_bytes_max + 1, 'v');
   CHECK_THROWS_AS(cache.get_or_load_many(keys,
                                          [&](auto) {
-                                           return Loaded{{"a", "a"}, {"b", too_long}};
+                                           return Rows{{"a", "a"}, {"b", too_long}};
                                          }),
                   std::length_error);
   CHECK_THROWS_AS(cache.get_or_load_many(keys,
                                          [](auto) {
-                                           return Loaded{{"a", "a"}, {"c", "c"}};
+                                           return Rows{{"a", "a"}, {"c", "c"}};
                                          }),
                   std::logic_error);
   CHECK_FALSE(cache.contains("a"));

@@ -21,16 +21,16 @@
 
 using namespace geolru;
 using namespace geolru::test;
-using Loaded = std::optional<std::string>;
+using Reply = std::optional<std::string>;
 
 namespace {
 
 /// A loader that stops in the middle until it is told to go on.
 class HeldLoader {
  public:
-  explicit HeldLoader(Loaded result) : result_{std::move(result)} {}
+  explicit HeldLoader(Reply result) : result_{std::move(result)} {}
 
-  Loaded operator()(std::string_view) {
+  Reply operator()(std::string_view) {
     ++calls;
     begun_.count_down();
     go_on_.wait();
@@ -42,7 +42,7 @@ class HeldLoader {
   std::atomic<int> calls{0};
 
  private:
-  Loaded result_;
+  Reply result_;
   std::latch begun_{1};
   std::latch go_on_{1};
 };
@@ -71,7 +71,7 @@ class Background {
 TEST_CASE("load: a miss calls the loader, a hit does not, and nothing is not stored", "[lib]") {
   Cache cache;
   int calls = 0;
-  const auto loader = [&](std::string_view key) -> Loaded {
+  const auto loader = [&](std::string_view key) -> Reply {
     ++calls;
     return "value of " + std::string{key};
   };
@@ -80,7 +80,7 @@ TEST_CASE("load: a miss calls the loader, a hit does not, and nothing is not sto
   CHECK(calls == 1);
   CHECK(*cache.ttl("k") <= 30s);
 
-  for (int i = 0; i < 2; ++i) CHECK_FALSE(cache.get_or_load("none", [&](auto) { return ++calls, Loaded{}; }));
+  for (int i = 0; i < 2; ++i) CHECK_FALSE(cache.get_or_load("none", [&](auto) { return ++calls, Reply{}; }));
   CHECK(calls == 3);
   CHECK_FALSE(cache.contains("none"));
   const Stats stats = cache.stats();
@@ -90,9 +90,9 @@ TEST_CASE("load: a miss calls the loader, a hit does not, and nothing is not sto
 }
 
 TEST_CASE("load: get calls the loader of the options on a miss", "[lib]") {
-  Cache cache{{.loader = [](std::string_view key) -> Loaded {
+  Cache cache{{.loader = [](std::string_view key) -> Reply {
     if (key == "bad") throw std::runtime_error{"no"};
-    return key == "none" ? Loaded{} : Loaded{"loaded"};
+    return key == "none" ? Reply{} : Reply{"loaded"};
   }}};
   CHECK(text(cache.get("k")) == "loaded");
   CHECK(cache.contains("k"));
@@ -106,16 +106,16 @@ TEST_CASE("load: a loader whose thread exits fails for all that wait for it", "[
   Cache cache;
   std::latch begun{1};
   std::thread leader{[&] {
-    static_cast<void>(cache.get_or_load("k", [&](std::string_view) -> Loaded {
+    static_cast<void>(cache.get_or_load("k", [&](std::string_view) -> Reply {
       begun.count_down();
       eventually([&] { return cache.stats().loads_shared == 1; });
       pthread_exit(nullptr);
     }));
   }};
   begun.wait();
-  CHECK_THROWS_AS(cache.get_or_load("k", [](std::string_view) { return Loaded{"own"}; }), std::runtime_error);
+  CHECK_THROWS_AS(cache.get_or_load("k", [](std::string_view) { return Reply{"own"}; }), std::runtime_error);
   leader.join();
-  CHECK(text(cache.get_or_load("k", [](std::string_view) { return Loaded{"own"}; })) == "own");
+  CHECK(text(cache.get_or_load("k", [](std::string_view) { return Reply{"own"}; })) == "own");
 }
 
 TEST_CASE("load: however many ask, the loader runs once and all get what it returned", "[lib]") {
@@ -151,7 +151,7 @@ TEST_CASE("load: an exception reaches every caller, and the next one tries again
   std::atomic<int> caught{0};
   const auto ask = [&] {
     try {
-      (void)cache.get_or_load("k", [&](auto) -> Loaded {
+      (void)cache.get_or_load("k", [&](auto) -> Reply {
         begun.count_down();
         resume.wait();
         throw std::runtime_error{"the source is down"};
@@ -227,9 +227,9 @@ TEST_CASE("load: a loader may load other keys, but not its own", "[lib]") {
   CHECK(text(cache.get_or_load("a", [&](auto) { return text(cache.get_or_load("b", inner)) + " of a"; })) ==
         "inner of a");
 
-  const auto itself = [&](auto) -> Loaded { return text(cache.get_or_load("c", inner)); };
+  const auto itself = [&](auto) -> Reply { return text(cache.get_or_load("c", inner)); };
   CHECK_THROWS_AS(cache.get_or_load("c", itself), std::logic_error);
-  const auto by_another = [&](auto) -> Loaded { return text(cache.get_or_load("e", itself)); };
+  const auto by_another = [&](auto) -> Reply { return text(cache.get_or_load("e", itself)); };
   CHECK_THROWS_AS(cache.get_or_load("c", by_another), std::logic_error);
   CHECK(text(cache.get_or_load("c", inner)) == "inner");
 }
@@ -240,7 +240,7 @@ TEST_CASE("load: two threads whose loaders load each other's key do not wait for
   std::atomic<int> refused{0};
   const auto crossing = [&](std::string_view first, std::string_view second) {
     try {
-      (void)cache.get_or_load(first, [&](auto) -> Loaded {
+      (void)cache.get_or_load(first, [&](auto) -> Reply {
         both.arrive_and_wait();
         return text(cache.get_or_load(second, [](auto) { return "v"; }));
       });
@@ -263,7 +263,7 @@ TEST_CASE("load: loaders that wait for each other by way of two caches do not wa
   std::atomic<int> refused{0};
   const auto crossing = [&](Cache& first, Cache& second) {
     try {
-      (void)first.get_or_load("k", [&](auto) -> Loaded {
+      (void)first.get_or_load("k", [&](auto) -> Reply {
         both.arrive_and_wait();
         return text(second.get_or_load("k", [](auto) { return "v"; }));
       });
@@ -290,8 +290,8 @@ TEST_CASE("load: three loaders in a ring, each in a cache of its own, do not wai
     threads.emplace_back([&, i] {
       try {
         // Each leads two flights, and the next one waits for the outer of them.
-        (void)caches[i].get_or_load("outer", [&](auto) -> Loaded {
-          return text(caches[i].get_or_load("inner", [&](auto) -> Loaded {
+        (void)caches[i].get_or_load("outer", [&](auto) -> Reply {
+          return text(caches[i].get_or_load("inner", [&](auto) -> Reply {
             all.arrive_and_wait();
             return text(caches[(i + 1) % 3].get_or_load("outer", [](auto) { return "v"; }));
           }));
@@ -311,7 +311,7 @@ TEST_CASE("load: a caller waits for another's loader no longer than it says", "[
   Cache cache;
   HeldLoader loader{"late"};
   Background load{cache, loader};
-  const auto ours = [](auto) -> Loaded { return "never called"; };
+  const auto ours = [](auto) -> Reply { return "never called"; };
   CHECK_FALSE(cache.get_or_load("k", ours, {.wait_at_most = 10ms}));
   CHECK_FALSE(cache.get_or_load("k", ours, {.wait_at_most = 0ms}));
   CHECK_FALSE(cache.get_or_load("k", ours, {.wait_at_most = std::chrono::milliseconds::min()}));
@@ -354,7 +354,7 @@ TEST_CASE("load: a caller that does not wait any longer is given what is held", 
 
 TEST_CASE("load: a loader that loads its own key with a limit gets nothing after it", "[lib]") {
   Cache cache;
-  const auto itself = [&](auto) -> Loaded {
+  const auto itself = [&](auto) -> Reply {
     return text(cache.get_or_load("k", [](auto) { return "v"; }, {.wait_at_most = 5ms}));
   };
   CHECK(text(cache.get_or_load("k", itself)) == "(none)");
@@ -363,7 +363,7 @@ TEST_CASE("load: a loader that loads its own key with a limit gets nothing after
 TEST_CASE("load: the TTL counts from its end", "[lib]") {
   Cache cache;
   int calls = 0;
-  const auto slow = [&](auto) -> Loaded {
+  const auto slow = [&](auto) -> Reply {
     ++calls;
     std::this_thread::sleep_for(60ms);
     return "v";
@@ -377,10 +377,10 @@ TEST_CASE("load: one that fails or finds nothing is over", "[lib]") {
   Cache cache;
   for (std::size_t i = 0; i < crdt::limits::loads_per_shard_max + 1; ++i) {
     if (i % 2 == 0) {
-      CHECK_THROWS_AS(cache.get_or_load("k", [](auto) -> Loaded { throw std::runtime_error{"no"}; }),
+      CHECK_THROWS_AS(cache.get_or_load("k", [](auto) -> Reply { throw std::runtime_error{"no"}; }),
                       std::runtime_error);
     } else {
-      CHECK_FALSE(cache.get_or_load("k", [](auto) { return Loaded{}; }));
+      CHECK_FALSE(cache.get_or_load("k", [](auto) { return Reply{}; }));
     }
   }
   REQUIRE(cache.get_or_load("k", [](auto) { return "v"; }));
@@ -416,7 +416,7 @@ TEST_CASE("load: a resync or a new incarnation detaches a running load", "[lib][
 }
 
 TEST_CASE("load: a value that does not decode counts as one miss, whichever call reads it", "[lib]") {
-  Cache cache{{.loader = [](std::string_view) { return Loaded{"no number"}; }}};
+  Cache cache{{.loader = [](std::string_view) { return Reply{"no number"}; }}};
   TypedCache<int> typed{cache};
   const std::vector<std::string_view> keys{"k"};
   const std::vector<std::function<void()>> reads{

@@ -37,7 +37,7 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [("lib/cache_impl.hpp", "permit{throttle, bytes}", "permit{throttle, 0}")],
      ["lib throttle: each call"]),
     ("store: a load asks the throttle",
-     [("lib/loader.cpp", "throttle, key.size() + value.size()", "throttle, 0")],
+     [("lib/key_load.cpp", "throttle, miss_.key.size() + value.size()", "throttle, 0")],
      ["lib throttle: each call"]),
     ("loads: a caller does not join one that a write has overtaken",
      [("lib/flights.cpp", " && store_.is_current(newest->second->load_)", "")],

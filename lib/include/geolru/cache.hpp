@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include <geolru/async.hpp>
 #include <geolru/export.hpp>
 #include <geolru/health.hpp>
 #include <geolru/options.hpp>
@@ -54,9 +55,42 @@ struct WaitFor {
 };
 
 /// A callable that reads the value of a key from its source, such as a database; nullopt: the source has
-/// none.
+/// none. It returns `std::optional<std::string>`, or `std::optional<Loaded>` to choose the TTL and add tags.
 template <typename Loader>
-concept ByteLoader = std::is_invocable_r_v<std::optional<std::string>, Loader&, std::string_view>;
+concept ByteLoader = std::is_invocable_r_v<std::optional<std::string>, Loader&, std::string_view> ||
+                     std::is_invocable_r_v<std::optional<Loaded>, Loader&, std::string_view>;
+
+namespace detail {
+
+/// Converts what a loader returns.
+template <typename Result>
+std::optional<Loaded> to_loaded(Result&& result) {
+  if constexpr (std::is_convertible_v<Result, std::optional<std::string>>) {
+    std::optional<std::string> value = std::forward<Result>(result);
+    return value ? std::optional{Loaded{*std::move(value)}} : std::nullopt;
+  } else {
+    return std::forward<Result>(result);
+  }
+}
+
+using LoadedEntries = std::vector<std::pair<std::string, Loaded>>;
+
+/// Converts what a loader of many keys returns. Its elements may be the loader's own, so lvalues are copied.
+template <typename Range>
+LoadedEntries to_loaded_entries(Range&& range) {
+  LoadedEntries entries;
+  for (auto&& each : range) {
+    const std::string_view key{each.first};
+    if constexpr (std::is_convertible_v<decltype((each.second)), const Loaded&>) {
+      entries.emplace_back(key, std::forward<decltype(each)>(each).second);
+    } else {
+      entries.emplace_back(key, Loaded{std::string(std::forward<decltype(each)>(each).second)});
+    }
+  }
+  return entries;
+}
+
+}  // namespace detail
 
 /// A range of pairs of a key and a value, such as std::unordered_map<std::string, std::string>.
 template <typename Range, typename Loaded = std::string>
@@ -67,7 +101,7 @@ concept KeyedValues = std::ranges::input_range<Range> &&
 };
 
 /// A callable that reads the values of many keys from their source, as by one query. It returns those that
-/// the source has, in any order.
+/// the source has, in any order. Each is a `std::string` or a `Loaded`.
 template <typename Loader, typename Loaded = std::string>
 concept ManyLoader = requires(Loader& loader, std::span<const std::string_view> keys) {
   { std::invoke(loader, keys) } -> KeyedValues<Loaded>;
@@ -87,8 +121,8 @@ class GEOLRU_API Cache {
   /// std::invalid_argument that says what is wrong with the options and what to do, and std::system_error
   /// when it cannot listen.
   explicit Cache(Options options = {});
-  /// Closes the cache, and waits until `Options::log` returns if it is being called. No other call may be
-  /// running, except for calls that the log callback makes. Must not be called from `Options::log` or from a
+  /// Ends the asynchronous calls, closes the cache, and waits for callbacks that are running. No other call may be
+  /// running, except for calls that callbacks make. Must not be called from `Options::log` or from a
   /// loader of this cache.
   ~Cache();
   Cache(const Cache&) = delete;
@@ -159,9 +193,7 @@ class GEOLRU_API Cache {
   /// of other threads or caches.
   template <ByteLoader Loader>
   std::optional<Value> get_or_load(std::string_view key, Loader&& loader, SetOptions options = {}) {
-    auto call = [&loader](std::string_view wanted) -> std::optional<std::string> {
-      return std::invoke(loader, wanted);
-    };
+    auto call = [&loader](std::string_view wanted) -> decltype(auto) { return std::invoke(loader, wanted); };
     return load(key, LoaderRef::to(call), options, nullptr, nullptr);
   }
 
@@ -178,17 +210,42 @@ class GEOLRU_API Cache {
   /// Each loaded value is stored, competes with writes, and expires as if by `get_or_load`. An exception ends
   /// the call, and nothing of that loader call is stored. Throws like `get_or_load`, and std::logic_error if
   /// the loader returns a key that it was not given.
-  template <ManyLoader Loader>
-  std::vector<std::optional<Value>> get_or_load_many(std::span<const std::string_view> keys, Loader&& loader,
-                                                     SetOptions options = {}) {
-    auto call = [&loader](std::span<const std::string_view> missed) {
-      LoadedMany loaded;
-      for (auto&& each : std::invoke(loader, missed))  // whose elements may be the loader's own
-        loaded.emplace_back(std::string_view{each.first}, std::forward<decltype(each)>(each).second);
-      return loaded;
+  template <typename Loader>
+  requires ManyLoader<Loader> || ManyLoader<Loader, Loaded> std::vector<std::optional<Value>>
+  get_or_load_many(std::span<const std::string_view> keys, Loader&& loader, SetOptions options = {}) {
+    auto call = [&loader](std::span<const std::string_view> missed) -> decltype(auto) {
+      return std::invoke(loader, missed);
     };
     return load_many(keys, ManyLoaderRef::to(call), options, {}, nullptr);
   }
+
+  /// Like `fetch`, but returns at once, and passes the result to `done(std::optional<Value>)`.
+  ///
+  /// These rules hold for all asynchronous calls; <geolru/coroutine.hpp> makes them awaitable.
+  ///   - `done` is called exactly once, unless the call throws. If nothing has to be waited for, as for a hit,
+  ///     it runs before the call returns. Otherwise it runs on the thread that fulfils the promise, or on the
+  ///     cache's callback thread, which is not the network thread and starts when it is first needed.
+  ///   - Callbacks may be move-only. They may use the cache, and `done` may destroy it. Exceptions from `done`
+  ///     are dropped. A slow callback delays the others, and one that waits for another never ends.
+  ///   - A blocking load on the callback thread runs its own loader instead of waiting for another caller's,
+  ///     unless it has a `SetOptions::wait_at_most`.
+  ///   - The calls ask other nodes for 2,048 keys at a time. Further calls queue, and their `fetch_timeout`
+  ///     begins with their turn. With 1,048,576 calls under way, the next one throws std::length_error.
+  ///   - `close` ends the waits for other nodes. The destructor ends all calls: fetches miss, and loads fail
+  ///     with std::runtime_error. In a forked child, the parent's calls never end.
+  void fetch_async(std::string_view key, FetchCallback done);
+
+  /// Like `fetch_many`, but returns at once, and passes the results to
+  /// `done(std::vector<std::optional<Value>>)`. See `fetch_async`.
+  void fetch_many_async(std::span<const std::string_view> keys, FetchManyCallback done);
+
+  /// Like `get_or_load`, with all its guarantees, but returns at once; see `fetch_async`. Blocking and
+  /// asynchronous callers of a key share one load. `loader(std::string_view key, LoadPromise)` starts the work
+  /// and returns. It is called at most once, on the calling thread or on the callback thread. Its exceptions
+  /// count like `LoadPromise::set_exception`. `done(std::optional<Value>, std::exception_ptr)` receives the
+  /// result or the error. The call itself throws only for its arguments, and for lack of memory.
+  void get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,
+                         SetOptions options = {});
 
   /// Whether `get` would find a value. Does not touch the LRU order.
   [[nodiscard]] bool contains(std::string_view key) const;
@@ -295,23 +352,32 @@ class GEOLRU_API Cache {
   template <typename T>
   friend class TypedCache;
 
-  /// A loader of any type, called in place.
-  template <typename Loaded, typename Wanted>
+  /// A callable of any type, called in place.
+  template <typename Result, typename Wanted>
   struct CallRef {
-    void* loader;
-    Loaded (*call)(void* loader, Wanted wanted);
+    void* callable;
+    Result (*call)(void* callable, Wanted wanted);
 
-    Loaded operator()(Wanted wanted) const { return call(loader, wanted); }
+    Result operator()(Wanted wanted) const { return call(callable, wanted); }
 
-    template <typename Loader>
-    static CallRef to(Loader& loader) {
-      return {&loader, [](void* self, Wanted wanted) { return (*static_cast<Loader*>(self))(wanted); }};
+    template <typename Callable>
+    static CallRef to(Callable& callable) {
+      return {&callable, [](void* self, Wanted wanted) -> Result {
+                Callable& target = *static_cast<Callable*>(self);
+                if constexpr (std::is_same_v<std::invoke_result_t<Callable&, Wanted>, Result>) {
+                  return target(wanted);
+                } else if constexpr (std::is_same_v<Result, std::optional<Loaded>>) {
+                  return detail::to_loaded(target(wanted));
+                } else {
+                  return detail::to_loaded_entries(target(wanted));
+                }
+              }};
     }
   };
-  using LoaderRef = CallRef<std::optional<std::string>, std::string_view>;
+  using LoaderRef = CallRef<std::optional<Loaded>, std::string_view>;
   using ReaderRef = CallRef<void, std::string_view>;
   using LoadedMany = std::vector<std::pair<std::string, std::string>>;
-  using ManyLoaderRef = CallRef<LoadedMany, std::span<const std::string_view>>;
+  using ManyLoaderRef = CallRef<detail::LoadedEntries, std::span<const std::string_view>>;
 
   // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit.
   // Pointers may be null.
@@ -327,6 +393,10 @@ class GEOLRU_API Cache {
   std::vector<std::optional<Value>> load_many(std::span<const std::string_view> keys, ManyLoaderRef loader,
                                               const SetOptions& options, std::span<const Value> rejected,
                                               std::vector<bool>* hits);
+  void look_up_async(std::string_view key, FetchCallback done, bool* hit);
+  /// Like `get_or_load_async`; see `load`. `hit` is set before any callback runs.
+  void load_async(std::string_view key, AsyncLoader loader, LoadCallback done, SetOptions options,
+                  const Value* rejected, bool* hit);
   void note_decode_miss(bool was_hit);
 
   /// Throws std::logic_error in a child of the process that made the cache.

@@ -1,0 +1,59 @@
+// lib/async_calls.hpp – runs the fetches and loads that no caller waits for, and calls their callbacks.
+// Thread-safe.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include <geolru/async.hpp>
+
+#include "lib/key_load.hpp"
+#include "lib/loader.hpp"
+#include "lib/scheduler.hpp"
+#include "lib/turns.hpp"
+
+namespace geolru {
+
+/// Maximum number of asynchronous calls of one cache that are under way. Further calls throw.
+inline constexpr std::size_t async_calls_max = std::size_t{1} << 20;
+/// Maximum number of keys for which asynchronous calls wait for other nodes at the same time. Further calls
+/// queue, because the engine reports a key as missing once it runs `fetches_max` fetches.
+inline constexpr std::size_t async_keys_asked_max = crdt::limits::fetches_max / 2;
+
+class AsyncCalls {
+ public:
+  explicit AsyncCalls(Loader& loader) : loader_{loader} {}
+
+  /// Fetches the keys that have no value in `values`, and passes all values to `done`.
+  void fetch(std::span<const std::string_view> keys, std::vector<std::optional<Value>> values,
+             FetchManyCallback done);
+  /// Loads a key that was missed. A stored value that equals `rejected`, which may be null, counts as absent.
+  void load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
+            SetOptions options);
+
+  /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
+  void stop() { callbacks_->stop(); }
+
+ private:
+  friend class AsyncFetch;
+  friend class AsyncLoad;
+
+  Loader& loader_;
+  Turns asking_{async_keys_asked_max};
+  const std::shared_ptr<Scheduler> callbacks_ = std::make_shared<Scheduler>(1, async_calls_max);
+};
+
+/// Calls a `done` callback. Its exceptions are dropped, since in general there is no caller to handle them.
+template <typename... Args, typename... Results>
+void deliver(const Callback<Args...>& done, Results&&... results) {
+  try {
+    if (done) done(std::forward<Results>(results)...);
+  } catch (...) {
+    if (is_thread_ending()) throw;
+  }
+}
+
+}  // namespace geolru

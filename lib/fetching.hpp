@@ -1,0 +1,46 @@
+// lib/fetching.hpp – one call's wait for the values that other nodes hold. A polled operation (see
+// wakeup.hpp), used by one thread at a time.
+#pragma once
+
+#include <cstddef>
+#include <list>
+#include <span>
+#include <vector>
+
+#include "lib/loader.hpp"
+
+namespace geolru {
+
+class Fetching {
+ public:
+  /// Sends the first requests. The fetch ends after `fetch_timeout`, or at `deadline` if that is earlier.
+  Fetching(Loader& loader, std::span<const Miss> misses, Waker& waker,
+           gossip::SteadyMs deadline = no_deadline);
+
+  /// Fills in the values that have come.
+  [[nodiscard]] Poll poll();
+
+ private:
+  struct Request {
+    Request(const Miss& wanted, Waits<crdt::KeyHash, bool>& waits, crdt::KeyHash hash, Waker& waker)
+        : miss{wanted}, wait{waits, hash, waker} {}
+    Miss miss;
+    Waits<crdt::KeyHash, bool>::Wait wait;
+  };
+
+  void begin_round(std::span<const Miss> misses);
+  [[nodiscard]] bool may_have_filled_a_window() const;
+
+  Loader& loader_;
+  Waker& waker_;
+  const gossip::SteadyMs deadline_;
+
+  // The current round.
+  std::list<Request> requests_;
+  std::vector<Miss> not_asked_;  // The loop's queue had no room for these.
+  std::vector<Miss> not_found_;
+  std::size_t bytes_ = 0;               // Of the values that this round has received.
+  std::size_t all_bytes_at_begin_ = 0;  // Loader::bytes_fetched_ when the round began.
+};
+
+}  // namespace geolru

@@ -1,0 +1,97 @@
+// geolru/async.hpp – the callbacks and the promise of the calls that do not block: `Cache::fetch_async`,
+// `Cache::fetch_many_async` and `Cache::get_or_load_async`.
+#pragma once
+
+#include <concepts>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include <geolru/export.hpp>
+#include <geolru/options.hpp>
+#include <geolru/value.hpp>
+
+namespace geolru {
+
+/// Owns a callable, like `std::function<void(Args...)>`. Unlike that, it accepts move-only callables, such as a
+/// lambda that owns a std::promise or a LoadPromise.
+template <typename... Args>
+class Callback {
+ public:
+  Callback() = default;
+  template <typename Function>
+  requires(!std::same_as<Function, Callback> && std::invocable<Function&, Args...>)
+      Callback(Function function)  // NOLINT(google-explicit-constructor)
+      : target_{new Function(std::move(function)), [](void* self) { delete static_cast<Function*>(self); }},
+        call_{[](void* self, Args&&... args) {
+          static_cast<void>(std::invoke(*static_cast<Function*>(self), std::move(args)...));
+        }} {}
+
+  explicit operator bool() const { return target_ != nullptr; }
+  /// The callback must not be empty.
+  void operator()(Args... args) const { call_(target_.get(), std::move(args)...); }
+
+ private:
+  std::unique_ptr<void, void (*)(void*)> target_{nullptr, nullptr};
+  void (*call_)(void* self, Args&&... args) = nullptr;
+};
+
+/// Takes the result of an asynchronous loader to the callers that wait for it. Move-only. Fulfil it once, from
+/// any thread; that call may run the `done` callback of the load. Destroying a promise that was not fulfilled
+/// fails the load with std::runtime_error.
+///
+/// A promise may outlive its cache. Fulfilling it then has no effect, and neither has it in a forked child.
+class GEOLRU_API LoadPromise {
+ public:
+  /// An empty promise, like one that was fulfilled or moved from. Fulfilling it throws std::logic_error.
+  LoadPromise() = default;
+  LoadPromise(LoadPromise&& other) noexcept = default;
+  /// Drops the promise that this object held.
+  LoadPromise& operator=(LoadPromise&& other) noexcept;
+  ~LoadPromise();
+
+  /// Whether the promise has yet to be fulfilled.
+  explicit operator bool() const { return load_ != nullptr; }
+
+  /// Ends the load with a value; nullopt: the source has none.
+  void set_value(std::optional<std::string> value);
+  /// The same with a `Loaded` or a `std::optional<Loaded>`, which may choose the TTL and add tags.
+  template <typename Result = Loaded>
+  requires(std::same_as<Result, Loaded> ||
+           std::same_as<Result, std::optional<Loaded>>) void set_value(Result loaded) {
+    set_loaded(std::move(loaded));
+  }
+
+  /// Ends the load with an error, as if a blocking loader had thrown it. Throws std::invalid_argument if
+  /// `error` is null.
+  void set_exception(std::exception_ptr error);
+
+ private:
+  friend class AsyncLoad;
+  class Receiver;
+
+  explicit LoadPromise(std::shared_ptr<Receiver> load) : load_{std::move(load)} {}
+  void set_loaded(std::optional<Loaded> loaded);
+  [[nodiscard]] std::shared_ptr<Receiver> take();
+
+  std::shared_ptr<Receiver> load_;
+};
+
+/// Starts reading the value of a key from its source, and returns without waiting. The key stays valid until
+/// the loader has returned and the promise is fulfilled, and so does the loader itself, unless the cache is
+/// destroyed first.
+using AsyncLoader = Callback<std::string_view, LoadPromise>;
+/// Receives the result of a load, or else nullopt and its exception.
+using LoadCallback = Callback<std::optional<Value>, std::exception_ptr>;
+/// Receives the result of `Cache::fetch_async`.
+using FetchCallback = Callback<std::optional<Value>>;
+/// Receives the results of `Cache::fetch_many_async`, in the order of the keys.
+using FetchManyCallback = Callback<std::vector<std::optional<Value>>>;
+
+}  // namespace geolru
