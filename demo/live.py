@@ -14,6 +14,7 @@ from story import NODES_PER_REGION, REGIONS
 
 FACTOR = 10  # times as fast as the trace was recorded
 BODY_BYTES_MAX = 1 << 16
+TAG, TAGGED_ENTRIES, TAGGED_PREFIX = "catalog", 1000, "product:"
 
 
 class Cluster:
@@ -62,7 +63,10 @@ class Cluster:
     def state(self):
         with self.lock:
             down = [{"name": name, "region": region} for name, region in self.names if not self.node(name)]
-            return {"views": list(self.nodes.ask_all("view").values()), "demo": {"cut": sorted(self.cut), "down": down}}
+            counts = self.nodes.ask_all(f"count {TAGGED_ENTRIES} {TAGGED_PREFIX}")
+            tag = {"name": TAG, "entries": TAGGED_ENTRIES, "held": {name: counts[name]["here"] for name in counts}}
+            return {"views": list(self.nodes.ask_all("view").values()),
+                    "demo": {"cut": sorted(self.cut), "down": down, "tag": tag}}
 
     def why(self, key):
         with self.lock:
@@ -71,6 +75,8 @@ class Cluster:
         return {"nodes": [{"name": name, **reasons[name], "value": values[name].get("value")} for name in sorted(reasons)]}
 
     def do(self, what, name, key="", value=""):
+        writes = {"write": ["set", key, value], "erase-tag": ["erase-tag", TAG],
+                  "fill-tag": ["fill", str(TAGGED_ENTRIES), "100", TAGGED_PREFIX, TAG]}
         with self.lock:
             if what in ("cut", "heal") and name in REGIONS:
                 (self.cut.add if what == "cut" else self.cut.discard)(name)
@@ -80,11 +86,11 @@ class Cluster:
                 node.kill()
             elif what == "restart" and name in dict(self.names) and not self.node(name):
                 self.start(name, dict(self.names)[name])
-            elif what == "write" and name in REGIONS:
+            elif what in writes and name in REGIONS:
                 node = next((node for node in self.nodes if node.region == name), None)
                 if not node:
                     return {"error": f"No node of {name} is up."}
-                node.ask(json.dumps(["set", key, value]))
+                node.ask(json.dumps(writes[what]))
             else:
                 return {"error": f"There is no {name} to {what}."}
         return {"ok": True}

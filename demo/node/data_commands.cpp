@@ -5,6 +5,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "crdt/text.hpp"
 #include "crdt/units.hpp"
 #include "demo/node/node.hpp"
 #include "geolru/config.hpp"
@@ -32,6 +33,13 @@ Json set(Node& node, const Arguments& arguments) {
   return ok;
 }
 
+Json set_tagged(Node& node, const Arguments& arguments) {
+  SetOptions options = set_options(arguments, 3);
+  options.tags = text::split_list(arguments[2], ",");
+  node.last_write = node.cache.set(arguments[0], arguments[1], options);
+  return ok;
+}
+
 Json get(Node& node, const Arguments& arguments) { return found(node.cache.get(arguments[0])); }
 
 Json load(Node& node, const Arguments& arguments) {
@@ -52,6 +60,11 @@ Json erase(Node& node, const Arguments& arguments) {
   return ok;
 }
 
+Json erase_tag(Node& node, const Arguments& arguments) {
+  node.last_write = node.cache.erase_tag(arguments[0]);
+  return ok;
+}
+
 Json clear(Node& node, const Arguments&) {
   node.last_write = node.cache.clear();
   return ok;
@@ -67,10 +80,12 @@ Json fill(Node& node, const Arguments& arguments) {
   const std::uint64_t entries = text::parse_count(arguments[0], "number of entries");
   const std::string value(parse_size(arguments[1]), 'x');
   const std::string prefix = arguments.size() > 2 ? arguments[2] : "key";
+  SetOptions options;
+  if (arguments.size() > 3) options.tags = text::split_list(arguments[3], ",");
   const auto start = steady_clock::now();
   std::uint64_t written = 0;
   for (; written < entries && !node.interrupted(); ++written) {
-    node.last_write = node.cache.set(prefix + std::to_string(written), value);
+    node.last_write = node.cache.set(prefix + std::to_string(written), value, options);
   }
   const std::chrono::duration<double> took = steady_clock::now() - start;
   return {{"written", written}, {"seconds", took.count()}};
@@ -102,13 +117,15 @@ Json wait(Node& node, const Arguments& arguments) {
 
 constexpr std::array data_table{
     Command{"set", "set KEY VALUE [TTL]", 2, 3, set},
+    Command{"set-tagged", "set-tagged KEY VALUE TAG[,TAG] [TTL]", 3, 4, set_tagged},
     Command{"get", "get KEY", 1, 1, get},
     Command{"load", "load KEY VALUE [TTL] [TAKES]: get_or_load with a loader that returns VALUE, after TAKES",
             2, 4, load},
     Command{"erase", "erase KEY", 1, 1, erase},
+    Command{"erase-tag", "erase-tag TAG: erases all entries with the tag, on all nodes", 1, 1, erase_tag},
     Command{"clear", "clear", 0, 0, clear},
     Command{"ttl", "ttl KEY", 1, 1, ttl},
-    Command{"fill", "fill ENTRIES BYTES [PREFIX]: writes PREFIX0, PREFIX1, ...", 2, 3, fill},
+    Command{"fill", "fill ENTRIES BYTES [PREFIX] [TAG[,TAG]]: writes PREFIX0, PREFIX1, ...", 2, 4, fill},
     Command{"count", "count ENTRIES [PREFIX]: how many of those are here", 1, 2, count},
     Command{"wait",
             "wait REGIONS TIMEOUT [NEIGHBOURS]: until so many other regions, and members of this node's, "

@@ -285,6 +285,30 @@ async function showAnswers() {
   });
 }
 
+// -- Tags ------------------------------------------------------------------------------------------------------------
+
+/// Shows how many of the demo's tagged entries each live node serves.
+function showTag({ name, entries, held }, picture) {
+  const all = counted(entries, "entry", "entries");
+  find("tag").hidden = false;
+  say(find("tag-hint"), `Write ${all} with the tag “${name}”. One small write erases them in all regions, `
+    + "and in a region that is cut off once it heals.");
+  keep(find("tag-where"), picture.regions, (one) => one.name, (one) => make("option", {}, one.name), () => {});
+
+  const nodes = picture.nodes.filter((node) => node.name in held);
+  const holders = nodes.filter((node) => held[node.name] > 0).length;
+  const differ = new Set(nodes.map((node) => held[node.name])).size > 1;
+  find("tag-verdict").classList.toggle("fault", differ);
+  say(find("tag-verdict"), !holders ? "No node serves a tagged entry"
+    : differ || held[nodes[0].name] < entries ? `${holders} of ${nodes.length} nodes serve tagged entries` : `Every node serves all ${all}`);
+  keep(find("tag-counts"), nodes, (node) => node.name,
+    (node) => make("li", {}, make("span", {}, node.name), make("span", { class: "bar" }, make("i")), make("span")),
+    (item, node) => {
+      Object.assign(item.children[1].firstChild.style, { width: `${(100 * held[node.name]) / entries}%`, background: region(node.region) });
+      say(item.children[2], held[node.name].toLocaleString("en"));
+    });
+}
+
 // -- Asking and doing ------------------------------------------------------------------------------------------------
 
 async function request(path, body) {
@@ -332,6 +356,7 @@ async function refresh() {
   if (state.demo) {
     say(find("hint"), "Cut a region off, write the key on both sides, heal: the later write wins everywhere.");
     keep(find("where"), picture.regions, (one) => one.name, (one) => make("option", {}, one.name), () => {});
+    showTag(state.demo.tag, picture);
   }
   last = state;
   await showAnswers();
@@ -358,6 +383,10 @@ find("write").addEventListener("submit", (event) => {
   event.preventDefault();
   asked = find("key").value;
   if (find("key").reportValidity()) act("write", find("where").value, { key: asked, value: find("value").value });
+});
+find("tag-actions").addEventListener("submit", (event) => {
+  event.preventDefault();
+  act(event.submitter.value, find("tag-where").value);
 });
 find("viewer").addEventListener("change", () => last && showWrites(last));
 requestAnimationFrame(movePackets);

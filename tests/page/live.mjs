@@ -33,12 +33,27 @@ export async function demoStory(browser) {
     await page.looksRight("agree");
   });
 
+  await claim("tagged entries that one region writes reach all nodes", async () => {
+    await page.sees("#tag-verdict", "No node serves a tagged entry");
+    await page.page.selectOption("#tag-where", "us-east");
+    await press("Write the entries");
+    await page.sees("#tag-verdict", "Every node serves all 1,000 entries");
+  });
+
   await claim("a region that is cut off by keyboard turns red, with its links", async () => {
     await press("Cut off ap-northeast");
     await page.sees("#headline", "ap-northeast is cut off");
     await page.page.locator(".map .link.cut").nth(1).waitFor({ state: "attached" });
     expect(await page.count(".map .region.cut") === 1, "not one region is red");
     expect(await page.count(".map .link:not(.cut)") === 1, "the link of the others is not whole");
+  });
+
+  await claim("an erase of the tag removes the entries everywhere but behind the cut", async () => {
+    await page.page.selectOption("#tag-where", "eu-west");
+    await press("Erase the tag");
+    await page.sees("#tag-verdict", "2 of 6 nodes serve tagged entries");
+    for (const [node, count] of [["ap-northeast-1", "1,000"], ["us-east-2", "0"]])
+      await page.sees("#tag-counts li", new RegExp(`${node}\\s*${count}$`));
   });
 
   await claim("both sides of the cut write one key, and each keeps its own", async () => {
@@ -58,6 +73,8 @@ export async function demoStory(browser) {
     await page.sees("#verdict", "One version on all 6 nodes");
     expect((await page.page.locator("#answers .key").allInnerTexts()).every((value) => value === "from Dublin"), "not the later write");
   });
+
+  await claim("the erase of the tag reaches the healed region", () => page.sees("#tag-verdict", "No node serves a tagged entry"));
 
   await claim("a node is killed and started again", async () => {
     await press("Kill us-east-1");
@@ -91,6 +108,7 @@ export async function aloneStory(browser) {
   await claim("one node serves a page of what it sees, which can only be read", async () => {
     await page.sees("#headline", "All regions agree");
     expect(await page.count("#regions button") === 0 && !(await page.page.locator("#write").isVisible()), "there are buttons");
+    expect(!(await page.page.locator("#tag").isVisible()), "it offers to erase a tag");
     expect(await page.count("img") === 0, "a region's name became an element");
     await page.looksRight("alone");
   });
