@@ -27,6 +27,7 @@ nav:
   - Use it:
       - Getting started: getting-started.md
       - Guide: guide.md
+      - C: c.md
       - Invalidation: invalidation.md
       - Configuration: configuration.md
       - Guarantees: guarantees.md

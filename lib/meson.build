@@ -2,6 +2,12 @@ lib_inc = include_directories('include')
 
 lib_sources = files(
   'async_calls.cpp',
+  'c/async.cpp',
+  'c/errors.cpp',
+  'c/inspect.cpp',
+  'c/options.cpp',
+  'c/reads.cpp',
+  'c/writes.cpp',
   'cache.cpp',
   'cache_async.cpp',
   'cache_impl.cpp',
@@ -54,6 +60,7 @@ geolru_lib = library('geolru',
   link_args : '-Wl,--version-script=' + meson.current_build_dir() / 'geolru.map', link_depends : lib_map,
   version : meson.project_version(), soversion : abi, install : true)
 
+install_headers('include/geolru.h')
 install_subdir('include/geolru', install_dir : get_option('includedir'))
 install_data('tsan.supp', install_dir : get_option('datadir') / 'geolru', install_tag : 'devel')
 install_data('../monitoring/alerts.yml', '../monitoring/dashboard.json', install_dir : get_option('datadir') / 'geolru',
@@ -62,7 +69,10 @@ install_data('../monitoring/alerts.yml', '../monitoring/dashboard.json', install
 geolru_dep = declare_dependency(link_with : geolru_lib, include_directories : lib_inc)
 meson.override_dependency('geolru', geolru_dep)
 
-import('pkgconfig').generate(geolru_lib, name : 'geolru',
+# A C compiler does not link the C++ runtime by itself.
+cpp_runtime = cpp.get_define('_LIBCPP_VERSION', prefix : '#include <version>') == '' ? 'stdc++' : 'c++'
+
+import('pkgconfig').generate(geolru_lib, name : 'geolru', libraries_private : ['-l' + cpp_runtime, '-lm'],
   description : 'Geo-distributed LRU cache with expiration')
 
 # The path from the CMake files up to the prefix, so that an installed tree may be moved.
@@ -74,6 +84,7 @@ cmake_values = {
   'to_prefix' : to_prefix,
   'includedir' : get_option('includedir'),
   'requires' : 'capnp libuv libxxhash openssl',
+  'cpp_runtime' : cpp_runtime,
   'version' : meson.project_version(),
   'major' : version_parts[0],
 }

@@ -148,6 +148,8 @@ transport_tests = files(
 
 lib_tests = files(
   'lib/address_space_test.cpp',
+  'lib/c_api_test.cpp',
+  'lib/c_load_test.cpp',
   'lib/cache_test.cpp',
   'lib/callback_test.cpp',
   'lib/capnp_test.cpp',

@@ -17,3 +17,7 @@ foreach name, needs : examples
   example_programs += executable(name, name + '.cpp', dependencies : [geolru_dep, needs, front_end],
     implicit_include_directories : false)
 endforeach
+
+add_languages('c', native : false)
+example_programs += executable('from_c', 'from_c.c', dependencies : geolru_dep, c_args : ['-Wconversion', '-Wstrict-prototypes'],
+  override_options : ['c_std=c11', 'unity=off'], implicit_include_directories : false)

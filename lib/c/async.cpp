@@ -1,0 +1,124 @@
+// lib/c/async.cpp – the calls of <geolru.h> that do not block.
+#include <memory>
+#include <utility>
+
+#include "lib/c/handles.hpp"
+
+struct geolru_promise {
+  geolru::LoadPromise promise;
+};
+
+namespace geolru::c_api {
+namespace {
+
+void report_outcome(geolru_done done, void* context, std::optional<Value> value,
+                    const std::exception_ptr& error) {
+  if (error) return done(context, fail(error), nullptr);
+  if (!value) return done(context, GEOLRU_MISS, nullptr);
+  const geolru_value handle{std::move(*value)};
+  done(context, GEOLRU_OK, &handle);
+}
+
+/// The arguments of a geolru_many_done. They are allocated before the call begins, so that reporting its
+/// outcome cannot fail.
+class ManyOutcomes {
+ public:
+  explicit ManyOutcomes(std::size_t count) : handles_(count), pointers_(count) {}
+
+  void report(geolru_many_done done, void* context, std::vector<std::optional<Value>> values) {
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      if (!values[i]) continue;
+      handles_[i].value = std::move(*values[i]);
+      pointers_[i] = &handles_[i];
+    }
+    done(context, pointers_.data(), pointers_.size());
+  }
+
+ private:
+  std::vector<geolru_value> handles_;
+  std::vector<const geolru_value*> pointers_;
+};
+
+/// Frees `promise`, and fulfils it with the result of `produce_value()`, or with the exception of that call.
+template <typename Produce>
+geolru_status fulfil(geolru_promise* promise, Produce produce_value) {
+  return guarded([&] {
+    const std::unique_ptr<geolru_promise> owned{&required(promise, "promise")};
+    std::optional<Loaded> loaded;
+    try {
+      loaded = produce_value();
+    } catch (...) {
+      owned->promise.set_exception(std::current_exception());
+      throw;
+    }
+    owned->promise.set_value(std::move(loaded));
+  });
+}
+
+}  // namespace
+}  // namespace geolru::c_api
+
+geolru_status geolru_fetch_async(geolru_cache* cache, const char* key, size_t key_size, geolru_done done,
+                                 void* context) {
+  return c_api::guarded([&] {
+    c_api::required(done, "done");
+    c_api::cache_of(cache).fetch_async(c_api::bytes_of(key, key_size, "key"),
+                                       [done, context](std::optional<geolru::Value> value) {
+                                         c_api::report_outcome(done, context, std::move(value), nullptr);
+                                       });
+  });
+}
+
+geolru_status geolru_fetch_many_async(geolru_cache* cache, const geolru_bytes* keys, size_t count,
+                                      geolru_many_done done, void* context) {
+  return c_api::guarded([&] {
+    c_api::required(done, "done");
+    const std::vector<std::string_view> wanted = c_api::keys_of(keys, count);
+    auto report = [done, context, outcomes = c_api::ManyOutcomes{count}](
+                      std::vector<std::optional<geolru::Value>> values) mutable {
+      outcomes.report(done, context, std::move(values));
+    };
+    c_api::cache_of(cache).fetch_many_async(wanted, std::move(report));
+  });
+}
+
+geolru_status geolru_promise_set(geolru_promise* promise, const char* value, size_t value_size,
+                                 const geolru_entry_options* options) {
+  return c_api::fulfil(promise, [&] {
+    return geolru::Loaded{std::string{c_api::bytes_of(value, value_size, "value")},
+                          c_api::options_of(options)};
+  });
+}
+
+geolru_status geolru_promise_miss(geolru_promise* promise) {
+  return c_api::fulfil(promise, [] { return std::nullopt; });
+}
+
+geolru_status geolru_promise_fail(geolru_promise* promise, const char* message) {
+  return c_api::guarded([&] {
+    const std::unique_ptr<geolru_promise> owned{&c_api::required(promise, "promise")};
+    const c_api::CallbackError error{message != nullptr ? message : "geolru: a loader failed"};
+    owned->promise.set_exception(std::make_exception_ptr(error));
+  });
+}
+
+geolru_status geolru_get_or_load_async(geolru_cache* cache, const char* key, size_t key_size,
+                                       geolru_async_load load, const geolru_entry_options* options) {
+  return c_api::guarded([&] {
+    // Both callbacks share the context. If this constructor throws, it releases the context too.
+    const std::shared_ptr<void> context{load.context, [release = load.release](void* given) {
+                                          if (release != nullptr) release(given);
+                                        }};
+    c_api::required(load.start, "load.start");
+    c_api::required(load.done, "load.done");
+    auto start = [context, call = load.start](std::string_view missed, geolru::LoadPromise promise) {
+      call(context.get(), missed.data(), missed.size(), new geolru_promise{std::move(promise)});
+    };
+    auto done = [context, call = load.done](std::optional<geolru::Value> value,
+                                            const std::exception_ptr& error) {
+      c_api::report_outcome(call, context.get(), std::move(value), error);
+    };
+    c_api::cache_of(cache).get_or_load_async(c_api::bytes_of(key, key_size, "key"), std::move(start),
+                                             std::move(done), c_api::options_of(options));
+  });
+}

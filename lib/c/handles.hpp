@@ -1,0 +1,102 @@
+// lib/c/handles.hpp – the opaque types of <geolru.h>, and the conversion of its arguments and results.
+// A conversion throws std::invalid_argument for a pointer that must not be null.
+#pragma once
+
+#include <geolru.h>
+
+#include <bit>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <geolru/cache.hpp>
+
+#include "lib/c/errors.hpp"
+
+struct geolru_options {
+  geolru::Options options;
+};
+
+struct geolru_entry_options {
+  geolru::SetOptions options;
+};
+
+struct geolru_cache {
+  geolru::Cache cache;
+};
+
+struct geolru_value {
+  geolru::Value value;
+};
+
+struct geolru_result {
+  std::optional<geolru::Loaded> loaded;
+};
+
+namespace geolru::c_api {
+
+inline Cache& cache_of(geolru_cache* cache) { return required(cache, "cache").cache; }
+inline const Cache& cache_of(const geolru_cache* cache) { return required(cache, "cache").cache; }
+
+inline SetOptions options_of(const geolru_entry_options* options) {
+  return options != nullptr ? options->options : SetOptions{};
+}
+
+inline std::string_view text_of(const char* text, const char* argument) { return &required(text, argument); }
+
+template <typename T>
+std::span<T> array_of(T* items, std::size_t count, const char* argument) {
+  return count == 0 ? std::span<T>{} : std::span<T>{&required(items, argument), count};
+}
+
+inline std::string_view bytes_of(const char* data, std::size_t size, const char* argument) {
+  return {size == 0 ? "" : &required(data, argument), size};
+}
+
+inline std::vector<std::string_view> keys_of(const geolru_bytes* keys, std::size_t count) {
+  std::vector<std::string_view> views;
+  views.reserve(count);
+  for (const geolru_bytes& key : array_of(keys, count, "keys"))
+    views.push_back(bytes_of(key.data, key.size, "keys[i].data"));
+  return views;
+}
+
+inline WriteToken token_of(geolru_token token) { return std::bit_cast<WriteToken>(token); }
+
+inline void store_token(WriteToken token, geolru_token* out) {
+  if (out != nullptr) *out = std::bit_cast<geolru_token>(token);
+}
+
+/// Runs the body of a C function with one result. `*out` is null or zero unless `body(*out)` assigns it.
+template <typename T, typename Body>
+geolru_status guarded(T* out, Body body) {
+  return guarded([&] { return body(required(out, "out") = T{}); });
+}
+
+/// Runs the body of a C function that writes. `write()` returns a token, and `out` may be null.
+template <typename Write>
+geolru_status guarded_write(geolru_token* out, Write write) {
+  store_token({}, out);
+  return guarded([&] { store_token(write(), out); });
+}
+
+/// Runs `call(geolru_result*)`, a C callback that produces a value. Returns nullopt for GEOLRU_MISS, and throws
+/// CallbackError for an error.
+template <typename Call>
+std::optional<Loaded> produce(Call call) {
+  geolru_result result;
+  if (!run_callback([&] { return call(&result); })) return std::nullopt;
+  if (!result.loaded) {
+    throw CallbackError{
+        "geolru: a callback returned GEOLRU_OK without calling geolru_result_set; return "
+        "GEOLRU_MISS if there is no value"};
+  }
+  return std::move(result.loaded);
+}
+
+}  // namespace geolru::c_api
+
+/// The C functions are defined in the global namespace, where the header declares them.
+namespace c_api = geolru::c_api;

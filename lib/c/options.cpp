@@ -1,0 +1,192 @@
+// lib/c/options.cpp – the options of <geolru.h>, and opening and closing a cache.
+#include <chrono>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <geolru/config.hpp>
+#include <geolru/testing.hpp>
+
+#include "crdt/text.hpp"
+#include "lib/c/handles.hpp"
+#include "lib/option_table.hpp"
+
+struct geolru_clock {
+  std::shared_ptr<geolru::ManualClock> clock = std::make_shared<geolru::ManualClock>();
+};
+
+namespace geolru::c_api {
+namespace {
+
+static_assert(GEOLRU_LOG_DEBUG == static_cast<int>(LogLevel::debug) &&
+              GEOLRU_LOG_INFO == static_cast<int>(LogLevel::info) &&
+              GEOLRU_LOG_WARNING == static_cast<int>(LogLevel::warning) &&
+              GEOLRU_LOG_ERROR == static_cast<int>(LogLevel::error));
+
+using OptionalDuration = std::optional<std::chrono::milliseconds>;
+
+constexpr std::pair<std::string_view, OptionalDuration SetOptions::*> entry_durations[] = {
+    {"ttl", &SetOptions::ttl},
+    {"wait_at_most", &SetOptions::wait_at_most},
+    {"refresh_after", &SetOptions::refresh_after},
+    {"stale_if_error", &SetOptions::stale_if_error},
+    {"empty_ttl", &SetOptions::empty_ttl},
+};
+
+OptionalDuration& entry_duration(geolru_entry_options* options, const char* name) {
+  const std::string_view wanted = text_of(name, "name");
+  for (const auto& [each, member] : entry_durations) {
+    if (each == wanted) return required(options, "options").options.*member;
+  }
+  std::string known;
+  for (const auto& each : entry_durations) known.append(known.empty() ? "" : ", ").append(each.first);
+  throw std::invalid_argument{"geolru: " + text::quote(wanted) + " is not an option of an entry; those are " +
+                              known};
+}
+
+Options& members_of(geolru_options* options) { return required(options, "options").options; }
+
+/// Returns a new handle, or null after a failed allocation.
+template <typename Handle>
+Handle* make_handle() {
+  Handle* handle = nullptr;
+  guarded([&] { handle = new Handle{}; });
+  return handle;
+}
+
+}  // namespace
+}  // namespace geolru::c_api
+
+const char* geolru_version(void) { return GEOLRU_VERSION; }
+
+// -- Options of an entry -----------------------------------------------------------------------------
+
+geolru_entry_options* geolru_entry_options_new(void) { return c_api::make_handle<geolru_entry_options>(); }
+
+geolru_status geolru_entry_options_set(geolru_entry_options* options, const char* name, const char* text) {
+  return c_api::guarded([&] {
+    auto& duration = c_api::entry_duration(options, name);
+    const std::string_view given = c_api::text_of(text, "text");
+    try {
+      duration = geolru::parse_duration(given);
+    } catch (const std::invalid_argument& error) {
+      throw std::invalid_argument{"geolru: " + std::string{name} + ": " + error.what()};
+    }
+  });
+}
+
+geolru_status geolru_entry_options_set_ms(geolru_entry_options* options, const char* name, int64_t ms) {
+  return c_api::guarded([&] { c_api::entry_duration(options, name) = std::chrono::milliseconds{ms}; });
+}
+
+geolru_status geolru_entry_options_add_tag(geolru_entry_options* options, const char* tag, size_t tag_size) {
+  return c_api::guarded([&] {
+    c_api::required(options, "options").options.tags.emplace_back(c_api::bytes_of(tag, tag_size, "tag"));
+  });
+}
+
+void geolru_entry_options_free(geolru_entry_options* options) { delete options; }
+
+// -- A clock for tests -------------------------------------------------------------------------------
+
+geolru_clock* geolru_clock_new(void) { return c_api::make_handle<geolru_clock>(); }
+
+geolru_status geolru_clock_advance(geolru_clock* clock, int64_t ms) {
+  return c_api::guarded(
+      [&] { c_api::required(clock, "clock").clock->advance(std::chrono::milliseconds{ms}); });
+}
+
+void geolru_clock_free(geolru_clock* clock) { delete clock; }
+
+// -- Options of a cache ------------------------------------------------------------------------------
+
+void geolru_log_to_stderr(void*, geolru_log_level level, const char* text) {
+  c_api::guarded(
+      [&] { geolru::log_to_stderr(static_cast<geolru::LogLevel>(level), c_api::text_of(text, "text")); });
+}
+
+geolru_options* geolru_options_new(void) { return c_api::make_handle<geolru_options>(); }
+
+geolru_status geolru_options_set(geolru_options* options, const char* name, const char* text) {
+  return c_api::guarded([&] {
+    geolru::set_option(c_api::members_of(options), c_api::text_of(name, "name"),
+                       c_api::text_of(text, "text"));
+  });
+}
+
+const char* geolru_option_name(size_t index) {
+  const auto table = geolru::option_table();
+  return index < table.size() ? table[index].name.data() : nullptr;
+}
+
+geolru_status geolru_options_from_env(geolru_options* options) {
+  return c_api::guarded([&] {
+    geolru::Options& members = c_api::members_of(options);
+    members = geolru::options_from_env(members);
+  });
+}
+
+geolru_status geolru_options_add_secret(geolru_options* options, const char* secret, size_t secret_size) {
+  return c_api::guarded([&] {
+    c_api::members_of(options).secrets.emplace_back(c_api::bytes_of(secret, secret_size, "secret"));
+  });
+}
+
+geolru_status geolru_options_check(const geolru_options* options) {
+  return c_api::guarded([&] { geolru::check_options(c_api::required(options, "options").options); });
+}
+
+geolru_status geolru_options_set_clock(geolru_options* options, const geolru_clock* clock) {
+  return c_api::guarded(
+      [&] { c_api::members_of(options).clock = clock != nullptr ? clock->clock : nullptr; });
+}
+
+geolru_status geolru_options_set_log(geolru_options* options, geolru_log log, void* context) {
+  return c_api::guarded([&] {
+    auto& member = c_api::members_of(options).log;
+    member = nullptr;
+    if (log == nullptr) return;
+    member = [log, context](geolru::LogLevel level, std::string_view text) {
+      log(context, static_cast<geolru_log_level>(level), std::string{text}.c_str());
+    };
+  });
+}
+
+geolru_status geolru_options_set_loader(geolru_options* options, geolru_loader loader, void* context) {
+  return c_api::guarded([&] {
+    auto& member = c_api::members_of(options).loader;
+    member = nullptr;
+    if (loader == nullptr) return;
+    member = [loader, context](std::string_view key) -> std::optional<std::string> {
+      auto loaded = c_api::produce(
+          [&](geolru_result* result) { return loader(context, key.data(), key.size(), result); });
+      if (!loaded) return std::nullopt;
+      return std::move(loaded->value);
+    };
+  });
+}
+
+void geolru_options_free(geolru_options* options) { delete options; }
+
+geolru_status geolru_parse_size(const char* text, size_t* out) {
+  return c_api::guarded(out, [&](size_t& size) { size = geolru::parse_size(c_api::text_of(text, "text")); });
+}
+
+geolru_status geolru_parse_duration(const char* text, int64_t* out_ms) {
+  return c_api::guarded(
+      out_ms, [&](int64_t& ms) { ms = geolru::parse_duration(c_api::text_of(text, "text")).count(); });
+}
+
+// -- Opening and closing -----------------------------------------------------------------------------
+
+geolru_status geolru_open(const geolru_options* options, geolru_cache** out) {
+  return c_api::guarded(out, [&](geolru_cache*& cache) {
+    cache = new geolru_cache{geolru::Cache{options != nullptr ? options->options : geolru::Options{}}};
+  });
+}
+
+geolru_status geolru_leave(geolru_cache* cache) {
+  return c_api::guarded([&] { c_api::cache_of(cache).close(); });
+}
+
+void geolru_close(geolru_cache* cache) { delete cache; }

@@ -1,0 +1,149 @@
+// lib/c/reads.cpp – the values and the blocking reads of <geolru.h>.
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "lib/c/handles.hpp"
+
+namespace geolru::c_api {
+namespace {
+
+/// Runs a read of one key. `read(Cache&, key)` returns std::optional<Value>.
+template <typename Read>
+geolru_status read_one(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out, Read read) {
+  return guarded(out, [&](geolru_value*& value) {
+    std::optional<Value> found = read(cache_of(cache), bytes_of(key, key_size, "key"));
+    if (!found) return GEOLRU_MISS;
+    value = new geolru_value{std::move(*found)};
+    return GEOLRU_OK;
+  });
+}
+
+/// Runs a read of many keys. After an error, all of `out` is null.
+template <typename Read>
+geolru_status read_many(geolru_cache* cache, const geolru_bytes* keys, size_t count, geolru_value** out,
+                        Read read) {
+  return guarded([&] {
+    const std::span<geolru_value*> slots = array_of(out, count, "out");
+    std::ranges::fill(slots, nullptr);
+    const std::vector<std::string_view> wanted = keys_of(keys, count);
+    std::vector<std::optional<Value>> found = read(cache_of(cache), std::span{wanted});
+    std::vector<std::unique_ptr<geolru_value>> values(count);
+    for (std::size_t i = 0; i < count; ++i) {
+      if (found[i]) values[i] = std::make_unique<geolru_value>(geolru_value{std::move(*found[i])});
+    }
+    for (std::size_t i = 0; i < count; ++i) slots[i] = values[i].release();
+  });
+}
+
+std::vector<std::pair<std::string_view, Loaded>> run_many_loader(geolru_many_loader loader, void* context,
+                                                                 std::span<const std::string_view> missed) {
+  std::vector<geolru_result> results(missed.size());
+  std::vector<geolru_result*> pointers(missed.size());
+  std::vector<geolru_bytes> keys(missed.size());
+  for (std::size_t i = 0; i < missed.size(); ++i) {
+    pointers[i] = &results[i];
+    keys[i] = {missed[i].data(), missed[i].size()};
+  }
+  run_callback([&] { return loader(context, keys.data(), keys.size(), pointers.data()); });
+  std::vector<std::pair<std::string_view, Loaded>> loaded;
+  for (std::size_t i = 0; i < missed.size(); ++i) {
+    if (results[i].loaded) loaded.emplace_back(missed[i], std::move(*results[i].loaded));
+  }
+  return loaded;
+}
+
+}  // namespace
+}  // namespace geolru::c_api
+
+const char* geolru_value_data(const geolru_value* value) {
+  return value != nullptr ? value->value.view().data() : "";
+}
+
+size_t geolru_value_size(const geolru_value* value) { return value != nullptr ? value->value.size() : 0; }
+
+geolru_status geolru_value_copy(const geolru_value* value, geolru_value** out) {
+  return c_api::guarded(
+      out, [&](geolru_value*& copy) { copy = new geolru_value{c_api::required(value, "value")}; });
+}
+
+void geolru_value_free(geolru_value* value) { delete value; }
+
+geolru_status geolru_result_set(geolru_result* result, const char* value, size_t value_size,
+                                const geolru_entry_options* options) {
+  return c_api::guarded([&] {
+    c_api::required(result, "result").loaded =
+        geolru::Loaded{std::string{c_api::bytes_of(value, value_size, "value")}, c_api::options_of(options)};
+  });
+}
+
+geolru_status geolru_get(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out) {
+  return c_api::read_one(cache, key, key_size, out,
+                         [](geolru::Cache& in, auto wanted) { return in.get(wanted); });
+}
+
+geolru_status geolru_fetch(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out) {
+  return c_api::read_one(cache, key, key_size, out,
+                         [](geolru::Cache& in, auto wanted) { return in.fetch(wanted); });
+}
+
+geolru_status geolru_get_or_load(geolru_cache* cache, const char* key, size_t key_size, geolru_loader loader,
+                                 void* context, const geolru_entry_options* options, geolru_value** out) {
+  return c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, std::string_view wanted) {
+    c_api::required(loader, "loader");
+    const auto load = [&](std::string_view missed) {
+      return c_api::produce(
+          [&](geolru_result* result) { return loader(context, missed.data(), missed.size(), result); });
+    };
+    return in.get_or_load(wanted, load, c_api::options_of(options));
+  });
+}
+
+geolru_status geolru_get_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
+                              geolru_value** out) {
+  return c_api::read_many(cache, keys, count, out,
+                          [](geolru::Cache& in, auto wanted) { return in.get_many(wanted); });
+}
+
+geolru_status geolru_fetch_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
+                                geolru_value** out) {
+  return c_api::read_many(cache, keys, count, out,
+                          [](geolru::Cache& in, auto wanted) { return in.fetch_many(wanted); });
+}
+
+geolru_status geolru_get_or_load_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
+                                      geolru_many_loader loader, void* context,
+                                      const geolru_entry_options* options, geolru_value** out) {
+  return c_api::read_many(cache, keys, count, out,
+                          [&](geolru::Cache& in, std::span<const std::string_view> wanted) {
+                            c_api::required(loader, "loader");
+                            const auto load = [&](std::span<const std::string_view> missed) {
+                              return c_api::run_many_loader(loader, context, missed);
+                            };
+                            return in.get_or_load_many(wanted, load, c_api::options_of(options));
+                          });
+}
+
+geolru_status geolru_read(geolru_cache* cache, const char* key, size_t key_size, geolru_reader reader,
+                          void* context) {
+  return c_api::guarded([&] {
+    c_api::required(reader, "reader");
+    const auto read = [&](std::string_view value) { reader(context, value.data(), value.size()); };
+    return c_api::cache_of(cache).read(c_api::bytes_of(key, key_size, "key"), read) ? GEOLRU_OK : GEOLRU_MISS;
+  });
+}
+
+geolru_status geolru_contains(const geolru_cache* cache, const char* key, size_t key_size) {
+  return c_api::guarded([&] {
+    return c_api::cache_of(cache).contains(c_api::bytes_of(key, key_size, "key")) ? GEOLRU_OK : GEOLRU_MISS;
+  });
+}
+
+geolru_status geolru_ttl(const geolru_cache* cache, const char* key, size_t key_size, int64_t* out_ms) {
+  return c_api::guarded(out_ms, [&](int64_t& ms) {
+    const auto left = c_api::cache_of(cache).ttl(c_api::bytes_of(key, key_size, "key"));
+    if (!left) return GEOLRU_MISS;
+    ms = left->count();
+    return GEOLRU_OK;
+  });
+}

@@ -1,0 +1,5 @@
+cmake_minimum_required(VERSION 3.16)
+project(from_c C)
+find_package(geolru 0.2 REQUIRED)
+add_executable(from_c ../../../demo/examples/from_c.c)
+target_link_libraries(from_c PRIVATE geolru::geolru)
