@@ -4,6 +4,8 @@ crdt_sources = files(
   'eviction/owners.cpp',
   'eviction/lru.cpp',
   'eviction/policy.cpp',
+  'eviction/pool.cpp',
+  'eviction/s3fifo.cpp',
   'eviction/sieve.cpp',
   'memory/address_limit.cpp',
   'memory/address_range.cpp',
@@ -17,6 +19,7 @@ crdt_sources = files(
   'store/erased_tags.cpp',
   'store/shard.cpp',
   'store/shard_bounds.cpp',
+  'store/shard_eviction.cpp',
   'store/shard_forgetting.cpp',
   'store/shard_scan.cpp',
   'store/store.cpp',
@@ -36,7 +39,7 @@ crdt_sources = files(
 # `Store::set` has its calls inlined only as long as all sources fit into one unit of the unity build.
 crdt_lib = static_library('crdt', crdt_sources,
   dependencies : [xxhash_dep, threads_dep], include_directories : root_inc, implicit_include_directories : false,
-  pic : true, override_options : library_options)
+  pic : true, override_options : (meson.is_subproject() ? ['unity=on'] : []) + ['unity_size=100'])
 
 # The bottom layer: Cap'n Proto or libuv here is a layering error.
 crdt_dep = declare_dependency(link_with : crdt_lib, include_directories : root_inc, dependencies : threads_dep)

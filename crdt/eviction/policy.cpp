@@ -3,12 +3,14 @@
 
 namespace geolru::crdt {
 
-std::unique_ptr<EvictionPolicy> EvictionPolicy::make(Eviction eviction) {
+std::unique_ptr<EvictionPolicy> EvictionPolicy::make(Eviction eviction, const Index& index) {
   switch (eviction) {
     case Eviction::lru:
       return make_lru();
     case Eviction::sieve:
       return make_sieve();
+    case Eviction::s3fifo:
+      return make_s3fifo(index);
   }
   return nullptr;
 }

@@ -1,50 +1,69 @@
 // crdt/eviction/policy.hpp – chooses which live entry of a shard to evict. A hand passes over the index and
-// shows entries to the policy, which picks a victim among them. Guarded by the shard's lock.
+// shows samples of entries to the policy, which picks victims among them. Guarded by the shard's lock.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 
+#include "crdt/eviction/pool.hpp"
+#include "crdt/eviction/ticks.hpp"
 #include "crdt/table/index.hpp"
 
 namespace geolru::crdt {
 
 /// Which entry is evicted first when the store is full.
 enum class Eviction : std::uint8_t {
-  lru,    ///< The least recently used entry.
-  sieve,  ///< An entry that was not read since it was last considered.
+  lru,     ///< The least recently used entry.
+  sieve,   ///< An entry that was not read since it was last considered.
+  s3fifo,  ///< A new entry that was not read again, or else one that is seldom read.
 };
 
 /// Which entries may be evicted. An entry that this node owns for its region counts as read.
 enum class MayGo : std::uint8_t { any, unread, none };
 
 /// Whether a policy may defer its choice until the sample is larger. Sampling has `ended` once the hand has
-/// visited every entry, or is near the end of its search.
+/// visited every entry.
 enum class Sampling : std::uint8_t { continues, ended };
 
 class EvictionPolicy {
  public:
-  [[nodiscard]] static std::unique_ptr<EvictionPolicy> make(Eviction eviction);
+  /// `index` is the shard's, and must outlive the policy.
+  [[nodiscard]] static std::unique_ptr<EvictionPolicy> make(Eviction eviction, const Index& index);
   virtual ~EvictionPolicy() = default;
 
-  /// Returns the initial use of a new entry. `tick` is even, while reads have odd ticks. `before` is the use
-  /// of the overwritten entry, or just says whether the new entry counts as read.
-  [[nodiscard]] virtual Use use_of_new(std::uint32_t tick, Use before) const = 0;
-  /// Called when the hand visits an entry.
-  virtual void meet(const Index::Cell& cell, std::uint32_t tick) = 0;
+  /// Returns the use of an entry that is being added to the index. `tick` is even, while reads have odd ticks.
+  /// `is_read` says whether the entry counts as read.
+  [[nodiscard]] virtual Use use_of_new(Place, std::uint32_t tick, bool is_read) noexcept {
+    return {tick, is_read};
+  }
+  /// Returns the use of an entry that overwrites one with the use `before`.
+  [[nodiscard]] virtual Use use_of_overwritten(std::uint32_t tick, Use before) const = 0;
+  /// Called with the entries that the hand has visited. May reorder and change the sample's elements.
+  virtual void meet(const Sample& sample) = 0;
   /// Returns a victim among the visited entries: one that `which` allows, that was not used since its visit,
   /// and that is not `spare`. Returns no cell if the hand must sample further.
   [[nodiscard]] virtual Index::Cell choose(MayGo which, const Block* spare, Sampling sampling) = 0;
   /// Returns the entry that `choose` would take from the present sample, or null.
   [[nodiscard]] virtual const Block* peek(MayGo which, const Block* spare) = 0;
+  /// Prefetches the next victims.
+  virtual void prepare(MayGo which) const = 0;
   /// Drops all candidates. Called when the index has a new table, which invalidates their cells.
   virtual void forget() = 0;
 
-  /// Ticks wrap round.
-  static constexpr std::uint32_t tick_mask = 0x7fffffff;
+  /// Returns the memory that the policy has allocated, which counts against the capacity.
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+  static constexpr std::uint32_t tick_mask = ticks::mask;
+
+ protected:
+  void set_bytes(std::size_t bytes) { bytes_ = bytes; }
+
+ private:
+  std::size_t bytes_ = 0;
 };
 
 [[nodiscard]] std::unique_ptr<EvictionPolicy> make_lru();
 [[nodiscard]] std::unique_ptr<EvictionPolicy> make_sieve();
+[[nodiscard]] std::unique_ptr<EvictionPolicy> make_s3fifo(const Index& index);
 
 }  // namespace geolru::crdt

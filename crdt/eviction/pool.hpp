@@ -1,78 +1,110 @@
-// crdt/eviction/pool.hpp – the entries of one kind that the hand has met and a policy may choose of.
-// Serialised by the shard's lock.
+// crdt/eviction/pool.hpp – the sampled entries that a policy will evict next. Guarded by the shard's lock.
+//
+// Readers and writers go on using these entries, so the pool checks each candidate again before it returns it.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 
 #include "crdt/table/index.hpp"
 
 namespace geolru::crdt {
 
+/// An entry as the hand saw it.
 struct Candidate {
   Index::Cell cell;
   const Block* block = nullptr;
-  std::uint32_t tick = 0;  ///< Of its last use when the hand met it.
+  Use use;
 
-  /// It was not used since.
-  [[nodiscard]] bool holds() const { return cell.block() == block && block->use().tick == tick; }
+  /// Returns whether the entry is still in its cell, and was not used since.
+  [[nodiscard]] bool holds() const {
+    return cell.block() == block && block->use().tick == use.tick && block->use().read == use.read;
+  }
 };
 
-/// A few candidates, in the order in which they go.
+/// The entries that the hand sampled at once.
+struct Sample {
+  /// Maximum number of evictions that one sample serves.
+  static constexpr std::size_t victims_max = 32;
+  static constexpr std::size_t entries_max = 336;
+
+  std::span<Candidate> entries;
+  std::uint32_t now = 1;     ///< The shard's tick.
+  std::size_t victims = 1;   ///< Number of evictions that this sample serves.
+  bool seeks_unread = true;  ///< False if nobody will ask for an unread victim before the next sample.
+};
+
+/// Candidates, in the order in which they are evicted.
 class Pool {
  public:
-  [[nodiscard]] std::size_t size() const { return size_; }
-  [[nodiscard]] bool is_full() const { return size_ == all_.size(); }
-  [[nodiscard]] const Candidate& operator[](std::size_t i) const { return all_[i]; }
+  /// Number of candidates that a pool keeps beyond the victims of one sample.
+  static constexpr std::size_t surplus = 15;
+  enum class Holds : std::uint8_t { any, unread };
 
-  /// Inserts a candidate at `at`, unless it is already among the candidates with the same tick just before
-  /// that position. A full pool drops its last candidate.
-  void insert(std::size_t at, const Candidate& candidate) {
-    for (std::size_t i = at; i > 0 && all_[i - 1].tick == candidate.tick; --i) {
-      if (all_[i - 1].cell == candidate.cell && all_[i - 1].block == candidate.block) return;
-    }
-    size_ = std::min(size_ + 1, all_.size());
-    std::shift_right(all_.data() + at, all_.data() + size_, 1);
-    all_[at] = candidate;
-    prefetch(candidate.block, line_bytes);  // Its key gives the place of its stub.
-  }
-  /// Removes and returns the next candidate that still holds and is not `spare`. Drops candidates that no
-  /// longer hold. None: the pool has no such, or fewer than `among` candidates are left.
-  [[nodiscard]] Index::Cell take(const Block* spare, bool unread_only, std::size_t among = 1) {
-    for (std::size_t i = 0; i < size_;) {
-      const Candidate each = all_[i];
-      if (size_ < among && each.holds()) break;
-      if (each.block == spare && each.holds()) {
-        ++i;
-        continue;
-      }
-      std::shift_left(all_.data() + i, all_.data() + size_--, 1);
-      if (each.holds() && !(unread_only && each.block->use().read)) return each.cell;
-    }
-    return {};
-  }
-  /// Returns the block of the candidate that `take` would come to first, or null. Drops the candidates before
-  /// it that no longer hold, or they would keep others out.
-  [[nodiscard]] const Block* peek(const Block* spare, bool unread_only) {
-    for (std::size_t i = 0; i < size_;) {
-      const Candidate each = all_[i];
-      if (!each.holds() || (unread_only && each.block->use().read)) {
-        std::shift_left(all_.data() + i, all_.data() + size_--, 1);
-      } else if (each.block == spare) {
-        ++i;
-      } else {
-        return each.block;
+  explicit Pool(Holds holds) : holds_{holds} {}
+
+  [[nodiscard]] std::size_t size() const { return end_ - begin_; }
+
+  /// Merges a sample into the pool, and keeps the least recently used candidates, oldest first. Clamps the age
+  /// of very old entries.
+  void keep_oldest(const Sample& sample);
+  /// Appends the entries of a sample in their order, as far as there is space.
+  void keep_first(const Sample& sample);
+
+  /// Returns the first candidate that still holds and is not `spare`, and drops the outdated candidates before
+  /// it. Returns null if there is none, or if fewer than `among` candidates are left.
+  [[nodiscard]] const Candidate* peek(const Block* spare, std::size_t among = 1) {
+    for (std::size_t i = begin_; i < end_; ++i) {
+      if (!all_[i].holds()) {
+        remove(all_[i]);
+      } else if (all_[i].block != spare) {
+        return size() < among ? nullptr : &all_[i];
       }
     }
     return nullptr;
   }
-  void clear() { size_ = 0; }
+  /// Removes a candidate that `peek` returned. Later candidates keep their positions.
+  void remove(const Candidate& candidate) {
+    for (auto i = static_cast<std::size_t>(&candidate - all_.data()); i > begin_; --i) all_[i] = all_[i - 1];
+    if (++begin_ + prefetched < end_) prefetch_candidate(all_[begin_ + prefetched]);
+  }
+  /// Like `peek`, but removes the candidate and returns its cell.
+  [[nodiscard]] Index::Cell take(const Block* spare, std::size_t among = 1) {
+    const Candidate* const first = peek(spare, among);
+    if (first == nullptr) return {};
+    const Index::Cell cell = first->cell;
+    remove(*first);
+    return cell;
+  }
+  void clear() { begin_ = end_ = 0; }
+  /// Prefetches the first candidates. `remove` prefetches the others as they move up.
+  [[gnu::always_inline]] void prefetch_first() const {
+    for (std::size_t i = begin_; i < std::min(begin_ + prefetched + 1, end_); ++i)
+      prefetch_candidate(all_[i]);
+  }
 
  private:
-  std::array<Candidate, 16> all_;
-  std::size_t size_ = 0;
+  static constexpr std::size_t size_max = surplus + Sample::victims_max;
+  static constexpr std::size_t prefetched = 12;
+
+  /// The block's key is included, since its hash gives the entry's place.
+  [[gnu::always_inline]] static void prefetch_candidate(const Candidate& candidate) {
+    candidate.cell.prefetch();
+    prefetch(candidate.block, line_bytes);
+  }
+  [[nodiscard]] bool admits(const Candidate& candidate) const {
+    return holds_ == Holds::any || !candidate.use.read;
+  }
+  void drop_outdated();
+  void append(const Candidate& candidate, std::size_t unless_from);
+
+  Holds holds_;
+  std::size_t begin_ = 0;
+  std::size_t end_ = 0;
+  std::array<Candidate, size_max> all_;
 };
 
 }  // namespace geolru::crdt

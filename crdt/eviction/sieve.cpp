@@ -1,36 +1,41 @@
-// crdt/eviction/sieve.cpp – SIEVE (Zhang et al., NSDI 2024) in the order of the table: the hand takes away
-// that an entry was read, and one that was not read since goes. A scan does not flush what is read.
+// crdt/eviction/sieve.cpp – SIEVE (Zhang et al., NSDI 2024) in the order of the table. The hand clears the mark
+// that a read left on an entry, and evicts entries without the mark. A scan does not flush what is read.
 #include "crdt/eviction/policy.hpp"
-
-#include "crdt/eviction/pool.hpp"
 
 namespace geolru::crdt {
 namespace {
 
-class Sieve : public EvictionPolicy {
+class Sieve final : public EvictionPolicy {
  public:
-  Use use_of_new(std::uint32_t tick, Use before) const override {
+  Use use_of_overwritten(std::uint32_t tick, Use before) const override {
     return {tick | (before.tick & visited), before.read};
   }
-  void meet(const Index::Cell& cell, std::uint32_t) override {
-    const Block* block = cell.block();
-    const Use use = block->use();
-    const std::uint32_t unvisited = use.tick & ~visited;
-    block->note_use({unvisited, use.read});
-    if (use.tick != unvisited && ++spared_ < spared_max) return;
-    spared_ = 0;
-    push(unvisited_, {cell, block, unvisited});
-    if (!use.read) push(unread_, {cell, block, unvisited});
+  void meet(const Sample& sample) override {
+    std::size_t count = 0;
+    for (Candidate each : sample.entries) {
+      const bool was_visited = (each.use.tick & visited) != 0;
+      each.use.tick &= ~visited;
+      if (was_visited) each.block->note_use(each.use);
+      if (was_visited && ++spared_ < spared_max) continue;
+      spared_ = 0;
+      sample.entries[count++] = each;
+    }
+    Sample unvisited = sample;
+    unvisited.entries = sample.entries.first(count);
+    unvisited_.keep_first(unvisited);
+    if (sample.seeks_unread) unread_.keep_first(unvisited);
   }
   Index::Cell choose(MayGo which, const Block* spare, Sampling) override {
-    const Index::Cell first = unvisited_.take(spare, false);
+    const Index::Cell first = unvisited_.take(spare);
     // If the first was passed over, it waits for the hand's next round, so that it does not hide the others
     // from `peek`.
-    return which == MayGo::any ? first : unread_.take(spare, true);
+    return which == MayGo::any ? first : unread_.take(spare);
   }
   const Block* peek(MayGo which, const Block* spare) override {
-    return which == MayGo::any ? unvisited_.peek(spare, false) : unread_.peek(spare, true);
+    const Candidate* const first = (which == MayGo::any ? unvisited_ : unread_).peek(spare);
+    return first != nullptr ? first->block : nullptr;
   }
+  void prepare(MayGo which) const override { (which == MayGo::any ? unvisited_ : unread_).prefetch_first(); }
   void forget() override {
     unvisited_.clear();
     unread_.clear();
@@ -44,17 +49,8 @@ class Sieve : public EvictionPolicy {
   /// shard.
   static constexpr unsigned spared_max = 1'024;
 
-  /// The first that the hand met goes first.
-  static void push(Pool& pool, const Candidate& candidate) {
-    if (pool.is_full()) return;
-    for (std::size_t i = 0; i < pool.size(); ++i) {
-      if (pool[i].block == candidate.block && pool[i].tick == candidate.tick) return;
-    }
-    pool.insert(pool.size(), candidate);
-  }
-
-  Pool unvisited_;
-  Pool unread_;
+  Pool unvisited_{Pool::Holds::any};
+  Pool unread_{Pool::Holds::unread};
   unsigned spared_ = 0;
 };
 

@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "crdt/eviction/policy.hpp"
+#include "crdt/eviction/ticks.hpp"
 #include "crdt/stamp.hpp"
 
 namespace geolru::crdt {
@@ -31,7 +31,7 @@ class TickHistory {
     for (std::size_t back = 0; back < size_; ++back) {
       const Point& point = newest(back);
       if (now - point.at < span) continue;
-      return ((point.tick - tick) & EvictionPolicy::tick_mask) <= EvictionPolicy::tick_mask / 2;
+      return ((point.tick - tick) & ticks::mask) <= ticks::mask / 2;
     }
     return false;
   }

@@ -1,5 +1,5 @@
-// crdt/store/shard.cpp – changes to entries and stubs. Eviction and expiry are in shard_bounds.cpp, the stub
-// budget in shard_forgetting.cpp, and scans and drains in shard_scan.cpp.
+// crdt/store/shard.cpp – changes to entries and stubs. Eviction is in shard_eviction.cpp, expiry in
+// shard_bounds.cpp, the stub budget in shard_forgetting.cpp, and scans and drains in shard_scan.cpp.
 #include "crdt/store/shard.hpp"
 
 #include <new>
@@ -8,14 +8,25 @@
 #include "crdt/check.hpp"
 
 namespace geolru::crdt {
+namespace {
+
+/// A local cache needs the stubs of evicted entries only for `Store::explain`. They cost more time than the
+/// evictions themselves, so only shards of up to this many entries keep them.
+constexpr std::size_t entries_explained_max = 1'024;
+/// A table of fewer stubs is in the processor's cache, so `find_entry` gains nothing by skipping it.
+constexpr std::size_t stubs_skipped_min = 128;
+
+}  // namespace
 
 Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve,
              const ErasedTags& erased_tags)
-    : epochs_{readers},
+    : only_stamps_reads_{!options.counts_reads && options.eviction != Eviction::s3fifo},
+      tick_step_{options.eviction == Eviction::s3fifo ? std::uint8_t{s3fifo::tick_step} : std::uint8_t{2}},
+      epochs_{readers},
       arena_{arena},
       erased_tags_{erased_tags},
       options_{options},
-      policy_{EvictionPolicy::make(options.eviction)},
+      policy_{EvictionPolicy::make(options.eviction, index_)},
       ring_{options.ring_events},
       stubs_{arena},
       reserve_{reserve} {}
@@ -29,12 +40,20 @@ Shard::~Shard() {
   }
 }
 
-Known Shard::find(const LookupKey& key) const {
-  if (key.hash == clear_hash) return {.cell = {}, .stub = clear_, .spot = {}};
-  const Index::Cell cell = index_.find(key.place, [&](const Block& block) {
+Index::Cell Shard::cell_of(const LookupKey& key) const {
+  return index_.find(key.place, [&](const Block& block) {
     return (!key.key.empty() && block.has_key(key.key)) || hash_of(block) == key.hash;
   });
-  if (cell) return {.cell = cell, .stub = {}, .spot = {}};
+}
+
+Known Shard::find_entry(const LookupKey& key) const {
+  if (stubs_.size() < stubs_skipped_min || key.hash == clear_hash) return find(key);
+  return {.cell = cell_of(key), .stub = {}, .may_have_stub = true};
+}
+
+Known Shard::find(const LookupKey& key) const {
+  if (key.hash == clear_hash) return {.cell = {}, .stub = clear_, .spot = {}};
+  if (const Index::Cell cell = cell_of(key)) return {.cell = cell, .stub = {}, .spot = {}};
   Known known{.cell = {}, .stub = {}, .spot = stubs_.locate(key.place)};
   if (!known.spot.is_taken) return known;
   known.stub = stubs_.at(known.spot);
@@ -189,7 +208,30 @@ void Shard::add_stub(const StubTable::Spot& spot, const Stub& stub) {
   has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
 }
 
+/// Queues the stub of a key, if it has one, to be erased. Called when the key gets an entry.
+void Shard::supersede_stub(Place place) {
+  superseded_[superseded_count_++] = place;
+  if (superseded_count_ == superseded_.size()) erase_superseded_now();
+}
+
+/// Invalidates all spots in the stub table.
+[[gnu::flatten, gnu::noinline]] void Shard::erase_superseded_now() {
+  stubs_.erase_each(superseded(), [&](const Stub& stub) {
+    --origins_[stub.origin].held;
+    note_demand(stub.absence, true);
+  });
+  superseded_count_ = 0;
+  has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
+}
+
+std::size_t Shard::count_stubs() const {
+  std::size_t count = stubs();
+  for (const Place place : superseded()) count -= stubs_.locate(place).is_taken ? 1 : 0;
+  return count;
+}
+
 void Shard::drop_entry(const Index::Cell& cell, Place place) {
+  erase_superseded();
   Block* const block = cell.block();
   if (!confirmed_.empty()) confirmed_[index_.number_of(cell)] = {};
   index_.erase(cell, place);
@@ -219,8 +261,8 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   note_came(write, arrival.streams);
   Use before = known.cell ? known.block()->use() : Use{};
   before.read = before.read || (!arrival.is_from_afar && owns(meta.hash));
-  note_demand(
-      known, before.read || arrival.streams == Streams::writers || arrival.provenance == Provenance::fetched);
+  note_demand(known.absence(), before.read || arrival.streams == Streams::writers ||
+                                   arrival.provenance == Provenance::fetched);
   return put_block(write, known, std::move(block), before, arrival.streams);
 }
 
@@ -234,6 +276,7 @@ void Shard::note_came(const Stub& write, Streams who) {
 
 /// Replaces what is known of the key by this write, without a value.
 [[gnu::noinline]] void Shard::put_stub(const Stub& stub, KeyHash hash, const Known& known, Streams who) {
+  if (known.cell) erase_superseded();  // This must not happen in `drop_entry`, once `spot` is prepared.
   const bool is_clear = hash == clear_hash;
   // A stub below the threshold is forgotten at once.
   const bool joins_stubs = !is_clear && !is_forgotten(stub);
@@ -262,7 +305,9 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
   Block* const put = block.detach();
   put->set_write(write.as_of, write.stamp, write.ttl_ms, write.origin);
   put->set_provenance(write.provenance, write.arrived_after);
-  put->note_use(policy_->use_of_new(count_tick(), before));
+  const std::uint32_t tick = count_tick();
+  put->note_use(known.cell ? policy_->use_of_overwritten(tick, before)
+                           : policy_->use_of_new(write.place, tick, before.read));
   put->set_last_event(push_event(write.place, write.stamp, write.origin, who));
   if (who != Streams::nobody) put->set_queued();
   block_bytes_ += put->footprint();
@@ -276,6 +321,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     retire(old);
   } else {
     if (known.stub) erase_stub(known.spot, *known.stub);
+    if (known.may_have_stub) supersede_stub(write.place);
     unsent_.discard(write.place);
     index_.insert(write.place, put);
   }
@@ -288,7 +334,7 @@ Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, b
   Stub write = *known.stub;
   if (is_missed) write.provenance = Provenance::fetched;
   write.arrived_after = CoarseMs{arrival.at - write.stamp.ms()};
-  note_demand(known, is_missed);
+  note_demand(known.absence(), is_missed);
   // If keys are shared, a copy of a value that this node does not own counts as read only at its second read.
   const bool counts_as_read = shares_keys() ? owns(key.hash) : is_missed;
   return put_block(write, known, std::move(block), {.tick = 0, .read = counts_as_read}, arrival.streams);
@@ -311,21 +357,39 @@ void Shard::note_change(const LookupKey& key, const Known& known, Streams who) {
 }
 
 void Shard::make_stub(const Index::Cell& cell, Absence absence) {
+  StubBatch batch;
+  make_stub(cell, absence, batch);
+  add_stubs(batch);
+}
+
+/// Removes the entry, and stages its stub. The caller must call `add_stubs` before it looks up a key or trims the
+/// stubs.
+void Shard::make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch) {
   const Block& block = *cell.block();
-  const Stub stub = stub_of(block, place_of(block), absence);
-  bool is_kept = !is_forgotten(stub);
-  StubTable::Spot spot;
-  try {
-    if (is_kept) spot = stubs_.prepare_new(stub);
-  } catch (const std::bad_alloc&) {
-    is_kept = false;
-  }
+  const Place place = place_of(block);
   const bool lacks_space =
       absence != Absence::never_came && absence != Absence::doubtful && absence != Absence::tag_erased;
-  if (is_kept && lacks_space) keep_if_unsent(block, stub.place);
-  drop_entry(cell, stub.place);
-  if (is_kept) return add_stub(spot, stub);
-  forget_at_once(stub);
+  if (lacks_space && options_.ring_events == 0 && live() > entries_explained_max)
+    return drop_entry(cell, place);
+  const Stub stub = stub_of(block, place, absence);
+  const bool is_kept = !is_forgotten(stub);
+  if (is_kept && lacks_space) keep_if_unsent(block, place);
+  drop_entry(cell, place);
+  if (!is_kept) return forget_at_once(stub);
+  batch.add({stub, stubs_.prefetch_for_new(place)});
+  if (batch.is_full()) add_stubs(batch);
+}
+
+[[gnu::flatten, gnu::noinline]] void Shard::add_stubs(StubBatch& batch) {
+  for (const auto& [stub, bucket] : batch.staged()) {
+    try {
+      add_stub(stubs_.prepare_new(stub, bucket), stub);
+    } catch (const std::bad_alloc&) {
+      unsent_.discard(stub.place);
+      forget_at_once(stub);
+    }
+  }
+  batch.clear();
 }
 
 void Shard::keep_if_unsent(const Block& block, Place place) {
@@ -362,6 +426,7 @@ void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
   std::unique_ptr<Index::Table> entries = index_.clear(std::move(prepared));
   loads.all_keys_came();
   leave_table();
+  superseded_count_ = 0;
   dropped_bytes_ += entries->bytes() + stubs_.bytes();
   const std::size_t groups = entries->count;
   dropped_.push_back({std::move(entries), groups, std::exchange(stubs_, StubTable{arena_})});
@@ -436,7 +501,8 @@ std::string_view Shard::check() const {
       const Block& block = *cell.block();
       ++held[block.origin()];
       bytes += block.footprint();
-      is_sound = is_sound && !stubs_.locate(place_of(block)).is_taken &&
+      const Place place = place_of(block);
+      is_sound = is_sound && (!stubs_.locate(place).is_taken || is_superseded(place)) &&
                  block.stamp() <= origins_[block.origin()].newest;
     });
   }

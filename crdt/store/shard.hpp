@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <memory>
 #include <optional>
@@ -13,6 +14,7 @@
 #include "crdt/eviction/hand.hpp"
 #include "crdt/eviction/owners.hpp"
 #include "crdt/eviction/policy.hpp"
+#include "crdt/eviction/s3fifo.hpp"
 #include "crdt/eviction/tick_history.hpp"
 #include "crdt/memory/epoch_domain.hpp"
 #include "crdt/mutex.hpp"
@@ -26,6 +28,7 @@
 #include "crdt/store/stub_pressure.hpp"
 #include "crdt/store/unsent_values.hpp"
 #include "crdt/store/use_order.hpp"
+#include "crdt/stubs/stub_batch.hpp"
 #include "crdt/stubs/stub_table.hpp"
 #include "crdt/table/index.hpp"
 
@@ -67,6 +70,8 @@ struct Known {
   StubTable::Spot spot{};  ///< The position of the stub in the stub table.
   /// The stub is logically gone and awaits removal, so the key counts as unknown.
   bool is_forgotten = false;
+  /// The stubs were not searched, so a key without a cell may still have one. See `Shard::find_entry`.
+  bool may_have_stub = false;
 
   [[nodiscard]] explicit operator bool() const { return cell || is_stub(); }
   [[nodiscard]] bool is_stub() const { return stub && !is_forgotten; }
@@ -109,10 +114,9 @@ class Shard {
                                           std::string_view key, WallMs now);
   /// Records that a local reader used the entry.
   void note_read(const Block& block) {
-    const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);
-    block.note_use({.tick = tick, .read = true});
-    if (options_.counts_reads) [[unlikely]]
-      ticks_.store(next_tick(tick), std::memory_order_relaxed);
+    if (!only_stamps_reads_) [[unlikely]]
+      return count_read(block);
+    block.note_use({.tick = ticks_.load(std::memory_order_relaxed), .read = true});
   }
   /// Prefetches the lock and the members that a write changes.
   [[gnu::always_inline]] void prefetch_for_write() const {
@@ -127,6 +131,9 @@ class Shard {
   // -- One key ---------------------------------------------------------------------------------------
 
   [[nodiscard]] Known find(const LookupKey& key) const;
+  /// Like `find`, but may skip the search for a stub. Only for a `put` with a value that wins in any case. The
+  /// shard then erases the key's stub later, together with others.
+  [[nodiscard]] Known find_entry(const LookupKey& key) const;
   [[nodiscard]] Meta meta_of(const LookupKey& key, const Known& known) const;
   [[nodiscard]] Version version_of(const Block& block) const {
     return {block.as_of(), origins_[block.origin()].origin};
@@ -180,7 +187,7 @@ class Shard {
   /// Appends an event for a known key to the change ring, without changing the key.
   void note_change(const LookupKey& key, const Known& known, Streams who);
   /// Turns an entry into a stub. Cannot fail: if the stub cannot be allocated, the GC horizon of the entry's
-  /// origin rises instead.
+  /// origin rises instead. In a local cache, a shard with many entries keeps no stubs for evictions.
   void make_stub(const Index::Cell& cell, Absence absence);
 
   /// Returns the part of a resync that last confirmed the entry's version, or 0 if none did.
@@ -214,14 +221,21 @@ class Shard {
   /// Records that the value was served to a peer. That counts as a use, and as a read if this node owns the
   /// key.
   void note_given(const Block& block, KeyHash hash) {
-    const std::uint32_t tick = ticks_.load(std::memory_order_relaxed);
-    block.note_use({.tick = tick, .read = block.use().read || owns(hash)});
+    block.note_use({.tick = tick_after_read(block), .read = block.use().read || owns(hash)});
   }
-  /// Prefetches for the next evictions, so that their cache misses overlap.
-  void prepare_evictions() const;
-  /// Evicts one entry other than `spare`. Prefers an expired or cleared entry; otherwise the policy chooses
-  /// among the entries that `which` allows. Returns false if no entry qualifies.
-  bool evict(const Block* spare, MayGo which, WallMs now);
+  /// What `evict` should free. It stops once it has freed both `bytes` and `entries`, or at any of the limits.
+  struct Evicting {
+    const Block* spare = nullptr;  ///< This entry stays.
+    MayGo which = MayGo::any;
+    std::size_t bytes = 0;
+    std::size_t entries = 1;
+    std::size_t bytes_max = ~std::size_t{0};
+    std::size_t count_max = 1;
+    std::size_t live_min = 1;  ///< A shard with fewer entries evicts nothing.
+  };
+  /// Evicts entries. Prefers expired and cleared entries; otherwise the policy chooses among the entries that
+  /// `wanted.which` allows. Returns the number of evictions, in which dead entries that lay together count once.
+  std::size_t evict(const Evicting& wanted, WallMs now);
   [[nodiscard]] std::size_t live() const { return index_.size(); }
   /// Advances a running rebuild of the index, or starts one to shrink a sparse index.
   void shrink_index() noexcept;
@@ -284,11 +298,14 @@ class Shard {
 
   /// Bytes that count against the capacity.
   [[nodiscard]] std::size_t bytes() const {
-    return index_.bytes() + block_bytes_ + stub_bytes_within_capacity() + dropped_bytes_;
+    return index_.bytes() + policy_->bytes() + block_bytes_ + stub_bytes_within_capacity() + dropped_bytes_;
   }
   [[nodiscard]] std::size_t reserve_bytes() const { return loan_ + unsent_.bytes(); }
   [[nodiscard]] std::size_t bytes_in_arena() const;
+  /// Returns the size of the stub table, which includes a few superseded stubs.
   [[nodiscard]] std::size_t stubs() const { return stubs_.size(); }
+  /// Returns the number of keys that are stubs. Slower than `stubs`.
+  [[nodiscard]] std::size_t count_stubs() const;
   /// Returns a lower bound on the stamps of the stubs, or zero if there are none. Stubs that are kept only
   /// for peers may be older.
   [[nodiscard]] Hlc oldest_stub() const { return stubs() == 0 ? Hlc{} : std::max(oldest_, threshold_); }
@@ -358,10 +375,27 @@ class Shard {
   /// Which stubs may be forgotten; see shard_forgetting.cpp.
   enum class Forgets : std::uint8_t { acknowledged, covered, any };
   struct StubSample;
+  struct Gathered {
+    std::size_t entries = 0;
+    std::size_t groups = 0;
+    bool ends_pass = false;  // The hand came to the first group.
+  };
 
-  /// Reads use the odd ticks, and writes the even ones in between.
-  [[nodiscard]] static std::uint32_t next_tick(std::uint32_t tick) {
-    return (tick + 2) & EvictionPolicy::tick_mask;
+  /// Reads use the odd ticks, and writes the even ones just before them.
+  [[nodiscard]] std::uint32_t next_tick(std::uint32_t tick) const {
+    return (tick + tick_step_) & ticks::mask;
+  }
+  /// Returns the time of a use, without the flags that the policy keeps in its tick.
+  [[nodiscard]] std::uint32_t time_of(Use use) const { return use.tick & ~(tick_step_ - 1U); }
+  [[nodiscard]] std::uint32_t tick_after_read(const Block& block) const {
+    return options_.eviction == Eviction::s3fifo ? s3fifo::used(block.use().tick)
+                                                 : ticks_.load(std::memory_order_relaxed);
+  }
+  /// Like `note_read`, for shards in which a read advances a counter: that of the entry, or the tick.
+  void count_read(const Block& block) {
+    const std::uint32_t tick = tick_after_read(block);
+    block.note_use({.tick = tick, .read = true});
+    if (options_.eviction != Eviction::s3fifo) ticks_.store(next_tick(tick), std::memory_order_relaxed);
   }
   std::uint32_t count_tick();
   [[nodiscard]] static bool has_fresh_value(const Block& block, WallMs now) {
@@ -400,6 +434,18 @@ class Shard {
   void note_came(const Stub& write, Streams who);
   void put_stub(const Stub& stub, KeyHash hash, const Known& known, Streams who);
   void add_stub(const StubTable::Spot& spot, const Stub& stub);
+  void make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch);
+  void add_stubs(StubBatch& batch);
+  void supersede_stub(Place place);
+  void erase_superseded() {
+    if (superseded_count_ != 0) erase_superseded_now();
+  }
+  void erase_superseded_now();
+  [[nodiscard]] std::span<const Place> superseded() const { return {superseded_.data(), superseded_count_}; }
+  [[nodiscard]] bool is_superseded(Place place) const {
+    return std::ranges::find(superseded(), place) != superseded().end();
+  }
+  [[nodiscard]] Index::Cell cell_of(const LookupKey& key) const;
   void forget_at_once(const Stub& stub);
   void erase_stub(const StubTable::Spot& spot, const Stub& stub);
   Block* put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who);
@@ -418,16 +464,18 @@ class Shard {
   bool borrow(std::size_t bytes);
   void repay_loan();
   [[nodiscard]] Hlc end_of_stubs(WallMs ms) const;
-  template <typename Live>
-  std::size_t advance_hand(const Block* spare, WallMs now, Live live);
-  void meet(const Index::Cell& cell, std::uint32_t tick);
+  bool take_if_dead(const Index::Cell& cell, const Block* spare, WallMs now, StubBatch& batch);
+  std::size_t advance_hand(const Block* spare, WallMs now, StubBatch& batch);
+  Gathered gather(std::size_t wanted, Index::Cell* cells);
+  std::size_t sample(const Block* spare, bool seeks_unread, WallMs now, StubBatch& batch);
+  bool evict_one(const Block* spare, MayGo which, WallMs now, StubBatch& batch);
   void note_time(WallMs now);
-  void note_demand(const Known& known, bool is_needed_here);
+  void note_demand(Absence before, bool is_needed_here);
   [[nodiscard]] bool has_many_unread() const;
   [[nodiscard]] bool goes_before(const Block& oldest, const Block* unread, WallMs now) const;
   [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Sampling sampling, WallMs now);
   void keep_if_unsent(const Block& block, Place place);
-  bool take_dead(const Block* spare, WallMs now);
+  bool take_dead(const Block* spare, WallMs now, StubBatch& batch);
   std::size_t move(const Index::Cell& cell);
   /// Called when an entry is added, and after a clear. `expires` is the earliest time at which an entry may
   /// be dead as a result.
@@ -448,6 +496,8 @@ class Shard {
   // Members that readers use. They share no cache line with members that writes change.
   alignas(64) std::atomic<std::uint64_t> cleared_at_{0};  // `cleared_` for readers, without its origin.
   std::atomic<bool> has_stubs_{false};
+  const bool only_stamps_reads_;  // A read just copies the shard's tick to the entry.
+  const std::uint8_t tick_step_;
   EpochDomain& epochs_;
   Arena& arena_;
   const ErasedTags& erased_tags_;
@@ -456,6 +506,7 @@ class Shard {
 
   // Members that every write uses, in `write_lines` cache lines.
   alignas(64) std::atomic<std::uint32_t> ticks_{1};
+  std::uint32_t superseded_count_ = 0;
   std::size_t block_bytes_ = 0;
   std::size_t bytes_since_check_ = 0;  // Bytes written since the last check for compaction.
   WallMs due_ = WallMs::max();         // No entry is expired or cleared before this time.
@@ -477,9 +528,14 @@ class Shard {
 
   Hand hand_{index_.groups()};
   std::size_t dead_reach_ = 32;  // Number of groups that an eviction searches for a dead entry.
+  std::uint32_t unread_sampled_for_ =
+      0;  // Number of evictions until the hand looks for unread entries again.
 
-  // Invariant: a key has an entry, or a stub, or neither.
+  // Invariant: a key has an entry, or a stub, or neither. Only the keys in `superseded_` may have both.
   StubTable stubs_;
+  // Keys that got an entry without a search for their stub. Those stubs are erased before any entry leaves the
+  // index, so a look-up never finds them.
+  std::array<Place, StubTable::erased_at_once_max> superseded_{};
   std::size_t loan_ = 0;           // Bytes of the reserve that the stubs may use beyond their budget.
   bool is_loan_due_ = false;       // The next trim checks whether the loan can be repaid.
   std::uint16_t counter_max_ = 0;  // Upper bound on the logical counter of any stub's stamp.

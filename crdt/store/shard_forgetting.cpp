@@ -105,20 +105,20 @@ void Shard::begin_sifting() {
   met_oldest_ = Hlc{~std::uint64_t{0}};
 }
 
-void Shard::sift_next(WallMs now) {
-  const auto keep = [&](Hlc stamp) {
-    met_oldest_ = std::min(met_oldest_, stamp);
-    return false;
-  };
-  sifted_ = stubs_.sift(
-      sifted_, [&](Hlc stamp) { return stamp <= threshold_ || is_past_retention(stamp, now) || keep(stamp); },
-      [&](const Stub& stub) {
-        const bool is_dropped = is_forgotten(stub);
-        if (!is_dropped && !is_past_retention(stub.stamp, now)) return keep(stub.stamp);
-        if (is_dropped) ++stubs_dropped;
-        --origins_[stub.origin].held;
-        return true;
-      });
+[[gnu::flatten]] void Shard::sift_next(WallMs now) {
+  // A later stub neither goes, nor is the oldest that stays.
+  const Hlc up_to =
+      std::max({threshold_, Hlc::at(std::max(now - options_.retention, WallMs{})), met_oldest_});
+  sifted_ = stubs_.sift(sifted_, up_to, [&](const Stub& stub) {
+    const bool is_dropped = is_forgotten(stub);
+    if (!is_dropped && !is_past_retention(stub.stamp, now)) {
+      met_oldest_ = std::min(met_oldest_, stub.stamp);
+      return false;
+    }
+    if (is_dropped) ++stubs_dropped;
+    --origins_[stub.origin].held;
+    return true;
+  });
   is_sifted_ = sifted_ == Place{};
   if (is_sifted_) oldest_ = met_oldest_;
   repay_loan();

@@ -231,7 +231,7 @@ Place Shard::list_slots(Place from, std::size_t count, std::vector<Slot>& slots)
     if (range.holds(place)) slots.push_back({place, meta_of(*cell.block(), hash), cell});
   });
   stubs_.visit(range, [&](const Stub& stub) {
-    if (!is_forgotten(stub)) slots.push_back({stub.place, meta_of(stub)});
+    if (!is_forgotten(stub) && !is_superseded(stub.place)) slots.push_back({stub.place, meta_of(stub)});
   });
   return range.end;
 }

@@ -40,7 +40,7 @@ std::size_t ring_events_for(const StoreOptions& options, std::size_t shards) {
 }
 
 StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
-  // A local cache needs stubs only so that a load cannot undo an erase made while it ran.
+  // A local cache needs stubs only to explain why a key is missing.
   const std::size_t share = options.replicated ? 8 : 64;
   const std::size_t rings = shards * ring_events_for(options, shards) * sizeof(ChangeRing::Event);
   // Young stubs may take half of the bytes: beyond that the cache would hold nothing else for a while.
@@ -212,7 +212,8 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
     written.expires = meta.expires();
     shard->loads.record_came(key.hash, meta.version());
     const bool is_too_large = !deletes && !block;
-    put = shard->put(meta, key, shard->find(key), std::move(block),
+    const Known known = block ? shard->find_entry(key) : shard->find(key);
+    put = shard->put(meta, key, known, std::move(block),
                      {.provenance = Provenance::written,
                       .at = written.stamp.hlc.ms(),
                       .absence = is_too_large ? Absence::too_large : Absence::never_came,

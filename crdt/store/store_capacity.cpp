@@ -125,14 +125,22 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   const std::size_t enough = std::max<std::size_t>(share - std::min(share / 8, evictions_per_hold), 1);
   const WallMs now = clock_.last().ms();
   std::size_t evicted = 0;
-  shard->prepare_evictions();
-  while (evicted < evictions_per_hold && debt.bytes > 0 && shard.over_capacity(slack_)) {
+  do {
     const std::size_t before = shard->bytes();
+    const Slack excess = shard.excess(slack_);
+    const Shard::Evicting wanted{.spare = spare,
+                                 .which = which,
+                                 .bytes = excess.bytes,
+                                 .entries = excess.entries,
+                                 .bytes_max = debt.bytes,
+                                 .count_max = evictions_per_hold - evicted,
+                                 .live_min = enough};
     // Free the tables of a previous incarnation before evicting anything.
-    if (shard->free_dropped(1) == 0 && (shard->live() < enough || !shard->evict(spare, which, now))) break;
+    const std::size_t count = shard->free_dropped(1) != 0 ? 1 : shard->evict(wanted, now);
+    if (count == 0) break;
     debt.bytes -= std::min(debt.bytes, before - std::min(before, shard->bytes()));
-    ++evicted;
-  }
+    evicted += count;
+  } while (evicted < evictions_per_hold && debt.bytes > 0 && shard.over_capacity());
   if (evicted != 0) {
     note_gc_horizon(shard->trim_stubs(now, evicted));
     if (shard->is_sparse()) shard->shrink_index();

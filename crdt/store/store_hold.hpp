@@ -53,13 +53,25 @@ class Store::Hold {
     return {.bytes = debt_min + (static_cast<std::ptrdiff_t>(bytes) > 0 ? 2 * bytes : 0)};
   }
   /// Whether all shards together, with the changes made under this lock, exceed the capacity.
-  [[nodiscard]] bool over_capacity(Slack slack = {}) const {
-    return store_.exceeds_capacity(store_.live_.load(std::memory_order_relaxed) + shard_.live() - live_,
-                                   store_.bytes_.load(std::memory_order_relaxed) + shard_.bytes() - bytes_,
-                                   slack);
+  [[nodiscard]] bool over_capacity() const { return store_.exceeds_capacity(all_live(), all_bytes()); }
+  /// Returns how much must be freed so that the store is `slack` below its capacity.
+  [[nodiscard]] Slack excess(Slack slack) const {
+    const StoreOptions& options = store_.options_;
+    const auto above = [](std::size_t amount, std::size_t limit) { return amount - std::min(amount, limit); };
+    return {.bytes = above(all_bytes() + slack.bytes, options.capacity_bytes),
+            .entries = options.capacity_entries == 0
+                           ? 0
+                           : above(all_live() + slack.entries, options.capacity_entries)};
   }
 
  private:
+  [[nodiscard]] std::size_t all_live() const {
+    return store_.live_.load(std::memory_order_relaxed) + shard_.live() - live_;
+  }
+  [[nodiscard]] std::size_t all_bytes() const {
+    return store_.bytes_.load(std::memory_order_relaxed) + shard_.bytes() - bytes_;
+  }
+
   /// The minimum quota. It covers a few entries, so that an overfull store shrinks even if calls add nothing.
   static constexpr std::size_t debt_min = 4'096;
 

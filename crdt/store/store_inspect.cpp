@@ -118,7 +118,7 @@ StoreStats Store::stats() {
     const std::lock_guard lock{shard->mutex};
     sum.live += shard->live();
     in_arena += shard->bytes_in_arena();
-    sum.stubs += shard->stubs();
+    sum.stubs += shard->count_stubs();
     sum.dropped += shard->slots_dropped();
     sum.misses += shard->misses.load(std::memory_order_relaxed);
     sum.evictions += shard->evictions;

@@ -53,7 +53,7 @@ void Shard::begin_pass_by_use(UseOrder::Visit& visit) {
   std::size_t count = 0;
   for (std::size_t group = 0; group < index_.groups() && count < band_sample_size; ++group) {
     index_.visit_group(group, [&](const Index::Cell& cell) {
-      const std::uint32_t tick = cell.block()->use().tick;
+      const std::uint32_t tick = time_of(cell.block()->use());
       ages[count++] = is_at_or_after(tick, now) ? 0 : age_at(now, tick);
     });
   }
@@ -70,7 +70,7 @@ std::size_t Shard::walk_by_use(UseOrder::Visit& visit, WallMs now, std::vector<O
   const PlaceRange range{visit.next, index_.begin_of(end)};
   index_.visit_range(range, [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
-    if (!is_in_pass(visit, visit.passes_ended, block.use().tick)) return;
+    if (!is_in_pass(visit, visit.passes_ended, time_of(block.use()))) return;
     const KeyHash hash = hash_of(block);
     if (!range.holds(options_.placement.place_of(hash))) return;
     const Meta meta = meta_of(block, hash);
@@ -117,9 +117,9 @@ bool Shard::has_entries_to_spare(Place near) const {
 }
 
 void Shard::backdate(const Block& block, unsigned band) const {
-  // The last uses of a shard's entries span at least two ticks per entry. A third makes up for the ticks that
+  // The last uses of a shard's entries span at least one step of ticks per entry. Half a step more makes up for the ticks that
   // the arriving values themselves count, so that a later band stays older than an earlier one.
-  const auto age = static_cast<std::uint32_t>(3 * live() * band / UseOrder::bands) & ~1U;
+  const auto age = static_cast<std::uint32_t>(3 * live() * band / UseOrder::bands / 2 * tick_step_);
   block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = true});
 }
 

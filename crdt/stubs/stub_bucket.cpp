@@ -8,7 +8,6 @@
 
 #include "crdt/check.hpp"
 #include "crdt/limits.hpp"
-#include "crdt/prefetch.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -29,7 +28,8 @@ std::size_t with_spare_rows(std::size_t rows) { return rows + rows / 16 + 1; }
 
 }  // namespace
 
-StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs, const Stub& next)
+[[gnu::noinline]] StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs,
+                                         const Stub& next)
     : first_{first} {
   const Layout layout = layout_for(stubs, next);
   row_bytes_ = static_cast<std::uint8_t>((layout.offset.back() + 7) / 8);
@@ -37,7 +37,7 @@ StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs, c
   for (const Stub& stub : stubs) put(size_, stub);
 }
 
-/// No value has more than 48 bits, so that one word holds a field at any offset.
+/// No value has more than 48 bits, so that one word holds a field with its headroom at any offset.
 StubBucket::Values StubBucket::values_of(const Stub& stub) {
   const auto place = static_cast<std::uint64_t>(stub.place);
   return {place >> high_shift,
@@ -53,7 +53,8 @@ StubBucket::Values StubBucket::values_of(const Stub& stub) {
               static_cast<unsigned>(stub.deleted) << 6};
 }
 
-/// Each range gets a quarter more on both sides, as a stub that does not fit costs a copy of all.
+/// Each range gets a quarter more on both sides, as a stub that does not fit costs a copy of all. Stamps keep
+/// rising, and would outgrow all buckets at about the same time, so their ranges get more headroom.
 StubBucket::Layout StubBucket::layout_for(std::span<const Stub> stubs, const Stub& next) {
   Values lowest = values_of(next);
   Values highest = lowest;
@@ -66,10 +67,11 @@ StubBucket::Layout StubBucket::layout_for(std::span<const Stub> stubs, const Stu
   }
   Layout layout;
   for (std::size_t f = 0; f < fields; ++f) {
-    const std::uint64_t margin = (highest[f] - lowest[f]) / 4;
-    layout.base[f] = lowest[f] - std::min(lowest[f], margin);
+    const std::uint64_t range = highest[f] - lowest[f];
+    const std::uint64_t headroom = f == ms ? 3 * range + 1'000 : f == counter ? range : range / 4;
+    layout.base[f] = lowest[f] - std::min(lowest[f], range / 4);
     layout.offset[f + 1] =
-        static_cast<std::uint16_t>(layout.offset[f] + std::bit_width(highest[f] + margin - layout.base[f]));
+        static_cast<std::uint16_t>(layout.offset[f] + std::bit_width(highest[f] + headroom - layout.base[f]));
   }
   return layout;
 }
@@ -102,26 +104,57 @@ Stub StubBucket::at(std::size_t row) const {
           .arrived_after = CoarseMs::from_code(static_cast<std::uint8_t>(value(row, delay)))};
 }
 
-void StubBucket::unpack(std::vector<Stub>& out) const {
+[[gnu::flatten, gnu::noinline]] void StubBucket::unpack(std::vector<Stub>& out) const {
   out.reserve(out.size() + size_);
   for (std::size_t row = 0; row < size_; ++row) out.push_back(at(row));
 }
 
-std::size_t StubBucket::find(Place wanted) const {
-  prefetch(head_.get(), sizeof(Head) + capacity_ + size_);
-  prefetch(row_at(size_) - row_bytes_, row_bytes_);  // for `erase`
-  for (std::size_t row = 0; row < size_; ++row) {
-    const void* const alike = std::memchr(tags(0) + row, tag_of(wanted, 0), size_ - row);
+std::size_t StubBucket::rows_up_to(Hlc up_to, std::span<std::uint8_t, rows_max> rows) const {
+  static_assert(rows_max <= 256);
+  prefetch(row_at(0), std::size_t{size_} * row_bytes_);
+  const unsigned at = head_->offset[ms];
+  const std::uint64_t mask = ~(~std::uint64_t{0} << head_->bits(ms));
+  const std::uint64_t base = head_->base[ms];
+  const std::uint8_t* column = row_at(0) + at / 8;
+  const std::size_t size = size_;
+  const std::size_t stride = row_bytes_;
+  std::size_t count = 0;
+  for (std::size_t row = 0; row < size; ++row, column += stride) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, column, sizeof word);
+    rows[count] = static_cast<std::uint8_t>(row);
+    count += base + (little_endian(word) >> at % 8 & mask) <= up_to.raw >> 16 ? 1 : 0;
+  }
+  return count;
+}
+
+/// Returns the first row from `from` on that has the tag of `place`, or `size_`.
+std::size_t StubBucket::find_tag(Place place, std::size_t from) const {
+  for (std::size_t row = from; row < size_; ++row) {
+    const void* const alike = std::memchr(tags(0) + row, tag_of(place, 0), size_ - row);
     if (alike == nullptr) break;
     row = static_cast<std::size_t>(static_cast<const std::uint8_t*>(alike) - tags(0));
-    if (tags(1)[row] == tag_of(wanted, 1) && place(row) == wanted) return row;
+    if (tags(1)[row] == tag_of(place, 1)) return row;
   }
   return size_;
+}
+
+std::size_t StubBucket::find(Place wanted) const {
+  std::size_t row = find_tag(wanted, 0);
+  while (row != size_ && place(row) != wanted) row = find_tag(wanted, row + 1);
+  return row;
+}
+
+bool StubBucket::prefetch_row_of(Place place) const {
+  const std::size_t row = find_tag(place, 0);
+  prefetch(row_at(row), row_bytes_);
+  return row != size_;
 }
 
 void StubBucket::prepare(Arena& arena, const Stub& stub) {
   const Values values = values_of(stub);
   std::uint64_t beyond = 0;  // A value below its base wraps round.
+#pragma GCC unroll 16
   for (std::size_t f = 0; f < fields; ++f) beyond |= (values[f] - head_->base[f]) >> head_->bits(f);
   if (beyond != 0) {
     std::vector<Stub> stubs;
@@ -136,6 +169,7 @@ void StubBucket::put(std::size_t row, const Stub& stub) {
   const Values values = values_of(stub);
   std::array<std::uint8_t, sizeof values> packed;
   std::uint64_t pending = 0;  // bits of the byte in which the next field begins
+#pragma GCC unroll 16
   for (std::size_t f = 0; f < fields; ++f) {
     const unsigned at = head_->offset[f];
     pending |= (values[f] - head_->base[f]) << at % 8;
@@ -171,7 +205,7 @@ std::size_t StubBucket::bytes_for(std::size_t rows) const {
 }
 
 /// For so many rows, and for as many more as their size class holds.
-void StubBucket::reallocate(Arena& arena, const Layout& layout, std::size_t rows) {
+[[gnu::noinline]] void StubBucket::reallocate(Arena& arena, const Layout& layout, std::size_t rows) {
   const auto bytes = static_cast<std::uint16_t>(Arena::footprint(bytes_for(rows)));
   rows = (bytes - bytes_for(0)) / (2U + row_bytes_);
   Home home{};

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "crdt/memory/arena.hpp"
+#include "crdt/prefetch.hpp"
 #include "crdt/stubs/stub.hpp"
 
 namespace geolru::crdt {
@@ -34,9 +35,26 @@ class StubBucket {
   [[nodiscard]] std::size_t find(Place place) const;
   [[nodiscard]] Stub at(std::size_t row) const;
   [[nodiscard]] Place place(std::size_t row) const;
-  [[nodiscard]] Hlc stamp(std::size_t row) const;
+  /// Writes the rows whose stamp is not in a later millisecond than `up_to` to `rows`, in ascending order, and
+  /// returns their number. Decodes only the milliseconds.
+  std::size_t rows_up_to(Hlc up_to, std::span<std::uint8_t, rows_max> rows) const;
   /// Appends all stubs to `out`. Throws std::bad_alloc.
   void unpack(std::vector<Stub>& out) const;
+
+  /// Prefetches what `find` reads, and what `erase` moves.
+  [[gnu::always_inline]] void prefetch_for_find() const {
+    prefetch(head_.get(), sizeof(Head) + capacity_ + size_);
+    prefetch(row_at(size_) - row_bytes_, row_bytes_);
+  }
+  /// Prefetches what `prepare` and `put` touch for a new row.
+  [[gnu::always_inline]] void prefetch_for_append() const {
+    prefetch(head_.get(), sizeof(Head) - 1);
+    for (const unsigned half : {0, 1}) __builtin_prefetch(tags(half) + size_, 1);
+    prefetch(row_at(size_), row_bytes_);
+  }
+  /// Prefetches the row that probably holds `place`. Best called some time after `prefetch_for_find`. Returns
+  /// false if the place is certainly not in the bucket.
+  bool prefetch_row_of(Place place) const;
 
   /// Ensures that `stub` fits into any row, including a new one. If it throws std::bad_alloc, nothing has
   /// changed.
@@ -84,6 +102,8 @@ class StubBucket {
   [[nodiscard]] static Values values_of(const Stub& stub);
   [[nodiscard]] static Layout layout_for(std::span<const Stub> stubs, const Stub& next);
   [[nodiscard]] std::uint64_t value(std::size_t row, Field field) const;
+  [[nodiscard]] std::size_t find_tag(Place place, std::size_t from) const;
+  [[nodiscard]] Hlc stamp(std::size_t row) const;
   [[nodiscard]] std::size_t bytes_for(std::size_t rows) const;
   void reallocate(Arena& arena, const Layout& layout, std::size_t rows);
   [[nodiscard]] std::uint8_t* tags(std::size_t half) const {

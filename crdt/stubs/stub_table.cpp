@@ -32,9 +32,16 @@ void StubTable::change(std::size_t b, Change change) {
   footprints_ += buckets_[b].footprint() - before;
 }
 
-StubTable::Spot StubTable::prepare_new(const Stub& stub) {
+std::uint32_t StubTable::prefetch_for_new(Place place) const {
+  if (buckets_.empty()) return 0;
+  const std::size_t b = bucket_of(place);
+  buckets_[b].prefetch_for_append();
+  return static_cast<std::uint32_t>(b);
+}
+
+StubTable::Spot StubTable::prepare_new(const Stub& stub, std::size_t hint) {
   if (buckets_.empty()) insert(0, {*arena_, Place{}, {}, stub});
-  std::size_t b = bucket_of(stub.place);
+  std::size_t b = bucket_of(stub.place, hint);
   if (buckets_[b].size() == StubBucket::rows_max) {
     split(b);
     b = bucket_of(stub.place);
@@ -66,13 +73,13 @@ std::size_t StubTable::move_leaving(PlaceRange range) noexcept try {
   return 0;  // Their areas stay until the next round.
 }
 
-void StubTable::insert(std::size_t b, StubBucket bucket) {
+[[gnu::noinline]] void StubTable::insert(std::size_t b, StubBucket bucket) {
   footprints_ +=
       buckets_.insert(buckets_.begin() + static_cast<std::ptrdiff_t>(b), std::move(bucket))->footprint();
 }
 
 /// At the median place. Throws std::bad_alloc, changing nothing.
-void StubTable::split(std::size_t b) {
+[[gnu::noinline]] void StubTable::split(std::size_t b) {
   std::vector<Stub> stubs;
   buckets_[b].unpack(stubs);
   const auto median = stubs.begin() + std::ssize(stubs) / 2;

@@ -2,8 +2,10 @@
 // the shard's lock.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "crdt/stubs/stub_bucket.hpp"
@@ -23,7 +25,10 @@ class StubTable {
   explicit StubTable(Arena& arena) : arena_{&arena} {}
 
   [[nodiscard]] Spot locate(Place place) const {
-    return size_ == 0 ? Spot{} : spot_in(bucket_of(place), place);
+    if (size_ == 0) return Spot{};
+    const std::size_t b = bucket_of(place);
+    buckets_[b].prefetch_for_find();
+    return spot_in(b, place);
   }
   /// At a spot that is taken.
   [[nodiscard]] Stub at(const Spot& spot) const { return buckets_[spot.bucket].at(spot.row); }
@@ -32,7 +37,11 @@ class StubTable {
   /// pass to `put`. If it throws std::bad_alloc, no stub has changed.
   [[nodiscard]] Spot prepare(const Stub& stub) { return spot_in(prepare_new(stub).bucket, stub.place); }
   /// Like `prepare`, but skips the search. The place must have no stub.
-  [[nodiscard]] Spot prepare_new(const Stub& stub);
+  [[nodiscard]] Spot prepare_new(const Stub& stub) { return prepare_new(stub, bucket_of(stub.place)); }
+  /// Prefetches for a later `prepare_new`, and returns the hint to pass to it.
+  [[nodiscard]] std::uint32_t prefetch_for_new(Place place) const;
+  /// Like the above, but faster if `hint` is still the number of the stub's bucket.
+  [[nodiscard]] Spot prepare_new(const Stub& stub, std::size_t hint);
   /// Adds the stub that the spot was prepared for, or replaces the one there by it.
   void put(const Spot& spot, const Stub& stub) {
     buckets_[spot.bucket].put(spot.row, stub);
@@ -40,6 +49,26 @@ class StubTable {
   }
   /// At a spot that is taken.
   void erase(const Spot& spot);
+  /// Erases the stubs of those `places` that have one, and calls `erased(stub)` for each. Works in passes, so that
+  /// the cache misses overlap. Takes up to `erased_at_once_max` places.
+  template <typename Erased>
+  void erase_each(std::span<const Place> places, Erased erased) {
+    if (size_ == 0) return;
+    std::array<std::size_t, erased_at_once_max> hints;
+    for (std::size_t i = 0; i < places.size(); ++i) hints[i] = bucket_of(places[i]);
+    for (std::size_t i = 0; i < places.size(); ++i) buckets_[hints[i]].prefetch_for_find();
+    std::array<bool, erased_at_once_max> may_exist;
+    for (std::size_t i = 0; i < places.size(); ++i)
+      may_exist[i] = buckets_[hints[i]].prefetch_row_of(places[i]);
+    for (std::size_t i = 0; i < places.size() && size_ != 0; ++i) {
+      if (!may_exist[i]) continue;
+      const Spot spot = spot_in(bucket_of(places[i], hints[i]), places[i]);
+      if (!spot.is_taken) continue;
+      erased(at(spot));
+      erase(spot);
+    }
+  }
+  static constexpr std::size_t erased_at_once_max = 16;
   /// Erases the last bucket of a table that is not empty. Returns the number of its stubs.
   std::size_t pop_bucket() noexcept;
   /// Moves the buckets of a range out of the areas that compaction empties, as far as there is memory.
@@ -78,15 +107,17 @@ class StubTable {
   }
   static constexpr std::size_t sample_max = 2 * StubBucket::rows_max;
 
-  /// Erases the stubs of one bucket, that of `from`, for which `may_go(stamp)` holds, and then `goes(stub)`.
-  /// Returns the end of that bucket.
-  template <typename MayGo, typename Goes>
-  Place sift(Place from, MayGo may_go, Goes goes) {
+  /// Erases the stubs of one bucket, that of `from`, for which `goes(stub)` holds. Skips stubs that were stamped
+  /// in a later millisecond than `up_to`. Returns the end of that bucket.
+  template <typename Goes>
+  Place sift(Place from, Hlc up_to, Goes goes) {
     if (size_ == 0) return Place{};
     const std::size_t b = bucket_of(from);
     StubBucket& bucket = buckets_[b];
-    for (std::size_t row = bucket.size(); row-- > 0;) {
-      if (!may_go(bucket.stamp(row)) || !goes(bucket.at(row))) continue;
+    std::array<std::uint8_t, StubBucket::rows_max> rows;
+    for (std::size_t left = bucket.rows_up_to(up_to, rows); left-- > 0;) {
+      const std::size_t row = rows[left];
+      if (!goes(bucket.at(row))) continue;
       bucket.erase(row);
       --size_;
     }
@@ -100,6 +131,11 @@ class StubTable {
 
  private:
   [[nodiscard]] std::size_t bucket_of(Place place) const;
+  [[nodiscard]] std::size_t bucket_of(Place place, std::size_t hint) const {
+    const bool is_right = hint < buckets_.size() && buckets_[hint].first() <= place &&
+                          (hint + 1 == buckets_.size() || place < buckets_[hint + 1].first());
+    return is_right ? hint : bucket_of(place);
+  }
   [[nodiscard]] bool reaches(PlaceRange range, std::size_t b) const {
     return b < buckets_.size() && (range.end == Place{} || buckets_[b].first() < range.end);
   }

@@ -118,6 +118,7 @@ class Index {
     Cell() = default;
     explicit operator bool() const { return link_ != nullptr; }
     [[nodiscard]] Block* block() const { return block_at(link_->load(std::memory_order_relaxed)); }
+    [[gnu::always_inline]] void prefetch() const { __builtin_prefetch(link_, 1); }
     friend bool operator==(const Cell&, const Cell&) = default;
 
    private:
@@ -231,6 +232,19 @@ class Index {
   void visit_group(std::size_t number, Visit visit) const {
     Group& group = table().groups[number];
     for (std::uint64_t left = group.taken(); left != 0; left &= left - 1) visit(Cell{group, cell_at(left)});
+  }
+  /// Writes the cells of a group's entries to `out`, and returns their number. `out` must have space for a whole
+  /// group. Has no branches, since the number of entries is unpredictable.
+  std::size_t gather_group(std::size_t number, Cell* out) const {
+    Group& group = table().groups[number];
+    const std::uint64_t taken = group.taken();
+    std::size_t count = 0;
+#pragma GCC unroll 7
+    for (unsigned at = 0; at < group_cells; ++at) {
+      out[count] = Cell{group, at};
+      count += taken >> (8 * at + 7) & 1;
+    }
+    return count;
   }
   /// Calls `visit(block)` for each entry in a group of a table that was left.
   template <typename Visit>

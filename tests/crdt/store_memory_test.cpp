@@ -134,7 +134,7 @@ TEST_CASE("memory: a sweep frees a cleared entry that an eviction had spared", "
   const LookupKey key{write.meta.hash, Placement{0}.place_of(write.meta.hash), "k"};
   const Block* const spared = shard.put(write.meta, key, {}, BlockRef{Block::make("k", "v")}, {});
   shard.clear({hlc(1), self});
-  REQUIRE_FALSE(shard.evict(spared, MayGo::any, at(1)));
+  REQUIRE(shard.evict({.spare = spared}, at(1)) == 0);
   shard.sweep(at(1), 100);
   CHECK(shard.live() == 0);
 }

@@ -13,7 +13,8 @@ constexpr std::uint32_t tick_max = EvictionPolicy::tick_mask;
 /// A table whose entries a hand shows to a policy.
 class Met {
  public:
-  explicit Met(Eviction eviction) : policy{EvictionPolicy::make(eviction)} {
+  explicit Met(Eviction eviction) {
+    policy = EvictionPolicy::make(eviction, index_);
     while (index_.cells() < 64)
       (void)index_.rebuild(
           index_.groups() * 5 / 4 + 1, index_.groups(), [](const Block&) { return Place{}; },
@@ -30,7 +31,10 @@ class Met {
   void overwrite(const Index::Cell& cell, Use use) { index_.replace(cell, Place{}, block_of(use)); }
   void erase(const Index::Cell& cell, std::size_t nth) { index_.erase(cell, place_of(nth)); }
   void meet(const std::vector<Index::Cell>& cells, std::uint32_t now) const {
-    for (const Index::Cell& cell : cells) policy->meet(cell, now);
+    std::vector<Candidate> entries;
+    entries.reserve(cells.size());
+    for (const Index::Cell& cell : cells) entries.push_back({cell, cell.block(), cell.block()->use()});
+    policy->meet({.entries = entries, .now = now});
   }
   [[nodiscard]] Index::Cell choose(MayGo which = MayGo::any, const Block* spare = nullptr) const {
     return policy->choose(which, spare, Sampling::ended);

@@ -85,12 +85,11 @@ TEST_CASE("stub table: holds what was put, also where all tags are equal", "[stu
         std::set<Place> gone;
         Place from{};
         do {
-          from = table.sift(
-              from, [&](Hlc stamp) { return stamp <= up_to; },
-              [&](const Stub& stub) {
-                REQUIRE(gone.insert(stub.place).second);
-                return true;
-              });
+          from = table.sift(from, up_to, [&](const Stub& stub) {
+            if (stub.stamp > up_to) return false;
+            REQUIRE(gone.insert(stub.place).second);
+            return true;
+          });
         } while (from != Place{});
         REQUIRE(std::erase_if(model, [&](const auto& each) { return each.second.stamp <= up_to; }) ==
                 gone.size());
@@ -138,9 +137,7 @@ TEST_CASE("stub table: however many there are, all are found, and go again", "[s
       return left_of == 1 || static_cast<std::uint64_t>(stub.place) % left_of != 0;
     };
     Place from{};
-    do
-      from = table.sift(
-          from, [](Hlc) { return true; }, goes);
+    do from = table.sift(from, hlc(1), goes);
     while (from != Place{});
     REQUIRE(table.size() < places.size() / 90);
   }
@@ -166,7 +163,7 @@ TEST_CASE("stub table: a stub takes few bytes", "[stubs]") {
   // Also the few that are left of many, once their buckets have been gone through again.
   const std::size_t most = table.size() / 20;
   const auto goes = [](const Stub& stub) { return stub.stamp.ms().time_since_epoch().count() % 20 != 0; };
-  const auto may_go = [](Hlc) { return true; };
+  const Hlc may_go = hlc(15'000);
   for (int round = 0; round < 2; ++round) {
     for (Place from = table.sift(Place{}, may_go, goes); from != Place{};)
       from = table.sift(from, may_go, goes);
