@@ -175,8 +175,20 @@ class Siege {
     return claim;
   }
 
+  Handover handover() {
+    Handover handover{.kind = static_cast<HandoverKind>(input_.next() % 6),
+                      .band = static_cast<std::uint8_t>(input_.next() % crdt::UseOrder::bands)};
+    for (crdt::Outgoing& record : records()) {
+      if (!record.block) continue;
+      if (handover.kind != HandoverKind::values) record.block = {};
+      handover.records.push_back(std::move(record));
+      handover.marks.push_back(input_.flag());
+    }
+    return handover;
+  }
+
   Message message() {
-    switch (input_.next() % 15) {
+    switch (input_.next() % 17) {
       case 0:
         return Digest{.watermarks = stamps(),
                       .gc_horizons = stamps(),
@@ -228,6 +240,10 @@ class Siege {
         return Receipt{.bytes = number()};
       case 14:
         return WatermarkRequest{.write = {hlc(), origin()}};
+      case 15:
+        return handover();
+      case 16:
+        return CatchUpNotice{.is_complete = input_.flag()};
       default:
         return Goodbye{.reason = std::string(input_.next(), '\x1b'), .leaving = input_.flag()};
     }

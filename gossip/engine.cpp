@@ -17,6 +17,7 @@ Engine::State::State(EngineOptions engine_options, crdt::Store& engine_store, No
       replication{*this, now, cluster,
                   [this](crdt::KeyHash hash) {
                     leases.end_transfer(hash);
+                    replication.handover_receiver.schedule();
                     timers.now(Timer::fetches);  // A fetch may be waiting for the value.
                   }},
       leases{*this, replication.replica, cluster.ownership, replication.transfers, replication.sender},
@@ -59,6 +60,25 @@ struct Engine::State::Dispatch {
     s.fetcher.on_fetched(now, link, fetched);
   }
   void operator()(const ReceivedClaim& claim) const { s.leases.on_claim(now, link, claim); }
+  void operator()(const CatchUpNotice& notice) const {
+    r.catch_up_client.region_source().on_notice(now, link, notice);
+  }
+  void operator()(const ReceivedHandover& message) const {
+    if (!link.speaks_handover()) return;
+    switch (message.kind) {
+      case HandoverKind::ask:
+        return r.handover_sender.on_ask(link);
+      case HandoverKind::want:
+        return r.handover_sender.on_want(now, link, message.marks);
+      case HandoverKind::draining:
+        return r.handover_receiver.on_draining(link);
+      case HandoverKind::offer:
+      case HandoverKind::last:
+        return r.handover_receiver.on_offer(now, link, message);
+      case HandoverKind::values:
+        return r.handover_receiver.on_values(now, link, message);
+    }
+  }
   void operator()(const Audit& audit) const { r.auditor.on_audit(now, link, audit); }
   void operator()(const ReceivedVersions& versions) const { r.auditor.on_versions(now, link, versions); }
   void operator()(const ChunkRequest& request) const { r.transfers.on_chunk_request(now, link, request); }
@@ -132,6 +152,7 @@ void Engine::wake(Now now) {
   if (now.steady >= s.outbox.log_due()) s.outbox.flush_log_if_due(now, false);
   if (is_due(Timer::resync)) r.catch_up_client.drop_some_unconfirmed(now);
   if (is_due(Timer::audits)) r.auditor.resume(now);
+  if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
   r.sender.pump_all(now);
   r.backlog.release_streamed(now);
   s.sessions.finish_leaving(now);
@@ -150,6 +171,9 @@ void Engine::State::on_round(Now now) {
   replication.transfers.on_tick(now);
   cluster.topology.on_tick(now);
   replication.catch_up_client.schedule_requests();
+  replication.catch_up_client.region_source().on_tick(now);
+  replication.handover_sender.schedule();
+  replication.handover_receiver.schedule();
   sessions.settle(now);
 }
 
@@ -244,6 +268,10 @@ void Engine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult
 }
 
 void Engine::request_watermark(const Stamp& write) { state_->replication.watermark_requests.request(write); }
+
+void Engine::drain(Now now) { state_->replication.handover_sender.drain(now, true); }
+
+bool Engine::is_drained() const { return state_->replication.handover_sender.is_drained(); }
 
 void Engine::leave(Now now, Ms timeout) {
   if (state_->sessions.departure().has_begun()) return;

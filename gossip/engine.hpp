@@ -79,7 +79,11 @@ class Engine {
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Asks peers for a watermark at or above `write`, so that has_applied() need not wait for a heartbeat.
   void request_watermark(const Stamp& write);
-  /// Leaves the cluster: delivers this node's last writes, dialling if necessary, and says goodbye. The
+  /// Gives up this node's share of the region's keys for good, and begins to hand the values to their new
+  /// owners. is_drained() is true while nothing is left to hand over.
+  void drain(Now now);
+  [[nodiscard]] bool is_drained() const;
+  /// Leaves the cluster: drains, delivers this node's last writes, dialling if necessary, and says goodbye. The
   /// driver stops once gone() is true, or after `timeout`.
   void leave(Now now, Ms timeout = Ms{1'000});
   [[nodiscard]] bool gone() const;
@@ -100,7 +104,7 @@ class Engine {
     std::size_t regions = 0, neighbours = 0;
   };
   [[nodiscard]] Acknowledged acknowledged(const Stamp& written) const;
-  /// Returns a counter that changes whenever a peer may have acknowledged a write.
+  /// Returns a counter that changes whenever a peer may have acknowledged a write or a hand-over.
   [[nodiscard]] std::uint64_t acknowledgements() const;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;

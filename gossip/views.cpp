@@ -66,7 +66,11 @@ std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
   return state_->cluster.freshness.staleness(now, timing::unreachable_after);
 }
 
-Health Engine::health(Now now) const { return state_->sessions.health().report(now); }
+Health Engine::health(Now now) const {
+  Health health = state_->sessions.health().report(now);
+  health.warm = state_->sessions.is_warm(now);
+  return health;
+}
 
 bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready(now); }
 
@@ -91,7 +95,9 @@ Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {
   return {.regions = regions.size(), .neighbours = neighbours.size()};
 }
 
-std::uint64_t Engine::acknowledgements() const { return state_->replication.receiver.heartbeats(); }
+std::uint64_t Engine::acknowledgements() const {
+  return state_->replication.receiver.heartbeats() + state_->replication.handover_sender.walks();
+}
 
 std::vector<Origin> Engine::owners() const {
   std::vector<Origin> origins;

@@ -104,6 +104,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"clock_steps_followed", "Jumps of the system clock that this node adopted."},
     {"values_dropped_by_resync", "Values dropped because a peer had forgotten later writes."},
     {"writes_unsent_at_close", "Keys that no other node had acknowledged when the cache closed."},
+    {"entries_handed_over", "Values sent to a new owner of their key."},
     {"tls_handshakes", "Peers that were authenticated."},
     {"tls_wrong_secret", "Peers refused for their secret."},
     {"tls_wrong_certificate", "Peers refused for their certificate."},

@@ -127,6 +127,8 @@ void expose_health(Exposition& out, const Health& health) {
   out.add(health.ready ? "1" : "0");
   out.begin_metric("geolru_caught_up", "1 if this node has the writes of every member that it can reach.");
   out.add(health.caught_up ? "1" : "0");
+  out.begin_metric("geolru_warm", "1 if this node has pulled its share of the region's keys.");
+  out.add(health.warm ? "1" : "0");
 
   out.begin_metric("geolru_problem", "1 if this node has the problem with this code.");
   std::set<std::string_view> present;

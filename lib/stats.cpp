@@ -93,7 +93,7 @@ std::vector<Member> Cache::members() const {
 }
 
 Health Cache::health() const {
-  Health health{.ready = true, .caught_up = true};
+  Health health{.ready = true, .caught_up = true, .warm = true};
   if (!impl().replicated || impl().closed.load(std::memory_order_acquire)) return health;
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
   // The engine sees a failed TLS handshake only as a connection that has ended.

@@ -11,7 +11,9 @@
 namespace geolru::crdt {
 namespace {
 
-std::uint64_t salt_of(Origin origin) { return mix(static_cast<std::uint64_t>(origin)); }
+std::uint64_t salt_of(const Owners::Member& member) {
+  return mix(member.identity != 0 ? member.identity : static_cast<std::uint64_t>(member.origin));
+}
 std::uint64_t draw(KeyHash hash, std::uint64_t salt) {
   return spread(static_cast<std::uint64_t>(hash) ^ salt);
 }
@@ -24,21 +26,24 @@ Owners::Owners(std::vector<Member> members, Origin self, std::size_t copies)
     : members_{std::move(members)}, copies_{std::max<std::size_t>(copies, 1)} {
   std::ranges::sort(members_, {}, &Member::origin);
   for (Member& member : members_) member.weight = std::max<std::uint64_t>(member.weight, 1);
-  own_salt_ = salt_of(self);
   std::vector<Member> by_weight = members_;
   std::ranges::sort(by_weight, {}, &Member::weight);
   const auto own = std::ranges::find(members_, self, &Member::origin);
-  const double own_weight = own == members_.end() ? 1 : static_cast<double>(own->weight);
+  is_member_ = own != members_.end();
+  if (!is_member_) return;
+  own_salt_ = salt_of(*own);
+  const auto own_weight = static_cast<double>(own->weight);
   std::uint64_t weight = 0;
   for (const Member& member : by_weight) {
     if (member.origin == self) continue;
     if (std::exchange(weight, member.weight) != member.weight)
       others_.push_back({.exponent = static_cast<double>(weight) / own_weight});
-    others_.back().salts.push_back(salt_of(member.origin));
+    others_.back().salts.push_back(salt_of(member));
   }
 }
 
 bool Owners::owns(KeyHash hash) const {
+  if (!is_member_) return false;
   const std::uint64_t own = draw(hash, own_salt_);
   std::size_t better = 0;
   for (const WeightClass& likes : others_) {
@@ -57,8 +62,7 @@ std::vector<Origin> Owners::ranked(KeyHash hash, std::size_t count) const {
   std::vector<std::pair<double, Origin>> order;
   order.reserve(members_.size());
   for (const Member& member : members_) {
-    const double cost =
-        -std::log(unit(draw(hash, salt_of(member.origin)))) / static_cast<double>(member.weight);
+    const double cost = -std::log(unit(draw(hash, salt_of(member)))) / static_cast<double>(member.weight);
     order.emplace_back(cost, member.origin);
   }
   count = std::min(count, order.size());

@@ -18,12 +18,13 @@ class Owners {
  public:
   struct Member {
     Origin origin{};
-    std::uint64_t weight = 1;  ///< A member owns keys in proportion to its weight. 0 counts as 1.
+    std::uint64_t weight = 1;    ///< A member owns keys in proportion to its weight. 0 counts as 1.
+    std::uint64_t identity = 0;  ///< Hashed in place of the origin, unless it is 0.
 
     friend bool operator==(const Member&, const Member&) = default;
   };
 
-  /// `self` must be one of `members`. Each key has `copies` owners, and at least one.
+  /// `self` owns nothing unless it is one of `members`. Each key has `copies` owners, and at least one.
   Owners(std::vector<Member> members, Origin self, std::size_t copies);
 
   /// Returns whether `self` is an owner of the key. Takes about 2 ns per member.
@@ -44,6 +45,7 @@ class Owners {
   std::vector<Member> members_;  // by origin
   std::size_t copies_;
   std::uint64_t own_salt_ = 0;
+  bool is_member_ = false;
   std::vector<WeightClass> others_;  // by weight
 };
 

@@ -88,7 +88,8 @@ Json health(Node& node, const Arguments&) {
   Json problems = Json::array();
   for (const Problem& problem : state.problems)
     problems.push_back({{"code", problem.code}, {"text", problem.text}});
-  return {{"ready", state.ready}, {"caught_up", state.caught_up}, {"problems", problems}};
+  return {
+      {"ready", state.ready}, {"caught_up", state.caught_up}, {"warm", state.warm}, {"problems", problems}};
 }
 
 const char* to_text(Why::Came came) {
@@ -272,7 +273,8 @@ Json memory(Node&, const Arguments&) {
 constexpr std::array inspect_table{
     Command{"members", "members", 0, 0, members},
     Command{"staleness", "staleness", 0, 0, staleness},
-    Command{"health", "health: whether the node is ready and caught up, and its problems", 0, 0, health},
+    Command{"health", "health: whether the node is ready, caught up and warm, and its problems", 0, 0,
+            health},
     Command{"stats", "stats", 0, 0, stats},
     Command{"why", "why KEY: which write won here and how it came, or why there is nothing", 1, 1, why},
     Command{"view",

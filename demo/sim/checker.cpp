@@ -94,6 +94,7 @@ void Checker::delivering(NodeId to, NodeId, const gossip::Received* received, co
   if (const auto* records = std::get_if<gossip::ReceivedRecords>(received)) arrived = &records->records;
   if (const auto* fetched = std::get_if<gossip::ReceivedFetched>(received)) arrived = &fetched->records;
   if (const auto* claim = std::get_if<gossip::ReceivedClaim>(received)) arrived = &claim->records;
+  if (const auto* handover = std::get_if<gossip::ReceivedHandover>(received)) arrived = &handover->records;
   if (!arrived) return;
   for (const auto& record : *arrived) views_[to].touched.push_back(record.meta.hash);
 }

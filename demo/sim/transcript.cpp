@@ -1,6 +1,7 @@
 // demo/sim/transcript.cpp – see transcript.hpp.
 #include "demo/sim/transcript.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <cstring>
@@ -185,6 +186,14 @@ std::string Transcript::describe(const gossip::Heartbeat& c) const {
   return text;
 }
 
+std::string Transcript::describe(const gossip::ReceivedHandover& handover) const {
+  constexpr std::array kinds{"asks for its share", "drains", "offers",
+                             "has offered all",    "wants ", "hands over"};
+  std::string text = kinds[static_cast<std::size_t>(handover.kind)] + describe(handover.records);
+  if (handover.kind != gossip::HandoverKind::want) return text;
+  return text + std::to_string(std::ranges::count(handover.marks, true)) + " of the offered values";
+}
+
 std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedRecords>(&received)) {
     if (m->early) return "early changes:" + describe(m->records);
@@ -218,6 +227,9 @@ std::string Transcript::describe(const gossip::Received& received) const {
   }
   if (const auto* m = std::get_if<gossip::ReceivedVersions>(&received))
     return "versions:" + describe(m->records);
+  if (const auto* m = std::get_if<gossip::ReceivedHandover>(&received)) return describe(*m);
+  if (const auto* m = std::get_if<gossip::CatchUpNotice>(&received))
+    return m->is_complete ? "has caught up for the region" : "catches up for the region";
   if (const auto* m = std::get_if<gossip::Digest>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::Heartbeat>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::Hello>(&received)) return "hello from " + origin(m->origin);

@@ -41,6 +41,7 @@ class Transcript final : public Watcher {
   [[nodiscard]] std::string describe(const std::vector<crdt::Incoming>& records) const;
   [[nodiscard]] std::string describe(const gossip::Digest& digest) const;
   [[nodiscard]] std::string describe(const gossip::Heartbeat& heartbeat) const;
+  [[nodiscard]] std::string describe(const gossip::ReceivedHandover& handover) const;
 
   World& world_;
   std::ostream* out_;

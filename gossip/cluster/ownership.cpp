@@ -11,6 +11,18 @@ constexpr std::size_t bytes_per_entry = 1024;
 /// A store counts as full when less than 1/64 of its capacity is free, because eviction leaves some slack.
 constexpr std::size_t slack_divisor = 64;
 
+/// Makes members count by their origin if they share an identity, because they would own the same keys. Unless
+/// `are_known`, all members count by their origin, since a member of protocol 5 ranks them that way.
+void forget_unusable_identities(std::vector<crdt::Owners::Member>& members, bool are_known) {
+  std::ranges::sort(members, {}, &crdt::Owners::Member::identity);
+  for (auto first = members.begin(); first != members.end();) {
+    const auto last =
+        std::ranges::upper_bound(first, members.end(), first->identity, {}, &crdt::Owners::Member::identity);
+    const bool is_usable = are_known && last - first == 1;
+    for (; first != last; ++first) first->identity = is_usable ? first->identity : 0;
+  }
+}
+
 }  // namespace
 
 std::uint64_t capacity_of(const crdt::StoreOptions& rules) {
@@ -19,32 +31,48 @@ std::uint64_t capacity_of(const crdt::StoreOptions& rules) {
   return rules.capacity_entries * bytes_per_entry;
 }
 
-/// Returns this node and its live neighbours, sorted by origin, or nothing if every node owns every key.
-std::vector<crdt::Owners::Member> Ownership::live_members(Now now) const {
+bool is_live_neighbour(Now now, const Link& link) {
+  return link.is_near() && !link.progress.is_quarantined() &&
+         now.steady - link.activity.heard_at() < timing::suspect_after;
+}
+
+/// Returns this node and its live neighbours, sorted by origin, or nothing if `copies` is 0.
+std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_draining) const {
   std::vector<crdt::Owners::Member> members;
   if (options_.copies == 0) return members;
   members.reserve(links_.established().size() + 1);
-  members.push_back({store_.self(), capacity_of(store_.options())});
+  if (with_draining || !is_draining_)
+    members.push_back({store_.self(), capacity_of(store_.options()), options_.identity});
+  bool all_know_identities = true;
   for (const auto& [origin, link] : links_.established()) {
-    if (!link->is_near() || link->progress.is_quarantined() || members.back().origin == origin) continue;
+    if (!is_live_neighbour(now, *link) || (!members.empty() && members.back().origin == origin)) continue;
     if (link->peer().version < protocol_version_of_owners) continue;
-    if (now.steady - link->activity.heard_at() >= timing::suspect_after) continue;
+    if (!with_draining && links_.with(origin)->roles.is_draining()) continue;
     const Member* member = membership_.find(origin);
-    members.push_back({origin, member != nullptr ? member->capacity : link->peer().capacity});
+    members.push_back(
+        {origin, member != nullptr ? member->capacity : link->peer().capacity, link->peer().identity});
+    all_know_identities = all_know_identities && link->speaks_handover();
   }
+  forget_unusable_identities(members, all_know_identities);
   std::ranges::sort(members, {}, &crdt::Owners::Member::origin);
-  if (members.size() <= options_.copies) members.clear();
   return members;
 }
 
 void Ownership::update(Now now) {
-  std::vector<crdt::Owners::Member> members = live_members(now);
-  if (owners_ ? members != owners_->members() : !members.empty()) {
-    owners_.reset();
-    if (!members.empty())
-      owners_ = std::make_shared<const crdt::Owners>(std::move(members), store_.self(), options_.copies);
+  std::vector<crdt::Owners::Member> members = live_members(now, false);
+  if (members != members_) {
+    // A draining node owns nothing, so it needs an assignment even if each of the others owns every key.
+    const bool is_divided = members.size() > (is_draining_ ? 0 : options_.copies);
+    owners_ =
+        is_divided ? std::make_shared<const crdt::Owners>(members, store_.self(), options_.copies) : nullptr;
     store_.share_keys(owners_);
+    members_ = std::move(members);
+    ++revision_;
   }
+  owners_with_draining_.reset();
+  const auto is_draining = [](const auto& entry) { return entry.second->roles.is_draining(); };
+  if (owners_ && std::ranges::any_of(links_.established(), is_draining))
+    owners_with_draining_.emplace(live_members(now, true), store_.self(), options_.copies);
   for (const auto& [origin, link] : links_.established())
     link->roles.set_full(link->is_near() && !may_have_space(origin));
 }
@@ -66,6 +94,15 @@ std::vector<const Link*> Ownership::owners_by_rank(crdt::KeyHash hash) const {
     if (link != nullptr || origin == store_.self()) owners.push_back(link);
   }
   return owners;
+}
+
+const Link* Ownership::draining_owner(crdt::KeyHash hash) const {
+  if (!owners_with_draining_) return nullptr;
+  for (const Origin origin : owners_with_draining_->ranked(hash, options_.copies)) {
+    const Link* link = links_.with(origin);
+    if (link != nullptr && link->roles.is_draining()) return link;
+  }
+  return nullptr;
 }
 
 void Ownership::update_fullness() {

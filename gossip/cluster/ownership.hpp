@@ -2,7 +2,9 @@
 // decide independently; disagreement only causes misses. Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include <algorithm>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "gossip/cluster/membership.hpp"
@@ -13,29 +15,54 @@ namespace geolru::gossip {
 /// Returns a store's capacity in bytes, which is the member's weight in the choice of owners.
 [[nodiscard]] std::uint64_t capacity_of(const crdt::StoreOptions& rules);
 
+/// Returns true if the peer is a neighbour that was heard recently, and whose clock is not wrong.
+[[nodiscard]] bool is_live_neighbour(Now now, const Link& link);
+
 class Ownership : Component {
  public:
   Ownership(Context& context, const Membership& membership) : Component{context}, membership_{membership} {}
 
   void update(Now now);
   void update_fullness();
+  /// Removes this node from the owners for good.
+  void drain(Now now) {
+    is_draining_ = true;
+    update(now);
+  }
+  [[nodiscard]] bool is_draining() const { return is_draining_; }
+
+  /// Returns the members that own keys, sorted by origin. They are listed even if each owns every key, except
+  /// with `copies` set to 0.
+  [[nodiscard]] const std::vector<crdt::Owners::Member>& members() const { return members_; }
+  [[nodiscard]] bool is_member(Origin origin) const {
+    return std::ranges::binary_search(members_, origin, {}, &crdt::Owners::Member::origin);
+  }
+  /// Returns a counter that rises whenever members() changes.
+  [[nodiscard]] std::uint64_t revision() const { return revision_; }
 
   /// Returns the assignment of keys to owners, or null if every node owns every key.
   [[nodiscard]] const crdt::Owners* owners() const { return owners_.get(); }
   /// Returns the links to a key's owners and to the next members in rank, best first. A null entry stands for
   /// this node. Members without a link are omitted. Requires that owners() is not null.
   [[nodiscard]] std::vector<const Link*> owners_by_rank(crdt::KeyHash hash) const;
+  /// Returns the link to a draining neighbour that owned the key, or null. That neighbour may not have handed
+  /// the value over yet.
+  [[nodiscard]] const Link* draining_owner(crdt::KeyHash hash) const;
   /// Returns true if the store was full at the last check. A full node does not send a loader's result to
   /// other full nodes, unless they own the key. It still sends values from set() to every node, because nodes
   /// with readers of the old value would otherwise have to fetch the new one.
   [[nodiscard]] bool is_full() const { return is_full_; }
 
  private:
-  [[nodiscard]] std::vector<crdt::Owners::Member> live_members(Now now) const;
+  [[nodiscard]] std::vector<crdt::Owners::Member> live_members(Now now, bool with_draining) const;
   [[nodiscard]] bool may_have_space(Origin member) const;
 
   const Membership& membership_;
+  std::vector<crdt::Owners::Member> members_;
+  std::uint64_t revision_ = 0;
   std::shared_ptr<const crdt::Owners> owners_;
+  std::optional<crdt::Owners> owners_with_draining_;  // Set while a live member drains.
+  bool is_draining_ = false;
   bool is_full_ = false;
 };
 

@@ -17,6 +17,7 @@ enum class Timer : std::uint8_t {
   audits,     ///< Resumes the scan of an audit.
   hedge,      ///< Considers a second relay in a region when the first is late in confirming what it was sent.
   departure,  ///< A leaving node gives up delivering its last writes.
+  handover,   ///< Resumes the walk that offers values to their new owners.
   fetches,
   claims,
   leases,

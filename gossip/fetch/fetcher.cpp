@@ -40,7 +40,7 @@ bool Fetcher::begin(Now now, crdt::KeyHash hash, Fetching::Reach reach) {
   return true;
 }
 
-/// Returns the peers to ask, in order: the key's owners in this region, the member next in line to own it,
+/// Returns the peers to ask, in order: a draining owner of the key, its owners in this region, the member next in line to own it,
 /// the node that wrote `version`, and the nearest node of another region, which asks that region's owners.
 std::vector<LinkId> Fetcher::rank_sources(crdt::KeyHash hash, crdt::Version version, Fetching::Reach reach) {
   const crdt::Owners* const owners = ownership_.owners();
@@ -51,8 +51,10 @@ std::vector<LinkId> Fetcher::rank_sources(crdt::KeyHash hash, crdt::Version vers
     const bool understands = version != crdt::Version{} || link->peer().version >= protocol_version_of_owners;
     if (understands) order.push_back(link->id);
   };
+  add(ownership_.draining_owner(hash));
+  const std::size_t enough = order.size() + owners->copies() + 1;
   for (const Link* owner : ownership_.owners_by_rank(hash)) {
-    if (order.size() > owners->copies()) break;
+    if (order.size() == enough) break;
     add(owner);
   }
   const Link* const writer = links_.with(version.origin);

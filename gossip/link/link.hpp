@@ -26,6 +26,10 @@ struct Link {
   [[nodiscard]] const Hello& peer() const { return session.peer(); }
   [[nodiscard]] bool is_near() const { return session.is_near(); }
   [[nodiscard]] bool speaks_receipts() const { return peer().version >= protocol_version_of_receipts; }
+  /// Returns true if the peer is a neighbour that takes part in hand-overs.
+  [[nodiscard]] bool speaks_handover() const {
+    return is_near() && peer().version >= protocol_version_of_handover;
+  }
   /// Returns true if this node forwards the peer's writes to the other nodes of this node's region. The peer
   /// is then in another region, or is in this region but has no address that others can dial.
   [[nodiscard]] bool relays() const {

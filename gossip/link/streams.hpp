@@ -47,6 +47,7 @@ class LinkRoles {
   void set_role(Role role) { role_ = role; }
   void set_peer_role(Role role) { peer_role_ = role; }
   void set_full(bool is_full) { is_full_ = is_full; }
+  void on_draining() { is_draining_ = true; }
 
   /// Returns whether this node streams to the peer, and whether the peer is to relay that stream.
   [[nodiscard]] Role role() const { return role_; }
@@ -55,10 +56,13 @@ class LinkRoles {
   /// Returns true if the peer is a neighbour with no more capacity than this node, and so is assumed to be
   /// full when this node is. A full node sends such a peer a loaded value only if the peer owns the key.
   [[nodiscard]] bool is_full() const { return is_full_; }
+  /// Returns true if the peer has given up its share of the keys.
+  [[nodiscard]] bool is_draining() const { return is_draining_; }
 
  private:
   Role role_ = Role::none, peer_role_ = Role::none;
   bool is_full_ = false;
+  bool is_draining_ = false;
 };
 
 /// The state of a link's outbound and inbound streams. Each catch-up begins a stream with a higher number.

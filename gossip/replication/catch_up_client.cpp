@@ -5,7 +5,8 @@
 
 namespace geolru::gossip {
 
-void CatchUpClient::on_begin(Link& link, const Digest& digest) {
+void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
+  region_source_.on_neighbour_sends(now, link);
   if (!digest.resumes) {
     requests_[link].current = CatchUp{.resync = resyncs_with(link),
                                       .relayed = link.relays(),
@@ -22,6 +23,13 @@ void CatchUpClient::on_begin(Link& link, const Digest& digest) {
   requests_[link].current->stream = digest.begins;
   link.streams.on_announced(digest.begins);
   learn_stamps(requests_[link].current->gc_horizons, link.progress.gc_horizons());
+}
+
+void CatchUpClient::on_records(Now now, const Link& link) {
+  if (is_receiving(link)) region_source_.on_neighbour_sends(now, link);
+  if (link.streams.in() != Link::In::requested) return;
+  claim_source(now, link, timing::catch_up_stall);
+  if (requests_[link].is_for_region) region_source_.on_progress(now);
 }
 
 /// Saves the catch-up of a lost link with its resume token, so that the received part is not sent again.
@@ -64,6 +72,7 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
     link.streams.on_inbound_ended();
   }
   claim_source(now, link, Ms{0});
+  if (std::exchange(requests_[link].is_for_region, false)) region_source_.on_complete();
   ever_caught_up_ = true;
   is_due_ = true;
 }
@@ -126,6 +135,10 @@ void CatchUpClient::gossip(Now now) {
 bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
   if (requests_[link].deferred_at && now.steady - *requests_[link].deferred_at < timing::defer_max)
     return true;
+  // A push from another region is not relayed. After a partition, a relayed catch-up is about to begin.
+  const bool is_new = now.steady - link.session.opened_at() < timing::lag_worth_pushing;
+  const bool expects_catch_up = is_new || region_source_.is_taken(now) || has_other_source(now, link);
+  if (!link.is_near() && ever_caught_up_ && expects_catch_up && lacks_much(link)) return true;
   const auto kept = cut_off_.find(link.peer().origin);
   return kept != cut_off_.end() && now.steady - kept->second.lost_at < timing::resync_kept;
 }
@@ -185,10 +198,13 @@ bool CatchUpClient::lacks_much(const Link& link) const {
 /// Returns true if the request to this peer must wait for another peer's catch-up. A node that has caught up
 /// before waits for a limited time only, because this peer may have writes that the other peer lacks.
 bool CatchUpClient::is_deferred(Now now, const Link& link) {
-  if (!has_other_source(now, link) || !lacks_much(link)) return false;
+  const bool awaits_neighbour = !link.is_near() && region_source_.is_taken(now);
+  if ((!awaits_neighbour && !has_other_source(now, link)) || !lacks_much(link)) return false;
   std::optional<SteadyMs>& since = requests_[link].deferred_at;
   if (!since) since = now.steady;
-  return !ever_caught_up_ || now.steady - *since < timing::defer_max;
+  if (awaits_neighbour && now.steady - std::max(*since, region_source_.taken_at()) < timing::defer_max)
+    return true;
+  return has_other_source(now, link) && (!ever_caught_up_ || now.steady - *since < timing::defer_max);
 }
 
 /// Makes large catch-ups from other peers wait for `span`, in favour of this peer's. A span of zero ends the
@@ -213,6 +229,9 @@ bool CatchUpClient::may_hear_from_others(const Link& forgetful) const {
 
 void CatchUpClient::request(Now now, Link& link, Request what) {
   link.streams.on_requested(link.relays());
+  requests_[link].is_for_region =
+      what == Request::catch_up && !link.is_near() && ever_caught_up_ && lacks_much(link);
+  if (requests_[link].is_for_region) region_source_.on_progress(now);
   claim_source(now, link, timing::catch_up_stall);
   if (auto kept = cut_off_.extract(link.peer().origin); kept && !requests_[link].current)
     requests_[link].current = std::move(kept.mapped());

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "gossip/link/context.hpp"
+#include "gossip/replication/region_source.hpp"
 #include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
@@ -29,7 +30,12 @@ class CatchUpClient : Component {
  public:
   CatchUpClient(Context& context, Digests& digests, Replica& replica, const Watermarks& watermarks,
                 Sender& sender)
-      : Component{context}, digests_{digests}, replica_{replica}, watermarks_{watermarks}, sender_{sender} {}
+      : Component{context},
+        digests_{digests},
+        replica_{replica},
+        watermarks_{watermarks},
+        sender_{sender},
+        region_source_{context, digests} {}
 
   void schedule_requests() { is_due_ = true; }
   /// Sends the requests for catch-ups and resyncs that are allowed now, if schedule_requests() was called.
@@ -41,17 +47,16 @@ class CatchUpClient : Component {
   [[nodiscard]] bool ever_caught_up() const { return ever_caught_up_; }
   /// Called every gossip round. Sends a random peer this node's digest, which invites an anti-entropy push.
   void gossip(Now now);
+  [[nodiscard]] RegionSource& region_source() { return region_source_; }
 
   // -- The catch-up under way ------------------------------------------------------------------------
 
-  void on_begin(Link& link, const Digest& digest);
+  void on_begin(Now now, Link& link, const Digest& digest);
   void on_stopped(Now now, Link& link, const Digest& digest);
   /// Called when the peer starts or stops streaming to this node, or using this node to relay its writes.
   void on_role_changed(Now now, Link& link);
   /// Called when the peer's records arrive. While they are a catch-up, other peers' large catch-ups wait.
-  void on_records(Now now, const Link& link) {
-    if (link.streams.in() == Link::In::requested) claim_source(now, link, timing::catch_up_stall);
-  }
+  void on_records(Now now, const Link& link);
   [[nodiscard]] std::optional<CatchUp> catch_up_of(const Link& link, std::uint32_t stream) const {
     const std::optional<CatchUp>& current = requests_[link].current;
     return current && current->stream == stream ? current : std::nullopt;
@@ -77,6 +82,7 @@ class CatchUpClient : Component {
 
   // -- The resync under way --------------------------------------------------------------------------
 
+  [[nodiscard]] bool is_resyncing() const { return resync_.has_value(); }
   [[nodiscard]] bool resyncs_with(const Link& link) const { return resync_ && resync_->with == link.id; }
   [[nodiscard]] bool ends_resync_with(const Link& link) const {
     return resyncs_with(link) && resync_->ending;
@@ -103,8 +109,9 @@ class CatchUpClient : Component {
     std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
     unsigned resyncs = 0;                  // Number of resyncs with this peer since this node last kept up.
     std::optional<SteadyMs> deferred_at;   // Since when the request waits for another peer's catch-up.
-    std::optional<CatchUp> resumed_from;   // The catch-up that the last request asked to resume.
-    std::optional<CatchUp> current;        // The catch-up that is under way.
+    bool is_for_region = false;           // The neighbours wait for the requested catch-up; see RegionSource.
+    std::optional<CatchUp> resumed_from;  // The catch-up that the last request asked to resume.
+    std::optional<CatchUp> current;       // The catch-up that is under way.
   };
 
   /// The peer from which this node is taking a catch-up. Large catch-ups from other peers wait until `until`.
@@ -160,6 +167,7 @@ class CatchUpClient : Component {
   Replica& replica_;
   const Watermarks& watermarks_;
   Sender& sender_;
+  RegionSource region_source_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
   Source source_;

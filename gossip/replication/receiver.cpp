@@ -24,7 +24,7 @@ Verdict Receiver::on_digest(Now now, Link& link, const Digest& digest) {
   if (!digests_.on_digest(link, digest))
     return ProtocolError{&EngineStats::rejected_out_of_turn,
                          "its digest is of origins that it did not greet with"};
-  if (digest.begins != 0) catch_up_client_.on_begin(link, digest);
+  if (digest.begins != 0) catch_up_client_.on_begin(now, link, digest);
   if (digest.request != Request::report) sender_.on_report(now, link);
   if (digest.members_hash != cluster_.membership.hash()) cluster_.roster.send_members(now, link);
   switch (digest.request) {

@@ -4,6 +4,8 @@
 
 #include "gossip/replication/auditor.hpp"
 #include "gossip/replication/backlog.hpp"
+#include "gossip/replication/handover_receiver.hpp"
+#include "gossip/replication/handover_sender.hpp"
 #include "gossip/replication/receiver.hpp"
 #include "gossip/replication/watermark_requests.hpp"
 
@@ -21,7 +23,9 @@ struct Replication {
         transfers{context, replica, std::move(on_transfer_over)},
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
         auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
-        watermark_requests{context, sender} {}
+        watermark_requests{context, sender},
+        handover_sender{context, replica, cluster.ownership},
+        handover_receiver{context, cluster, replica, catch_up_client, transfers} {}
 
   Replica replica;
   Digests digests;
@@ -32,6 +36,8 @@ struct Replication {
   Receiver receiver;
   Auditor auditor;
   WatermarkRequests watermark_requests;
+  HandoverSender handover_sender;
+  HandoverReceiver handover_receiver;
 };
 
 }  // namespace geolru::gossip

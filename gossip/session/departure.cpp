@@ -11,7 +11,7 @@ void Departure::begin(Now now, Ms timeout) {
   timers_.set(Timer::departure, now.steady + timeout);
 }
 
-void Departure::check_delivery(Now now) {
+void Departure::check_delivery(Now now, bool is_handing_over) {
   if (phase_ != Phase::delivering) return;
   for (const auto& [origin, link] : links_.established())
     acknowledged_ = std::max(acknowledged_, acknowledged_by(*link));
@@ -22,6 +22,7 @@ void Departure::check_delivery(Now now) {
     if (!timers_.is_due(Timer::departure, now.steady)) return;
     report_unsent(now);
   }
+  if (is_handing_over && !timers_.is_due(Timer::departure, now.steady)) return;
   timers_.stop(Timer::departure);
   phase_ = Phase::closing;
 }

@@ -19,7 +19,8 @@ class Departure : Component {
   void begin(Now now, Ms timeout);
   /// Stops waiting once peers have acknowledged the last write. On a timeout, stops too, and logs how many
   /// writes were never acknowledged.
-  void check_delivery(Now now);
+  /// While `is_handing_over`, the node also stays for its hand-over, until the timeout.
+  void check_delivery(Now now, bool is_handing_over);
   void on_link_closed(const Link& link) { acknowledged_ = std::max(acknowledged_, acknowledged_by(link)); }
   void on_new_origin() { acknowledged_ = last_write_ = {}; }
 

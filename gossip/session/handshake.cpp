@@ -29,7 +29,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .lifetime = includes_record ? own->lifetime : Ms{},
                            .began = cluster_.roster.began(),
                            .origins_hash = replication_.digests.on_hello_sent(link),
-                           .capacity = capacity_of(store_.options())});
+                           .capacity = capacity_of(store_.options()),
+                           .identity = options_.identity});
 }
 
 std::optional<Words> Sessions::mismatch(const Hello& hello) const {
@@ -130,6 +131,8 @@ void Sessions::on_established(Now now, Link& link) {
   if (cluster_.topology.rank_small_cluster()) cluster_.topology.choose_ingresses(now);
   link.roles.set_role(cluster_.topology.role_of(link));
   replication_.sender.on_established(now, link);
+  replication_.handover_sender.schedule();
+  replication_.handover_receiver.schedule();
   replication_.digests.send(now, link, Request::nothing);
   cluster_.topology.schedule_review();
 }

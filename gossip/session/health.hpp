@@ -20,6 +20,9 @@ class HealthMonitor : Component {
         served_at_{now.steady} {}
 
   void on_caught_up() { is_ready_ = true; }
+  /// Called when this node has first pulled its share of the keys.
+  void on_warm() { was_warm_ = true; }
+  [[nodiscard]] bool was_warm() const { return was_warm_; }
   /// Called when a peer may have begun or ceased to stream to this node.
   void on_streams_changed(Now now);
   /// Called when a seed does not resolve or cannot be connected to.
@@ -46,6 +49,7 @@ class HealthMonitor : Component {
   const ClockWatch& clock_watch_;
   const Freshness& freshness_;
   bool is_ready_;
+  bool was_warm_ = false;
   bool is_served_ = false;  // True if some peer streams to this node, or is about to.
   SteadyMs served_at_;      // Time at which a peer last streamed to this node, or at which the node started.
   std::optional<Words> seed_failure_;

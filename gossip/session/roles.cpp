@@ -11,7 +11,14 @@ void Sessions::settle(Now now) {
   if (replication_.catch_up_client.ever_caught_up()) health_.on_caught_up();
   if (replication_.sender.relay_if_due(now)) replication_.backlog.release_streamed(now);
   replication_.watermark_requests.answer_due(now);
+  replication_.handover_sender.pump_if_due(now);
+  replication_.handover_receiver.pump_if_due(now);
+  if (!health_.was_warm() && is_warm(now)) health_.on_warm();
   if (departure_.has_begun()) finish_leaving(now);
+}
+
+bool Sessions::is_warm(Now now) const {
+  return health_.was_warm() || (health_.is_ready(now) && !replication_.handover_receiver.awaits_share(now));
 }
 
 void Sessions::update_roles(Now now) {

@@ -140,6 +140,7 @@ void Sessions::forget_link(Now now, Link& link, Ended ended) {
   replication_.transfers.forget(link);
   outbox_.forget(link);
   replication_.auditor.forget(link.id);
+  replication_.handover_sender.forget(link);
   replication_.catch_up_client.forget(now, link);
   cluster_.dialer.ended(now.steady, link.id, ended == Ended::refused);
   cluster_.topology.failed(link.is_established() ? link.peer().origin : link.session.dialled().expected,
@@ -155,12 +156,13 @@ void Sessions::leave(Now now, Ms timeout) {
   replication_.auditor.stop();
   leases_.stop_claiming();
   replication_.sender.leave();
+  replication_.handover_sender.drain(now, !options_.saves_store);
   cluster_.roster.write_self(now, true);
   replication_.sender.begin_round(now, false);
 }
 
 void Sessions::finish_leaving(Now now) {
-  departure_.check_delivery(now);
+  departure_.check_delivery(now, !replication_.handover_sender.is_drained());
   if (!departure_.is_closing()) return;
   for (Link* link : links_.each()) {
     if (link->is_established()) {

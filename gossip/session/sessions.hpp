@@ -42,6 +42,8 @@ class Sessions : Component {
   void check_timeouts(Now now);
   /// Called after each event that the engine handles. Does the resulting work, such as relaying new writes.
   void settle(Now now);
+  /// Returns Health::warm, which stays true once it has been true.
+  [[nodiscard]] bool is_warm(Now now) const;
 
   /// Logs `reason` and closes the link. If the link is established, sends the reason in a goodbye first.
   void disconnect(Now now, Link& link, const std::string& reason);

@@ -103,6 +103,7 @@ Hello decode_one(schema::Hello::Reader from) {
   to.version_lowest = lowest == 0 ? to.version : lowest;
   require(to.version_lowest <= to.version, "versions that make no sense");
   to.capacity = from.getCapacity();
+  to.identity = from.getIdentity();
   return to;
 }
 
@@ -430,6 +431,23 @@ ReceivedClaim decode_one(schema::Claim::Reader from, Reading& reading) {
   return to;
 }
 
+ReceivedHandover decode_one(schema::Handover::Reader from, Reading& reading) {
+  require(from.getKind() <= schema::HandoverKind::VALUES, "an unknown kind of hand-over");
+  require(from.getBand() < crdt::UseOrder::bands, "a band out of bounds");
+  ReceivedHandover to{.kind = static_cast<HandoverKind>(from.getKind()), .band = from.getBand()};
+  to.records = decode_one(reading.inspect(from.getRecords()), reading.rules).records;
+  const auto marks = from.getMarks();
+  require(marks.size() <= limits::records_per_frame_max, "too many marks");
+  require(to.kind == HandoverKind::want || marks.size() == to.records.size(), "a column of another length");
+  for (const bool mark : marks) to.marks.push_back(mark);
+  for (const crdt::Incoming& record : to.records) {
+    const bool has_value = record.has_value || record.large_bytes != 0;
+    require(has_value == (to.kind == HandoverKind::values) && !record.meta.deleted,
+            "a record that does not suit its kind of hand-over");
+  }
+  return to;
+}
+
 Received decode_root(schema::Message::Reader root, Reading& reading) {
   switch (reading.inspect(root).which()) {
     case schema::Message::HELLO:
@@ -458,6 +476,10 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return Receipt{reading.inspect(root.getReceipt()).getBytes()};
     case schema::Message::WATERMARK_REQUEST:
       return WatermarkRequest{stamp(reading.inspect(root.getWatermarkRequest()))};
+    case schema::Message::HANDOVER:
+      return decode_one(reading.inspect(root.getHandover()), reading);
+    case schema::Message::CATCH_UP_NOTICE:
+      return CatchUpNotice{reading.inspect(root.getCatchUpNotice()).getIsComplete()};
     case schema::Message::CHUNK_REQUEST:
       return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:
@@ -517,7 +539,8 @@ bool carries_registers(std::span<const std::byte> payload) {
     capnp::FlatArrayMessageReader reader{one_segment(payload)};
     const auto which = reader.getRoot<schema::Message>().which();
     return which == schema::Message::RECORDS || which == schema::Message::FETCHED ||
-           which == schema::Message::CHUNK || which == schema::Message::CLAIM;
+           which == schema::Message::CHUNK || which == schema::Message::CLAIM ||
+           which == schema::Message::HANDOVER;
   } catch (const Malformed&) {
     return false;
   } catch (const kj::Exception&) {

@@ -32,6 +32,7 @@ static_assert(matches(schema::Request::REPORT, Request::report));
 static_assert(matches(schema::Role::NONE, Role::none));
 static_assert(matches(schema::Role::MEMBER, Role::member));
 static_assert(matches(schema::Role::INGRESS, Role::ingress));
+static_assert(matches(schema::HandoverKind::VALUES, HandoverKind::values));
 
 /// Writes the segment table into zeroed memory: the segment count minus one (0), then the segment's size.
 void write_table(std::byte* to, std::size_t segment_words) {
@@ -167,6 +168,7 @@ Frame encode_one(const Hello& hello) {
     to.setBeganMs(wall_ms(hello.began));
     to.setVersionLowest(hello.version_lowest);
     to.setCapacity(hello.capacity);
+    to.setIdentity(hello.identity);
   });
 }
 
@@ -373,6 +375,27 @@ Frame encode_one(const Versions& versions) {
     fill_numbers(to.initParts(static_cast<unsigned>(versions.parts.size())), versions.parts);
     to.setAnswer(versions.answer);
     fill(versions.records, sizes, to.initRecords());
+  });
+}
+
+Frame encode_one(const Handover& handover) {
+  const RecordSizes sizes{handover.records};
+  const auto count = static_cast<unsigned>(handover.marks.size());
+  const std::size_t size =
+      capnp::sizeInWords<schema::Handover>() + words((count + 7) / 8) + sizes.message_words();
+  return build(size, [&](schema::Message::Builder root) {
+    auto to = root.initHandover();
+    to.setKind(static_cast<schema::HandoverKind>(handover.kind));
+    to.setBand(handover.band);
+    auto marks = to.initMarks(count);
+    for (unsigned i = 0; i < count; ++i) marks.set(i, handover.marks[i]);
+    fill(handover.records, sizes, to.initRecords());
+  });
+}
+
+Frame encode_one(const CatchUpNotice& notice) {
+  return build_packed(capnp::sizeInWords<schema::CatchUpNotice>(), [&](schema::Message::Builder root) {
+    root.initCatchUpNotice().setIsComplete(notice.is_complete);
   });
 }
 

@@ -28,6 +28,8 @@ struct Message {
     claim @13 :Claim;
     receipt @14 :Receipt;                    # Since protocol 6.
     watermarkRequest @15 :OriginStamp;       # Since protocol 6. Requests a watermark covering this write.
+    handover @16 :Handover;                  # Since protocol 6.
+    catchUpNotice @17 :CatchUpNotice;        # Since protocol 6.
   }
 }
 
@@ -50,6 +52,7 @@ struct Hello {
   beganMs @13 :UInt64;  # Start of the sender's incarnation, by its own clock; below 2^48.
   versionLowest @14 :UInt32;  # The lowest protocol version that the sender speaks. 0 means `version`.
   capacity @15 :UInt64; # Capacity of the sender's store in bytes.
+  identity @16 :UInt64; # Since protocol 6. Determines the sender's share of the keys; 0: its origin does.
 }
 
 struct Goodbye {
@@ -296,4 +299,31 @@ struct Claim {
   lease @10 :UInt64;
   result @11 :LoadResult;
   loaded @12 :Data;     # At most 256 KiB.
+}
+
+enum HandoverKind {
+  ask @0;               # The sender wants to be offered all the values that it owns.
+  draining @1;          # The sender owns no keys from now on.
+  offer @2;             # `records` lists versions that the receiver owns, without values.
+  last @3;              # An empty offer. The receiver has been offered all that it owns.
+  want @4;              # Answers an offer.
+  values @5;            # `records` has the wanted values.
+}
+
+struct Handover {
+  # A step in handing values over to a neighbour that has become an owner of their keys.
+
+  kind @0 :HandoverKind;
+  band @1 :UInt8;       # In `values`: how recently they were used, from 0 (most recently) to 7.
+  records @2 :Records;  # Belongs to no stream.
+
+  marks @3 :List(Bool);
+  # In `want`: for each offered record, whether its value is wanted. Otherwise, for each of `records`, whether
+  # the sender has given up the key, so that the value may displace entries that the receiver owns.
+}
+
+struct CatchUpNotice {
+  # The sender is taking a large catch-up from another region, so its neighbours postpone theirs.
+
+  isComplete @0 :Bool;  # The catch-up has ended. The receiver invites a push from the sender.
 }

@@ -11,6 +11,7 @@
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
 #include "crdt/store/outgoing.hpp"
+#include "crdt/store/use_order.hpp"
 
 namespace geolru::gossip {
 
@@ -38,6 +39,8 @@ inline constexpr std::uint32_t protocol_version_of_rounds = 6;
 inline constexpr std::uint32_t protocol_version_of_receipts = 6;
 /// The first protocol version in which values have attributes. See withhold.hpp.
 inline constexpr std::uint32_t protocol_version_of_attributes = 6;
+/// The first protocol version with Handover, CatchUpNotice and the `identity` of Hello.
+inline constexpr std::uint32_t protocol_version_of_handover = 6;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -61,6 +64,7 @@ struct Hello {
   std::uint64_t origins_hash = 0;  ///< Hash of the ids of all nodes that the sender knows.
   std::uint32_t version_lowest = protocol_version_lowest;
   std::uint64_t capacity = 0;  ///< Capacity of the sender's store in bytes.
+  std::uint64_t identity = 0;  ///< Determines the sender's share of the keys. 0 means that its origin does.
 };
 
 /// The last message of a link. Gives the reason for closing, which both sides log.
@@ -339,10 +343,38 @@ struct ReceivedClaim {
   }
 };
 
-using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
-                             Audit, Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest>;
+enum class HandoverKind : std::uint8_t {
+  ask,       ///< The sender has caught up, and wants to be offered all the values that it owns.
+  draining,  ///< The sender owns no keys from now on.
+  offer,     ///< Lists, as records without values, versions that the receiver owns. It answers with `want`.
+  last,      ///< An empty offer, which says that the receiver has been offered all that it owns.
+  want,      ///< Marks the records of the last offer whose values the sender wants.
+  values,    ///< Carries the wanted values that the sender still serves.
+};
+
+/// A step in handing values over to a neighbour that has become an owner of their keys.
+template <typename Record>
+struct BasicHandover {
+  HandoverKind kind = HandoverKind::ask;
+  std::uint8_t band = 0;  ///< In `values`: how recently they were used, as a band of crdt::UseOrder.
+  /// In `want`: one mark for each offered record. Otherwise one mark for each of `records`, which is set if
+  /// the sender has given up the key. Only such a value may displace entries that the receiver owns or reads.
+  std::vector<bool> marks = {};
+  std::vector<Record> records = {};
+};
+using Handover = BasicHandover<crdt::Outgoing>;
+using ReceivedHandover = BasicHandover<crdt::Incoming>;  ///< Keys and values point into the frame.
+
+/// Tells a neighbour that the sender is taking a large catch-up from another region, and will pass it on.
+struct CatchUpNotice {
+  bool is_complete = false;  ///< The catch-up has ended, so the receiver should now invite a push.
+};
+
+using Message =
+    std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched, Audit,
+                 Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover, CatchUpNotice>;
 using Received = std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch,
                               ReceivedFetched, Audit, ReceivedVersions, ChunkRequest, ReceivedChunk,
-                              ReceivedClaim, Receipt, WatermarkRequest>;
+                              ReceivedClaim, Receipt, WatermarkRequest, ReceivedHandover, CatchUpNotice>;
 
 }  // namespace geolru::gossip

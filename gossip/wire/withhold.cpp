@@ -29,6 +29,9 @@ void withhold(Fetched& message) {
 /// A claim cannot carry a stub. Without its record, an offer makes the peer fetch the key, and then load it.
 void withhold(Claim& message) { message.records.clear(); }
 
+/// Only peers that understand attributes are sent a hand-over.
+void withhold(Handover&) {}
+
 /// Every kind of message with records needs an overload of `withhold`.
 template <typename Kind>
 std::optional<Message> withheld(const Kind& message) {

@@ -103,6 +103,9 @@ struct ReplicationCounters {
   /// Keys whose last write on this node, or loaded value, no other node had acknowledged when `close` gave
   /// up.
   std::uint64_t writes_unsent_at_close = 0;
+  /// Values that this node sent to a new owner of their key, because a member joined, drained or died. Values
+  /// that the new owner already held are not sent.
+  std::uint64_t entries_handed_over = 0;
 };
 
 /// Counters of TLS, of nodes with `Options::secrets` or `Options::tls`.
@@ -189,6 +192,7 @@ inline constexpr CounterName counter_names[] = {
     {"clock_steps_followed", &Counters::clock_steps_followed},
     {"values_dropped_by_resync", &Counters::values_dropped_by_resync},
     {"writes_unsent_at_close", &Counters::writes_unsent_at_close},
+    {"entries_handed_over", &Counters::entries_handed_over},
     {"tls_handshakes", &Counters::tls_handshakes},
     {"tls_wrong_secret", &Counters::tls_wrong_secret},
     {"tls_wrong_certificate", &Counters::tls_wrong_certificate},

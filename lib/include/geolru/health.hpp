@@ -29,6 +29,9 @@ struct Health {
   /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.
   bool caught_up = false;
   std::vector<Problem> problems = {};  ///< Empty in health.
+  /// The node is ready, and has pulled its share of the region's keys from its neighbours, or there is nothing
+  /// to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
+  bool warm = false;
 };
 
 }  // namespace geolru

@@ -177,6 +177,14 @@ inline std::vector<Message> all() {
       Records{.stream = 2, .wants_receipt = true, .records = plain_records(1).records},
       Receipt{.bytes = 123'456'789'012},
       WatermarkRequest{.write = {hlc(78), origin(6)}},
+      Handover{},
+      Handover{.kind = HandoverKind::offer, .marks = {true}, .records = {stub({hlc(7), origin(7)}, 7)}},
+      Handover{.kind = HandoverKind::want, .marks = {false, true, true}},
+      Handover{.kind = HandoverKind::values,
+               .band = 7,
+               .marks = {true, false},
+               .records = plain_records(2).records},
+      CatchUpNotice{.is_complete = true},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -240,6 +248,8 @@ inline Message resend(const Received& received) {
                           .parts = message.parts,
                           .answer = message.answer,
                           .records = resend(message.records)};
+        } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedHandover>) {
+          return Handover{message.kind, message.band, message.marks, resend(message.records)};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedClaim>) {
           return Claim{.hash = message.hash,
                        .kind = message.kind,
@@ -290,6 +300,7 @@ class Text {
     line("hello", m.version, m.max_ttl.count(), m.max_drift.count(), n(m.origin), n(m.wall));
     line(m.cluster, '|', m.region, '|', m.name, '|', m.address, '|', m.seen_as);
     line(m.member_stamp.raw, m.lifetime.count(), n(m.began), m.origins_hash, m.version_lowest, m.capacity);
+    line(m.identity);
   }
   void add(const Goodbye& m) { line("goodbye", m.leaving, m.reason); }
   void add(const Members& m) {
@@ -382,6 +393,12 @@ class Text {
     add(m.range, m.parts);
     add(m.records);
   }
+  void add(const Handover& m) {
+    line("handover", static_cast<int>(m.kind), int{m.band});
+    for (const bool mark : m.marks) line(mark);
+    add(m.records);
+  }
+  void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete); }
   void add(const Receipt& m) { line("receipt", m.bytes); }
   void add(const WatermarkRequest& m) { line("watermarkRequest", m.write.hlc.raw, n(m.write.origin)); }
   void add(const Refused& m) { line("refused", m.stream, m.stamp.hlc.raw, n(m.stamp.origin), m.wait_ms); }

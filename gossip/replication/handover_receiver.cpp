@@ -1,0 +1,111 @@
+#include "gossip/replication/handover_receiver.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+
+void HandoverReceiver::pump_if_due(Now now) {
+  // Offers are judged by the versions that a catch-up brings. A resync drops the values that one peer lacks,
+  // so this node asks again afterwards: the other neighbours may still hold those values.
+  const bool may_ask = catch_up_client_.ever_caught_up() && !catch_up_client_.is_resyncing();
+  const bool has_changed = may_ask != asking_since_.has_value();
+  if (!std::exchange(is_due_, false) && !has_changed) return;
+  if (has_changed) asking_since_ = may_ask ? std::optional{now.steady} : std::nullopt;
+  for (const auto& [origin, link] : links_.established()) {
+    if (!link->speaks_handover()) continue;
+    Source& source = sources_[*link];
+    if (!may_ask) source.is_asked = source.has_given_share = false;
+    // A node that divides no keys needs no share, but a draining neighbour waits for its request.
+    const bool takes_keys =
+        (options_.copies != 0 || link->roles.is_draining()) && !cluster_.ownership.is_draining();
+    if (may_ask && takes_keys && !source.is_asked && outbox_.can_send(*link, Priority::control)) {
+      outbox_.send(*link, Handover{.kind = HandoverKind::ask});
+      source.is_asked = true;
+    }
+    send_answer(*link);
+  }
+}
+
+void HandoverReceiver::on_draining(Link& link) {
+  link.roles.on_draining();
+  cluster_.topology.schedule_review();
+  is_due_ = true;
+}
+
+void HandoverReceiver::on_offer(Now now, Link& link, const ReceivedHandover& offer) {
+  Handover answer{.kind = HandoverKind::want};
+  const Hlc unsafe = replica_.unsafe_for(link);
+  for (std::size_t i = 0; i < offer.records.size(); ++i) {
+    const crdt::Meta& meta = offer.records[i].meta;
+    answer.marks.push_back(meta.as_of > unsafe && wants(now, meta, offer.marks[i]));
+  }
+  sources_[link].answer = std::move(answer);
+  sources_[link].answers_last = offer.kind == HandoverKind::last;
+  send_answer(link);
+}
+
+/// Returns true if this node lacks the offered value and would store it. The sender's choice of the owner is
+/// trusted, because this node may notice a change of the members a moment later than the sender.
+bool HandoverReceiver::wants(Now now, const crdt::Meta& offered, bool is_given_up) {
+  if (cluster_.ownership.is_draining()) return false;
+  const auto held = store_.peek(offered.hash);
+  if (held && held->meta.version() >= offered.version()) {
+    if (held->block && store_.shares_keys()) store_.own(offered.hash);
+    if (store_.wanted(offered.hash, now.wall) != offered.version()) return false;
+  }
+  // An additional copy must not displace an entry of which the region may have no other.
+  return is_given_up || store_.has_spare_room(offered.hash);
+}
+
+/// Sends the waiting answer once the previous offer's large values have arrived. So at most one offer's
+/// values are under way, and the answer to the last offer confirms them all.
+void HandoverReceiver::send_answer(Link& link) {
+  Source& source = sources_[link];
+  std::erase_if(source.large,
+                [&](crdt::KeyHash hash) { return transfers_.note_miss(hash) == Transfers::Turn::none; });
+  if (!source.answer || !source.large.empty() || !outbox_.can_send(link, Priority::control)) return;
+  outbox_.send(link, *source.answer);
+  source.answer.reset();
+  if (source.answers_last && source.is_asked) source.has_given_share = true;
+}
+
+void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& values) {
+  std::vector<crdt::KeyHash> large;
+  for (std::size_t i = 0; i < values.records.size(); ++i) {
+    const crdt::Incoming& record = values.records[i];
+    const crdt::KeyHash hash = record.meta.hash;
+    if (!values.marks[i] && !store_.has_spare_room(hash)) continue;
+    const bool is_stored = store_.wanted(hash, now.wall) == record.meta.version()
+                               ? replica_.revive(now, link, record, {.is_missed = true})
+                               : replica_.take_news(now, link, record);
+    if (is_stored) store_.own(hash, values.band);
+    if (record.large_bytes == 0) continue;
+    transfers_.await_value(now, link, record, {.is_missed = true});
+    large.push_back(hash);
+  }
+  sources_[link].large = std::move(large);
+}
+
+bool HandoverReceiver::awaits_share(Now now) const {
+  if (options_.copies == 0 || cluster_.ownership.is_draining() || !catch_up_client_.ever_caught_up())
+    return false;
+  for (const auto& [origin, link] : links_.established()) {
+    const bool is_source =
+        link->speaks_handover() && links_.with(origin) == link && is_live_neighbour(now, *link);
+    if (is_source && !sources_[*link].has_given_share) return true;
+  }
+  return std::ranges::any_of(cluster_.membership.all(),
+                             [&](const auto& entry) { return awaits_link(now, entry.second); });
+}
+
+/// Returns true if the member is a running neighbour whose link will probably open soon.
+bool HandoverReceiver::awaits_link(Now now, const Member& member) const {
+  if (member.region != options_.region || member.left || member.origin == store_.self()) return false;
+  if (links_.with(member.origin) != nullptr || (member.address.empty() && options_.advertise.empty()))
+    return false;
+  return cluster_.freshness.quiet_for(now, member.origin) < timing::suspect_after &&
+         now.steady - asking_since_.value_or(now.steady) < options_.connect_timeout;
+}
+
+}  // namespace geolru::gossip

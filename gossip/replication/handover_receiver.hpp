@@ -1,0 +1,57 @@
+// gossip/replication/handover_receiver.hpp – asks the neighbours for this node's share of the region's keys,
+// and takes the values that they offer (see handover_sender.hpp). Those values are merged by the same rules
+// as fetched values. Not thread-safe: the engine serialises all calls.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "gossip/cluster/cluster_state.hpp"
+#include "gossip/replication/catch_up_client.hpp"
+#include "gossip/replication/transfers.hpp"
+
+namespace geolru::gossip {
+
+class HandoverReceiver : Component {
+ public:
+  HandoverReceiver(Context& context, ClusterState& cluster, Replica& replica,
+                   const CatchUpClient& catch_up_client, Transfers& transfers)
+      : Component{context},
+        cluster_{cluster},
+        replica_{replica},
+        catch_up_client_{catch_up_client},
+        transfers_{transfers} {}
+
+  void on_draining(Link& link);
+  void on_offer(Now now, Link& link, const ReceivedHandover& offer);
+  void on_values(Now now, Link& link, const ReceivedHandover& values);
+  void schedule() { is_due_ = true; }
+  /// Sends the requests and answers that are due, if schedule() was called or a catch-up has changed that.
+  void pump_if_due(Now now);
+
+  /// Returns true if this node has caught up, and a live neighbour has yet to hand over this node's share.
+  [[nodiscard]] bool awaits_share(Now now) const;
+
+ private:
+  struct Source {
+    bool is_asked = false;
+    bool has_given_share = false;
+    std::optional<Handover> answer;    // The answer to the peer's offer, while it cannot be sent.
+    bool answers_last = false;         // That offer was the last of a walk.
+    std::vector<crdt::KeyHash> large;  // The large values of the previous offer that are still arriving.
+  };
+
+  [[nodiscard]] bool wants(Now now, const crdt::Meta& offered, bool is_given_up);
+  [[nodiscard]] bool awaits_link(Now now, const Member& member) const;
+  void send_answer(Link& link);
+
+  ClusterState& cluster_;
+  Replica& replica_;
+  const CatchUpClient& catch_up_client_;
+  Transfers& transfers_;
+  bool is_due_ = false;
+  std::optional<SteadyMs> asking_since_;  // Unset before the first catch-up has ended, and during a resync.
+  PerLink<Source> sources_{links_};
+};
+
+}  // namespace geolru::gossip

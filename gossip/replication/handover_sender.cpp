@@ -1,0 +1,245 @@
+#include "gossip/replication/handover_sender.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace geolru::gossip {
+namespace {
+
+/// An offer lists at most this many values. It also ends once they have this many bytes, which bounds the
+/// time that a live write waits behind them.
+constexpr std::size_t offer_values_max = 1'024;
+constexpr std::size_t offer_bytes_max = 2 * limits::records_frame_bytes_target;
+/// No offer is made while the link has this many unsent bytes. The next attempt follows `busy_link_pause`.
+constexpr std::size_t offer_backlog_max = limits::records_frame_bytes_target;
+constexpr Ms busy_link_pause{5};
+/// Pause between two steps of a walk. A draining node makes none, because its time is limited.
+constexpr Ms walk_pause{1};
+/// With more affected members than this, ranking all members for every key is cheaper than testing each.
+constexpr std::size_t affected_members_max = 4;
+
+template <typename Range, typename Value>
+bool includes_value(const Range& range, const Value& value) {
+  return std::ranges::find(range, value) != range.end();
+}
+
+}  // namespace
+
+HandoverSender::HandoverSender(Context& context, const Replica& replica, Ownership& ownership)
+    : Component{context}, replica_{replica}, ownership_{ownership}, settled_{{.origin = store_.self()}} {}
+
+void HandoverSender::drain(Now now, bool displaces) {
+  if (ownership_.is_draining()) return;
+  displaces_ = displaces;
+  ownership_.drain(now);
+  timers_.now(Timer::handover);
+}
+
+bool HandoverSender::is_drained() const {
+  return ownership_.is_draining() && !ownership_.is_member(store_.self()) &&
+         revision_ == ownership_.revision() && !walk_ && !must_restart_ && has_all_asked();
+}
+
+void HandoverSender::start_over() {
+  for (Link& link : links_) {
+    if (recipients_[link].needs != Recipient::Needs::nothing_yet) on_ask(link);
+  }
+}
+
+void HandoverSender::on_ask(Link& link) {
+  if (options_.copies == 0) {  // This node divides no keys, so it has no share to offer.
+    if (outbox_.can_send(link, Priority::control)) outbox_.send(link, Handover{.kind = HandoverKind::last});
+    return;
+  }
+  recipients_[link].needs = Recipient::Needs::share;
+  must_restart_ = true;
+}
+
+/// Returns true if the link leads to an owner that takes part in hand-overs.
+bool HandoverSender::is_recipient(const Link& link) const {
+  return link.speaks_handover() && ownership_.is_member(link.peer().origin) &&
+         links_.with(link.peer().origin) == &link;
+}
+
+bool HandoverSender::has_all_asked() const {
+  return std::ranges::none_of(links_.established(), [&](const auto& entry) {
+    return recipients_[*entry.second].needs == Recipient::Needs::nothing_yet && is_recipient(*entry.second);
+  });
+}
+
+void HandoverSender::pump_if_due(Now now) {
+  const bool is_outdated = must_restart_ || revision_ != ownership_.revision();
+  if (!std::exchange(is_due_, false) && !is_outdated && !timers_.is_due(Timer::handover, now.steady)) return;
+  timers_.stop(Timer::handover);
+  if (options_.copies == 0) return;
+  if (!announce_drain()) timers_.set(Timer::handover, now.steady + busy_link_pause);
+  if (is_outdated) begin_walk();
+  if (!walk_ || replica_.is_quarantined()) return;
+  advance_walk(now);
+  bool is_answered = walk_->is_complete;
+  for (const auto& [origin, link] : links_.established()) {
+    if (!is_recipient(*link)) continue;
+    send_offer(now, *link);
+    const Recipient& recipient = recipients_[*link];
+    is_answered = is_answered && !recipient.offered && !recipient.expects_last;
+  }
+  if (is_answered) end_walk();
+}
+
+/// Tells the neighbours that this node drains, if it does. Returns false if a link has no room for that.
+bool HandoverSender::announce_drain() {
+  if (!ownership_.is_draining()) return true;
+  bool has_told_all = true;
+  for (const auto& [origin, link] : links_.established()) {
+    Recipient& recipient = recipients_[*link];
+    if (!link->speaks_handover() || recipient.knows_of_drain) continue;
+    recipient.knows_of_drain = outbox_.can_send(*link, Priority::control);
+    if (recipient.knows_of_drain) outbox_.send(*link, Handover{.kind = HandoverKind::draining});
+    has_told_all = has_told_all && recipient.knows_of_drain;
+  }
+  return has_told_all;
+}
+
+/// Abandons the current walk, and begins a new one if some neighbour may lack values that it owns.
+void HandoverSender::begin_walk() {
+  const Members& members = ownership_.members();
+  walk_.reset();
+  std::vector<Origin> needy;
+  for (const auto& [origin, link] : links_.established()) {
+    Recipient& recipient = recipients_[*link];
+    recipient.queued.clear();
+    // A neighbour that has fallen silent may miss values meanwhile, so it gets its share when it is back.
+    if (recipient.needs == Recipient::Needs::changes && !is_recipient(*link))
+      recipient.needs = Recipient::Needs::share;
+    recipient.expects_last = recipient.expects_last || recipient.needs == Recipient::Needs::share;
+    if (recipient.needs == Recipient::Needs::share && is_recipient(*link)) needy.push_back(origin);
+  }
+  Members gone = settled_;
+  std::erase_if(gone, [&](const auto& member) { return includes_value(members, member); });
+  // A member that joins only takes keys from the others, so nothing moves until it asks for its share.
+  if (!members.empty() && (!needy.empty() || !gone.empty())) {
+    Walk walk{.before = {settled_, store_.self(), options_.copies},
+              .after = {members, store_.self(), options_.copies}};
+    Members gaining = members;
+    std::erase_if(gaining, [&](const auto& member) {
+      return includes_value(settled_, member) && !includes_value(needy, member.origin);
+    });
+    if (gone.size() + gaining.size() <= affected_members_max) {
+      for (const auto& member : gone) walk.affected.emplace_back(settled_, member.origin, options_.copies);
+      for (const auto& member : gaining) walk.affected.emplace_back(members, member.origin, options_.copies);
+    }
+    walk_ = std::move(walk);
+  }
+  // These come last, so that the next call tries again if an allocation above has failed.
+  revision_ = ownership_.revision();
+  must_restart_ = false;
+}
+
+void HandoverSender::advance_walk(Now now) {
+  if (walk_->is_complete) return;
+  // The walk keeps pace with the slowest recipient, whose next answer resumes it.
+  if (std::ranges::any_of(links_.established(), [&](const auto& entry) {
+        return recipients_[*entry.second].queued.size() >= offer_values_max;
+      }))
+    return;
+  if (now.steady >= next_step_at_) {
+    std::vector<crdt::Outgoing> values;
+    walk_->is_complete = store_.walk_by_use(walk_->order, limits::slots_per_turn_max, now.wall, values);
+    for (const crdt::Outgoing& value : values) distribute(value);
+    next_step_at_ = ownership_.is_draining() ? now.steady : now.steady + walk_pause;
+  }
+  if (!walk_->is_complete) timers_.schedule_by(Timer::handover, next_step_at_);
+}
+
+/// Queues a value for each of its owners that may lack it.
+void HandoverSender::distribute(const crdt::Outgoing& value) {
+  const crdt::KeyHash hash = value.meta.hash;
+  const bool is_own = walk_->after.owns(hash);
+  if (is_own && store_.shares_keys() && !value.block->use().read) store_.own(hash);
+  const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
+  if (!walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
+  const std::vector<Origin> before = walk_->before.ranked(hash, options_.copies);
+  const Item item{.meta = value.meta,
+                  .bytes = value.block->footprint(),
+                  .band = static_cast<std::uint8_t>(walk_->order.band),
+                  .is_given_up = displaces_ && !is_own && includes_value(before, store_.self())};
+  for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
+    const Link* const link = links_.with(owner);
+    if (link == nullptr) continue;
+    Recipient& recipient = recipients_[*link];
+    if (recipient.needs == Recipient::Needs::nothing_yet) continue;
+    if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner)) continue;
+    recipient.queued.push_back(item);
+    recipient.expects_last = true;
+  }
+}
+
+void HandoverSender::send_offer(Now now, Link& link) {
+  Recipient& recipient = recipients_[link];
+  const bool is_last = recipient.queued.empty();
+  if (recipient.offered || (is_last && !(walk_->is_complete && recipient.expects_last))) return;
+  // A draining node has little time, so it competes with live traffic for the send window.
+  const bool is_busy = link.window.unsent() >= offer_backlog_max && !ownership_.is_draining();
+  if (is_busy || !outbox_.can_send(link, Priority::data))
+    return timers_.schedule_by(Timer::handover, now.steady + busy_link_pause);
+  Handover offer{.kind = is_last ? HandoverKind::last : HandoverKind::offer};
+  std::vector<Item> items;
+  for (std::size_t bytes = 0; !recipient.queued.empty(); recipient.queued.pop_front()) {
+    const Item& item = recipient.queued.front();
+    if (items.size() == offer_values_max || bytes >= offer_bytes_max) break;
+    if (!items.empty() && item.band != items.front().band) break;
+    bytes += item.bytes;
+    items.push_back(item);
+    offer.records.push_back({.meta = item.meta});
+    offer.marks.push_back(item.is_given_up);
+  }
+  outbox_.send(link, offer);
+  recipient.offered = std::move(items);
+  recipient.expects_last = !is_last;
+  // The queue may have been what held up the walk.
+  if (!walk_->is_complete) timers_.schedule_by(Timer::handover, next_step_at_);
+}
+
+void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wanted) {
+  Recipient& recipient = recipients_[link];
+  if (!recipient.offered) return;
+  const std::vector<Item> items = *std::exchange(recipient.offered, std::nullopt);
+  is_due_ = true;
+  Handover message{.kind = HandoverKind::values};
+  const bool has_space = outbox_.can_send(link, Priority::data);
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    const Item& item = items[i];
+    const bool is_wanted = i < wanted.size() && wanted[i];
+    if (is_wanted && !has_space) {
+      if (walk_ && is_recipient(link)) recipient.queued.push_back(item);  // It is offered again.
+      recipient.expects_last = true;
+      continue;
+    }
+    // The value is looked up again, because the key may have been written or erased since the offer.
+    auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
+    if (held && held->meta.version() == item.meta.version() && store_.serves(*held, now.wall)) {
+      message.band = item.band;
+      message.records.push_back(*std::move(held));
+      message.marks.push_back(item.is_given_up);
+    }
+    // A draining node needs no room, and goes on serving its entries until it stops.
+    if (item.is_given_up && !ownership_.is_draining()) store_.disown(item.meta.hash);
+  }
+  if (message.records.empty()) return;
+  stats_.entries_handed_over += message.records.size();
+  outbox_.send(link, message);
+}
+
+void HandoverSender::end_walk() {
+  // Until a member has asked, the keys that it takes from this node must still count as given up.
+  if (has_all_asked()) settled_ = ownership_.members();
+  for (const auto& [origin, link] : links_.established()) {
+    Recipient& recipient = recipients_[*link];
+    if (recipient.needs == Recipient::Needs::share && is_recipient(*link))
+      recipient.needs = Recipient::Needs::changes;
+  }
+  walk_.reset();
+  ++walks_;
+}
+
+}  // namespace geolru::gossip

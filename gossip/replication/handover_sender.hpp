@@ -1,0 +1,97 @@
+// gossip/replication/handover_sender.hpp – offers this node's values to the neighbours that have become their
+// owners. Not thread-safe: the engine serialises all calls.
+//
+// One rule serves joining, draining and the restoring of copies. Whenever the set of owners changes, or a
+// neighbour asks for its share, this node walks its values, most recently used first. It offers the version
+// of each value to the owners that may lack it, and sends the values that they want. A link has one offer
+// outstanding at a time, and only while it has little else to send, so live traffic goes first.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "gossip/cluster/ownership.hpp"
+#include "gossip/link/context.hpp"
+#include "gossip/replication/replica.hpp"
+
+namespace geolru::gossip {
+
+class HandoverSender : Component {
+ public:
+  HandoverSender(Context& context, const Replica& replica, Ownership& ownership);
+
+  /// Gives up this node's share for good. `displaces` says whether its values may displace entries that the
+  /// new owners own or read. A second call changes nothing.
+  void drain(Now now, bool displaces);
+  /// Returns true if this node drains, and every new owner has answered the last offer.
+  [[nodiscard]] bool is_drained() const;
+  /// Returns a counter that rises whenever a walk ends.
+  [[nodiscard]] std::uint64_t walks() const { return walks_; }
+  /// Offers every neighbour its whole share again. Called when values that were withheld may be given.
+  void start_over();
+
+  void on_ask(Link& link);
+  void on_want(Now now, Link& link, const std::vector<bool>& wanted);
+  void schedule() { is_due_ = true; }
+  /// Called when a link closes. A second link to the same neighbour may now have to be served.
+  void forget(const Link& gone) {
+    must_restart_ = must_restart_ || (gone.is_established() && is_recipient(gone));
+  }
+  /// Advances the hand-over, if the owners have changed, its timer is due, or schedule() was called.
+  void pump_if_due(Now now);
+
+ private:
+  using Members = std::vector<crdt::Owners::Member>;
+
+  /// A value that waits to be offered, or for the answer to its offer.
+  struct Item {
+    crdt::Meta meta;
+    std::size_t bytes = 0;
+    std::uint8_t band = 0;
+    bool is_given_up = false;  // This node was an owner of the key, and no longer is.
+  };
+  struct Recipient {
+    enum class Needs : std::uint8_t {
+      nothing_yet,  // The peer has not asked. It is still catching up, and could not judge an offer.
+      share,        // Every value that the peer owns.
+      changes,      // The values that the peer has come to own since `settled_`.
+    } needs = Needs::nothing_yet;
+    bool knows_of_drain = false;
+    bool expects_last = false;  // The walk must end with an offer that is marked as the last.
+    std::deque<Item> queued;    // Invariant: at most one offer's worth, plus one step of the walk.
+    std::optional<std::vector<Item>> offered;  // The offer that the peer has not answered yet.
+  };
+  struct Walk {
+    crdt::Owners before, after;
+    /// The owners as seen by each member that joined, left or needs its share. A key that none of those
+    /// members owns needs no offer. Empty if there are too many members for this test to save time.
+    std::vector<crdt::Owners> affected = {};
+    crdt::UseOrder order = {};
+    bool is_complete = false;
+  };
+
+  [[nodiscard]] bool is_recipient(const Link& link) const;
+  [[nodiscard]] bool has_all_asked() const;
+  [[nodiscard]] bool announce_drain();
+  void begin_walk();
+  void advance_walk(Now now);
+  void distribute(const crdt::Outgoing& value);
+  void send_offer(Now now, Link& link);
+  void end_walk();
+
+  const Replica& replica_;
+  Ownership& ownership_;
+  Members settled_;             // The owners for which the last complete hand-over was made.
+  std::uint64_t revision_ = 0;  // The revision of the owners when the last walk began.
+  std::optional<Walk> walk_;
+  SteadyMs next_step_at_{};
+  std::uint64_t walks_ = 0;
+  bool is_due_ = false;
+  bool must_restart_ =
+      false;  // A neighbour has asked for its share, or lost a link, since the last walk began.
+  bool displaces_ = true;
+  PerLink<Recipient> recipients_{links_};
+};
+
+}  // namespace geolru::gossip
