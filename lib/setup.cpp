@@ -317,7 +317,8 @@ gossip::LoopOptions loop_options(const Options& options) {
                  .fetch_timeout = options.fetch_timeout,
                  .load_wait = options.load_wait,
                  .copies = options.copies,
-                 .seed = draw_unique()};
+                 .seed = draw_unique(),
+                 .identity = options.name.empty() ? 0 : crdt::hash_content(options.name)};
   loop.listen = options.listen;
   loop.share_port = options.share_port;
   loop.security = security(options);

@@ -80,6 +80,15 @@ bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
   return has_applied;
 }
 
+bool Cache::drain(std::chrono::milliseconds timeout) {
+  Impl& cache = impl();
+  if (!cache.replicated || cache.closed.load(std::memory_order_acquire)) return true;
+  cache.loop.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.drain(now); });
+  const auto is_drained = [](const gossip::Engine& engine, gossip::Now) { return engine.is_drained(); };
+  return cache.wait_for_engine(
+      is_drained, [] {}, timeout);
+}
+
 bool Cache::wait_ready(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   const auto is_ready = [](const gossip::Engine& engine, gossip::Now now) { return engine.is_ready(now); };

@@ -115,6 +115,17 @@ Json wait(Node& node, const Arguments& arguments) {
   }
 }
 
+Json drain(Node& node, const Arguments& arguments) {
+  const auto deadline = steady_clock::now() + parse_duration(arguments.empty() ? "30s" : arguments[0]);
+  for (;;) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - steady_clock::now());
+    const auto slice = std::clamp(left, std::chrono::milliseconds{0}, std::chrono::milliseconds{200});
+    const bool is_drained = node.cache.drain(slice);
+    if (is_drained || left <= slice || node.interrupted())
+      return {{"drained", is_drained}, {"entries_handed_over", node.cache.stats().entries_handed_over}};
+  }
+}
+
 constexpr std::array data_table{
     Command{"set", "set KEY VALUE [TTL]", 2, 3, set},
     Command{"set-tagged", "set-tagged KEY VALUE TAG[,TAG] [TTL]", 3, 4, set_tagged},
@@ -131,6 +142,8 @@ constexpr std::array data_table{
             "wait REGIONS TIMEOUT [NEIGHBOURS]: until so many other regions, and members of this node's, "
             "hold its last write",
             2, 3, wait},
+    Command{"drain", "drain [TIMEOUT]: hands this node's share of the keys to its neighbours, for good", 0, 1,
+            drain},
 };
 
 }  // namespace

@@ -337,13 +337,21 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
+  /// Hands the keys that this node owns to the neighbours that are next in rank, most recently used first, and
+  /// stops owning keys for good. Call it before `close`. The node goes on serving reads and writes. Returns
+  /// true when the neighbours have answered for every value, or if there is no neighbour. Returns false after
+  /// `timeout` (zero or less: checks once); the hand-over then continues in the background, and another call
+  /// waits for it again. A full neighbour evicts its least recently used entries for the values. Nodes of
+  /// version 0.1 are handed nothing. A local or closed cache returns true at once.
+  bool drain(std::chrono::milliseconds timeout);
+
   /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most
   /// a second, and connects to the cluster for that if necessary. Writes that no other node acknowledges in
   /// that time are logged, and counted in `Stats::writes_unsent_at_close`. The cache then goes on as a local
   /// one with all its entries. Calls of `wait` and `wait_applied` that are under way return false. Waits up
   /// to another second until `Options::log` has received the pending lines, unless it is called from there,
   /// and drops the rest. Idempotent. Never throws: without memory for its goodbye, the node leaves as if it
-  /// had crashed.
+  /// had crashed. Within the first second, it also does as much of `drain` as fits.
   void close();
 
  private:

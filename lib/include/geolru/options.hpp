@@ -93,7 +93,8 @@ struct Options {
   std::string region = "default";
 
   /// Display name in `Cache::members()` and logs. At most 255 bytes, without control characters. Empty: host
-  /// name and process id.
+  /// name and process id. A name that is set also determines the node's share of the region's keys, so that a
+  /// restarted node gets its share back. That needs the name to be unique among the running nodes of the region.
   std::string name = {};
 
   /// Address to accept connections at: "host:port", "[v6]:port", or ":port" for all addresses. Port 0 picks a
