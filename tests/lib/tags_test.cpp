@@ -1,0 +1,57 @@
+// tests/lib/tags_test.cpp – tags through the public API.
+#include <array>
+#include <stdexcept>
+
+#include <geolru/cache.hpp>
+
+#include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
+
+using namespace geolru;
+using namespace geolru::test;
+
+TEST_CASE("tags: erase_tag removes what set and set_many tagged, and why names the cause", "[lib][tags]") {
+  Cache cache{{}};
+  const std::array<std::pair<std::string_view, std::string_view>, 2> rows{{{"a", "1"}, {"b", "2"}}};
+  cache.set_many(rows, {.tags = {"books"}});
+  cache.set("c", "3", {.ttl = 30s, .tags = {"sale", "books"}});
+  cache.set("d", "4", {.tags = {"sale"}});
+  cache.set("books", "a key with the name of a tag");
+  CHECK(cache.ttl("c") <= 30s);
+  cache.erase("sale");
+
+  cache.erase_tag("books");
+  for (const char* key : {"a", "b", "c"}) {
+    CHECK_FALSE(cache.get(key));
+    CHECK_FALSE(cache.contains(key));
+    CHECK(cache.why(key).state == Why::State::tag_erased);
+  }
+  CHECK(to_string(cache.why("a")).starts_with("one of its tags was erased"));
+  CHECK(holds(cache, "d", "4"));
+  CHECK(cache.contains("books"));
+  cache.set("a", "5", {.tags = {"books"}});
+  CHECK(holds(cache, "a", "5"));
+}
+
+TEST_CASE("tags: more than eight different ones are refused, and nothing is written", "[lib][tags]") {
+  Cache cache{{}};
+  cache.set("k", "eight", {.tags = {"", "1", "2", "3", "4", "5", "6", "7", "7"}});
+  CHECK_THROWS_AS(cache.set("k", "nine", {.tags = {"", "1", "2", "3", "4", "5", "6", "7", "8"}}),
+                  std::invalid_argument);
+  CHECK(holds(cache, "k", "eight"));
+  cache.erase_tag("");
+  CHECK_FALSE(cache.contains("k"));
+}
+
+TEST_CASE("tags: one record erases a group in another region", "[lib][net][tags]") {
+  Cache east{{.region = "east", .listen = "127.0.0.1:0"}};
+  Cache west{{.region = "west",
+              .listen = "127.0.0.1:0",
+              .seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(east).port())}}};
+  WriteToken token;
+  for (int i = 0; i < 100; ++i)
+    token = east.set(std::to_string(i), "v", {.tags = {i % 2 == 0 ? "even" : "odd"}});
+  REQUIRE(west.wait_applied(token, 20s));
+  REQUIRE(east.wait_applied(west.erase_tag("odd"), 20s));
+  for (int i = 0; i < 100; ++i) CHECK(east.contains(std::to_string(i)) == (i % 2 == 0));
+}
