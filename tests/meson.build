@@ -49,6 +49,7 @@ recorded = declare_dependency(
   compile_args : '-DGEOLRU_RECORDED="' + meson.current_source_dir() / 'gossip/wire/recorded"')
 
 crdt_tests = files(
+  'crdt/attributes_test.cpp',
   'crdt/audit_test.cpp',
   'crdt/bad_alloc_test.cpp',
   'crdt/eviction/hand_test.cpp',
@@ -76,6 +77,7 @@ crdt_tests = files(
   'crdt/stubs/stub_table_test.cpp',
   'crdt/table/index_test.cpp',
   'crdt/table/link_test.cpp',
+  'crdt/tags_test.cpp',
   'crdt/trace_test.cpp',
   'support/failing_allocations.cpp',
 )
@@ -100,6 +102,7 @@ wire_tests = files(
 
 gossip_tests = files(
   'gossip/address_test.cpp',
+  'gossip/attributes_test.cpp',
   'gossip/audit_test.cpp',
   'gossip/backlog_test.cpp',
   'gossip/catch_up_test.cpp',
@@ -167,6 +170,7 @@ lib_tests = files(
   'lib/region_test.cpp',
   'lib/shared_port_test.cpp',
   'lib/replication_test.cpp',
+  'lib/tags_test.cpp',
   'lib/threads_test.cpp',
   'lib/typed_test.cpp',
   'lib/unload_test.cpp',

@@ -28,6 +28,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.region = "r" + std::to_string(i % f.regions);
   spec.address = "10.0." + std::to_string(i % f.regions) + '.' + std::to_string(i + 1) + ":7400";
   spec.dialable = i + f.dial_only < f.nodes;
+  spec.is_protocol_5 = i < f.protocol_5;
   if (f.by_name) spec.advertise = "host" + std::to_string(i) + ":7400";
   spec.seeds = {f.balancer ? balancer_address : "all:7400"};
   const Capacity& capacity = f.capacities[i % f.capacities.size()];
@@ -56,7 +57,7 @@ bool is_prompt(const Faults& f) {
   const bool holds_much = f.bytes_per_s == 0 && f.buffer_bytes >= 100'000 && f.link_bytes == 0;
   return is_near && holds_much &&
          f.link_cuts + f.one_way_cuts + f.pauses + f.slow_readers + f.freezes + f.detours + f.floods +
-                 f.large_values + f.dial_only ==
+                 f.large_values + f.dial_only + f.protocol_5 ==
              0;
 }
 
@@ -73,9 +74,11 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   walls_ = std::make_unique<WallChecker>(*world_, *checker_, is_wide(faults));
   outliers_ = std::make_unique<OutlierChecker>(*world_, *checker_);
   leases_ = std::make_unique<LeaseChecker>(*world_, *checker_, is_prompt(faults));
+  entries_ = std::make_unique<EntryChecker>(*world_, *checker_);
   transcript_ = std::make_unique<Transcript>(*world_, out);
   nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
   users_ = std::make_unique<MixedLoad>(*world_, faults, seeds.next());
+  entry_users_ = std::make_unique<EntryLoad>(*world_, *entries_, faults, seeds.next());
   world_->lose_records(faults.records_lost);
   for (unsigned i = 0; i < faults.nodes; ++i) world_->add(node_spec(faults, i));
   for (NodeId node = 0; node < world_->size(); ++node) world_->start(node);
@@ -84,8 +87,10 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
 void Cluster::run_for(Us time) {
   nemesis_->run();
   users_->run();
+  entry_users_->run();
   world_->events().run_until(world_->now() + time);
   users_->stop();
+  entry_users_->stop();
 }
 
 void Cluster::heal() {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "demo/sim/checker.hpp"
+#include "demo/sim/entry_load.hpp"
 #include "demo/sim/faults.hpp"
 #include "demo/sim/lease_checker.hpp"
 #include "demo/sim/load_checker.hpp"
@@ -68,6 +69,7 @@ class Cluster {
   [[nodiscard]] const LoadChecker& loads() const { return *loads_; }
   [[nodiscard]] const Nemesis& nemesis() const { return *nemesis_; }
   [[nodiscard]] const MixedLoad& users() const { return *users_; }
+  [[nodiscard]] const EntryLoad& entry_users() const { return *entry_users_; }
   [[nodiscard]] std::uint64_t transcript_hash() const { return transcript_->hash(); }
   [[nodiscard]] const Faults& faults() const { return faults_; }
 
@@ -94,9 +96,11 @@ class Cluster {
   std::unique_ptr<WallChecker> walls_;
   std::unique_ptr<OutlierChecker> outliers_;
   std::unique_ptr<LeaseChecker> leases_;
+  std::unique_ptr<EntryChecker> entries_;
   std::unique_ptr<Transcript> transcript_;
   std::unique_ptr<Nemesis> nemesis_;
   std::unique_ptr<MixedLoad> users_;
+  std::unique_ptr<EntryLoad> entry_users_;
   Us healed_at_{0}, agreed_after_{0};
   std::string disagreement_;
 };

@@ -122,6 +122,15 @@ void struggle(Faults& f, Random& r) {
   f.crashes = std::max(f.crashes, 3u);
 }
 
+/// Three seeds in eleven use attributes, and one of those also has nodes of protocol 5. The choice goes by the
+/// seed's number, so that it can leave the seeds alone which tests name.
+void use_attributes(Faults& f, Random& r) {
+  const std::uint64_t kind = f.seed % 11;
+  if (kind != 0 && kind != 2 && kind != 7) return;
+  f.tags = r.pick({1u, 3u, 8u});
+  if (kind == 7) f.protocol_5 = 1 + static_cast<unsigned>(r.below(f.nodes / 2));
+}
+
 /// Keys beside the users': of floods, of links that are short, and of the writes between clocks far apart.
 constexpr unsigned further_keys = 300;
 
@@ -161,6 +170,7 @@ Faults Faults::swarm(std::uint64_t seed) {
   f.copies = r.pick({0u, 1u, 1u, 2u});
   // Most reserves are too small for a long cut, so that stubs are still forgotten and nodes have to resync.
   f.reserve_bytes = r.pick({0u, 0u, 200u, 2'000u, 100'000u, 64u << 20});
+  use_attributes(f, r);
   return f;
 }
 
@@ -212,6 +222,8 @@ constexpr std::array all_knobs{
     knob<&Faults::races>("races"),
     knob<&Faults::clears>("clears"),
     knob<&Faults::gets>("gets"),
+    knob<&Faults::tags>("tags"),
+    knob<&Faults::protocol_5>("protocol_5"),
     knob<&Faults::value_bytes_max>("value_bytes", 16),
     knob<&Faults::large_values>("large_values"),
     knob<&Faults::jitter_per_mille>("jitter_per_mille"),
@@ -292,6 +304,8 @@ std::string Faults::describe() const {
   add("loads", loads);
   add("races", races);
   add("clears", clears);
+  add("tags", tags);
+  add("nodes of protocol 5", protocol_5);
   add("nodes that only dial", dial_only);
   add("by name", by_name);
   add("balancer", balancer);

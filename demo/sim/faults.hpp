@@ -46,6 +46,9 @@ struct Faults {
   bool fetches = true;        ///< What was evicted is asked of others when it is missed.
   unsigned copies = 0;        ///< Members of a region that keep a key for the others; 0: all keep every key.
   bool skewed_keys = false;   ///< The i-th key is used in proportion to 1 / i.
+  /// Number of different tags. If it is not 0, further users write and load entries with attributes.
+  unsigned tags = 0;
+  unsigned protocol_5 = 0;  ///< So many of the first nodes speak protocol 5, and use no attributes.
 
   // The network.
   Us delay_near{250};

@@ -11,6 +11,8 @@ sim_sources = files(
   'checker.cpp',
   'cluster.cpp',
   'decompress.cpp',
+  'entry_checker.cpp',
+  'entry_load.cpp',
   'faults.cpp',
   'history.cpp',
   'late_joiner.cpp',
@@ -33,6 +35,7 @@ sim_sources = files(
   'workload.cpp',
   'world.cpp',
   'world_drive.cpp',
+  'world_entries.cpp',
 )
 
 sim_lib = static_library('sim', sim_sources,

@@ -70,6 +70,11 @@ Tally tally_of(Cluster& cluster) {
               {"loads stored", cluster.loads().stored()},
               {"loads stored that hid a later write for a while", cluster.loads().hid()},
               {"loads refused", cluster.users().loads_refused()},
+              {"tags erased", cluster.entry_users().tag_erases()},
+              {"refreshes", cluster.entry_users().refreshes()},
+              {"remembered empty results returned", cluster.entry_users().absent_hits()},
+              {"stale values returned by failed loads", cluster.entry_users().stale_hits()},
+              {"nodes of protocol 5", cluster.faults().protocol_5},
               {"writes lost with their node", cluster.checker().history().lost()}};
   for (std::size_t i = 0; i < Nemesis::kinds; ++i)
     tally.emplace_back(Nemesis::name(i), cluster.nemesis().counts()[i]);

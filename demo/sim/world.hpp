@@ -35,6 +35,7 @@ struct NodeSpec {
   bool dialable = true;
   std::vector<std::string> seeds;
   crdt::StoreOptions store;
+  bool is_protocol_5 = false;  ///< Its links use protocol 5.
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
@@ -61,6 +62,8 @@ struct Write {
   Us made_at{};
   std::optional<Us> load_began;  ///< Of a load.
   NodeId made_by = 0;
+  std::string attributes = {};
+  WallMs fresh_until_max = WallMs::max();  ///< With attributes: the end of the TTL that the writer asked for.
 
   [[nodiscard]] Version version() const { return {as_of, stamp.origin}; }
   [[nodiscard]] bool is_clear() const { return hash == crdt::clear_hash; }
@@ -167,6 +170,13 @@ class World : private Hosts {
   [[nodiscard]] LoadId begin_load(NodeId node, const std::string& key);
   /// False if it was not stored. The value is as that of set().
   bool finish_load(NodeId node, LoadId load, Ms ttl, std::size_t bytes = 0, const std::string& text = {});
+  /// Like set() and finish_load(), with attributes.
+  void set_entry(NodeId node, const std::string& key, Ms ttl, std::size_t bytes,
+                 const crdt::EntryOptions& entry);
+  void finish_entry_load(NodeId node, LoadId load, Ms ttl, const crdt::EntryOptions& entry);
+  /// Ends a load that found nothing by removing the key's value.
+  void finish_empty_load(NodeId node, LoadId load);
+  void erase_tag(NodeId node, const std::string& tag);
   void give_up_load(NodeId node, LoadId load) { nodes_[node]->loads.erase(load); }
   /// Looks here, and has the value fetched in the background where it is missed.
   std::optional<std::string> get(NodeId node, const std::string& key);
@@ -256,6 +266,7 @@ class World : private Hosts {
 
   [[nodiscard]] WallMs wall_at(Us error) const;
   [[nodiscard]] gossip::SteadyMs steady(NodeId node) const;
+  [[nodiscard]] Frame as_heard(NodeId to, NodeId from, const Frame& frame) const;
   void check_clock(NodeId node);
   void begin_wall(NodeId node);
   void carry_out(NodeId node, gossip::Output& output);

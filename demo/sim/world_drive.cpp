@@ -55,8 +55,9 @@ void World::heard(NodeId id, LinkId link) {
   nodes_[id]->engine->heard(now_at(id), link);
 }
 
-void World::receive(NodeId id, NodeId from, LinkId link, const Frame& frame) {
+void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame) {
   Node& node = *nodes_[id];
+  const Frame frame = as_heard(id, from, sent_frame);
   const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
   std::optional<gossip::Decoded> decoded;
   const bool is_read = std::ranges::any_of(watchers_, [](const Watcher* w) { return w->reads_all(); });

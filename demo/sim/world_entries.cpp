@@ -1,0 +1,86 @@
+// demo/sim/world_entries.cpp – a World's writes with attributes, and its nodes of protocol 5.
+#include "demo/sim/world.hpp"
+#include "gossip/wire/codec.hpp"
+
+namespace geolru::sim {
+
+void World::set_entry(NodeId id, const std::string& key, Ms ttl, std::size_t bytes,
+                      const crdt::EntryOptions& entry) {
+  const std::uint64_t write = ++last_write_;
+  const crdt::EntryPlan plan{entry, Ms::zero(), ttl, spec(id).store.max_ttl};
+  const auto written = store(id).set(key, value(write, bytes, {}), ttl, wall(id), entry);
+  note_write(id,
+             {.key = key,
+              .hash = hash(key),
+              .ttl = plan.ttl(),
+              .id = write,
+              .attributes = std::string{plan.attributes()},
+              .fresh_until_max = written.stamp.hlc.ms() + ttl},
+             written);
+}
+
+void World::erase_tag(NodeId id, const std::string& tag) {
+  const crdt::Tag erased = store(id).tag(tag);
+  const auto written = store(id).erase_tag(erased, wall(id));
+  note_write(id,
+             {.key = "tag " + tag,
+              .hash = crdt::tag_hash(erased),
+              .ttl = spec(id).store.max_ttl,
+              .deleted = true,
+              .id = ++last_write_},
+             written);
+}
+
+void World::finish_entry_load(NodeId id, LoadId ended, Ms ttl, const crdt::EntryOptions& entry) {
+  auto node = nodes_[id]->loads.extract(ended);
+  if (node.empty()) return;
+  auto& [load, key, began] = node.mapped();
+  const std::uint64_t write = ++last_write_;
+  const std::string loaded = entry.is_absent ? "" : value(write, 0, {});
+  const auto written = store(id).finish_load(std::move(load), key, loaded, ttl, wall(id), entry);
+  if (!written) return;
+  const crdt::Block& block = *written->block;
+  note_write(id,
+             {.key = key,
+              .hash = hash(key),
+              .as_of = block.as_of(),
+              .ttl = Ms{block.ttl_ms()},
+              .id = write,
+              .load_began = began,
+              .attributes = std::string{block.attributes().bytes()},
+              .fresh_until_max = written->stamp.hlc.ms() + ttl},
+             *written);
+}
+
+void World::finish_empty_load(NodeId id, LoadId ended) {
+  auto node = nodes_[id]->loads.extract(ended);
+  if (node.empty()) return;
+  auto& [load, key, began] = node.mapped();
+  const Hlc as_of = load.as_of();
+  const auto written = store(id).finish_load_empty(std::move(load), key, wall(id));
+  if (!written) return;
+  note_write(id,
+             {.key = key,
+              .hash = hash(key),
+              .as_of = as_of,
+              .ttl = spec(id).store.max_ttl,
+              .deleted = true,
+              .id = ++last_write_,
+              .load_began = began},
+             *written);
+}
+
+/// A node of protocol 5 runs today's engine, but both ends of each of its links hear the other's hello with
+/// that version. So both use only the messages and rules of protocol 5 on the link.
+Frame World::as_heard(NodeId to, NodeId from, const Frame& frame) const {
+  if (!spec(to).is_protocol_5 && !spec(from).is_protocol_5) return frame;
+  const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
+  if (gossip::carries_registers(payload)) return frame;
+  gossip::Decoded decoded = gossip::decode(payload, {spec(to).store.max_ttl, hash_seed_});
+  auto* const hello = std::get_if<gossip::Hello>(std::get_if<gossip::Received>(&decoded));
+  if (hello == nullptr) return frame;
+  hello->version = 5;
+  return gossip::encode(*hello);
+}
+
+}  // namespace geolru::sim
