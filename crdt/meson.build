@@ -25,6 +25,8 @@ crdt_sources = files(
   'store/store.cpp',
   'store/store_capacity.cpp',
   'store/store_inspect.cpp',
+  'store/store_listening.cpp',
+  'store/store_listing.cpp',
   'store/store_load.cpp',
   'store/store_replication.cpp',
   'store/unsent_values.cpp',

@@ -239,6 +239,14 @@ void Shard::drop_entry(const Index::Cell& cell, Place place) {
   retire(block);
 }
 
+/// Drops an entry that no write replaces. `why` is the absence that its stub has, or would have.
+void Shard::remove_entry(const Index::Cell& cell, Place place, Absence why) {
+  const BlockRef removed = share_for_listener(cell.block());
+  drop_entry(cell, place);
+  if (removed) [[unlikely]]
+    report_removal(*removed, why);
+}
+
 Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, BlockRef block,
                   const Arrival& arrival) {
   const Stub write{.place = key.place,
@@ -252,8 +260,10 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
                    .arrived_after = CoarseMs{arrival.at - meta.stamp.hlc.ms()}};
   if (Origins::Row& row = origins_[write.origin]; row.newest.is_zero()) [[unlikely]]
     row.kept_above = forgettable_up_to(row.origin, Forgets::acknowledged);
+  const BlockRef replaced = share_for_listener(known.block());
   if (!block) {
     put_stub(write, meta.hash, known, arrival.streams);
+    if (listener != nullptr) report_write(key, write, nullptr, replaced.get());
     return nullptr;
   }
   if (!known.cell && index_.is_step_due()) rebuild_index();
@@ -263,7 +273,10 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   before.read = before.read || (!arrival.is_from_afar && owns(meta.hash));
   note_demand(known.absence(), before.read || arrival.streams == Streams::writers ||
                                    arrival.provenance == Provenance::fetched);
-  return put_block(write, known, std::move(block), before, arrival.streams);
+  Block* const stored = put_block(write, known, std::move(block), before, arrival.streams);
+  if (listener != nullptr) [[unlikely]]
+    report_write(key, write, stored, replaced.get());
+  return stored;
 }
 
 void Shard::note_came(const Stub& write, Streams who) {
@@ -337,7 +350,10 @@ Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, b
   note_demand(known.absence(), is_missed);
   // If keys are shared, a copy of a value that this node does not own counts as read only at its second read.
   const bool counts_as_read = shares_keys() ? owns(key.hash) : is_missed;
-  return put_block(write, known, std::move(block), {.tick = 0, .read = counts_as_read}, arrival.streams);
+  Block* const stored =
+      put_block(write, known, std::move(block), {.tick = 0, .read = counts_as_read}, arrival.streams);
+  if (listener != nullptr) report_write(key, write, stored, nullptr);
+  return stored;
 }
 
 void Shard::note_absence(const Known& known, Absence absence) {
@@ -370,11 +386,11 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch
   const bool lacks_space =
       absence != Absence::never_came && absence != Absence::doubtful && absence != Absence::tag_erased;
   if (lacks_space && options_.ring_events == 0 && live() > entries_explained_max)
-    return drop_entry(cell, place);
+    return remove_entry(cell, place, absence);
   const Stub stub = stub_of(block, place, absence);
   const bool is_kept = !is_forgotten(stub);
   if (is_kept && lacks_space) keep_if_unsent(block, place);
-  drop_entry(cell, place);
+  remove_entry(cell, place, absence);
   if (!is_kept) return forget_at_once(stub);
   batch.add({stub, stubs_.prefetch_for_new(place)});
   if (batch.is_full()) add_stubs(batch);

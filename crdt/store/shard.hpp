@@ -20,6 +20,7 @@
 #include "crdt/mutex.hpp"
 #include "crdt/register.hpp"
 #include "crdt/retention_priority.hpp"
+#include "crdt/store/change_listener.hpp"
 #include "crdt/store/change_ring.hpp"
 #include "crdt/store/erased_tags.hpp"
 #include "crdt/store/load.hpp"
@@ -90,6 +91,7 @@ class Shard {
 
   AdaptiveMutex mutex;
   LoadsUnderWay loads;  ///< The running loads of this shard's keys.
+  ChangeListener* listener = nullptr;
 
   // -- Without the lock, under a guard of the epoch domain ------------------------------------------------
 
@@ -452,6 +454,14 @@ class Shard {
   std::uint32_t push_event(Place place, Hlc stamp, std::uint16_t origin, Streams who);
   void retire(Block* block);
   void drop_entry(const Index::Cell& cell, Place place);
+  void remove_entry(const Index::Cell& cell, Place place, Absence why);
+  /// Keeps a block alive until its change is reported. Returns an empty reference if nobody listens.
+  [[nodiscard]] BlockRef share_for_listener(const Block* block) const {
+    return BlockRef::share(listener != nullptr ? block : nullptr);
+  }
+  void report_write(const LookupKey& key, const Stub& write, const Block* stored,
+                    const Block* replaced) const;
+  void report_removal(const Block& block, Absence why) const;
   void forget_origins_past(WallMs now);
   void raise_gc_horizon(Origins::Row& row, Hlc to);
   void raise_threshold(Hlc to, Forgets which);

@@ -34,7 +34,7 @@ constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
   if (!is_past_retention(block.stamp(), now)) {
     make_stub(cell, is_tag_erased(block, block.as_of()) ? Absence::tag_erased : Absence::never_came, batch);
   } else {
-    drop_entry(cell, place_of(block));
+    remove_entry(cell, place_of(block), Absence::never_came);
   }
   return true;
 }
@@ -180,7 +180,7 @@ Hlc Shard::drop_origins(std::size_t count, const PriorityOf& priority_of) {
   // Nothing fails from here on.
   for (std::size_t group = 0; group < index_.groups(); ++group) {
     index_.visit_group(group, [&](const Index::Cell& cell) {
-      if (goes[cell.block()->origin()]) drop_entry(cell, place_of(*cell.block()));
+      if (goes[cell.block()->origin()]) remove_entry(cell, place_of(*cell.block()), Absence::doubtful);
     });
   }
   for (const Stub& stub : stubs) erase_stub(stubs_.locate(stub.place), stub);

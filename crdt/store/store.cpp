@@ -148,6 +148,17 @@ Written Store::set(std::string_view key, std::string_view value, Ms ttl, WallMs 
   return set(draft(key, value, false, plan.attributes()), plan.ttl(), wall);
 }
 
+std::optional<Written> Store::set_if(const Expected& expected, std::string_view key, std::string_view value,
+                                     Ms ttl, WallMs wall, const EntryOptions& entry) {
+  const EntryPlan plan{entry, Ms::zero(), ttl, options_.max_ttl};
+  Draft prepared = draft(key, value, false, plan.attributes());
+  // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
+  // or it would outlive the entry that it was computed from.
+  const Lock clearing{clear_mutex_};
+  const Written written = write(prepared.key, std::move(prepared.block), false, plan.ttl(), wall, &expected);
+  return written.stamp.hlc.is_zero() ? std::nullopt : std::optional{written};
+}
+
 Written Store::erase(std::string_view key, KeyHash key_hash, WallMs wall) {
   if (is_tag_hash(key_hash)) [[unlikely]]
     return erase_tag(tag_of(key_hash), wall);
@@ -157,7 +168,7 @@ Written Store::erase(std::string_view key, KeyHash key_hash, WallMs wall) {
 Written Store::clear(WallMs wall) {
   const Lock clearing{clear_mutex_};
   const Written written = write(lookup_key(clear_hash), {}, true, options_.max_ttl, wall);
-  spread_clear({written.stamp.hlc, written.stamp.origin});
+  spread_clear({written.stamp.hlc, written.stamp.origin}, true);
   return written;
 }
 
@@ -196,8 +207,10 @@ BlockRef Store::make_block(const LookupKey& key, std::string_view value, bool is
   return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
 }
 
-/// If `block` is empty and `deletes` is false, the value was too large, and the write becomes a stub.
-Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall) {
+/// If `block` is empty and `deletes` is false, the value was too large, and the write becomes a stub. If the
+/// key does not have the `expected` entry, nothing is written, and the result has a zero stamp.
+Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall,
+                     const Expected* expected) {
   const std::size_t index = shard_of(key.place);
   Written written;
   const Block* put = nullptr;
@@ -207,6 +220,11 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
     // Stamped under the lock: a thread that visits every shard after a tick has then met every write before
     // that tick.
     written.stamp = {clock_.tick(wall), self()};
+    if (expected != nullptr) {
+      const WallMs now = written.stamp.hlc.ms();
+      if (shard->served(shard->find_entry(key), key, now) != expected->entry) return {};
+      if (expected->keeps_expiry) ttl = expected->entry->fresh_until() - now;
+    }
     const Meta meta{key.hash, written.stamp, written.stamp.hlc, static_cast<std::uint32_t>(ttl.count()),
                     deletes};
     written.expires = meta.expires();
@@ -219,7 +237,7 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
                       .absence = is_too_large ? Absence::too_large : Absence::never_came,
                       .streams = Streams::writers});
     // Noted under the lock, so the erase is in force here before any watermark covers it.
-    if (is_tag_erase(meta)) erased_tags_.note(tag_of(key.hash), meta.as_of);
+    if (is_tag_erase(meta)) note_tag_erase(meta);
     if (is_too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
     written.wake = note_change(index);
     debt = settle(shard, put, MayGo::any);
@@ -228,11 +246,13 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
   return written;
 }
 
-void Store::spread_clear(Version version) {
+void Store::spread_clear(Version version, bool is_local) {
+  bool is_new = false;
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
-    shard->clear(version);
+    is_new = shard->clear(version) || is_new;
   }
+  if (is_new) report_cleared(is_local);
 }
 
 bool Store::note_change(std::size_t shard) {

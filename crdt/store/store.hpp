@@ -22,8 +22,10 @@
 #include "crdt/register.hpp"
 #include "crdt/retention_priority.hpp"
 #include "crdt/store/audit.hpp"
+#include "crdt/store/change_listener.hpp"
 #include "crdt/store/erased_tags.hpp"
 #include "crdt/store/explanation.hpp"
+#include "crdt/store/listing.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/options.hpp"
 #include "crdt/store/scan.hpp"
@@ -92,6 +94,25 @@ class Store {
   Written set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl, WallMs wall);
   Written erase(std::string_view key, KeyHash key_hash, WallMs wall);
   Written clear(WallMs wall);
+
+  /// The condition of `set_if`.
+  struct Expected {
+    /// A result of `get_unused`, which the caller keeps alive. Null: the key must still be a miss.
+    const Block* entry = nullptr;
+    bool keeps_expiry = false;  ///< The write ends when `entry` would have become a miss.
+  };
+  /// Like `set`, but changes nothing and returns nullopt unless the key still has the expected entry.
+  std::optional<Written> set_if(const Expected& expected, std::string_view key, std::string_view value,
+                                Ms ttl, WallMs wall, const EntryOptions& entry);
+
+  /// Returns up to `count` entries that reads would hit and whose keys begin with `prefix`, from `position` on.
+  /// If few keys match, it may return fewer before the end. Records no use.
+  [[nodiscard]] Listing list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall);
+  /// Sets the listener of all changes, or removes it. The old one may still be told of a clear that is under way.
+  /// Only one thread may call this at a time.
+  void listen(ChangeListener* listener);
+  /// Removes the entries that tag erases have hidden, in one pass over the store. `sweep` does so gradually.
+  void remove_tag_erased(WallMs wall);
   /// Removes every older entry with this tag, also entries that arrive later. Throws std::bad_alloc.
   Written erase_tag(Tag tag, WallMs wall);
   [[nodiscard]] Tag tag(std::string_view name) const { return tag_of(hash(name)); }
@@ -317,7 +338,10 @@ class Store {
   [[nodiscard]] std::size_t shard_of(KeyHash hash) const { return shard_of(placement_.place_of(hash)); }
   [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load,
                                     std::string_view attributes = {}) const;
-  Written write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall);
+  Written write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl, WallMs wall,
+                const Expected* expected = nullptr);
+  void note_tag_erase(const Meta& erase);
+  void report_cleared(bool is_local) const;
   [[nodiscard]] std::size_t bytes_alone(std::size_t bytes) const;
   [[nodiscard]] std::optional<Absence> why_no_space(const LookupKey& key, std::size_t bytes) const;
   [[nodiscard]] std::optional<Absence> why_none_beside_stubs(const LookupKey& key, std::size_t needed) const;
@@ -355,7 +379,7 @@ class Store {
   std::optional<Loaded> store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall);
   void note_gc_horizon(Hlc gc_horizon);
   bool note_change(std::size_t shard);
-  void spread_clear(Version version);
+  void spread_clear(Version version, bool is_local);
   template <typename Visit>
   void each_shard(Visit visit);
   template <typename Visit>
@@ -377,6 +401,7 @@ class Store {
   std::size_t bytes_sure_ = 0;            // Bytes of the capacity that stubs can never take.
 
   std::atomic<bool> shares_keys_{false};
+  std::atomic<ChangeListener*> listener_{nullptr};
   alignas(64) std::atomic<std::size_t> bytes_{0};  // Total of all shards.
   std::atomic<std::size_t> live_{0};
   std::atomic<std::size_t> evict_hand_{0};

@@ -84,7 +84,7 @@ bool Store::is_outdated(const ApplyRules& rules) const {
     const bool wins = !known || compare(as_incoming(shard->meta_of(key, known), known.block()), in) < 0;
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
     if (is_tag_erase(meta) && (wins || shard->meta_of(key, known).version() != meta.version()))
-      erased_tags_.note(tag_of(meta.hash), meta.as_of);
+      note_tag_erase(meta);
     const Streams streams = rules.relay ? Streams::relays : Streams::nobody;
     if (rules.confirms != Confirming{}) shard->prepare_confirming();
     if (wins) {
@@ -119,7 +119,7 @@ bool Store::is_outdated(const ApplyRules& rules) const {
       debt = settle(shard, put, may_go);
     }
   }
-  if (meta.hash == clear_hash) spread_clear(meta.version());  // Even an outdated clear voids loads.
+  if (meta.hash == clear_hash) spread_clear(meta.version(), false);  // Even an outdated clear voids loads.
   if (applied == Applied::unchanged) return applied;
   admit(index, key, put, meta, may_go, debt);
   return applied;
@@ -376,6 +376,7 @@ void Store::begin_from_nothing(Origin self, WallMs wall) {
     shard->free_dropped(limits::slots_per_turn_max / shards_.size());
   }
   erased_tags_.reset();
+  report_cleared(true);
   {
     const Lock upkeep{upkeep_mutex_};
     adopted_gc_horizons_.clear();

@@ -1,0 +1,68 @@
+// crdt/store/store_listing.cpp – lists the entries that a store serves; see listing.hpp.
+//
+// A listing passes each shard in the order of places. A key's place never changes, so a listing finds every
+// key that is there throughout, however the tables are rebuilt meanwhile.
+#include <algorithm>
+#include <bit>
+
+#include "crdt/store/store.hpp"
+#include "crdt/store/store_hold.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// A position is a shard's number, followed by the leading bits of a place. It fits a double, in which some
+/// clients keep it.
+constexpr unsigned position_place_bits = 47;
+static_assert(std::bit_width(limits::shards_max - 1) + position_place_bits <= 53);
+
+/// One call examines at most this many slots for each entry that is wanted, and at least the minimum. That
+/// bounds the time of a call whose prefix matches few keys.
+constexpr std::size_t looks_per_listed = 16;
+constexpr std::size_t listing_looks_min = 4'096;
+constexpr std::size_t listing_step_min = 32;
+
+std::uint64_t position_of(ScanPoint at) {
+  return std::uint64_t{at.shard} << position_place_bits |
+         static_cast<std::uint64_t>(at.from) >> (64 - position_place_bits);
+}
+
+ScanPoint point_at(std::uint64_t position) {
+  return {.shard = position >> position_place_bits, .from = Place{position << (64 - position_place_bits)}};
+}
+
+}  // namespace
+
+Listing Store::list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall) {
+  const WallMs now = clock_.now(wall);
+  const std::size_t step = std::clamp(count, listing_step_min, limits::slots_per_hold_max);
+  Listing listing;
+  ScanPoint at = point_at(position);
+  std::vector<Shard::Slot> slots;
+  for (std::size_t looks = 0; at.shard < shards_.size(); looks += std::max(step, slots.size())) {
+    if (looks >= listing_looks_min && looks / looks_per_listed >= count) {
+      listing.next = position_of(at);
+      return listing;
+    }
+    const Hold shard{*this, at.shard};
+    const Place end = shard->list_slots(at.from, step, slots);
+    std::ranges::sort(slots, {}, &Shard::Slot::place);
+    for (const Shard::Slot& slot : slots) {
+      const Block* const block = slot.cell ? slot.cell.block() : nullptr;
+      if (block == nullptr || !shard->is_hit(*block, now) || !block->key().starts_with(prefix)) continue;
+      // A position is rounded down, so the call must not end before it has advanced.
+      const std::uint64_t here = position_of({at.shard, slot.place});
+      if (listing.entries.size() >= count && here != position) {
+        listing.next = here;
+        return listing;
+      }
+      listing.entries.push_back(
+          {std::string{block->key()}, block->fresh_until() - now, block->value().size()});
+    }
+    at.from = end;
+    if (end == Place{}) ++at.shard;
+  }
+  return listing;
+}
+
+}  // namespace geolru::crdt
