@@ -78,6 +78,11 @@ subdir('crdt')
 subdir('gossip')
 subdir('lib')
 
+have_python = false
+if get_option('python').allowed()
+  subdir('bindings/python')
+endif
+
 with_demo = get_option('demo')
 with_tests = get_option('tests')
 with_bench = get_option('bench')
@@ -90,6 +95,7 @@ if with_demo.allowed()
 endif
 if with_tests.allowed()
   subdir('tests')
+  subdir('tests/python')
 endif
 if with_bench.allowed()
   subdir('tests/bench')

@@ -1,0 +1,37 @@
+// bindings/python/core/call.hpp – a fetch or load that is under way. Python builds its blocking calls on the
+// library's asynchronous ones, too, so that Ctrl-C can interrupt them and loaders run as ordinary Python code.
+#pragma once
+
+#include "bindings/python/core/interpreter.hpp"
+
+#include <string_view>
+
+#include <geolru/cache.hpp>
+
+#include "bindings/python/core/mailbox.hpp"
+
+namespace geolru::python {
+
+/// Returns the value as bytes if it is here, and otherwise a `_core.Call`.
+[[nodiscard]] Ref begin_fetch(Cache& cache, std::string_view key);
+
+/// Returns the value as bytes if it is here, and otherwise a `_core.Call`. If a hit starts a refresh,
+/// `refresh(promise)` is posted to the mailbox.
+[[nodiscard]] Ref begin_load(Cache& cache, std::string_view key, SetOptions options,
+                             const SharedMailbox& mailbox, PyObject* refresh);
+
+/// The longest time for which a wait ignores signals.
+inline constexpr std::chrono::milliseconds signal_interval{50};
+
+/// Writes of this many bytes may wait for memory, and so release the GIL. For smaller ones, getting the GIL
+/// back could take longer than the longest wait.
+inline constexpr std::size_t long_write_bytes = 16 * 1024;
+
+template <typename Write>
+auto run_write(std::size_t bytes, Write write) {
+  return bytes < long_write_bytes ? write() : without_gil(write);
+}
+
+void define_call(PyObject* module);
+
+}  // namespace geolru::python

@@ -1,0 +1,91 @@
+#include "bindings/python/core/convert.hpp"
+
+namespace geolru::python {
+namespace {
+
+template <typename Number>
+Number checked(Number number) {
+  if (number == static_cast<Number>(-1) && PyErr_Occurred() != nullptr) throw ErrorIsSet{};
+  return number;
+}
+
+PyObject* item_of(PyObject* tuple, Py_ssize_t index) {
+  PyObject* const item = PyTuple_GetItem(tuple, index);
+  if (item == nullptr) throw ErrorIsSet{};
+  return item;
+}
+
+std::optional<Ms> optional_duration_of(PyObject* object) {
+  return object == Py_None ? std::nullopt : std::optional{duration_of(object)};
+}
+
+}  // namespace
+
+std::string_view key_of(PyObject* object) {
+  if (PyUnicode_CheckExact(object) || PyUnicode_Check(object)) [[likely]] {
+    Py_ssize_t size = 0;
+    const char* const text = PyUnicode_AsUTF8AndSize(object, &size);
+    if (text == nullptr) throw ErrorIsSet{};
+    return {text, static_cast<std::size_t>(size)};
+  }
+  if (PyBytes_Check(object)) return bytes_of(object);
+  PyErr_Format(PyExc_TypeError,
+               "geolru: a key or tag must be str or bytes, not %U; convert it, as with str()",
+               Ref{PyType_GetName(Py_TYPE(object))}.get());
+  throw ErrorIsSet{};
+}
+
+std::string_view bytes_of(PyObject* object) {
+  char* data = nullptr;
+  Py_ssize_t size = 0;
+  if (PyBytes_AsStringAndSize(object, &data, &size) != 0) throw ErrorIsSet{};
+  return {data, static_cast<std::size_t>(size)};
+}
+
+std::size_t count_of(PyObject* object) { return checked(PyLong_AsSize_t(object)); }
+
+bool flag_of(PyObject* object) { return checked(PyObject_IsTrue(object)) != 0; }
+
+Ms duration_of(PyObject* object) { return Ms{checked(PyLong_AsLongLong(object))}; }
+
+WriteToken token_of(PyObject* object) {
+  if (!PyUnicode_Check(object)) raise(PyExc_TypeError, "geolru: a token is the str that a write returned");
+  if (const auto token = WriteToken::from_string(key_of(object))) return *token;
+  raise(PyExc_ValueError, "geolru: this is not a token; pass the str that a write returned, unchanged");
+}
+
+std::vector<std::string_view> keys_of(PyObject* tuple) {
+  const Py_ssize_t size = checked(PyTuple_Size(tuple));
+  std::vector<std::string_view> keys;
+  keys.reserve(size);
+  for (Py_ssize_t i = 0; i < size; ++i) keys.push_back(key_of(item_of(tuple, i)));
+  return keys;
+}
+
+SetOptions set_options_of(PyObject* object) {
+  SetOptions options;
+  if (object == Py_None) return options;
+  options.ttl = optional_duration_of(item_of(object, 0));
+  options.wait_at_most = optional_duration_of(item_of(object, 1));
+  options.refresh_after = optional_duration_of(item_of(object, 2));
+  options.stale_if_error = optional_duration_of(item_of(object, 3));
+  options.empty_ttl = optional_duration_of(item_of(object, 4));
+  for (const std::string_view tag : keys_of(item_of(object, 5))) options.tags.emplace_back(tag);
+  return options;
+}
+
+Ref to_bytes(std::string_view bytes) {
+  return Ref{PyBytes_FromStringAndSize(bytes.data(), std::ssize(bytes))};
+}
+
+Ref to_text(std::string_view text) {
+  return Ref{PyUnicode_DecodeUTF8(text.data(), std::ssize(text), "backslashreplace")};
+}
+
+Ref to_key(std::string_view key) {
+  if (PyObject* const text = PyUnicode_DecodeUTF8(key.data(), std::ssize(key), nullptr)) return Ref{text};
+  PyErr_Clear();
+  return to_bytes(key);
+}
+
+}  // namespace geolru::python

@@ -1,0 +1,98 @@
+// bindings/python/core/convert.hpp – converts between Python objects and the library's types. Needs the GIL.
+// Durations come from Python as whole milliseconds, and go to Python as seconds.
+#pragma once
+
+#include "bindings/python/core/interpreter.hpp"
+
+#include <chrono>
+#include <concepts>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <geolru/cache.hpp>
+
+namespace geolru::python {
+
+using Ms = std::chrono::milliseconds;
+
+// -- From Python. A view is valid as long as the object. ---------------------------------------------------
+
+/// Returns the UTF-8 of a str, or the contents of a bytes object.
+[[nodiscard]] std::string_view key_of(PyObject* object);
+[[nodiscard]] std::string_view bytes_of(PyObject* object);
+[[nodiscard]] std::size_t count_of(PyObject* object);
+[[nodiscard]] bool flag_of(PyObject* object);
+[[nodiscard]] Ms duration_of(PyObject* object);
+[[nodiscard]] WriteToken token_of(PyObject* object);
+/// Returns key_of() for each item of a tuple. A list could change while the GIL is released.
+[[nodiscard]] std::vector<std::string_view> keys_of(PyObject* tuple);
+/// Reads None or a `geolru._options.EntryOptions`.
+[[nodiscard]] SetOptions set_options_of(PyObject* object);
+
+// -- To Python ---------------------------------------------------------------------------------------------
+
+[[nodiscard]] Ref to_bytes(std::string_view bytes);
+/// Bytes that are not valid UTF-8 appear as escapes.
+[[nodiscard]] Ref to_text(std::string_view text);
+/// Returns a str, or bytes if the key is not valid UTF-8. Either names the same entry again.
+[[nodiscard]] Ref to_key(std::string_view key);
+
+inline Ref to_python(Ref object) { return object; }
+inline Ref to_python(const std::string& text) { return to_text(text); }
+inline Ref to_python(const char* text) { return to_text(text); }
+inline Ref to_python(const Value& value) { return to_bytes(value.view()); }
+inline Ref to_python(const WriteToken& token) { return to_text(token.to_string()); }
+inline Ref to_python(Ms span) { return Ref{PyFloat_FromDouble(std::chrono::duration<double>{span}.count())}; }
+inline Ref to_python(std::chrono::system_clock::time_point time) {
+  return to_python(std::chrono::duration_cast<Ms>(time.time_since_epoch()));
+}
+
+template <std::integral Number>
+Ref to_python(Number number) {
+  if constexpr (std::same_as<Number, bool>) {
+    return Ref{PyBool_FromLong(number)};
+  } else if constexpr (std::signed_integral<Number>) {
+    return Ref{PyLong_FromLongLong(number)};
+  } else {
+    return Ref{PyLong_FromUnsignedLongLong(number)};
+  }
+}
+
+template <typename T>
+Ref to_python(const std::optional<T>& value) {
+  return value ? to_python(*value) : Ref::none();
+}
+
+template <typename... Items>
+Ref tuple_of(Items&&... items) {
+  return Ref{PyTuple_Pack(sizeof...(items), to_python(std::forward<Items>(items)).get()...)};
+}
+
+/// Returns a list of `convert(item)` for each item.
+template <typename Range, typename Convert>
+Ref list_of(const Range& items, Convert convert) {
+  Ref list{PyList_New(0)};
+  for (const auto& item : items) {
+    if (PyList_Append(list.get(), convert(item).get()) != 0) throw ErrorIsSet{};
+  }
+  return list;
+}
+
+/// Builds a dict: `Fields{}.add("name", value).take()`.
+class Fields {
+ public:
+  template <typename T>
+  Fields& add(const char* name, T&& value) {
+    if (PyDict_SetItemString(dict_.get(), name, to_python(std::forward<T>(value)).get()) != 0)
+      throw ErrorIsSet{};
+    return *this;
+  }
+  [[nodiscard]] Ref take() { return std::move(dict_); }
+
+ private:
+  Ref dict_{PyDict_New()};
+};
+
+}  // namespace geolru::python

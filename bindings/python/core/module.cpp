@@ -1,0 +1,58 @@
+// bindings/python/core/module.cpp – the module `geolru._core`. `geolru/_core.pyi` describes its interface.
+#include "bindings/python/core/interpreter.hpp"
+
+#include <pthread.h>
+
+#include <new>
+
+#include <geolru/version.hpp>
+
+#include "bindings/python/core/call.hpp"
+#include "bindings/python/core/mailbox.hpp"
+#include "bindings/python/core/node.hpp"
+
+namespace geolru::python {
+namespace {
+
+PyObject* process_dict = nullptr;
+
+/// Runs in a forked child. The parent's dict is leaked, because its contents may be in any state.
+void note_fork() {
+  ++fork_count;
+  process_dict = nullptr;
+}
+
+/// Returns a dict that belongs to this process. A forked child gets an empty one.
+Ref process_local(Arguments) {
+  if (process_dict == nullptr) {
+    Ref dict{PyDict_New()};  // This may run the garbage collector, and so other threads.
+    if (process_dict == nullptr) process_dict = dict.release();
+  }
+  return Ref::share(process_dict);
+}
+
+Ref create_module() {
+  static PyMethodDef functions[] = {entry<process_local>("process_local"), {}};
+  static PyModuleDef definition{PyModuleDef_HEAD_INIT, "geolru._core", nullptr, -1, functions};
+  if (::pthread_atfork(nullptr, nullptr, note_fork) != 0) throw std::bad_alloc{};
+  Ref module{PyModule_Create(&definition)};
+  abandoned_type = Ref{PyErr_NewException("geolru._core.Abandoned", nullptr, nullptr)}.release();
+  if (PyModule_AddObjectRef(module.get(), "Abandoned", abandoned_type) != 0 ||
+      PyModule_AddStringConstant(module.get(), "version", GEOLRU_VERSION) != 0)
+    throw ErrorIsSet{};
+  for (const auto define : {define_mailbox, define_call, define_options, define_node, define_reader})
+    define(module.get());
+  return module;
+}
+
+}  // namespace
+
+PyTypeObject* add_type(PyObject* module, PyType_Spec spec) {
+  auto* const type = reinterpret_cast<PyTypeObject*>(Ref{PyType_FromSpec(&spec)}.release());
+  if (PyModule_AddType(module, type) != 0) throw ErrorIsSet{};
+  return type;
+}
+
+}  // namespace geolru::python
+
+PyMODINIT_FUNC PyInit__core() { return geolru::python::guarded(geolru::python::create_module); }

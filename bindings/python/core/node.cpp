@@ -1,0 +1,153 @@
+// bindings/python/core/node.cpp – the methods of `_core.Node` that read, write and wait.
+#include "bindings/python/core/node.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+#include "bindings/python/core/call.hpp"
+#include "bindings/python/core/convert.hpp"
+
+namespace geolru::python {
+namespace {
+
+std::size_t total_size(const std::vector<std::string_view>& texts) {
+  std::size_t size = 0;
+  for (const std::string_view text : texts) size += text.size();
+  return size;
+}
+
+/// Calls `wait(slice)` without the GIL until it succeeds or `timeout` is over, and handles signals in between.
+template <typename Wait>
+Ref wait_in_slices(Ms timeout, Wait wait) {
+  using Steady = std::chrono::steady_clock;
+  const Steady::time_point deadline = Steady::now() + timeout;
+  for (;;) {
+    const Steady::time_point began = Steady::now();
+    const Ms slice = std::clamp(std::chrono::ceil<Ms>(deadline - began), Ms::zero(), signal_interval);
+    const auto [succeeded, ended] = without_gil([&] {
+      return std::pair<bool, Steady::time_point>{wait(slice), Steady::now()};
+    });
+    // The library gives up early where waiting is futile, as in a closed cache.
+    if (succeeded || ended >= deadline || ended < began + slice) return to_python(succeeded);
+    check_signals();
+  }
+}
+
+Ref node_get_many(Node& node, Arguments arguments) {
+  return list_of(node.cache().get_many(keys_of(arguments[0])),
+                 [](const std::optional<Value>& value) { return to_python(value); });
+}
+
+Ref node_fetch(Node& node, Arguments arguments) { return begin_fetch(node.cache(), key_of(arguments[0])); }
+
+Ref node_load(Node& node, Arguments arguments) {
+  return begin_load(node.cache(), key_of(arguments[0]), set_options_of(arguments[1]),
+                    Box<SharedMailbox>::unwrap(arguments[2]), arguments[3]);
+}
+
+Ref node_contains(Node& node, Arguments arguments) {
+  return to_python(node.cache().contains(key_of(arguments[0])));
+}
+
+Ref node_ttl(Node& node, Arguments arguments) { return to_python(node.cache().ttl(key_of(arguments[0]))); }
+
+Ref node_note_decode_miss(Node& node, Arguments arguments) {
+  node.note_decode_miss(flag_of(arguments[0]));
+  return Ref::none();
+}
+
+Ref node_set(Node& node, Arguments arguments) {
+  const std::string_view key = key_of(arguments[0]);
+  const std::string_view value = bytes_of(arguments[1]);
+  SetOptions options = set_options_of(arguments[2]);
+  return to_python(run_write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); }));
+}
+
+Ref node_set_many(Node& node, Arguments arguments) {
+  const std::vector<std::string_view> keys = keys_of(arguments[0]);
+  const std::vector<std::string_view> values = keys_of(arguments[1]);
+  const SetOptions options = set_options_of(arguments[2]);
+  std::vector<std::pair<std::string_view, std::string_view>> entries;
+  entries.reserve(keys.size());
+  for (std::size_t i = 0; i < keys.size(); ++i) entries.emplace_back(keys[i], values.at(i));
+  return to_python(run_write(total_size(keys) + total_size(values),
+                             [&] { return node.cache().set_many(entries, options); }));
+}
+
+Ref node_erase(Node& node, Arguments arguments) {
+  return to_python(node.cache().erase(key_of(arguments[0])));
+}
+
+Ref node_erase_many(Node& node, Arguments arguments) {
+  const std::vector<std::string_view> keys = keys_of(arguments[0]);
+  return to_python(run_write(total_size(keys), [&] { return node.cache().erase_many(keys); }));
+}
+
+Ref node_erase_tag(Node& node, Arguments arguments) {
+  const std::string_view tag = key_of(arguments[0]);
+  return to_python(without_gil([&] { return node.cache().erase_tag(tag); }));
+}
+
+Ref node_clear(Node& node, Arguments) {
+  return to_python(without_gil([&] { return node.cache().clear(); }));
+}
+
+Ref node_wait(Node& node, Arguments arguments) {
+  const WriteToken token = token_of(arguments[0]);
+  const WaitFor wanted{.regions = count_of(arguments[1]), .neighbours = count_of(arguments[2])};
+  return wait_in_slices(duration_of(arguments[3]),
+                        [&](Ms slice) { return node.cache().wait(token, wanted, slice); });
+}
+
+Ref node_wait_applied(Node& node, Arguments arguments) {
+  const WriteToken token = token_of(arguments[0]);
+  return wait_in_slices(duration_of(arguments[1]),
+                        [&](Ms slice) { return node.cache().wait_applied(token, slice); });
+}
+
+Ref node_wait_ready(Node& node, Arguments arguments) {
+  return wait_in_slices(duration_of(arguments[0]), [&](Ms slice) { return node.cache().wait_ready(slice); });
+}
+
+Ref node_drain(Node& node, Arguments arguments) {
+  return wait_in_slices(duration_of(arguments[0]), [&](Ms slice) { return node.cache().drain(slice); });
+}
+
+Ref node_close(Node& node, Arguments) {
+  without_gil([&] { node.cache().close(); });
+  return Ref::none();
+}
+
+}  // namespace
+
+void define_node(PyObject* module) {
+  static PyMethodDef methods[] = {
+      entry<node_get_many>("get_many"),
+      entry<node_fetch>("fetch"),
+      entry<node_load>("load"),
+      entry<node_contains>("contains"),
+      entry<node_ttl>("ttl"),
+      entry<node_note_decode_miss>("note_decode_miss"),
+      entry<node_set>("set"),
+      entry<node_set_many>("set_many"),
+      entry<node_erase>("erase"),
+      entry<node_erase_many>("erase_many"),
+      entry<node_erase_tag>("erase_tag"),
+      entry<node_clear>("clear"),
+      entry<node_wait>("wait"),
+      entry<node_wait_applied>("wait_applied"),
+      entry<node_wait_ready>("wait_ready"),
+      entry<node_stats>("stats"),
+      entry<node_members>("members"),
+      entry<node_staleness>("staleness"),
+      entry<node_health>("health"),
+      entry<node_why>("why"),
+      entry<node_prometheus_text>("prometheus_text"),
+      entry<node_drain>("drain"),
+      entry<node_close>("close"),
+      {},
+  };
+  Box<Node>::define(module, "geolru._core.Node", methods);
+}
+
+}  // namespace geolru::python

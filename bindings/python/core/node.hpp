@@ -1,0 +1,56 @@
+// bindings/python/core/node.hpp – the types of `geolru._core` that hold a cache. Needs the GIL.
+#pragma once
+
+#include "bindings/python/core/interpreter.hpp"
+
+#include <cstdint>
+#include <memory>
+
+#include <geolru/cache.hpp>
+
+#include "bindings/python/core/box.hpp"
+
+namespace geolru::python {
+
+/// The content of a `_core.Node`: an open cache whose values are bytes.
+class Node {
+ public:
+  explicit Node(Options options)
+      : cache_{without_gil([&] { return std::make_unique<Cache>(std::move(options)); })} {}
+  ~Node() {
+    without_gil([this] { cache_.reset(); });
+  }
+  Node(const Node&) = delete;
+  Node& operator=(const Node&) = delete;
+
+  [[nodiscard]] Cache& cache() { return *cache_; }
+
+  /// Counts a value that the codec refused. If the library has counted a hit for it, that becomes a miss.
+  void note_decode_miss(bool was_hit) {
+    ++decode_misses_;
+    undecodable_hits_ += was_hit ? 1 : 0;
+  }
+  [[nodiscard]] Stats stats();
+
+ private:
+  std::unique_ptr<Cache> cache_;
+  std::uint64_t decode_misses_ = 0;
+  std::uint64_t undecodable_hits_ = 0;
+};
+
+/// Adds `_core.Options` and `_core.Clock`.
+void define_options(PyObject* module);
+/// Adds `_core.Node`.
+void define_node(PyObject* module);
+/// Adds `_core.Reader`, the base class of `geolru.Cache`.
+void define_reader(PyObject* module);
+
+// The methods of `_core.Node` that describe the cache and its cluster. They return dicts.
+Ref node_stats(Node& node, Arguments);
+Ref node_members(Node& node, Arguments);
+Ref node_staleness(Node& node, Arguments);
+Ref node_health(Node& node, Arguments);
+Ref node_why(Node& node, Arguments arguments);
+Ref node_prometheus_text(Node& node, Arguments);
+
+}  // namespace geolru::python

@@ -1,0 +1,134 @@
+// bindings/python/core/options.cpp – `_core.Options`, from which each process opens its node.
+#include "bindings/python/core/node.hpp"
+
+#include <string>
+
+#include <geolru/config.hpp>
+#include <geolru/testing.hpp>
+
+#include "bindings/python/core/convert.hpp"
+#include "bindings/python/core/mailbox.hpp"
+
+namespace geolru::python {
+
+using SharedClock = std::shared_ptr<ManualClock>;
+
+template <>
+inline constexpr bool survives_fork<SharedClock> = true;
+template <>
+inline constexpr bool survives_fork<Options> = true;
+
+namespace {
+
+/// Returns a log function that posts `log(level, text)`. While the mailbox is full, it counts the lost lines.
+auto log_into(SharedMailbox mailbox, Kept log) {
+  return [mailbox = std::move(mailbox), log = std::move(log), lost = std::size_t{0}](
+             LogLevel level, std::string_view line) mutable {
+    const auto post = [&](LogLevel severity, std::string text) {
+      return mailbox->offer([log = log, severity, text = std::move(text)] {
+        return tuple_of(log.get(), static_cast<int>(severity), text);
+      });
+    };
+    if (lost > 0 &&
+        post(LogLevel::warning, std::to_string(lost) + " lines were lost, since logging was too slow"))
+      lost = 0;
+    if (!post(level, std::string{line})) ++lost;
+  };
+}
+
+Ref clock_create(Arguments) {
+  return Box<SharedClock>::wrap(std::make_unique<SharedClock>(std::make_shared<ManualClock>()));
+}
+
+Ref clock_advance(SharedClock& clock, Arguments arguments) {
+  clock->advance(duration_of(arguments[0]));
+  return Ref::none();
+}
+
+Ref clock_elapsed(SharedClock& clock, Arguments) { return to_python(clock->elapsed()); }
+
+Ref options_set_clock(Options& options, Arguments arguments) {
+  options.clock = Box<SharedClock>::unwrap(arguments[0]);
+  return Ref::none();
+}
+
+Ref options_create(Arguments) { return Box<Options>::wrap(std::make_unique<Options>()); }
+
+Ref options_names(Arguments) { return list_of(option_names(), to_text); }
+
+Ref options_parse_duration(Arguments arguments) {
+  return to_python(parse_duration(key_of(arguments[0])).count());
+}
+
+Ref options_set(Options& options, Arguments arguments) {
+  set_option(options, key_of(arguments[0]), key_of(arguments[1]));
+  return Ref::none();
+}
+
+/// Secrets bypass the text form, in which a comma would split them.
+Ref options_add_secret(Options& options, Arguments arguments) {
+  options.secrets.emplace_back(key_of(arguments[0]));
+  return Ref::none();
+}
+
+Ref options_read_environment(Options& options, Arguments) {
+  options = options_from_env(options);
+  return Ref::none();
+}
+
+Ref options_check(Options& options, Arguments) {
+  check_options(options);
+  return Ref::none();
+}
+
+/// Returns the options that the Python code acts on.
+Ref options_summary(Options& options, Arguments) {
+  return Fields{}
+      .add("replicated", !options.listen.empty() || !options.seeds.empty())
+      .add("connect_timeout", options.connect_timeout)
+      .add("stale_if_error", options.stale_if_error)
+      .add("empty_ttl", options.empty_ttl)
+      .take();
+}
+
+/// Arguments: the mailbox for the log, or None for standard error; the log function; whether to stay local.
+Ref options_open(Options& given, Arguments arguments) {
+  Options options = given;
+  options.log = log_to_stderr;
+  if (arguments[0] != Py_None)
+    options.log = log_into(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
+  if (flag_of(arguments[2])) {
+    options.listen.clear();
+    options.advertise.clear();
+    options.seeds.clear();
+  }
+  return Box<Node>::wrap(std::make_unique<Node>(std::move(options)));
+}
+
+}  // namespace
+
+void define_options(PyObject* module) {
+  static PyMethodDef methods[] = {
+      entry<options_set>("set"),
+      entry<options_add_secret>("add_secret"),
+      entry<options_set_clock>("set_clock"),
+      entry<options_read_environment>("read_environment"),
+      entry<options_check>("check"),
+      entry<options_summary>("summary"),
+      entry<options_open>("open"),
+      {},
+  };
+  static PyMethodDef functions[] = {
+      entry<options_create>("options"),
+      entry<clock_create>("clock"),
+      entry<options_names>("option_names"),
+      entry<options_parse_duration>("parse_duration"),
+      {},
+  };
+  static PyMethodDef of_clock[] = {entry<clock_advance>("advance"), entry<clock_elapsed>("elapsed"), {}};
+  Box<SharedClock>::define(module, "geolru._core.Clock", of_clock);
+  Box<Options>::define(module, "geolru._core.Options", methods);
+  if (PyModule_AddFunctions(module, functions) != 0) throw ErrorIsSet{};
+}
+
+}  // namespace geolru::python

@@ -1,0 +1,175 @@
+// bindings/python/core/reader.cpp – `_core.Reader`, the base class of `geolru.Cache`. It has the calls that
+// must not cost a Python frame: `get`, `cache[key]`, and the check that the node belongs to this process.
+// The subclass provides `_open()`, which returns this process's node, and `_load(key)` if it has a loader.
+#include "bindings/python/core/node.hpp"
+
+#include <array>
+#include <optional>
+
+#include "bindings/python/core/convert.hpp"
+
+namespace geolru::python {
+namespace {
+
+struct Reader {
+  PyObject header;
+  PyObject* node;    // A `_core.Node`, possibly of the parent process. Null until the first call.
+  PyObject* decode;  // Null if values are plain bytes.
+  bool is_msgpack;
+  bool has_loader;
+};
+
+Reader& reader_of(PyObject* self) { return *reinterpret_cast<Reader*>(self); }
+
+void replace(PyObject*& slot, PyObject* owned) { Py_XDECREF(std::exchange(slot, owned)); }
+
+/// Returns this process's node, which lives as long as `self`.
+Node& node_of(PyObject* self) {
+  Reader& reader = reader_of(self);
+  if (Node* const node = reader.node != nullptr ? Box<Node>::own(reader.node) : nullptr) [[likely]]
+    return *node;
+  Ref opened{PyObject_CallMethod(self, "_open", nullptr)};
+  Node& node = Box<Node>::unwrap(opened.get());
+  replace(reader.node, opened.release());
+  return node;
+}
+
+/// Decodes a MessagePack document that is one string or one byte string, which saves a copy and a call of the
+/// codec. Returns null, without an error, for any other bytes.
+PyObject* decode_string(std::string_view document) {
+  if (document.empty()) return nullptr;
+  const auto tag = static_cast<unsigned char>(document[0]);
+  const bool is_short = tag >= 0xa0 && tag <= 0xbf;                           // fixstr
+  const bool is_binary = tag >= 0xc4 && tag <= 0xc6;                          // bin 8, 16 and 32
+  if (!is_short && !is_binary && (tag < 0xd9 || tag > 0xdb)) return nullptr;  // str 8, 16 and 32
+  const std::size_t width = is_short ? 0 : std::size_t{1} << (tag - (is_binary ? 0xc4 : 0xd9));
+  if (document.size() <= width) return nullptr;
+  std::size_t size = is_short ? tag & 0x1fU : 0;
+  for (const char byte : document.substr(1, width)) size = size << 8 | static_cast<unsigned char>(byte);
+  const std::string_view body = document.substr(1 + width);
+  if (body.size() != size) return nullptr;
+  PyObject* const decoded = is_binary ? PyBytes_FromStringAndSize(body.data(), std::ssize(body))
+                                      : PyUnicode_DecodeUTF8(body.data(), std::ssize(body), nullptr);
+  if (decoded == nullptr) PyErr_Clear();
+  return decoded;
+}
+
+/// Returns the decoded value, or nullopt on a miss.
+std::optional<Ref> look_up(PyObject* self, PyObject* key) {
+  const Reader& reader = reader_of(self);
+  if (reader.has_loader) return Ref{PyObject_CallMethod(self, "_load", "(O)", key)};
+  Node& node = node_of(self);
+  std::optional<Ref> found;
+  bool is_decoded = reader.decode == nullptr;
+  node.cache().read(key_of(key), [&](std::string_view bytes) {
+    PyObject* const string = reader.is_msgpack ? decode_string(bytes) : nullptr;
+    is_decoded = is_decoded || string != nullptr;
+    found.emplace(string != nullptr ? string : PyBytes_FromStringAndSize(bytes.data(), std::ssize(bytes)));
+  });
+  if (!found || is_decoded) return found;
+  if (PyObject* const value = PyObject_CallFunctionObjArgs(reader.decode, found->get(), nullptr))
+    return Ref{value};
+  if (PyErr_ExceptionMatches(PyExc_Exception) == 0) throw ErrorIsSet{};
+  PyErr_Clear();
+  node.note_decode_miss(true);
+  return std::nullopt;
+}
+
+/// Returns the arguments `key` and `default` of `get`.
+std::array<PyObject*, 2> arguments_of_get(PyObject* const* items, Py_ssize_t count, PyObject* names) {
+  constexpr const char* usage = "geolru: get() takes the arguments (key, default=None)";
+  if (count > 2) raise(PyExc_TypeError, usage);
+  std::array<PyObject*, 2> given{count > 0 ? items[0] : nullptr, count > 1 ? items[1] : nullptr};
+  for (Py_ssize_t i = 0; names != nullptr && i < PyTuple_Size(names); ++i) {
+    const std::string_view name = key_of(PyTuple_GetItem(names, i));
+    PyObject*& place = given[name == "key" ? 0 : 1];
+    if ((name != "key" && name != "default") || place != nullptr) raise(PyExc_TypeError, usage);
+    place = items[count + i];
+  }
+  if (given[0] == nullptr) raise(PyExc_TypeError, usage);
+  return {given[0], given[1] != nullptr ? given[1] : Py_None};
+}
+
+PyObject* reader_get(PyObject* self, PyObject* const* items, Py_ssize_t count, PyObject* names) {
+  return guarded([&] {
+    const auto [key, fallback] = arguments_of_get(items, count, names);
+    std::optional<Ref> value = look_up(self, key);
+    return value ? *std::move(value) : Ref::share(fallback);
+  });
+}
+
+PyObject* reader_subscript(PyObject* self, PyObject* key) {
+  return guarded([&] {
+    if (std::optional<Ref> value = look_up(self, key)) return *std::move(value);
+    PyErr_SetObject(PyExc_KeyError, key);
+    throw ErrorIsSet{};
+  });
+}
+
+PyObject* reader_node(PyObject* self, PyObject*) {
+  return guarded([&] {
+    node_of(self);
+    return Ref::share(reader_of(self).node);
+  });
+}
+
+int reader_init(PyObject* self, PyObject* arguments, PyObject*) {
+  PyObject* decode = nullptr;
+  int is_msgpack = 0;
+  int has_loader = 0;
+  if (PyArg_ParseTuple(arguments, "Opp", &decode, &is_msgpack, &has_loader) == 0) return -1;
+  Reader& reader = reader_of(self);
+  replace(reader.decode, decode == Py_None ? nullptr : Py_NewRef(decode));
+  reader.is_msgpack = is_msgpack != 0;
+  reader.has_loader = has_loader != 0;
+  return 0;
+}
+
+int reader_traverse(PyObject* self, visitproc visit, void* arg) {
+  Py_VISIT(reinterpret_cast<PyObject*>(Py_TYPE(self)));
+  Py_VISIT(reader_of(self).decode);
+  return 0;
+}
+
+int reader_clear(PyObject* self) {
+  replace(reader_of(self).decode, nullptr);
+  return 0;
+}
+
+void reader_destroy(PyObject* self) {
+  PyObject_GC_UnTrack(self);
+  reader_clear(self);
+  replace(reader_of(self).node, nullptr);
+  Kept::release_dropped();  // Finished loads may still refer to the node.
+  PyTypeObject* const type = Py_TYPE(self);
+  PyObject_GC_Del(self);
+  Py_DECREF(reinterpret_cast<PyObject*>(type));
+}
+
+}  // namespace
+
+void define_reader(PyObject* module) {
+  static PyMethodDef methods[] = {
+      {"get", as_c_function(&reader_get), METH_FASTCALL | METH_KEYWORDS,
+       "get($self, key, default=None)\n--\n\n"
+       "Returns the value of `key` on this node, or `default`.\n\n"
+       "Never waits: after a miss, the value is fetched in the background if another node holds it. If the\n"
+       "cache has a `loader`, a miss is loaded instead, as by `get_or_load`."},
+      {"_node", reader_node, METH_NOARGS, nullptr},
+      {},
+  };
+  PyType_Slot slots[] = {
+      {Py_tp_new, reinterpret_cast<void*>(&PyType_GenericNew)},
+      {Py_tp_init, reinterpret_cast<void*>(&reader_init)},
+      {Py_tp_traverse, reinterpret_cast<void*>(&reader_traverse)},
+      {Py_tp_clear, reinterpret_cast<void*>(&reader_clear)},
+      {Py_tp_dealloc, reinterpret_cast<void*>(&reader_destroy)},
+      {Py_tp_methods, methods},
+      {Py_mp_subscript, reinterpret_cast<void*>(&reader_subscript)},
+      {},
+  };
+  add_type(module,
+           {"geolru._core.Reader", sizeof(Reader), 0, Py_TPFLAGS_BASETYPE | Py_TPFLAGS_HAVE_GC, slots});
+}
+
+}  // namespace geolru::python

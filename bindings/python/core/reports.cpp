@@ -1,0 +1,114 @@
+// bindings/python/core/reports.cpp – the methods of `_core.Node` that describe the cache and its cluster.
+// Enumerations go to Python as numbers, and `geolru._records` has their names.
+#include "bindings/python/core/node.hpp"
+
+#include <algorithm>
+
+#include <geolru/metrics.hpp>
+
+#include "bindings/python/core/convert.hpp"
+
+namespace geolru::python {
+namespace {
+
+Ref member_fields(const Member& member) {
+  return Fields{}
+      .add("name", member.name)
+      .add("region", member.region)
+      .add("address", member.address)
+      .add("self", member.self)
+      .add("alive", member.alive)
+      .add("suspect", member.suspect)
+      .add("linked", member.linked)
+      .add("round_trip", member.round_trip)
+      .add("lag", member.lag)
+      .add("lag_known", member.lag_known)
+      .add("congestion", member.congestion)
+      .add("clock_offset", member.clock_offset)
+      .add("held_back", member.held_back)
+      .add("origin", member.origin)
+      .add("since", member.since)
+      .add("state", static_cast<int>(member.state))
+      .take();
+}
+
+Ref staleness_fields(const Staleness& of) {
+  return Fields{}.add("region", of.region).add("age", of.age).add("age_of_all", of.age_of_all).take();
+}
+
+Ref problem_fields(const Problem& problem) {
+  return Fields{}.add("code", problem.code).add("text", problem.text).take();
+}
+
+}  // namespace
+
+Stats Node::stats() {
+  const std::uint64_t undecodable = undecodable_hits_;
+  Stats stats = without_gil([this] { return cache_->stats(); });
+  stats.decode_misses += decode_misses_;
+  stats.hits -= std::min(stats.hits, undecodable);
+  stats.misses += undecodable;
+  return stats;
+}
+
+Ref node_stats(Node& node, Arguments) {
+  const Stats stats = node.stats();
+  Fields fields;
+  for (const auto& [name, counter] : counter_names) fields.add(name, stats.*counter);
+  return fields.add("origin", stats.origin)
+      .add("entries", stats.entries)
+      .add("stubs", stats.stubs)
+      .add("bytes", stats.bytes)
+      .add("capacity_bytes", stats.capacity_bytes)
+      .add("resident_bytes", stats.resident_bytes)
+      .add("pinned_bytes", stats.pinned_bytes)
+      .add("reserve_bytes", stats.reserve_bytes)
+      .add("stub_horizon", stats.stub_horizon)
+      .add("members", stats.members)
+      .add("members_linked", stats.members_linked)
+      .add("clock_offset", stats.clock_offset)
+      .add("clock_is_wrong", stats.clock_is_wrong)
+      .add("clocks_apart", stats.clocks_apart)
+      .take();
+}
+
+Ref node_members(Node& node, Arguments) {
+  return list_of(without_gil([&] { return node.cache().members(); }), member_fields);
+}
+
+Ref node_staleness(Node& node, Arguments) {
+  return list_of(without_gil([&] { return node.cache().staleness(); }), staleness_fields);
+}
+
+Ref node_health(Node& node, Arguments) {
+  const Health health = without_gil([&] { return node.cache().health(); });
+  return Fields{}
+      .add("ready", health.ready)
+      .add("caught_up", health.caught_up)
+      .add("warm", health.warm)
+      .add("problems", list_of(health.problems, problem_fields))
+      .take();
+}
+
+Ref node_why(Node& node, Arguments arguments) {
+  const std::string_view key = key_of(arguments[0]);
+  const Why why = without_gil([&] { return node.cache().why(key); });
+  return Fields{}
+      .add("state", static_cast<int>(why.state))
+      .add("came", static_cast<int>(why.came))
+      .add("writer", why.writer)
+      .add("region", why.region)
+      .add("origin", why.origin)
+      .add("written", why.written)
+      .add("expires", why.expires)
+      .add("came_after", why.came_after)
+      .add("refused_from", why.refused_from)
+      .add("text", to_string(why))
+      .take();
+}
+
+Ref node_prometheus_text(Node& node, Arguments) {
+  return to_python(without_gil([&] { return prometheus_text(node.cache()); }));
+}
+
+}  // namespace geolru::python

@@ -1,0 +1,20 @@
+"""A cache that the processes of all regions share, in process.
+
+    cache = geolru.Cache(ttl=600, region="eu-west", listen=":7400", seeds=["cache.us.internal:7400"])
+
+    @cache.cached(ttl=60)
+    def user(user_id: int) -> dict[str, str]: ...
+
+Each process holds a replica, so a hit is a memory read. Writes reach the other processes a network hop later.
+"""
+from ._cache import Cache
+from ._cached import CachedFunction
+from ._codecs import Codec
+from ._core import version as __version__
+from ._options import Duration, Key, Loaded, ManualClock, WriteToken
+from ._records import Health, Member, Problem, Staleness, Stats, Why
+
+__all__ = [
+    "Cache", "CachedFunction", "Codec", "Duration", "Health", "Key", "Loaded", "ManualClock", "Member",
+    "Problem", "Staleness", "Stats", "Why", "WriteToken", "__version__",
+]

@@ -1,0 +1,135 @@
+"""Codecs turn values into the bytes that nodes exchange, and back."""
+import json
+import pickle
+import threading
+from collections.abc import Callable
+from typing import Any, Protocol
+
+
+class Codec(Protocol):
+    """What `Cache(codec=...)` accepts beside a name. Any thread may call it."""
+
+    def encode(self, value: Any, /) -> bytes:
+        """Raises TypeError for a value that it cannot encode."""
+
+    def decode(self, data: bytes, /) -> Any:
+        """Raises an exception for bytes that it cannot decode. The cache treats those as a miss."""
+
+
+_USE_PICKLE = ('convert it to dicts, lists, strings and numbers, or use codec="pickle" if you trust every '
+               "node, or pass a codec object with encode and decode")
+
+
+def _refusal(codec: str, value: Any, error: Exception, way_out: str) -> TypeError:
+    return TypeError(f"geolru: {codec} cannot encode this {type(value).__name__} ({error}); {way_out}")
+
+
+def _hashable(key: Any) -> Any:
+    return tuple(map(_hashable, key)) if isinstance(key, list) else key
+
+
+class Msgpack:
+    """Keeps str and bytes apart, and supports datetimes with a time zone. Tuples come back as lists."""
+
+    def __init__(self) -> None:
+        try:
+            import msgpack  # type: ignore
+        except ImportError as error:
+            raise ImportError('geolru: the default codec needs the package msgpack; install it, or choose '
+                              'codec="json", "raw" or "pickle"') from error
+        self._packer_type = msgpack.Packer
+        self._unpack: Callable[..., Any] = msgpack.unpackb
+        self._idle = threading.local()  # Each thread reuses a packer, since making one costs a large buffer.
+
+    def encode(self, value: Any, /) -> bytes:
+        # The packer is taken out while it works, because a value's own code may use the cache again.
+        packer = vars(self._idle).pop("packer", None) or self._packer_type(use_bin_type=True, datetime=True)
+        try:
+            data: bytes = packer.pack(value)
+        except (TypeError, ValueError, OverflowError, RecursionError) as error:
+            raise _refusal("msgpack", value, error, _USE_PICKLE) from error
+        if len(data) <= 1 << 20:
+            self._idle.packer = packer
+        return data
+
+    def decode(self, data: bytes, /) -> Any:
+        try:
+            return self._unpack(data, strict_map_key=False, timestamp=3)
+        except TypeError:  # A dict had a tuple as a key, which came back as a list.
+            return self._unpack(data, strict_map_key=False, timestamp=3,
+                                object_pairs_hook=lambda pairs: {_hashable(key): each for key, each in pairs})
+
+
+class Json:
+    def __init__(self) -> None:
+        self._dump = json.JSONEncoder(separators=(",", ":")).encode
+
+    def encode(self, value: Any, /) -> bytes:
+        try:
+            return self._dump(value).encode()
+        except (TypeError, ValueError, RecursionError) as error:
+            raise _refusal("json", value, error, _USE_PICKLE) from error
+
+    def decode(self, data: bytes, /) -> Any:
+        return json.loads(data.decode("utf-8-sig"))
+
+
+class Pickle:
+    """Decoding runs code that the writer chose, so every node of the cluster must be trusted."""
+
+    def encode(self, value: Any, /) -> bytes:
+        try:
+            return pickle.dumps(value, protocol=5)  # Fixed, so that nodes may run different Pythons.
+        except (pickle.PicklingError, TypeError, AttributeError, ValueError, RecursionError) as error:
+            raise _refusal("pickle", value, error, "cache its data instead, or pass a codec object with "
+                           "encode and decode") from error
+
+    def decode(self, data: bytes, /) -> Any:
+        return pickle.loads(data)
+
+
+class Raw:
+    """The bytes as they are, as C and C++ nodes read and write them."""
+
+    def encode(self, value: Any, /) -> bytes:
+        if isinstance(value, (bytes, bytearray, memoryview)):
+            return bytes(value)
+        raise TypeError(f'geolru: codec="raw" stores bytes, not {type(value).__name__}; encode the value '
+                        'first, as with str.encode(), or use codec="msgpack"')
+
+    def decode(self, data: bytes, /) -> Any:
+        return data
+
+
+class _Custom:
+    """Holds the user's codec to the protocol."""
+
+    def __init__(self, codec: Codec) -> None:
+        self._codec = codec
+
+    def encode(self, value: Any, /) -> bytes:
+        name = type(self._codec).__name__
+        try:
+            data: object = self._codec.encode(value)
+        except (TypeError, ValueError) as error:
+            raise _refusal(name, value, error, "convert the value, or extend the codec") from error
+        if not isinstance(data, (bytes, bytearray, memoryview)):
+            raise TypeError(f"geolru: {name}.encode returned {type(data).__name__}; it must return bytes")
+        return bytes(data)
+
+    def decode(self, data: bytes, /) -> Any:
+        return self._codec.decode(data)
+
+
+_NAMED: dict[str, Callable[[], Codec]] = {"msgpack": Msgpack, "raw": Raw, "json": Json, "pickle": Pickle}
+
+
+def resolve(codec: str | Codec) -> Codec:
+    choices = f"choose one of {', '.join(_NAMED)}, or pass an object with encode and decode"
+    if isinstance(codec, str):
+        if factory := _NAMED.get(codec.strip().lower()):
+            return factory()
+        raise ValueError(f"geolru: {codec!r} is not a codec; {choices}")
+    if callable(getattr(codec, "encode", None)) and callable(getattr(codec, "decode", None)):
+        return _Custom(codec)
+    raise TypeError(f"geolru: {codec!r} is not a codec; {choices}")

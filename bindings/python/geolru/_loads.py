@@ -1,0 +1,294 @@
+"""Runs Python loaders for the library, in threads and in asyncio.
+
+The library decides who loads. A load begins as a `_core.Call`, which yields a promise if this caller is to
+run its loader, and then the outcome. A promise can also arrive after the caller has left, for a refresh or
+after a timeout. The loader then runs in the background.
+"""
+import asyncio
+import collections
+import contextlib
+import contextvars
+import dataclasses
+import functools
+import inspect
+import threading
+import time
+import traceback
+import weakref
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any
+
+from . import _core, _records
+from ._options import EntryOptions, Key, Loaded, entry_options
+from ._process import logger
+from ._replica import MISSING, Replica, call_in_loop, resolve
+
+_Name = tuple[Replica, bytes]
+
+
+@dataclasses.dataclass(eq=False)
+class _Running:
+    """A loader that is running, in `Process.loads`."""
+
+    thread: int
+    waits_for: list[_Name] = dataclasses.field(default_factory=list)
+
+
+# The loaders inside which the current code runs.
+_enclosing: contextvars.ContextVar[tuple[_Running, ...]] = contextvars.ContextVar("geolru", default=())
+# For each event loop, how many of its calls wait for each key.
+_awaited: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, collections.Counter[_Name]]
+_awaited = weakref.WeakKeyDictionary()
+# An event loop holds its tasks only weakly.
+_tasks: set[asyncio.Task[None]] = set()
+
+
+def _bare(result: Any) -> Any:
+    return result.value if isinstance(result, Loaded) else result
+
+
+class _Load:
+    """One call of get_or_load or aget_or_load."""
+
+    __slots__ = ("replica", "key", "compute", "options", "context", "began", "has_led", "error")
+
+    def __init__(self, replica: Replica, key: Key, compute: Callable[[], Any],
+                 options: EntryOptions | None) -> None:
+        self.replica = replica
+        self.key = key
+        self.compute = compute
+        self.options = options
+        self.context = contextvars.copy_context()
+        self.has_led = False  # The call's own loader has returned.
+        self.error = ""  # Describes the exception of the call's own loader.
+
+    @property
+    def name(self) -> _Name:
+        return self.replica, self.key.encode() if isinstance(self.key, str) else self.key
+
+    @property
+    def wait_at_most(self) -> int | None:
+        return self.options.wait_at_most if self.options else None
+
+    @contextlib.contextmanager
+    def waiting(self) -> Iterator[None]:
+        """Records that the enclosing loaders wait for this key. Raises if that would never end."""
+        self.began = time.monotonic()
+        enclosing = _enclosing.get() if self.wait_at_most is None else ()
+        for running in enclosing:
+            running.waits_for.append(self.name)
+        try:
+            if enclosing and self._leads_to(enclosing):
+                raise RuntimeError(f"geolru: the loader of {self.key!r} loads its own key again, directly or "
+                                   "through other loaders, and would wait for ever; let it read its source")
+            yield
+        finally:
+            for running in enclosing:
+                running.waits_for.remove(self.name)
+
+    def _leads_to(self, loaders: tuple[_Running, ...]) -> bool:
+        names, seen = [self.name], set()
+        while names:
+            running = self.replica.process.loads.get(names.pop())
+            if running in loaders:
+                return True
+            if running and running not in seen:
+                seen.add(running)
+                names += running.waits_for
+        return False
+
+    @contextlib.contextmanager
+    def leading(self, promise: _core.Promise, is_awaited: bool) -> Iterator[None]:
+        """Surrounds the loader, and passes its exception to the waiters.
+
+        If the loader is interrupted or cancelled, one of the waiters loads instead.
+        """
+        loads, running = self.replica.process.loads, _Running(threading.get_native_id())
+        loads[self.name] = running
+        token = _enclosing.set((*_enclosing.get(), running) if is_awaited else (running,))
+        try:
+            yield
+        except Exception as error:
+            if is_awaited:
+                self.error = "".join(traceback.format_exception_only(type(error), error)).strip()
+            else:
+                logger.warning("The background load of %r failed", self.key, exc_info=True)
+            promise.fail(error)
+        finally:
+            if loads.get(self.name) is running:
+                loads.pop(self.name, None)
+            with contextlib.suppress(ValueError):  # A coroutine that is collected has left its context.
+                _enclosing.reset(token)
+            promise.abandon()
+
+    def fulfil(self, promise: _core.Promise, result: Any) -> None:
+        replica, options = self.replica, self.options
+        self.has_led = True
+        if isinstance(result, Loaded):
+            chosen = entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error)
+        else:
+            chosen = None
+        value = _bare(result)
+        has_empty_ttl = bool(options.empty_ttl) if options and options.empty_ttl is not None \
+            else replica.remembers_empty
+        if value is None and (not replica.stores_none or has_empty_ttl and chosen is None):
+            promise.fulfil(None, None)
+        else:
+            promise.fulfil(replica.codec.encode(value), chosen)
+
+    def outcome(self, call: _core.Call) -> Any:
+        """Returns the value, or MISSING if it does not decode. Raises the loader's exception."""
+        data = call.result()
+        if self.error:
+            logger.warning("The load of %r failed, so its expired value is served: %s", self.key, self.error)
+        if data is not None:
+            return self.replica.decode(data, False)
+        patience = self.wait_at_most
+        # The library's timers have a resolution of a millisecond.
+        if patience is None or self.has_led or (time.monotonic() - self.began) * 1000 + 2 < patience:
+            return None
+        if _records.why(self.replica.node.why(self.key)).state == "absent":
+            return None
+        raise TimeoutError(f"geolru: another caller's load of {self.key!r} took longer than wait_at_most")
+
+
+class _ThreadLoad(_Load):
+    __slots__ = ()
+
+    def __call__(self, promise: _core.Promise | None) -> None:
+        """Takes the events that come after the caller has left."""
+        if promise and not self._run_in_background(promise, False):
+            promise.abandon()
+
+    def _run_in_background(self, promise: _core.Promise, is_awaited: bool) -> bool:
+        work = functools.partial(self.context.copy().run, self._run, promise, is_awaited)
+        return self.replica.process.run_in_background(work)
+
+    def _run(self, promise: _core.Promise, is_awaited: bool) -> None:
+        with self.leading(promise, is_awaited):
+            result = self.compute()
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError("geolru: the loader is a coroutine function; use `await aget_or_load(...)`")
+            self.fulfil(promise, result)
+
+    def _would_block_the_loader(self) -> bool:
+        """Returns True if a task or greenlet of this very thread loads the key."""
+        running = self.replica.process.loads.get(self.name)
+        if running and running.thread == threading.get_native_id():
+            return True
+        loop = asyncio._get_running_loop()
+        return loop is not None and self.name in _awaited.get(loop, ())
+
+    def _may_leave_early(self) -> bool:
+        """Returns True if an expired value may end the call while its own loader still runs."""
+        if self.options is None or self.options.wait_at_most is None:
+            return False
+        stale = self.options.stale_if_error
+        return self.replica.serves_stale if stale is None else stale > 0
+
+    def finish(self, call: _core.Call) -> Any:
+        with self.waiting():
+            if self._would_block_the_loader():
+                return _bare(self.compute())
+            try:
+                while promise := call.wait():
+                    if not (self._may_leave_early() and self._run_in_background(promise, True)):
+                        self._run(promise, True)
+            finally:
+                call.listen(self.replica.mailbox, self)
+            return self.outcome(call)
+
+
+class _TaskLoad(_Load):
+    __slots__ = ("loop", "was_cancelled")
+
+    def __init__(self, replica: Replica, key: Key, compute: Callable[[], Any],
+                 options: EntryOptions | None) -> None:
+        super().__init__(replica, key, compute, options)
+        self.loop = asyncio.get_running_loop()
+        self.was_cancelled = False  # The call's own loader ended without a result or an Exception.
+
+    def __call__(self, promise: _core.Promise | None) -> None:
+        """Takes the promise of a refresh."""
+        call_in_loop(self.loop, functools.partial(self._start, False), promise)
+
+    def _start(self, is_awaited: bool, promise: _core.Promise | None) -> None:
+        """The loader gets a task of its own, so that cancelling one caller does not affect the others."""
+        if promise is None:
+            return
+        task = self.loop.create_task(self._run(promise, is_awaited), context=self.context.copy())
+        _tasks.add(task)
+        task.add_done_callback(_tasks.discard)
+        task.add_done_callback(functools.partial(self._on_task_done, promise))
+
+    def _on_task_done(self, promise: _core.Promise, task: asyncio.Task[None]) -> None:
+        self.was_cancelled = task.cancelled() or task.exception() is not None
+        promise.abandon()
+
+    async def _run(self, promise: _core.Promise, is_awaited: bool) -> None:
+        with self.leading(promise, is_awaited):
+            self.fulfil(promise, await self.result())
+
+    async def result(self) -> Any:
+        result = self.compute()
+        return await result if inspect.isawaitable(result) else result
+
+    def _on_event(self, done: asyncio.Future[None], promise: _core.Promise | None) -> None:
+        if promise:
+            self._start(not done.done(), promise)
+            return
+        awaited = _awaited[self.loop]
+        awaited[self.name] -= 1
+        if not awaited[self.name]:
+            del awaited[self.name]
+        resolve(done)
+
+    async def finish(self, call: _core.Call) -> Any:
+        with self.waiting():
+            done: asyncio.Future[None] = self.loop.create_future()
+            _awaited.setdefault(self.loop, collections.Counter())[self.name] += 1
+            self.replica.listen(call, functools.partial(self._on_event, done))
+            await done
+            return self.outcome(call)
+
+
+def get_or_load(replica: Replica, key: Key, compute: Callable[[], Any], options: EntryOptions | None) -> Any:
+    if replica.is_joining:
+        replica.join(key)
+    has_erased = False
+    while True:
+        load = _ThreadLoad(replica, key, compute, options)
+        begun = replica.node.load(key, options, replica.mailbox, load)
+        try:
+            value = replica.decode(begun, True) if isinstance(begun, bytes) else load.finish(begun)
+        except _core.Abandoned:
+            continue
+        if value is not MISSING:
+            return value
+        if has_erased:  # A program with another codec keeps writing the key.
+            return _bare(compute())
+        has_erased = True
+        replica.node.erase(key)
+
+
+async def aget_or_load(replica: Replica, key: Key, compute: Callable[[], Awaitable[Any]],
+                       options: EntryOptions | None) -> Any:
+    if replica.is_joining:
+        await replica.ajoin(key)
+    has_erased = False
+    while True:
+        load = _TaskLoad(replica, key, compute, options)
+        begun = replica.node.load(key, options, replica.mailbox, load)
+        try:
+            value = replica.decode(begun, True) if isinstance(begun, bytes) else await load.finish(begun)
+        except _core.Abandoned:
+            if load.was_cancelled:  # Another attempt would only repeat that.
+                raise asyncio.CancelledError from None
+            continue
+        if value is not MISSING:
+            return value
+        if has_erased:
+            return _bare(await load.result())
+        has_erased = True
+        replica.node.erase(key)

@@ -1,0 +1,170 @@
+"""Converts keyword arguments to the options of the library."""
+import dataclasses
+import datetime
+import difflib
+import math
+import numbers
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, NamedTuple, NewType
+
+from . import _core
+
+Key = str | bytes
+"""A str stands for its UTF-8 bytes, so "a" and b"a" name the same entry."""
+
+Duration = float | datetime.timedelta | str
+"""Seconds, a timedelta, or text with a unit such as "10 min"."""
+
+WriteToken = NewType("WriteToken", str)
+"""Names one write. It is plain text, so it can travel to another node in a cookie."""
+
+# Longer durations are cut to a century, so that no deadline overflows.
+LONGEST_MS = 100 * 365 * 86_400_000
+
+_DURATIONS = frozenset({
+    "ttl", "max_ttl", "connect_timeout", "gossip_interval", "max_drift", "fetch_timeout", "load_wait",
+    "refresh_after", "stale_if_error", "empty_ttl", "snapshot_max_age",
+})
+
+
+def milliseconds(name: str, duration: Duration) -> int:
+    """Converts a duration. A positive one becomes at least 1 ms, because zero often has its own meaning."""
+    if isinstance(duration, (int, float)) and not isinstance(duration, bool):
+        seconds = duration
+    elif isinstance(duration, datetime.timedelta):
+        seconds = duration.total_seconds()
+    elif isinstance(duration, str):
+        try:
+            return min(_core.parse_duration(duration), LONGEST_MS)
+        except ValueError as error:
+            raise ValueError(f"geolru: {name}: {error}") from None
+    elif isinstance(duration, numbers.Number) and not isinstance(duration, bool):
+        seconds = float(duration)
+    else:
+        raise TypeError(f"geolru: {name} is {duration!r}; pass seconds, a timedelta, or text such as '10m'")
+    if seconds != seconds:
+        raise ValueError(f"geolru: {name} is not a number; pass seconds or a timedelta")
+    rounded = round(max(-LONGEST_MS, min(seconds * 1000, LONGEST_MS)))
+    return rounded or (int(math.copysign(1, seconds)) if seconds else 0)
+
+
+class EntryOptions(NamedTuple):
+    """The library's SetOptions, in milliseconds. The extension module reads the fields by position."""
+
+    ttl: int | None
+    wait_at_most: int | None
+    refresh_after: int | None
+    stale_if_error: int | None
+    empty_ttl: int | None
+    tags: tuple[Key, ...]
+
+
+def as_tags(tags: Key | Iterable[Key]) -> tuple[Key, ...]:
+    """A single string is one tag, not a sequence of letters."""
+    return (tags,) if isinstance(tags, (str, bytes)) else tuple(tags)
+
+
+def entry_options(ttl: Duration | None, tags: Key | Iterable[Key] = (), refresh_after: Duration | None = None,
+                  stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
+                  wait_at_most: Duration | None = None) -> EntryOptions | None:
+    """Returns None if nothing is set."""
+    if (ttl is None and not tags and refresh_after is None and stale_if_error is None and empty_ttl is None
+            and wait_at_most is None):
+        return None
+    return EntryOptions(
+        None if ttl is None else milliseconds("ttl", ttl),
+        None if wait_at_most is None else milliseconds("wait_at_most", wait_at_most),
+        None if refresh_after is None else milliseconds("refresh_after", refresh_after),
+        None if stale_if_error is None else milliseconds("stale_if_error", stale_if_error),
+        None if empty_ttl is None else milliseconds("empty_ttl", empty_ttl),
+        as_tags(tags) if tags else ())
+
+
+@dataclasses.dataclass(frozen=True)
+class Loaded:
+    """What a loader may return instead of a bare value, to choose options by what it has read.
+
+    The durations replace those of the call, and the tags are added to the call's. Callers get `value`.
+    """
+
+    value: Any
+    ttl: Duration | None = None
+    tags: Key | Iterable[Key] = ()
+    refresh_after: Duration | None = None
+    stale_if_error: Duration | None = None
+
+
+class ManualClock:
+    """For tests of a local cache: with `Cache(clock=clock)`, entries age only when the test says so."""
+
+    def __init__(self) -> None:
+        self._clock = _core.clock()
+
+    def advance(self, span: Duration) -> None:
+        self._clock.advance(milliseconds("span", span))
+
+    def elapsed(self) -> float:
+        """Returns the sum of all advances, in seconds."""
+        return self._clock.elapsed()
+
+
+def _flattened(given: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+    """Yields the options that are set, with `tls={"ca": ...}` as `tls_ca`."""
+    for name, value in given.items():
+        if name == "tls" and isinstance(value, Mapping):
+            yield from _flattened({f"tls_{member}": each for member, each in value.items()})
+        elif value is not None:
+            yield name, value
+
+
+def _address(value: Any) -> Any:
+    """Turns a pair of host and port, as the socket module has them, into text."""
+    if not (isinstance(value, tuple) and len(value) == 2 and str(value[1]).strip().isdigit()):
+        return value
+    host, port = (str(part).strip() for part in value)
+    return f"[{host}]:{port}" if ":" in host and not host.startswith("[") else f"{host}:{port}"
+
+
+def _text(name: str, value: Any) -> str | bytes:
+    if name in _DURATIONS:
+        return f"{milliseconds(name, value)}ms"
+    if name in ("listen", "advertise", "seeds"):
+        value = _address(value)
+    if isinstance(value, (str, bytes, os.PathLike)):
+        return os.fsencode(value)
+    if isinstance(value, float) and value.is_integer():
+        return str(int(value))
+    if isinstance(value, numbers.Number):
+        return str(value)
+    if name in ("seeds", "tls_allow") and isinstance(value, Iterable):
+        return b"\n".join(os.fsencode(_text(name, each)) for each in value)
+    raise TypeError(f"geolru: the option {name} cannot be a {type(value).__name__}")
+
+
+def parse(given: Mapping[str, Any], from_env: bool) -> _core.Options:
+    """Returns checked options. Raises TypeError for an unknown name, and ValueError for a bad value."""
+    options = _core.options()
+    options.set("share_port", "true")
+    known = _core.option_names()
+    for name, value in _flattened(given):
+        if name == "clock":
+            if not isinstance(value, ManualClock):
+                raise TypeError(f"geolru: clock is a {type(value).__name__}; pass a geolru.ManualClock")
+            options.set_clock(value._clock)
+            continue
+        if name not in known:
+            close = difflib.get_close_matches(name, known, n=1)
+            advice = f"did you mean {close[0]}?" if close else f"the options are {', '.join(known)}"
+            raise TypeError(f"geolru: {name} is not an option; {advice}")
+        if name != "secrets":
+            options.set(name, _text(name, value))
+            continue
+        for secret in as_tags(value):
+            if not isinstance(secret, (str, bytes)):
+                raise TypeError(f"geolru: secrets holds a {type(secret).__name__}; a secret is str or bytes")
+            options.add_secret(os.fsencode(secret))
+    if from_env:
+        options.read_environment()
+    options.check()
+    return options

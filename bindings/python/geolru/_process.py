@@ -1,0 +1,141 @@
+"""The state of the package that belongs to one process: its threads, and what it closes at exit.
+
+A forked child starts afresh. The extension module detects the fork, because uWSGI does not run the hooks of
+os.register_at_fork.
+"""
+import atexit
+import logging
+import selectors
+import sys
+import threading
+import weakref
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from . import _core
+
+logger = logging.getLogger("geolru")
+
+_LOG_LINES_MAX = 1000
+_BACKGROUND_LOADS_MAX = 32
+
+
+class Closable(Protocol):
+    def close(self) -> None: ...
+
+
+class Courier:
+    """A daemon thread that makes the calls which the library's threads post to a mailbox."""
+
+    def __init__(self, name: str, capacity: int) -> None:
+        self.mailbox = _core.mailbox(capacity)
+        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
+        self._starting = threading.Lock()
+        self._delivering = threading.RLock()
+        self._is_stopped = False
+
+    def start(self) -> None:
+        """Starts the thread, unless it runs or the interpreter is exiting."""
+        if self._starting.acquire(blocking=False):
+            try:
+                self._thread.start()
+            except RuntimeError:
+                self._starting.release()
+
+    def stop(self) -> None:
+        """Drops the waiting calls, and waits for the running one unless that is the caller."""
+        self._is_stopped = True
+        self.mailbox.close()
+        with self._delivering:
+            pass
+
+    def flush(self, timeout: float) -> None:
+        """Makes the waiting calls on this thread, unless the courier stays busy for `timeout` seconds."""
+        if self._delivering.acquire(timeout=timeout):
+            try:
+                self._deliver()
+            finally:
+                self._delivering.release()
+
+    def _run(self) -> None:
+        with selectors.PollSelector() as selector:
+            selector.register(self.mailbox.fileno(), selectors.EVENT_READ)
+            while not self._is_stopped:
+                selector.select()
+                with self._delivering:
+                    self._deliver()
+
+    def _deliver(self) -> None:
+        for function, *arguments in self.mailbox.take() or ():
+            if self._is_stopped:
+                return
+            try:
+                function(*arguments)
+            except Exception:
+                logger.exception("A callback raised an exception")
+
+
+class Process:
+    def __init__(self) -> None:
+        self.lock = threading.RLock()  # Held while a cache opens its node.
+        self.log = Courier("geolru-log", _LOG_LINES_MAX)
+        # Each call that is under way posts two messages at most, so the callers bound this mailbox.
+        self.calls = Courier("geolru-calls", sys.maxsize)
+        self.loads: dict[Any, Any] = {}  # The loaders that are running, for `_loads`.
+        self._background = threading.BoundedSemaphore(_BACKGROUND_LOADS_MAX)
+        self._open: weakref.WeakSet[Closable] = weakref.WeakSet()
+        self._has_exit_hooks = False
+
+    def close_at_exit(self, cache: Closable) -> None:
+        """Closing delivers a node's last writes, and tells its peers that it has left."""
+        self._open.add(cache)
+        if self._has_exit_hooks:
+            return
+        self._has_exit_hooks = True
+        # The workers of multiprocessing and Celery end with os._exit, which skips atexit.
+        for name in ("multiprocessing.util", "billiard.util"):
+            if util := sys.modules.get(name):
+                util.Finalize(None, _close_all, exitpriority=-100)
+        if signals := sys.modules.get("celery.signals"):
+            signals.worker_process_shutdown.connect(_close_all, weak=False)
+
+    def close_all(self) -> None:
+        with self.lock:
+            caches = list(self._open)
+        for cache in caches:
+            cache.close()
+
+    def run_in_background(self, work: Callable[[], object]) -> bool:
+        """Runs `work` on a new daemon thread. Returns False if too many are running."""
+        def run() -> None:
+            try:
+                work()
+            finally:
+                self._background.release()
+
+        if not self._background.acquire(blocking=False):
+            return False
+        try:
+            threading.Thread(target=run, name="geolru-load", daemon=True).start()
+        except RuntimeError:
+            self._background.release()
+            return False
+        return True
+
+
+def current() -> Process:
+    local = _core.process_local()
+    process: Process = local.get("process") or local.setdefault("process", Process())
+    return process
+
+
+def is_uwsgi_master() -> bool:
+    """uWSGI's master may fork while it holds the GIL. A thread that wants the GIL would hang the child."""
+    worker_id = getattr(sys.modules.get("uwsgi"), "worker_id", None)
+    return worker_id is not None and worker_id() == 0
+
+
+@atexit.register
+def _close_all(**_: object) -> None:
+    if process := _core.process_local().get("process"):
+        process.close_all()

@@ -1,0 +1,101 @@
+"""What a cache reports. The fields are those of the C++ structs of the same names.
+
+Durations are seconds, and points in time are seconds since the epoch, as from time.time().
+"""
+from typing import Any
+
+# The enumerations of the C++ headers, in their order.
+_MEMBER_STATES = ("alive", "suspect", "unreachable", "left")
+_WHY_STATES = ("served", "never_seen", "expired", "erased", "cleared", "evicted", "turned_away", "without",
+               "doubtful", "collision", "too_large", "tag_erased", "absent")
+_WHY_CAME = ("written", "loaded", "streamed", "relayed", "caught_up", "resynced", "fetched")
+
+
+class Record(dict[str, Any]):
+    """A dict, ready for JSON, whose items are also attributes."""
+
+    def __getattr__(self, name: str) -> Any:
+        try:
+            return self[name]
+        except KeyError:
+            raise AttributeError(f"{type(self).__name__} has no field {name!r}") from None
+
+    def __dir__(self) -> list[str]:
+        return [*super().__dir__(), *self]
+
+
+class Stats(Record):
+    """The counters and gauges of this process's node. These are the most used ones."""
+
+    hits: int
+    misses: int
+    loads: int
+    evictions: int
+    entries: int
+    bytes: int
+    members: int
+
+
+class Member(Record):
+    """One node of the cluster, as this one sees it."""
+
+    name: str
+    region: str
+    address: str
+    self: bool
+    alive: bool
+    linked: bool
+    state: str
+    round_trip: float
+    lag: float
+
+
+class Staleness(Record):
+    """Every write of `region` that is older than `age` is known here."""
+
+    region: str
+    age: float
+    age_of_all: float
+
+
+class Problem(Record):
+    """`code` is a stable word for alerts, and `text` says what to do."""
+
+    code: str
+    text: str
+
+
+class Health(Record):
+    """`ready` suits a readiness probe. `problems` is empty in health."""
+
+    ready: bool
+    caught_up: bool
+    warm: bool
+    problems: list[Problem]
+
+
+class Why(Record):
+    """The write of a key that won on this node, or why the key is not served. `str()` gives one line."""
+
+    state: str
+    came: str
+    writer: str
+    region: str
+    written: float
+    expires: float
+    text: str
+
+    def __str__(self) -> str:
+        return self.text
+
+
+def member(fields: dict[str, Any]) -> Member:
+    return Member(fields, state=_MEMBER_STATES[fields["state"]])
+
+
+def health(fields: dict[str, Any]) -> Health:
+    return Health(fields, problems=[Problem(each) for each in fields["problems"]])
+
+
+def why(fields: dict[str, Any]) -> Why:
+    return Why(fields, state=_WHY_STATES[fields["state"]], came=_WHY_CAME[fields["came"]])

@@ -1,0 +1,119 @@
+"""The node that one process has opened for a Cache."""
+import asyncio
+import functools
+import logging
+import time
+from collections.abc import Callable
+from typing import Any
+
+from . import _core, _process
+from ._codecs import Codec, Raw
+from ._options import Key, milliseconds
+
+Log = Callable[[int, str], object]
+
+MISSING: Any = object()
+"""Stands for a miss, since None is a value."""
+
+_LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
+
+# A node opens at a worker's first request. For this many seconds, a miss of a call that may wait anyway also
+# waits until the node is ready, so that the worker does not load what the cluster already holds.
+_JOINING_MAX = 1.0
+_JOINING_POLL = 0.005
+
+
+def _log_line(log: Log, level: int, text: str) -> None:
+    log(_LEVELS[level], text)
+
+
+class Replica:
+    def __init__(self, options: _core.Options, codec: Codec, log: Log, local: bool) -> None:
+        self.process = _process.current()
+        self.codec = codec
+        self.mailbox = self.process.calls.mailbox
+        summary = options.summary()
+        self.serves_stale: bool = summary["stale_if_error"] > 0
+        self.remembers_empty = summary["empty_ttl"] > 0
+        self.stores_none = not isinstance(codec, Raw)
+
+        has_threads = not _process.is_uwsgi_master()
+        log_mailbox = self.process.log.mailbox if has_threads else None
+        self.node = options.open(log_mailbox, functools.partial(_log_line, log), local)
+        if has_threads:
+            self.process.log.start()
+            self.process.calls.start()
+        self.is_joining = summary["replicated"] and not local
+        self._joined_by = time.monotonic() + min(_JOINING_MAX, summary["connect_timeout"])
+
+    def close(self) -> None:
+        self.node.close()
+        self.process.log.flush(timeout=1)
+
+    def decode(self, data: bytes | None, was_hit: bool) -> Any:
+        """Returns MISSING for None, and for bytes that the codec refuses."""
+        if data is None:
+            return MISSING
+        try:
+            return self.codec.decode(data)
+        except Exception:
+            self.node.note_decode_miss(was_hit)
+            return MISSING
+
+    def join(self, key: Key) -> None:
+        """Waits for the node to become ready if it has just been opened and lacks `key`."""
+        if not self.node.contains(key):
+            self.node.wait_ready(milliseconds("timeout", self._joined_by - time.monotonic()))
+            self.is_joining = False
+
+    async def ajoin(self, key: Key) -> None:
+        while not self.node.contains(key):
+            if time.monotonic() >= self._joined_by or self.node.wait_ready(0):
+                self.is_joining = False
+                return
+            await asyncio.sleep(_JOINING_POLL)
+
+    def fetch_many(self, keys: tuple[Key, ...]) -> list[Any]:
+        """Returns a value or MISSING for each key."""
+        for key in keys:
+            if self.is_joining:
+                self.join(key)
+        return [self._fetched(each) for each in [self.node.fetch(key) for key in keys]]
+
+    def _fetched(self, begun: bytes | _core.Call) -> Any:
+        if isinstance(begun, bytes):
+            return self.decode(begun, True)
+        begun.wait()
+        return self.decode(begun.result(), False)
+
+    async def afetch_many(self, keys: tuple[Key, ...]) -> list[Any]:
+        for key in keys:
+            if self.is_joining:
+                await self.ajoin(key)
+        begun = [self.node.fetch(key) for key in keys]
+        for call in begun:
+            if not isinstance(call, bytes):
+                done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+                self.listen(call, functools.partial(resolve, done))
+                await done
+        return [self.decode(each, True) if isinstance(each, bytes) else self.decode(each.result(), False)
+                for each in begun]
+
+    def listen(self, call: _core.Call, listener: Callable[[_core.Promise | None], object]) -> None:
+        """Has the running event loop pass the events of `call` to `listener`."""
+        self.process.calls.start()
+        call.listen(self.mailbox, functools.partial(call_in_loop, asyncio.get_running_loop(), listener))
+
+
+def resolve(future: asyncio.Future[None], _: object = None) -> None:
+    if not future.done():
+        future.set_result(None)
+
+
+def call_in_loop(loop: asyncio.AbstractEventLoop, listener: Callable[[_core.Promise | None], object],
+                 promise: _core.Promise | None) -> None:
+    try:
+        loop.call_soon_threadsafe(listener, promise)
+    except RuntimeError:  # The loop is closed.
+        if promise:
+            promise.abandon()

@@ -1,0 +1,27 @@
+# The module uses CPython's limited API, which the suffix tells to Python and to the wheel builder. It links the library
+# statically, so that a wheel needs no libgeolru.
+python_files += shared_module('_core', core_sources,
+  name_prefix : '', name_suffix : 'abi3.so',
+  dependencies : [lib_dep, python_dep.partial_dependency(compile_args : true, includes : true)],
+  implicit_include_directories : false, override_options : library_options,
+  link_args : '-Wl,--version-script=' + core_exports, link_depends : core_exports,
+  install : true, install_dir : python.get_install_dir(subdir : 'geolru'), install_tag : 'python-runtime')
+
+modules = [
+  '__init__.py',
+  '_cache.py',
+  '_cached.py',
+  '_codecs.py',
+  '_core.pyi',
+  '_keys.py',
+  '_loads.py',
+  '_options.py',
+  '_process.py',
+  '_records.py',
+  '_replica.py',
+  'py.typed',
+]
+python.install_sources(modules, subdir : 'geolru')
+foreach name : modules
+  python_files += fs.copyfile(name)
+endforeach
