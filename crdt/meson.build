@@ -29,6 +29,7 @@ crdt_sources = files(
   'store/store_listing.cpp',
   'store/store_load.cpp',
   'store/store_replication.cpp',
+  'store/store_snapshot.cpp',
   'store/unsent_values.cpp',
   'store/use_order.cpp',
   'stubs/stub_bucket.cpp',

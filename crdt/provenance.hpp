@@ -17,6 +17,7 @@ enum class Provenance : std::uint8_t {
   caught_up,  ///< In a catch-up, after this node had missed it.
   resynced,   ///< In a resync.
   fetched,    ///< Its value was missed here and asked of a peer.
+  restored,   ///< From the snapshot of this node's previous run.
 };
 
 /// Why a stub has no value, apart from deletion and expiry.

@@ -461,6 +461,7 @@ void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
   for (std::size_t i = 0; i < origins_.rows().size(); ++i) origins_.retire(static_cast<std::uint16_t>(i));
   origins_.forget_dropped();
   cleared_ = {};
+  withheld_up_to_ = {};
   cleared_at_.store(0, std::memory_order_release);
 }
 
@@ -502,8 +503,13 @@ bool Shard::clear(Version version) {
   if (version < cleared_) return false;
   cleared_ = version;
   note_due(WallMs::min());
-  cleared_at_.store(version.as_of.raw, std::memory_order_release);
+  cleared_at_.store(std::max(version.as_of, withheld_up_to_).raw, std::memory_order_release);
   return true;
+}
+
+void Shard::withhold_up_to(Hlc as_of) {
+  withheld_up_to_ = as_of;
+  cleared_at_.store(std::max(cleared_.as_of, as_of).raw, std::memory_order_release);
 }
 
 std::string_view Shard::check() const {

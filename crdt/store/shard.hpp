@@ -96,8 +96,8 @@ class Shard {
   // -- Without the lock, under a guard of the epoch domain ------------------------------------------------
 
   [[nodiscard]] Index::Probe probe_for(Place place) const { return index_.probe_for(place); }
-  /// Returns the time of the last clear. Readers must miss entries whose version is at or below that time,
-  /// and must call this before `probe_for`.
+  /// Returns the time of the last clear, or the later time up to which values are withheld. Readers must miss
+  /// entries whose version is at or below that time, and must call this before `probe_for`.
   [[nodiscard]] Hlc cleared_at() const { return Hlc{cleared_at_.load(std::memory_order_acquire)}; }
   /// Returns the entry of `key` and records the read. Returns null if no entry may be served at `now`.
   [[nodiscard]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at, Place place,
@@ -144,10 +144,14 @@ class Shard {
   [[nodiscard]] bool is_tag_erased(const Block& block, Hlc as_of) const {
     return erased_tags_.is_prepared() && erased_tags_.covers(block.attributes(), as_of);
   }
-  /// Returns whether the entry is in force at `now`: it is not expired, cleared or erased by a tag. Only such
-  /// an entry may be sent to peers. It may still be stale or known to be absent.
-  [[nodiscard]] bool serves(const Block& block, WallMs now) const {
+  /// Returns whether the entry is in force at `now`: it is not expired, cleared or erased by a tag.
+  [[nodiscard]] bool is_valid(const Block& block, WallMs now) const {
     return block.expires() > now && version_of(block) > cleared_ && !is_tag_erased(block, block.as_of());
+  }
+  /// Returns whether the entry is valid and not withheld. Only such an entry may be sent to peers. It may still
+  /// be stale or known to be absent.
+  [[nodiscard]] bool serves(const Block& block, WallMs now) const {
+    return is_valid(block, now) && !withholds(block.as_of());
   }
   /// Returns whether a read at `now` returns the entry's value.
   [[nodiscard]] bool is_hit(const Block& block, WallMs now) const {
@@ -297,6 +301,12 @@ class Shard {
   /// Applies a clear. Returns true if it is later than all previous clears.
   bool clear(Version version);
   [[nodiscard]] Version cleared() const { return cleared_; }
+  /// See `Store::withhold_up_to`.
+  void withhold_up_to(Hlc as_of);
+  [[nodiscard]] bool withholds(Hlc as_of) const { return as_of <= withheld_up_to_; }
+  /// Returns the tick that a read would record now.
+  [[nodiscard]] std::uint32_t tick() const { return ticks_.load(std::memory_order_relaxed); }
+  static constexpr std::uint32_t first_tick = 1;
 
   /// Bytes that count against the capacity.
   [[nodiscard]] std::size_t bytes() const {
@@ -319,7 +329,7 @@ class Shard {
   [[nodiscard]] const ChangeRing& ring() const { return ring_; }
   [[nodiscard]] UnsentValues& unsent() { return unsent_; }
   /// Returns the value to send for a slot: `block`, or the unsent value of a stub. Returns null if there is
-  /// none, or if it is expired, cleared or erased by a tag.
+  /// none, or if it is expired, cleared, erased by a tag or withheld.
   [[nodiscard]] const Block* value_to_send(const Meta& meta, const Block* block, WallMs now) const;
   Drained drain(std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes, WallMs now,
                 std::vector<Outgoing>& out);
@@ -504,7 +514,7 @@ class Shard {
                                     Filter streams) const;
 
   // Members that readers use. They share no cache line with members that writes change.
-  alignas(64) std::atomic<std::uint64_t> cleared_at_{0};  // `cleared_` for readers, without its origin.
+  alignas(64) std::atomic<std::uint64_t> cleared_at_{0};  // See `cleared_at()`.
   std::atomic<bool> has_stubs_{false};
   const bool only_stamps_reads_;  // A read just copies the shard's tick to the entry.
   const std::uint8_t tick_step_;
@@ -515,7 +525,7 @@ class Shard {
   Index index_;
 
   // Members that every write uses, in `write_lines` cache lines.
-  alignas(64) std::atomic<std::uint32_t> ticks_{1};
+  alignas(64) std::atomic<std::uint32_t> ticks_{first_tick};
   std::uint32_t superseded_count_ = 0;
   std::size_t block_bytes_ = 0;
   std::size_t bytes_since_check_ = 0;  // Bytes written since the last check for compaction.
@@ -572,6 +582,7 @@ class Shard {
 
   std::vector<Dropped> dropped_;
   Version cleared_;  // The latest clear: older versions are dead.
+  Hlc withheld_up_to_;
 };
 
 }  // namespace geolru::crdt

@@ -25,7 +25,7 @@ constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 [[gnu::noinline]] bool Shard::take_if_dead(const Index::Cell& cell, const Block* spare, WallMs now,
                                            StubBatch& batch) {
   const Block& block = *cell.block();
-  const bool is_served = serves(block, now);
+  const bool is_served = is_valid(block, now);
   if (is_served || &block == spare) {
     met_due_ = std::min(met_due_, is_served ? block.expires() : now);
     return false;

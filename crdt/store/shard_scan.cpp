@@ -98,7 +98,7 @@ Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std:
 }
 
 const Block* Shard::value_to_send(const Meta& meta, const Block* block, WallMs now) const {
-  if (meta.expires() <= now || meta.version() <= cleared_) return nullptr;
+  if (meta.expires() <= now || meta.version() <= cleared_ || withholds(meta.as_of)) return nullptr;
   if (block == nullptr && !unsent_.empty()) block = unsent_.find(options_.placement.place_of(meta.hash));
   return block == nullptr || is_tag_erased(*block, meta.as_of) ? nullptr : block;
 }

@@ -28,6 +28,7 @@
 #include "crdt/store/listing.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/options.hpp"
+#include "crdt/store/saved.hpp"
 #include "crdt/store/scan.hpp"
 #include "crdt/store/stats.hpp"
 #include "crdt/store/stub_pressure.hpp"
@@ -265,6 +266,20 @@ class Store {
   /// throws std::bad_alloc, nothing has changed.
   void begin_from_nothing(Origin self, WallMs wall);
   [[nodiscard]] Origin self() const { return Origin{self_.load(std::memory_order_acquire)}; }
+
+  // -- Snapshots -------------------------------------------------------------------------------------
+
+  /// Replaces `out` with the next few slots, starting at `at`, and advances `at`. Withheld values are included.
+  /// Returns true at the end of the store.
+  [[nodiscard]] bool list_to_save(ScanPoint& at, WallMs wall, std::vector<SavedSlot>& out);
+  /// Like `apply`, for a record of a snapshot. Its value takes its former place in the order of use.
+  Applied restore(const Incoming& record, AdmittedHlc admitted, SavedUse use, WallMs wall);
+  /// Keeps the values with a version at or below `as_of`, but neither serves, sends nor confirms them. Zero
+  /// releases them.
+  void withhold_up_to(Hlc as_of);
+  /// Turns the withheld values among about `slots` slots into stubs, starting at `at`, and advances `at`.
+  /// Returns true at the end of the store.
+  [[nodiscard]] bool drop_withheld(ScanPoint& at, std::size_t slots);
 
   // -- Upkeep and inspection -------------------------------------------------------------------------
 

@@ -95,6 +95,9 @@ Explanation Store::explain(std::string_view key, WallMs wall) {
     explanation.state = Explanation::State::expired;
   } else if (!known.cell) {
     explanation.state = Explanation::State::absent;
+  } else if (locked.shard.withholds(explanation.meta.as_of)) {
+    explanation.state = Explanation::State::absent;
+    explanation.absence = Absence::doubtful;
   } else if (known.block()->key() != key) {
     explanation.state = Explanation::State::other_key;
   } else {

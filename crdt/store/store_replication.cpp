@@ -349,7 +349,7 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
       if (slot.meta.as_of > up_to) continue;
       shard.unsent().discard(slot.place);
       if (!slot.cell || contains(shard.confirmed(slot.cell))) continue;
-      if (dropped != nullptr && shard.serves(*slot.cell.block(), clock_.last().ms())) ++*dropped;
+      if (dropped != nullptr && shard.is_valid(*slot.cell.block(), clock_.last().ms())) ++*dropped;
       shard.make_stub(slot.cell, Absence::doubtful);
     }
     // The count is the most stubs that this batch can have added.
@@ -451,7 +451,7 @@ bool Store::serves(const Outgoing& held, WallMs wall) {
   Shard& shard = *shards_[shard_of(held.meta.hash)];
   const std::lock_guard lock{shard.mutex};
   return held.block && held.meta.expires() > clock_.now(wall) && held.meta.version() > shard.cleared() &&
-         !shard.is_tag_erased(*held.block, held.meta.as_of);
+         !shard.is_tag_erased(*held.block, held.meta.as_of) && !shard.withholds(held.meta.as_of);
 }
 
 }  // namespace geolru::crdt
