@@ -261,7 +261,9 @@ void Engine::expedite(Now now) {
 
 void Engine::fetch(Now now, std::span<const crdt::KeyHash> hashes) { state_->fetcher.fetch(now, hashes); }
 
-void Engine::claim(Now now, crdt::KeyHash hash, ClaimId id) { state_->leases.claim(now, hash, id); }
+void Engine::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
+  state_->leases.claim(now, hash, id, reports_taken);
+}
 
 void Engine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result) {
   state_->leases.end_claim(now, hash, id, result);

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "gossip/transport/notice.hpp"
 #include "lib/fetching.hpp"
 #include "lib/forking.hpp"
 
@@ -56,6 +57,54 @@ class AsyncFetch final : public Scheduler::Job {
   std::optional<Fetching> fetching_;
 };
 
+namespace {
+
+/// Calls `done` for a load that goes on.
+class EarlyDelivery final : public Scheduler::Job {
+ public:
+  EarlyDelivery(Scheduler& scheduler, Value stale, LoadCallback& done)
+      : Job{scheduler}, stale_{std::move(stale)}, done_{std::move(done)} {}
+
+  /// Returns the callback of a job that could not be started.
+  [[nodiscard]] LoadCallback take_back() { return std::move(done_); }
+
+ private:
+  Poll poll(bool) override {
+    deliver(std::exchange(done_, {}), std::move(stale_), nullptr);
+    return finished;
+  }
+
+  Value stale_;
+  LoadCallback done_;
+};
+
+/// Runs a refresh with a blocking loader.
+class BlockingRefresh final : public Scheduler::Job {
+ public:
+  BlockingRefresh(Scheduler& scheduler, Loader& loader, Refreshes::Attempt attempt,
+                  const Loader::LoadOne& source)
+      : Job{scheduler}, loader_{loader}, attempt_{std::move(attempt)}, source_{source} {}
+
+ private:
+  Poll poll(bool is_cancelled) override {
+    if (is_cancelled) return finished;
+    std::optional<Value> result;
+    const Miss miss{attempt_.held().key(), &result};
+    try {
+      loader_.refresh({miss, std::move(attempt_)}, source_, {});
+    } catch (...) {  // A refresh throws only in a forked child, and when its thread ends.
+      if (is_thread_ending()) throw;
+    }
+    return finished;
+  }
+
+  Loader& loader_;
+  Refreshes::Attempt attempt_;
+  const Loader::LoadOne& source_;
+};
+
+}  // namespace
+
 /// The part of an asynchronous load that its promise uses. It may outlive the cache.
 class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Scheduler::Job {
  public:
@@ -87,7 +136,7 @@ class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Sched
 class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_from_this<AsyncLoad> {
  public:
   AsyncLoad(AsyncCalls& calls, std::string_view key, const Value* rejected, AsyncLoader source,
-            LoadCallback done, SetOptions options)
+            LoadCallback done, SetOptions options, std::optional<Refreshes::Attempt> refresh = std::nullopt)
       : Receiver{*calls.callbacks_},
         calls_{calls},
         key_{key},
@@ -95,7 +144,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
         options_{std::move(options)},
         source_{std::move(source)},
         done_{std::move(done)} {
-    load_.emplace(calls.loader_, Miss{key_, &value_, rejected_ ? &*rejected_ : nullptr}, options_, *this);
+    load_.emplace(calls.loader_, Miss{key_, &value_, rejected_ ? &*rejected_ : nullptr}, options_, *this,
+                  std::move(refresh));
   }
 
  private:
@@ -120,33 +170,44 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   }
 
   Poll advance() {
-    if (phase_ == Phase::joining) join();
-    if (phase_ == Phase::following) return load_->follows() ? load_->follow(deadline_) : finished;
+    if (phase_ == Phase::following) {
+      if (const Poll until = load_->follows() ? load_->follow() : finished) return until;
+      if (!load_->must_join()) return finished;
+      phase_ = Phase::joining;
+      wake();
+      return no_deadline;
+    }
+    if (phase_ == Phase::joining) {
+      if (const Poll until = load_->is_refresh() ? in_turn(&KeyLoad::claim_refresh) : finished) return until;
+      join();
+      if (phase_ == Phase::following) return advance();
+    }
     if (phase_ == Phase::asking) {
-      if (const Poll until = ask_other_nodes()) return until;
+      if (const Poll until = load_->is_refresh() ? finished : in_turn(&KeyLoad::ask_other_nodes))
+        return until;
       if (!load_->leads()) return finished;
       call_source();
     }
-    return take_reply();
+    return reply() != nullptr ? take_reply() : await_reply();
   }
 
   void join() {
-    load_->join(Flights::Sharing::any);
+    if (load_->must_join()) load_->join(Flights::Sharing::any);
     phase_ = load_->leads() ? Phase::asking : Phase::following;
     if (!load_->follows()) return;
-    deadline_ = deadline_after(options_.wait_at_most);
-    if (deadline_ == no_deadline && Leading::is_loader_of(load_->flight())) refuse_own_key();
+    if (load_->deadline() == no_deadline && Leading::is_loader_of(load_->flight())) refuse_own_key();
     require_thread();
   }
 
-  Poll ask_other_nodes() {
+  /// Polls a step that waits for other nodes, once it is the call's turn.
+  Poll in_turn(Poll (KeyLoad::*step)()) {
     if (!turn_) {
       if (!calls_.loader_.may_fetch()) return finished;
       require_thread();
       turn_.emplace(calls_.asking_, 1, *this);
     }
     if (!turn_->is_granted()) return no_deadline;
-    if (const Poll until = load_->ask_other_nodes()) return until;
+    if (const Poll until = ((*load_).*step)()) return until;
     turn_.reset();
     return finished;
   }
@@ -165,9 +226,24 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
     if (is_inherited()) refuse_inherited();
   }
 
+  /// After `wait_at_most`, the caller gets a stale value if there is one, and the load goes on without it.
+  Poll await_reply() {
+    if (!done_ || !load_->may_take_stale() || load_->deadline() == no_deadline) return no_deadline;
+    require_thread();
+    if (gossip::steady_now() < load_->deadline()) return load_->deadline();
+    if (std::optional<Value> stale = load_->take_stale()) {
+      const auto delivery = std::make_shared<EarlyDelivery>(*calls_.callbacks_, *std::move(stale), done_);
+      try {
+        calls_.callbacks_->start_in_background(delivery);
+      } catch (const std::exception&) {
+        done_ = delivery->take_back();
+      }
+    }
+    return no_deadline;
+  }
+
   Poll take_reply() {
     Reply* const given = reply();
-    if (given == nullptr) return no_deadline;
     if (given->is_dropped) {
       throw std::runtime_error{
           "geolru: the loader dropped its LoadPromise; call set_value or set_exception on every path"};
@@ -197,7 +273,6 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   LoadCallback done_;
 
   Phase phase_ = Phase::joining;
-  gossip::SteadyMs deadline_ = no_deadline;  // Of the wait for another call's load.
   std::optional<Value> value_;
   std::optional<Turns::Turn> turn_;
   std::optional<KeyLoad> load_;
@@ -216,6 +291,21 @@ void AsyncCalls::load(std::string_view key, const Value* rejected, AsyncLoader s
                       SetOptions options) {
   callbacks_->start_here(std::make_shared<AsyncLoad>(*this, key, rejected, std::move(source), std::move(done),
                                                      std::move(options)));
+}
+
+void AsyncCalls::refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept {
+  gossip::transport::call_and_ignore_exceptions([&] {
+    const std::string_view key = attempt.held().key();
+    callbacks_->start_in_background(std::make_shared<AsyncLoad>(
+        *this, key, nullptr, std::move(source), LoadCallback{}, std::move(options), std::move(attempt)));
+  });
+}
+
+void AsyncCalls::refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept {
+  gossip::transport::call_and_ignore_exceptions([&] {
+    refreshers_->start_in_background(
+        std::make_shared<BlockingRefresh>(*refreshers_, loader_, std::move(attempt), source));
+  });
 }
 
 // -- LoadPromise -------------------------------------------------------------------------------------

@@ -23,6 +23,9 @@ inline constexpr std::size_t async_calls_max = std::size_t{1} << 20;
 /// queue, because the engine reports a key as missing once it runs `fetches_max` fetches.
 inline constexpr std::size_t async_keys_asked_max = crdt::limits::fetches_max / 2;
 
+/// Maximum number of threads that refresh values with `Options::loader`.
+inline constexpr std::size_t refresh_threads_max = 8;
+
 class AsyncCalls {
  public:
   explicit AsyncCalls(Loader& loader) : loader_{loader} {}
@@ -34,8 +37,16 @@ class AsyncCalls {
   void load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
             SetOptions options);
 
+  /// These refresh a value in the background. Without memory or a thread for that, the value stays as it is. A
+  /// blocking `source` must outlive this object.
+  void refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept;
+  void refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept;
+
   /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
-  void stop() { callbacks_->stop(); }
+  void stop() {
+    callbacks_->stop();  // First, because a refresh may be waiting for an asynchronous load.
+    refreshers_->stop();
+  }
 
  private:
   friend class AsyncFetch;
@@ -44,6 +55,8 @@ class AsyncCalls {
   Loader& loader_;
   Turns asking_{async_keys_asked_max};
   const std::shared_ptr<Scheduler> callbacks_ = std::make_shared<Scheduler>(1, async_calls_max);
+  const std::shared_ptr<Scheduler> refreshers_ =
+      std::make_shared<Scheduler>(refresh_threads_max, refreshes_max);
 };
 
 /// Calls a `done` callback. Its exceptions are dropped, since in general there is no caller to handle them.

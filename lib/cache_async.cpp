@@ -38,8 +38,13 @@ void Cache::load_async(std::string_view key, AsyncLoader loader, LoadCallback do
   Impl& cache = impl();
   if (!loader) throw std::invalid_argument{"geolru: get_or_load_async was given an empty loader"};
   cache.policy.check(options);
-  std::optional<Value> value = rejected ? std::nullopt : cache.find(key);
+  std::optional<Refreshes::Attempt> due;
+  std::optional<Value> value = rejected ? std::nullopt : cache.find(key, &due);
   if (hit != nullptr) *hit = value.has_value();
+  if (due) {
+    cache.async.refresh(*std::move(due), std::move(loader), std::move(options));
+    return deliver(done, std::move(value), nullptr);
+  }
   if (value) return deliver(done, std::move(value), nullptr);
   check_key(key);
   cache.async.load(key, rejected, std::move(loader), std::move(done), std::move(options));

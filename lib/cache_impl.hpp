@@ -48,11 +48,16 @@ inline void check_key(std::string_view key) {
 struct Cache::Impl {
   explicit Impl(Setup&& setup, Options&& options);
 
-  /// Returns the value that this node holds, and counts a hit or a miss.
-  [[nodiscard]] std::optional<Value> find(std::string_view key);
+  /// Returns the value that this node holds, and counts a hit or a miss. A caller with a loader passes `due`,
+  /// which is set if that caller should refresh the value.
+  [[nodiscard]] std::optional<Value> find(std::string_view key,
+                                          std::optional<Refreshes::Attempt>* due = nullptr);
   /// The same for many keys. If `hits` is not null, it receives which keys were found.
   [[nodiscard]] std::vector<std::optional<Value>> find_many(std::span<const std::string_view> keys,
-                                                            std::vector<bool>* hits);
+                                                            std::vector<bool>* hits,
+                                                            std::vector<DueHit>* due = nullptr);
+  /// Called when `get` hits an entry with attributes. Starts a refresh with `Options::loader` if one is due.
+  void refresh_if_due(const crdt::Block& hit);
   /// Returns the result of `get` or `fetch` for a key that this node does not hold.
   [[nodiscard]] std::optional<Value> miss(std::string_view key, Reading reading);
 

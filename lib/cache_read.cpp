@@ -10,15 +10,18 @@
 
 namespace geolru {
 
-std::optional<Value> Cache::Impl::find(std::string_view key) {
+std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refreshes::Attempt>* due) {
   const auto reading = store.begin_reading();
   const crdt::Block* block = store.find(reading, key, store.prepare(reading, key), clock.coarse_now());
   if (block == nullptr) return std::nullopt;
+  if (block->has_attributes() && due != nullptr) [[unlikely]] {
+    if (auto attempt = loader.try_refresh(*block)) due->emplace(*std::move(attempt));
+  }
   return std::optional<Value>{std::in_place, *block, block->value()};
 }
 
 std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::string_view> keys,
-                                                         std::vector<bool>* hits) {
+                                                         std::vector<bool>* hits, std::vector<DueHit>* due) {
   std::vector<std::optional<Value>> values;
   values.reserve(keys.size());
   std::array<crdt::Store::Lookup, batch_keys_max> prepared;
@@ -31,6 +34,9 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
     for (std::size_t i = 0; i < batch.size(); ++i) {
       if (const crdt::Block* block = store.find(reading, batch[i], prepared[i], wall)) {
         values.emplace_back(std::in_place, *block, block->value());
+        if (!block->has_attributes() || due == nullptr) continue;
+        if (auto attempt = loader.try_refresh(*block))
+          due->push_back({{batch[i], &values.back()}, *std::move(attempt)});
       } else {
         values.emplace_back();
       }
@@ -41,6 +47,11 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
     for (std::size_t i = 0; i < values.size(); ++i) (*hits)[i] = values[i].has_value();
   }
   return values;
+}
+
+[[gnu::noinline]] void Cache::Impl::refresh_if_due(const crdt::Block& hit) {
+  if (!default_loader) return;
+  if (auto attempt = loader.try_refresh(hit)) async.refresh(*std::move(attempt), default_loader);
 }
 
 [[gnu::noinline]] std::optional<Value> Cache::Impl::miss(std::string_view key, Reading reading) {
@@ -63,8 +74,11 @@ std::optional<Value> Cache::get(std::string_view key) {
     const auto reading = store.begin_reading();
     const auto prepared = store.prepare(reading, key);
     const crdt::Block* block = store.find(reading, key, prepared, impl_->clock.coarse_now());
-    if (block != nullptr) [[likely]]
+    if (block != nullptr) [[likely]] {
+      if (block->has_attributes()) [[unlikely]]
+        impl_->refresh_if_due(*block);
       return std::optional<Value>{std::in_place, *block, block->value()};
+    }
   }
   return impl().miss(key, Reading::get);
 }
@@ -77,6 +91,8 @@ bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool* hit) {
     const crdt::Block* block = store.find(reading, key, prepared, impl_->clock.coarse_now());
     if (hit != nullptr) *hit = block != nullptr;
     if (block != nullptr) [[likely]] {
+      if (block->has_attributes()) [[unlikely]]
+        impl_->refresh_if_due(*block);
       reader(block->value());
       return true;
     }
@@ -100,16 +116,23 @@ std::vector<std::optional<Value>> Cache::fetch_many(std::span<const std::string_
 }
 
 std::optional<Value> Cache::look_up(std::string_view key, Reading reading, bool& hit) {
-  std::optional<Value> value = impl().find(key);
+  Impl& cache = impl();
+  const bool has_loader = reading == Reading::get && cache.default_loader;
+  std::optional<Refreshes::Attempt> due;
+  std::optional<Value> value = cache.find(key, has_loader ? &due : nullptr);
   hit = value.has_value();
-  if (!hit) value = impl().miss(key, reading);
+  if (!hit) value = cache.miss(key, reading);
+  if (due) cache.async.refresh(*std::move(due), cache.default_loader);
   return value;
 }
 
 std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::string_view> keys, Reading reading,
                                                       std::vector<bool>* hits) {
   Impl& cache = impl();
-  std::vector<std::optional<Value>> values = cache.find_many(keys, hits);
+  const bool has_loader = reading == Reading::get && cache.default_loader;
+  std::vector<DueHit> due;
+  std::vector<std::optional<Value>> values = cache.find_many(keys, hits, has_loader ? &due : nullptr);
+  for (DueHit& hit : due) cache.async.refresh(std::move(hit.attempt), cache.default_loader);
   if (reading == Reading::fetch) {
     cache.loader.fetch(misses_among(keys, values));
     return values;
@@ -124,9 +147,11 @@ std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const S
                                  const Value* rejected, bool* hit) {
   Impl& cache = impl();
   cache.policy.check(options);
-  std::optional<Value> value = rejected ? std::nullopt : cache.find(key);
+  std::optional<Refreshes::Attempt> due;
+  std::optional<Value> value = rejected ? std::nullopt : cache.find(key, &due);
   if (hit != nullptr) *hit = value.has_value();
-  if (value) return value;
+  if (due) cache.loader.refresh({{key, &value}, *std::move(due)}, loader, options);
+  if (value || due) return value;
   check_key(key);
   cache.loader.load({key, &value, rejected}, loader, options);
   return value;
@@ -138,9 +163,10 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   Impl& cache = impl();
   for (const std::string_view key : keys) check_key(key);
   cache.policy.check(options);
+  std::vector<DueHit> due;
   auto values =
-      rejected.empty() ? cache.find_many(keys, hits) : std::vector<std::optional<Value>>(keys.size());
-  cache.loader.load_many(misses_among(keys, values, rejected), loader, options);
+      rejected.empty() ? cache.find_many(keys, hits, &due) : std::vector<std::optional<Value>>(keys.size());
+  cache.loader.load_many(misses_among(keys, values, rejected), std::move(due), loader, options);
   return values;
 }
 

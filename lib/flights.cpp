@@ -84,23 +84,46 @@ std::optional<Flight::Outcome> Flight::outcome() {
 void Flights::before_fork() NOT_CHECKED { waits_mutex.lock(); }
 void Flights::after_fork() NOT_CHECKED { waits_mutex.unlock(); }
 
-Flights::Seat Flights::join(const Miss& miss, Sharing sharing, crdt::WallMs now) {
+Flights::Seat Flights::join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now) {
   Part& part = part_of(miss.key);
   const crdt::Lock lock{part.mutex};
+  if (auto flight = current(part, miss.key, tags);
+      flight && (sharing == Sharing::any || Leading::includes(*flight)))
+    return {.flight = std::move(flight)};
   Seat seat;
-  const auto newest = part.flights.find(miss.key);
-  if (newest != part.flights.end() && store_.is_current(newest->second->load_) &&
-      (sharing == Sharing::any || Leading::includes(*newest->second))) {
-    seat.flight = newest->second;
-    return seat;
-  }
-  if (!find_or_begin(miss, now, seat)) return seat;
+  if (find_or_begin(miss, now, seat)) begin(part, miss.key, tags, seat);
+  return seat;
+}
+
+Flights::Seat Flights::begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now) {
+  Part& part = part_of(key);
+  const crdt::Lock lock{part.mutex};
+  if (current(part, key, tags)) return {};
+  Seat seat{.load = store_.begin_load(key, now)};
+  begin(part, key, tags, seat);
+  return seat;
+}
+
+/// Returns the newest flight of a key, unless a write has overtaken it. An erase of a tag does so if the leader
+/// or the new caller names that tag.
+std::shared_ptr<Flight> Flights::current(Part& part, std::string_view key, const crdt::Tags& tags) {
+  const auto newest = part.flights.find(key);
+  if (newest == part.flights.end()) return nullptr;
+  const Flight& flight = *newest->second;
+  if (store_.is_tag_erased_since(flight.load_, flight.tags_) ||
+      store_.is_tag_erased_since(flight.load_, tags))
+    return nullptr;
+  return store_.is_current(flight.load_) ? newest->second : nullptr;
+}
+
+/// Makes a flight for the load in `seat`.
+void Flights::begin(Part& part, std::string_view key, const crdt::Tags& tags, Seat& seat) {
   seat.flight = std::make_shared<Flight>();
   seat.flight->load_ = seat.load->begun();
+  seat.flight->tags_ = tags;
   seat.leads = true;
   // An overtaken flight continues for the callers that have already joined it.
-  part.flights.insert_or_assign(std::string{miss.key}, seat.flight);
-  return seat;
+  part.flights.insert_or_assign(std::string{key}, seat.flight);
 }
 
 bool Flights::restart(const Miss& miss, crdt::WallMs now, Seat& seat) {
@@ -126,6 +149,7 @@ void Flights::end(std::string_view key, Seat& seat, Flight::Outcome outcome) {
   {
     Part& part = part_of(key);
     const crdt::Lock lock{part.mutex};
+    outcome.load = seat.flight->load_;
     const auto newest = part.flights.find(key);
     if (newest != part.flights.end() && newest->second == seat.flight) part.flights.erase(newest);
   }

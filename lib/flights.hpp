@@ -31,6 +31,9 @@ class Flight {
   struct Outcome {
     std::optional<Value> value = std::nullopt;
     std::exception_ptr error = nullptr;
+    std::optional<crdt::Tags> tags = std::nullopt;  ///< Of the result. Unset if this node did not load it.
+    bool is_abandoned = false;                      ///< The leader left without a result.
+    crdt::Load::Begun load = {};                    ///< Set by `Flights::end`.
   };
 
   /// Has a waker woken when the flight ends. The flight must outlive this object.
@@ -57,7 +60,9 @@ class Flight {
   friend class Leading;
   friend class Waiting;
 
-  crdt::Load::Begun load_;  // Guarded by the mutex of the flight's part of Flights.
+  // The leader's load, and the tags that its call names. Guarded by the mutex of the flight's part of Flights.
+  crdt::Load::Begun load_;
+  crdt::Tags tags_;
   const Flight* waits_for_ =
       nullptr;  // The flight that the leader waits for. Guarded by the process's lock for waits.
   Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
@@ -121,9 +126,9 @@ class Flights {
 
   /// One caller's part in a flight.
   struct Seat {
-    std::shared_ptr<Flight> flight;  ///< Null if no load is needed.
-    bool leads = false;              ///< The caller has yet to call `end`.
-    std::optional<crdt::Load> load;  ///< The leader's load in the store.
+    std::shared_ptr<Flight> flight = nullptr;       ///< Null if no load is needed.
+    bool leads = false;                             ///< The caller has yet to call `end`.
+    std::optional<crdt::Load> load = std::nullopt;  ///< The leader's load in the store.
   };
 
   /// Which flights a caller follows.
@@ -136,7 +141,9 @@ class Flights {
 
   /// Joins the flight of the key, or begins one. If the store has a value that `miss` accepts by now, no flight
   /// begins, and the value is filled in instead.
-  [[nodiscard]] Seat join(const Miss& miss, Sharing sharing, crdt::WallMs now);
+  [[nodiscard]] Seat join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now);
+  /// Begins a flight whatever the store holds, for a refresh. Returns an empty seat if the key has a flight.
+  [[nodiscard]] Seat begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now);
   /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew.
   /// Returns false, and fills in the value instead, if the store has one that `miss` accepts.
   [[nodiscard]] bool restart(const Miss& miss, crdt::WallMs now, Seat& seat);
@@ -160,6 +167,10 @@ class Flights {
   [[nodiscard]] Part& part_of(std::string_view key) {
     return in_flight_[KeyHasher{}(key) % in_flight_.size()];
   }
+  [[nodiscard]] std::shared_ptr<Flight> current(Part& part, std::string_view key, const crdt::Tags& tags)
+      REQUIRES(part.mutex);
+  static void begin(Part& part, std::string_view key, const crdt::Tags& tags, Seat& seat)
+      REQUIRES(part.mutex);
   [[nodiscard]] bool find_or_begin(const Miss& miss, crdt::WallMs now, Seat& seat);
 
   crdt::Store& store_;

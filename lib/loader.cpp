@@ -21,11 +21,11 @@ Flights::Sharing blocking_sharing(const SetOptions& options) {
   return may_deadlock ? Flights::Sharing::own_only : Flights::Sharing::any;
 }
 
-/// Blocks until the flight that `load` follows has ended, or until `deadline`.
-void wait_for_leader(KeyLoad& load, gossip::SteadyMs deadline, Sleeper& sleeper) {
+/// Blocks until the flight that `load` follows has ended, or until the load's deadline.
+void wait_for_leader(KeyLoad& load, Sleeper& sleeper) {
   std::optional<Waiting> waiting;
-  if (deadline == no_deadline) waiting.emplace(load.flight());
-  sleeper.block_on([&] { return load.follow(deadline); });
+  if (load.deadline() == no_deadline) waiting.emplace(load.flight());
+  sleeper.block_on([&] { return load.follow(); });
 }
 
 /// Passes each load its part of a loader's result.
@@ -56,14 +56,26 @@ Loader::Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait)
 void Loader::load(const Miss& miss, const LoadOne& loader, const SetOptions& options) {
   Sleeper sleeper;
   KeyLoad load{*this, miss, options, sleeper};
-  load.join(blocking_sharing(options));
+  while (load.must_join()) run(load, loader, options, sleeper);
+}
+
+void Loader::refresh(DueHit hit, const LoadOne& loader, const SetOptions& options) {
+  Sleeper sleeper;
+  KeyLoad load{*this, hit.miss, options, sleeper, std::move(hit.attempt)};
+  run(load, loader, options, sleeper);
+}
+
+/// Leads or follows one flight.
+void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) {
   try {
+    if (load.is_refresh()) sleeper.block_on([&] { return load.claim_refresh(); });
+    if (load.must_join()) load.join(blocking_sharing(options));
     if (load.leads()) sleeper.block_on([&] { return load.ask_other_nodes(); });
     if (load.leads()) {
       Leading leading;
       leading.add(load.flight());
       load.begin_loader();
-      std::optional<Loaded> loaded = loader(miss.key);
+      std::optional<Loaded> loaded = loader(load.key());
       if (cache_.inherited) refuse_inherited();
       load.accept(std::move(loaded));
       load.store();
@@ -72,33 +84,41 @@ void Loader::load(const Miss& miss, const LoadOne& loader, const SetOptions& opt
     load.fail(current_error());
     if (is_thread_ending()) throw;
   }
-  if (load.follows()) wait_for_leader(load, deadline_after(options.wait_at_most), sleeper);
+  if (load.follows()) wait_for_leader(load, sleeper);
   if (load.error()) std::rethrow_exception(load.error());
 }
 
-void Loader::load_many(std::vector<Miss> misses, const LoadMany& loader, const SetOptions& options) {
+void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, const LoadMany& loader,
+                       const SetOptions& options) {
   fetch(misses);
   Sleeper sleeper;
-  std::list<KeyLoad> all;
+  std::list<KeyLoad> loads;
   for (const Miss& miss : misses) {
-    if (!*miss.value) all.emplace_back(*this, miss, options, sleeper);
+    if (!*miss.value) loads.emplace_back(*this, miss, options, sleeper);
   }
-  for (auto next = all.begin(); next != all.end();) {
-    std::vector<KeyLoad*> group;
-    for (; next != all.end() && group.size() < loads_at_once; ++next) group.push_back(&*next);
-    lead_many(group, loader, options);
-  }
-  const gossip::SteadyMs deadline = deadline_after(options.wait_at_most);
-  for (KeyLoad& load : all) {
-    if (load.follows()) wait_for_leader(load, deadline, sleeper);
-    if (load.error()) std::rethrow_exception(load.error());
+  for (DueHit& hit : due) loads.emplace_back(*this, hit.miss, options, sleeper, std::move(hit.attempt));
+  for (bool is_first = true; !loads.empty(); is_first = false) {
+    for (auto next = loads.begin(); next != loads.end();) {
+      std::vector<KeyLoad*> group;
+      for (; next != loads.end() && group.size() < loads_at_once; ++next) group.push_back(&*next);
+      lead_many(group, loader, options);
+    }
+    // The call's own loader does not count against `wait_at_most`.
+    if (is_first) std::ranges::for_each(loads, &KeyLoad::restart_deadline);
+    for (KeyLoad& load : loads) {
+      if (load.follows()) wait_for_leader(load, sleeper);
+      if (load.error()) std::rethrow_exception(load.error());
+    }
+    loads.remove_if([](const KeyLoad& load) { return !load.must_join(); });
   }
 }
 
-/// Joins the flight of each key, and ends those that this call has begun with one call of the loader.
+/// Joins the flight of each key, and ends those that this call has begun with one call of the loader. Passes an
+/// exception on, unless each of these keys has a held value to return instead.
 void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) {
   std::vector<KeyLoad*> led;
   led.reserve(group.size());
+  bool has_joined_all = false;
   try {
     Leading leading;
     std::vector<std::string_view> keys;
@@ -109,6 +129,7 @@ void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, 
       leading.add(load->flight());
       keys.push_back(load->key());
     }
+    has_joined_all = true;
     if (led.empty()) return;
     for (KeyLoad* load : led) load->begin_loader();
     auto loaded = loader(keys);
@@ -120,7 +141,8 @@ void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, 
     for (KeyLoad* load : led) {
       if (load->leads()) load->fail(error);
     }
-    throw;
+    const auto has_failed = [](const KeyLoad* load) { return load->error() != nullptr; };
+    if (is_thread_ending() || !has_joined_all || std::ranges::any_of(led, has_failed)) throw;
   }
 }
 
@@ -175,7 +197,9 @@ void Loader::add_counters(Counters& counters) {
                                           .loads_failed = loads_failed_,
                                           .loads_shared = loads_shared_,
                                           .decode_misses = decode_misses_,
-                                          .loads_not_stored = loads_not_stored_};
+                                          .loads_not_stored = loads_not_stored_,
+                                          .loads_refreshing = loads_refreshing_,
+                                          .stale_served = stale_served_};
   const std::uint64_t undecodable = undecodable_hits_;
   counters.misses += undecodable;
   // A read is a hit until its value has failed to decode. A counter must not fall, so a hit that was reported

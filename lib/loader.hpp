@@ -26,6 +26,7 @@
 #include "lib/entry_policy.hpp"
 #include "lib/fetch_rate_limiter.hpp"
 #include "lib/flights.hpp"
+#include "lib/refreshes.hpp"
 #include "lib/waits.hpp"
 #include "lib/write_throttle.hpp"
 
@@ -36,6 +37,12 @@ inline constexpr std::size_t loads_at_once = 1'024;
 static_assert(loads_at_once <= crdt::limits::loads_per_shard_max, "the results of all can be stored");
 
 class KeyLoad;
+
+/// A hit whose value the call is to refresh.
+struct DueHit {
+  Miss miss;  ///< Has the held value, which the result of the refresh replaces.
+  Refreshes::Attempt attempt;
+};
 
 class Loader {
  public:
@@ -60,8 +67,15 @@ class Loader {
 
   /// Loads one key. In a region that shares its keys, the loader runs under the key's lease.
   void load(const Miss& miss, const LoadOne& loader, const SetOptions& options);
-  /// Fetches many keys together, and loads the rest without leases.
-  void load_many(std::vector<Miss> misses, const LoadMany& loader, const SetOptions& options);
+  /// Loads a held value again, unless another node of the region does so. A failure keeps the value.
+  void refresh(DueHit hit, const LoadOne& loader, const SetOptions& options);
+  /// Fetches many keys together. Loads the rest, and refreshes `due`, without leases.
+  void load_many(std::span<const Miss> misses, std::vector<DueHit> due, const LoadMany& loader,
+                 const SetOptions& options);
+  /// Called for a hit with attributes. Returns nullopt unless the caller should refresh the value.
+  [[nodiscard]] std::optional<Refreshes::Attempt> try_refresh(const crdt::Block& hit) {
+    return refreshes_.try_begin(hit);
+  }
   /// Waits up to `fetch_timeout` for other nodes, and fills in the values that they give.
   void fetch(std::span<const Miss> misses);
   /// Asks other nodes for a value, for the benefit of later reads. Does not wait.
@@ -86,12 +100,14 @@ class Loader {
   friend class Fetching;
   friend class KeyLoad;
 
+  void run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper);
   void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options);
   bool take_stored(const Miss& miss);
 
   const Parts cache_;
   const crdt::Ms fetch_timeout_, load_wait_;
   Flights flights_;
+  Refreshes refreshes_{cache_.store, cache_.clock, cache_.inherited};
   FetchRateLimiter fetch_rate_limiter_;
   Waits<crdt::KeyHash, bool> fetches_;  // The answer says whether the value was found.
   Waits<gossip::ClaimId, gossip::Claimed> claims_;
@@ -100,7 +116,7 @@ class Loader {
   std::atomic<bool> closed_{false};
 
   std::atomic<std::uint64_t> loads_{0}, loads_empty_{0}, loads_failed_{0}, loads_shared_{0},
-      loads_not_stored_{0};
+      loads_not_stored_{0}, loads_refreshing_{0}, stale_served_{0};
   std::atomic<std::uint64_t> decode_misses_{0}, undecodable_hits_{0}, hits_reported_{0};
 };
 

@@ -23,6 +23,7 @@ lib_sources = files(
   'metric_table.cpp',
   'metrics.cpp',
   'option_table.cpp',
+  'refreshes.cpp',
   'scheduler.cpp',
   'setup.cpp',
   'stats.cpp',

@@ -57,6 +57,8 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"loads_shared", "Reads that joined a running load."},
     {"decode_misses", "Values that a TypedCache could not decode."},
     {"loads_not_stored", "Loaded values that were returned but not stored."},
+    {"loads_refreshing", "Loads that refreshed a held value."},
+    {"stale_served", "Values that were returned in place of a failed or slow load."},
     {"frames_in", "Messages received."},
     {"frames_out", "Messages sent."},
     {"bytes_in", "Bytes received."},

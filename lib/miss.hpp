@@ -18,9 +18,12 @@ struct Miss {
   const Value* rejected = nullptr;  ///< A value that the caller cannot decode. It counts as absent.
 
   [[nodiscard]] bool accepts(const crdt::Block& block) const {
-    return rejected == nullptr || rejected->view() != block.value();
+    return rejected == nullptr || block.is_absent() || rejected->view() != block.value();
   }
-  void fill(const crdt::Block& block) const { value->emplace(block, block.value()); }
+  /// An entry which records that the source has no value leaves the result empty.
+  void fill(const crdt::Block& block) const {
+    if (!block.is_absent()) value->emplace(block, block.value());
+  }
 };
 
 /// Returns a Miss for each key without a value. `rejected` is empty or has an element for each key.

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 
 #include "crdt/mutex.hpp"
 #include "lib/wakeup.hpp"
@@ -31,9 +32,10 @@ class Waits {
       const crdt::Lock lock{waits_.mutex_};
       return !answer_ && !waits_.over_;
     }
-    [[nodiscard]] std::optional<Answer> answer() const {
+    /// Returns the latest answer that has come since the last call.
+    [[nodiscard]] std::optional<Answer> take_answer() {
       const crdt::Lock lock{waits_.mutex_};
-      return answer_;
+      return std::exchange(answer_, std::nullopt);
     }
 
    private:
@@ -49,7 +51,6 @@ class Waits {
     const crdt::Lock lock{mutex_};
     for (auto [each, end] = all_.equal_range(key); each != end; ++each) {
       Wait& wait = *each->second;
-      if (wait.answer_) continue;
       wait.answer_ = answer;
       wait.waker_.wake();
     }

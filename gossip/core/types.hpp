@@ -77,6 +77,7 @@ struct Claimed {
     found,    ///< A value is in the store, or can be fetched.
     alone,    ///< The caller loads the key, although other nodes may be loading it too.
     shared,   ///< The caller returns `value`, from a load that began after claim(), and does not store it.
+    taken,    ///< Another node holds the lease. Output only on request, and the final answer follows.
   } answer = Answer::alone;
   ClaimId id{};
   crdt::BlockRef value = {};  ///< The loader's result, for Answer::shared. Null if it found nothing.

@@ -33,7 +33,7 @@ class Leases : Component {
         transfers_{transfers},
         sender_{sender} {}
 
-  void claim(Now now, crdt::KeyHash hash, ClaimId id);
+  void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken);
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Tells `owner` that this node's lease has ended, after a full send window had delayed that message.
   void send_deferred_end(Now now, crdt::KeyHash hash, Link& owner);
@@ -72,7 +72,8 @@ class Leases : Component {
     struct Waiter {
       ClaimId id{};
       Ticket ticket = 0;
-      SteadyMs deadline{};  // When the caller stops waiting, and loads without the lease.
+      SteadyMs deadline{};         // When the caller stops waiting, and loads without the lease.
+      bool reports_taken = false;  // The caller has yet to be told if another node holds the lease.
     };
 
     Phase phase = Phase::requesting;

@@ -17,7 +17,7 @@ Claimed answer_by_result(crdt::KeyHash hash, const LoadResult& result) {
 
 }  // namespace
 
-void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id) {
+void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
   const auto it = claiming_.find(hash);
   const bool is_first = it == claiming_.end();
   const bool shares = ownership_.owners() && options_.load_wait != Ms::zero() &&
@@ -31,7 +31,7 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id) {
 
   Claiming& claim = claiming_[hash];
   try {
-    claim.waiters.push_back({id, ++last_ticket_, now.steady + options_.load_wait});
+    claim.waiters.push_back({id, ++last_ticket_, now.steady + options_.load_wait, reports_taken});
     if (is_first) {
       for (const Link* link : ownership_.owners_by_rank(hash))
         claim.order.push_back(link == nullptr ? this_node : link->id);
@@ -131,6 +131,10 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
     case Claim::Kind::queued:
       if (!std::exchange(claim.is_held, true)) ++stats_.rights_waited;
       claim.phase = Claiming::Phase::waiting;
+      for (Claiming::Waiter& waiter : claim.waiters) {
+        if (std::exchange(waiter.reports_taken, false))
+          outbox_.add(Claimed{.hash = hash, .answer = Claimed::Answer::taken, .id = waiter.id});
+      }
       // If the owner goes silent, ask the next one after 3/4 of `fetch_timeout`. That owner waits another 1/4
       // for the lease holder to identify itself, so the total delay is one `fetch_timeout`.
       claim.timeout_at = from == this_node ? SteadyMs::max() : now.steady + options_.fetch_timeout * 3 / 4;

@@ -60,8 +60,9 @@ std::size_t Loop::fetch(std::span<const crdt::KeyHash> hashes) {
   return state_->driver ? state_->driver->fetch(hashes) : 0;
 }
 
-void Loop::claim(crdt::KeyHash hash, ClaimId id) {
-  with_engine([hash, id](Engine& engine, Now now) { engine.claim(now, hash, id); });
+void Loop::claim(crdt::KeyHash hash, ClaimId id, bool reports_taken) {
+  const auto call = [&](Engine& engine, Now now) { engine.claim(now, hash, id, reports_taken); };
+  with_engine(std::cref(call));
 }
 
 void Loop::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {

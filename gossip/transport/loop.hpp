@@ -60,7 +60,7 @@ class Loop {
   void on_fetch_ended(std::function<void(crdt::KeyHash, bool found)> notice);
 
   /// Asks the node responsible for a key for its value, or else for the lease (the permission) to load it.
-  void claim(crdt::KeyHash hash, ClaimId id);
+  void claim(crdt::KeyHash hash, ClaimId id, bool reports_taken = false);
   /// Releases the lease that claim() obtained, or withdraws the request if it is still unanswered.
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   /// Sets the callback that gets claim()'s answers on the loop thread. Set it first. It must not throw.

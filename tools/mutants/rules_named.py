@@ -40,7 +40,7 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [("lib/key_load.cpp", "throttle, miss_.key.size() + value.size()", "throttle, 0")],
      ["lib throttle: each call"]),
     ("loads: a caller does not join one that a write has overtaken",
-     [("lib/flights.cpp", " && store_.is_current(newest->second->load_)", "")],
+     [("lib/flights.cpp", "store_.is_current(flight.load_) ? newest->second : nullptr", "newest->second")],
      ["lib load: a resync or a new incarnation"]),
     ("store: the statistics ask the throttle",
      [("lib/stats.cpp", "impl().throttle.delayed()", "0")],

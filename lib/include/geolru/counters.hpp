@@ -33,6 +33,8 @@ struct LoadCounters {
   /// Loaded values that were returned but not stored: a write overtook the load, or the value is too large
   /// for this cache.
   std::uint64_t loads_not_stored = 0;
+  std::uint64_t loads_refreshing = 0;  ///< Of `loads`, those that refreshed a held value (`refresh_after`).
+  std::uint64_t stale_served = 0;  ///< Values returned in place of a failed or slow load (`stale_if_error`).
 };
 
 /// Counters of replication.
@@ -145,6 +147,8 @@ inline constexpr CounterName counter_names[] = {
     {"loads_shared", &Counters::loads_shared},
     {"decode_misses", &Counters::decode_misses},
     {"loads_not_stored", &Counters::loads_not_stored},
+    {"loads_refreshing", &Counters::loads_refreshing},
+    {"stale_served", &Counters::stale_served},
     {"frames_in", &Counters::frames_in},
     {"frames_out", &Counters::frames_out},
     {"bytes_in", &Counters::bytes_in},
