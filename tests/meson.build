@@ -147,6 +147,7 @@ transport_tests = files(
   'gossip/tls_files_test.cpp',
   'gossip/tls_test.cpp',
   'gossip/transport_test.cpp',
+  'gossip/write_poller_test.cpp',
 )
 
 lib_tests = files(

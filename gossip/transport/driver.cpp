@@ -51,6 +51,7 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
       listener_ = std::make_unique<Listener>(loop_.get(), std::move(socket), events);
       if (!taken.empty()) standby_ = std::make_unique<Standby>(loop_.get(), std::move(taken), events);
     }
+    write_poller_.emplace(loop_.get(), *waker_);
     timer_ = make_handle(uv_timer_init, "uv_timer_init", this, loop_.get());
     prepare_ = make_handle(uv_prepare_init, "uv_prepare_init", this, loop_.get());
     uv_prepare_start(prepare_.get(),
@@ -141,6 +142,7 @@ void Driver::shut_down() {
   standby_.reset();
   connections_.clear();
   waker_->close();
+  write_poller_.reset();
   timer_.reset();
   prepare_.reset();
   loop_.finish();
@@ -167,6 +169,8 @@ void Driver::turn() noexcept {
   if (failed_.exchange(false)) guarded([this] { drop_all("out of memory"); });
   guarded([&] { do_turn(now); });
   is_alone_.store(connections_.empty(), std::memory_order_relaxed);
+  write_poller_->on_turn(std::chrono::steady_clock::now(), std::exchange(found_writes_, false),
+                         !connections_.empty());
   guarded([&] {
     if (is_done(now.steady)) uv_stop(loop_.get());
   });
@@ -200,7 +204,9 @@ void Driver::check_clock() {
 }
 
 void Driver::run_engine(Now now) {
-  const bool woken = waker_->take();
+  const Waker::Calls calls = waker_->take();
+  found_writes_ = calls.writes;
+  const bool woken = calls.wake || calls.writes;
   if (woken) upkeep_.on_change(now.steady);
   for (const auto& answer : resolver_->take()) {
     input(

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -24,6 +25,7 @@
 #include "gossip/transport/tls_context.hpp"
 #include "gossip/transport/upkeep.hpp"
 #include "gossip/transport/waker.hpp"
+#include "gossip/transport/write_poller.hpp"
 
 namespace geolru::gossip::transport {
 
@@ -40,7 +42,7 @@ class Driver final : private ConnectionOwner {
   void run();
 
   // The remaining public methods are thread-safe. See loop.hpp for their documentation.
-  void wake() { waker_->wake(); }
+  void wake() { waker_->note_writes(); }
   void with_engine(const std::function<void(Engine&, Now)>& call);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
   void expedite() {
@@ -165,6 +167,7 @@ class Driver final : private ConnectionOwner {
   // Only the loop thread uses the following members, except for `waker_` and `is_alone_`.
   UvLoop loop_;
   const std::shared_ptr<Waker> waker_;
+  std::optional<WritePoller> write_poller_;
   Handle<uv_timer_t> timer_;
   Handle<uv_prepare_t> prepare_;
   std::unique_ptr<Listener> listener_;
@@ -184,8 +187,9 @@ class Driver final : private ConnectionOwner {
   std::vector<char> read_buffer_ = std::vector<char>(read_buffer_bytes);
   std::vector<std::byte> open_buffer_;  // Holds decrypted bytes. Empty if links are plain.
   std::uint64_t turns_ = 0;
-  SteadyMs next_tuning_{};   // When the round trips of connections are next checked.
-  bool progressed_ = false;  // A peer may have acknowledged a write, so `progress_notice_` must be called.
+  SteadyMs next_tuning_{};     // When the round trips of connections are next checked.
+  bool progressed_ = false;    // A peer may have acknowledged a write, so `progress_notice_` must be called.
+  bool found_writes_ = false;  // A writer called wake() before this iteration of the loop.
   bool busy_ = false;  // The store is being written often, so the loop's next iteration starts with a pause.
   bool is_draining_ = false;  // The node has left the cluster, and only waits for its output to arrive.
 };

@@ -18,6 +18,7 @@ transport_sources = files(
   'text_file.cpp',
   'tls_context.cpp',
   'tls_link.cpp',
+  'write_poller.cpp',
 )
 
 # libuv's and Linux's headers define the structs of TCP differently, so this source cannot join the unity build.
