@@ -15,6 +15,8 @@ namespace {
 /// The tag lies above the bits of a place that name its shard, which all rows share.
 constexpr unsigned tag_shift = std::countr_zero(limits::shards_max);
 constexpr unsigned high_shift = tag_shift + 16;
+/// A search compares this many tags with one vector instruction. It may read beyond the last tag.
+constexpr std::size_t tags_at_once = 16;
 
 std::uint8_t tag_of(Place place, unsigned half) {
   return static_cast<std::uint8_t>(static_cast<std::uint64_t>(place) >> (tag_shift + 8 * half));
@@ -28,8 +30,8 @@ std::size_t with_spare_rows(std::size_t rows) { return rows + rows / 16 + 1; }
 
 }  // namespace
 
-[[gnu::noinline]] StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs,
-                                         const Stub& next)
+[[gnu::flatten, gnu::noinline]] StubBucket::StubBucket(Arena& arena, Place first, std::span<const Stub> stubs,
+                                                       const Stub& next)
     : first_{first} {
   const Layout layout = layout_for(stubs, next);
   row_bytes_ = static_cast<std::uint8_t>((layout.offset.back() + 7) / 8);
@@ -60,6 +62,7 @@ StubBucket::Layout StubBucket::layout_for(std::span<const Stub> stubs, const Stu
   Values highest = lowest;
   for (const Stub& stub : stubs) {
     const Values values = values_of(stub);
+#pragma GCC unroll 16
     for (std::size_t f = 0; f < fields; ++f) {
       lowest[f] = std::min(lowest[f], values[f]);
       highest[f] = std::max(highest[f], values[f]);
@@ -130,11 +133,16 @@ std::size_t StubBucket::rows_up_to(Hlc up_to, std::span<std::uint8_t, rows_max> 
 
 /// Returns the first row from `from` on that has the tag of `place`, or `size_`.
 std::size_t StubBucket::find_tag(Place place, std::size_t from) const {
-  for (std::size_t row = from; row < size_; ++row) {
-    const void* const alike = std::memchr(tags(0) + row, tag_of(place, 0), size_ - row);
-    if (alike == nullptr) break;
-    row = static_cast<std::size_t>(static_cast<const std::uint8_t*>(alike) - tags(0));
-    if (tags(1)[row] == tag_of(place, 1)) return row;
+  using Bytes = std::uint8_t __attribute__((vector_size(tags_at_once)));
+  for (std::size_t row = from; row < size_; row += tags_at_once) {
+    std::array<Bytes, 2> halves;
+    for (const unsigned half : {0, 1}) std::memcpy(&halves[half], tags(half) + row, tags_at_once);
+    const auto alike = (halves[0] == tag_of(place, 0)) & (halves[1] == tag_of(place, 1));
+    const auto [first, second] = std::bit_cast<std::array<std::uint64_t, 2>>(alike);
+    if ((first | second) == 0) continue;
+    const int bit =
+        first != 0 ? std::countr_zero(little_endian(first)) : 64 + std::countr_zero(little_endian(second));
+    return std::min<std::size_t>(row + static_cast<std::size_t>(bit) / 8, size_);
   }
   return size_;
 }
@@ -199,9 +207,9 @@ std::size_t StubBucket::move_if_leaving(Arena& arena) {
   return footprint();
 }
 
-/// A word may be read at the end of the last row.
+/// The padding is for reads that begin at the last tag or in the last row.
 std::size_t StubBucket::bytes_for(std::size_t rows) const {
-  return sizeof(Head) + rows * (2U + row_bytes_) + sizeof(std::uint64_t);
+  return sizeof(Head) + rows * (2U + row_bytes_) + tags_at_once;
 }
 
 /// For so many rows, and for as many more as their size class holds.
