@@ -1,0 +1,11 @@
+cmake_minimum_required(VERSION 3.18)
+project(two_regions C CXX)
+
+include(FetchContent)
+FetchContent_Declare(geolru GIT_REPOSITORY "${URL}" GIT_TAG "${REVISION}")
+FetchContent_MakeAvailable(geolru)
+
+add_executable(two_regions ../two_regions.cpp)
+target_link_libraries(two_regions PRIVATE geolru::geolru)
+add_executable(from_c ../../../demo/examples/from_c.c)
+target_link_libraries(from_c PRIVATE geolru::geolru)
