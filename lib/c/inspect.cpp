@@ -134,6 +134,7 @@ geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out) 
     const geolru::Health health = c_api::cache_of(cache).health();
     report.ready = health.ready;
     report.caught_up = health.caught_up;
+    report.warm = health.warm;
     for (const geolru::Problem& problem : health.problems)
       report.append({report.keep(problem.code), report.keep(problem.text)}, report.problems,
                     report.problem_count);

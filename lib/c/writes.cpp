@@ -109,3 +109,8 @@ geolru_status geolru_wait_ready(geolru_cache* cache, int64_t timeout_ms) {
                       "geolru: this node is not ready; geolru_health_get lists its problems",
                       [](geolru::Cache& in, auto timeout) { return in.wait_ready(timeout); });
 }
+
+geolru_status geolru_drain(geolru_cache* cache, int64_t timeout_ms) {
+  return c_api::await(cache, timeout_ms, "geolru: this node is still handing over its keys",
+                      [](geolru::Cache& in, auto timeout) { return in.drain(timeout); });
+}

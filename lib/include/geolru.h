@@ -293,6 +293,8 @@ GEOLRU_API geolru_status geolru_wait(geolru_cache* cache, geolru_token token, si
 GEOLRU_API geolru_status geolru_wait_applied(geolru_cache* cache, geolru_token token, int64_t timeout_ms);
 /// Waits until this node is ready for traffic.
 GEOLRU_API geolru_status geolru_wait_ready(geolru_cache* cache, int64_t timeout_ms);
+/// Hands this node's keys to its neighbours. Call it before geolru_close. It goes on after a timeout.
+GEOLRU_API geolru_status geolru_drain(geolru_cache* cache, int64_t timeout_ms);
 
 // -- Inspection --------------------------------------------------------------------------------------
 // Each report is a snapshot that owns its texts and arrays. The C++ struct of the same name describes its
@@ -326,6 +328,7 @@ typedef struct geolru_health {
   size_t problem_count;
   bool ready;
   bool caught_up;
+  bool warm;
 } geolru_health;
 
 GEOLRU_API geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out);

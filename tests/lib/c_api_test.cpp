@@ -208,6 +208,11 @@ TEST_CASE("C: two regions replicate, log, and report on each other", "[lib][net]
     const c::Owned<geolru_staleness> owned{staleness, geolru_staleness_free};
     return staleness->count == 1 && staleness->items[0].region == std::string{"east"};
   }));
+  CHECK(geolru_drain(west.get(), 20'000) == GEOLRU_OK);
+  geolru_health* health = nullptr;
+  REQUIRE(geolru_health_get(east.get(), &health) == GEOLRU_OK);
+  CHECK((health->ready && health->warm));
+  geolru_health_free(health);
   CHECK(geolru_leave(west.get()) == GEOLRU_OK);
   CHECK(c::get(west, "k") == "v");
 }
