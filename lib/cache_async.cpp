@@ -24,8 +24,13 @@ void Cache::look_up_async(std::string_view key, FetchCallback done, bool* hit) {
 }
 
 void Cache::fetch_many_async(std::span<const std::string_view> keys, FetchManyCallback done) {
+  look_up_many_async(keys, std::move(done), nullptr);
+}
+
+void Cache::look_up_many_async(std::span<const std::string_view> keys, FetchManyCallback done,
+                               std::vector<bool>* hits) {
   Impl& cache = impl();
-  cache.async.fetch(keys, cache.find_many(keys, nullptr), std::move(done));
+  cache.async.fetch(keys, cache.find_many(keys, hits), std::move(done));
 }
 
 void Cache::get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,

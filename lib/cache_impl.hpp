@@ -25,6 +25,7 @@
 #include "lib/entry_policy.hpp"
 #include "lib/forking.hpp"
 #include "lib/loader.hpp"
+#include "lib/prefix_types.hpp"
 #include "lib/setup.hpp"
 #include "lib/write_throttle.hpp"
 
@@ -124,6 +125,7 @@ struct Cache::Impl {
   const EntryPolicy policy;
   Loader loader;
   AsyncCalls async{loader};
+  PrefixTypes prefix_types;
   std::atomic<bool> closed{false};
   std::atomic<std::uint32_t> writes_after_close{0};
 

@@ -159,6 +159,7 @@ lib_tests = files(
   'lib/callback_test.cpp',
   'lib/capnp_test.cpp',
   'lib/config_test.cpp',
+  'lib/convenience_test.cpp',
   'lib/coroutine_test.cpp',
   'lib/design_example_test.cpp',
   'lib/fork_test.cpp',
@@ -177,6 +178,7 @@ lib_tests = files(
   'lib/replication_test.cpp',
   'lib/tags_test.cpp',
   'lib/threads_test.cpp',
+  'lib/typed_load_test.cpp',
   'lib/typed_test.cpp',
   'lib/unload_test.cpp',
   'lib/why_test.cpp',
@@ -254,6 +256,7 @@ if with_demo.allowed() and have_demo
     is_parallel : false, timeout : 600)
 endif
 
+subdir('codecs')
 subdir('monitoring')
 subdir('service')
 

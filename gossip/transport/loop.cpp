@@ -84,6 +84,8 @@ void Loop::close(Ms flush_for) {
   if (state_->thread.joinable()) state_->thread.join();
 }
 
+void Loop::log(Log line) { state_->log().post(std::move(line)); }
+
 void Loop::finish_log(Ms timeout) { state_->log().finish(timeout); }
 
 TlsStats Loop::tls_stats() const { return state_->driver ? state_->driver->tls_stats() : TlsStats{}; }

@@ -68,6 +68,8 @@ class Loop {
 
   /// Leaves the cluster, flushes output for at most `flush_for`, and joins the thread. Idempotent.
   void close(Ms flush_for);
+  /// Queues a line for the log function, without blocking. The caller escapes it and limits its rate.
+  void log(Log line);
   /// Waits up to `timeout` for queued log lines, and drops the rest. Call it after close(). Returns at once
   /// when called from the log function.
   void finish_log(Ms timeout);

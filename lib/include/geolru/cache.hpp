@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include <geolru/arguments.hpp>
 #include <geolru/async.hpp>
 #include <geolru/export.hpp>
 #include <geolru/health.hpp>
@@ -54,62 +55,11 @@ struct WaitFor {
   std::size_t neighbours = 0;  ///< Number of other members of the own region.
 };
 
-/// A callable that reads the value of a key from its source, such as a database; nullopt: the source has
-/// none. It returns `std::optional<std::string>`, or `std::optional<Loaded>` to choose the TTL and add tags.
-template <typename Loader>
-concept ByteLoader = std::is_invocable_r_v<std::optional<std::string>, Loader&, std::string_view> ||
-                     std::is_invocable_r_v<std::optional<Loaded>, Loader&, std::string_view>;
-
-namespace detail {
-
-/// Converts what a loader returns.
-template <typename Result>
-std::optional<Loaded> to_loaded(Result&& result) {
-  if constexpr (std::is_convertible_v<Result, std::optional<std::string>>) {
-    std::optional<std::string> value = std::forward<Result>(result);
-    return value ? std::optional{Loaded{*std::move(value)}} : std::nullopt;
-  } else {
-    return std::forward<Result>(result);
-  }
-}
-
-using LoadedEntries = std::vector<std::pair<std::string, Loaded>>;
-
-/// Converts what a loader of many keys returns. Its elements may be the loader's own, so lvalues are copied.
-template <typename Range>
-LoadedEntries to_loaded_entries(Range&& range) {
-  LoadedEntries entries;
-  for (auto&& each : range) {
-    const std::string_view key{each.first};
-    if constexpr (std::is_convertible_v<decltype((each.second)), const Loaded&>) {
-      entries.emplace_back(key, std::forward<decltype(each)>(each).second);
-    } else {
-      entries.emplace_back(key, Loaded{std::string(std::forward<decltype(each)>(each).second)});
-    }
-  }
-  return entries;
-}
-
-}  // namespace detail
-
-/// A range of pairs of a key and a value, such as std::unordered_map<std::string, std::string>.
-template <typename Range, typename Loaded = std::string>
-concept KeyedValues = std::ranges::input_range<Range> &&
-    requires(std::ranges::range_reference_t<Range> each) {
-  { each.first } -> std::convertible_to<std::string_view>;
-  { each.second } -> std::convertible_to<const Loaded&>;
-};
-
-/// A callable that reads the values of many keys from their source, as by one query. It returns those that
-/// the source has, in any order. Each is a `std::string` or a `Loaded`.
-template <typename Loader, typename Loaded = std::string>
-concept ManyLoader = requires(Loader& loader, std::span<const std::string_view> keys) {
-  { std::invoke(loader, keys) } -> KeyedValues<Loaded>;
-};
-
 /// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. No call blocks but `fetch`,
 /// `fetch_many`, `get_or_load`, `get_or_load_many`, `get` and `get_many` with `Options::loader`, `wait` and
 /// `close`. Any call may throw std::bad_alloc.
+///
+/// Calls for many keys take a span of views, any other range of strings, or a braced list such as `{"a", "b"}`.
 ///
 /// A forked child does not inherit the caches of its parent. It closes their descriptors as it begins; there,
 /// their destructors and `close` do nothing, and every other call throws std::logic_error. If a loader forks,
@@ -152,6 +102,10 @@ class GEOLRU_API Cache {
   /// threads may write between two keys. With `Options::loader`, misses are loaded one after another, and the
   /// first exception ends the call.
   [[nodiscard]] std::vector<std::optional<Value>> get_many(std::span<const std::string_view> keys);
+  template <KeyRange Keys = detail::KeyList>
+  [[nodiscard]] std::vector<std::optional<Value>> get_many(Keys&& keys) {
+    return get_many(detail::KeyViews{keys}.all());
+  }
 
   /// Like `get`, but a miss waits up to `Options::fetch_timeout` for the nodes that hold the key. Never calls
   /// a loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a region are
@@ -162,6 +116,10 @@ class GEOLRU_API Cache {
   /// The results of `fetch` for `keys`, in their order. All misses are asked for at once, and share one
   /// `fetch_timeout`.
   [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys);
+  template <KeyRange Keys = detail::KeyList>
+  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(Keys&& keys) {
+    return fetch_many(detail::KeyViews{keys}.all());
+  }
 
   /// The value of `key`. On a miss the cache asks the nearest node that holds it, for up to
   /// `Options::fetch_timeout`, and then calls `loader(key)` and stores the result with `options`.
@@ -191,10 +149,25 @@ class GEOLRU_API Cache {
   /// std::length_error if the key or the value is too long, std::invalid_argument for a bad TTL, and
   /// std::logic_error if the loader waits for itself: it loads its own key again, directly or through loaders
   /// of other threads or caches.
-  template <ByteLoader Loader>
+  template <typename Loader>
   std::optional<Value> get_or_load(std::string_view key, Loader&& loader, SetOptions options = {}) {
-    auto call = [&loader](std::string_view wanted) -> decltype(auto) { return std::invoke(loader, wanted); };
-    return load(key, LoaderRef::to(call), options, nullptr, nullptr);
+    static_assert(ByteLoader<Loader>,
+                  "geolru: the loader must be like `std::optional<std::string> load(std::string_view key)`");
+    if constexpr (ByteLoader<Loader>) {
+      auto call = [&loader](std::string_view wanted) {
+        return detail::call_loader<std::string>(loader, wanted, [](auto&& result) {
+          return detail::to_loaded(std::forward<decltype(result)>(result));
+        });
+      };
+      return load(key, LoaderRef::to(call), options, nullptr, nullptr);
+    }
+    return std::nullopt;
+  }
+  /// The same with only a TTL.
+  template <typename Loader, typename Rep, typename Period>
+  std::optional<Value> get_or_load(std::string_view key, Loader&& loader,
+                                   std::chrono::duration<Rep, Period> ttl) {
+    return get_or_load(key, loader, detail::options_with_ttl(ttl));
   }
 
   /// The values of `keys`, in their order, with one loader call for all misses. They are first asked of the
@@ -211,12 +184,24 @@ class GEOLRU_API Cache {
   /// the call, and nothing of that loader call is stored. Throws like `get_or_load`, and std::logic_error if
   /// the loader returns a key that it was not given.
   template <typename Loader>
-  requires ManyLoader<Loader> || ManyLoader<Loader, Loaded> std::vector<std::optional<Value>>
-  get_or_load_many(std::span<const std::string_view> keys, Loader&& loader, SetOptions options = {}) {
-    auto call = [&loader](std::span<const std::string_view> missed) -> decltype(auto) {
-      return std::invoke(loader, missed);
-    };
-    return load_many(keys, ManyLoaderRef::to(call), options, {}, nullptr);
+  std::vector<std::optional<Value>> get_or_load_many(std::span<const std::string_view> keys, Loader&& loader,
+                                                     SetOptions options = {}) {
+    constexpr bool is_loader = ManyLoader<Loader> || ManyLoader<Loader, Loaded>;
+    static_assert(is_loader,
+                  "geolru: the loader must be like `std::map<std::string, std::string> load(std::span<const "
+                  "std::string_view>)`");
+    if constexpr (is_loader) {
+      auto call = [&loader](std::span<const std::string_view> missed) {
+        return detail::call_loader<std::vector<std::string>>(
+            loader, missed, [](auto&& pairs) { return detail::to_loaded_entries(pairs); });
+      };
+      return load_many(keys, ManyLoaderRef::to(call), options, {}, nullptr);
+    }
+    return {};
+  }
+  template <typename Loader, KeyRange Keys = detail::KeyList>
+  std::vector<std::optional<Value>> get_or_load_many(Keys&& keys, Loader&& loader, SetOptions options = {}) {
+    return get_or_load_many(detail::KeyViews{keys}.all(), loader, std::move(options));
   }
 
   /// Like `fetch`, but returns at once, and passes the result to `done(std::optional<Value>)`.
@@ -238,6 +223,10 @@ class GEOLRU_API Cache {
   /// Like `fetch_many`, but returns at once, and passes the results to
   /// `done(std::vector<std::optional<Value>>)`. See `fetch_async`.
   void fetch_many_async(std::span<const std::string_view> keys, FetchManyCallback done);
+  template <KeyRange Keys = detail::KeyList>
+  void fetch_many_async(Keys&& keys, FetchManyCallback done) {
+    fetch_many_async(detail::KeyViews{keys}.all(), std::move(done));
+  }
 
   /// Like `get_or_load`, with all its guarantees, but returns at once; see `fetch_async`. Blocking and
   /// asynchronous callers of a key share one load. `loader(std::string_view key, LoadPromise)` starts the work
@@ -270,12 +259,31 @@ class GEOLRU_API Cache {
   /// waits.
   WriteToken set(std::string_view key, std::string_view value, SetOptions options = {});
   WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
+  /// The same with only a TTL: `set(key, value, 30s)`. It is rounded up to a millisecond.
+  template <typename Rep, typename Period>
+  WriteToken set(std::string_view key, std::string_view value, std::chrono::duration<Rep, Period> ttl) {
+    return set(key, value, detail::options_with_ttl(ttl));
+  }
+  template <typename Rep, typename Period>
+  WriteToken set(std::string_view key, std::span<const std::byte> value,
+                 std::chrono::duration<Rep, Period> ttl) {
+    return set(key, value, detail::options_with_ttl(ttl));
+  }
 
   /// Sets each key to its value, in this order, like single calls of `set`. Returns the token of the last
   /// write: waiting for it waits for all. It names no write if `entries` is empty. Throws like `set`, before
   /// any key is set; only std::bad_alloc may come in between.
   WriteToken set_many(std::span<const std::pair<std::string_view, std::string_view>> entries,
                       SetOptions options = {});
+  /// The same for a map, another range of pairs, or a braced list. It copies the entries first.
+  template <EntryRange Entries = detail::EntryList<detail::ListedText>>
+  WriteToken set_many(Entries&& entries, SetOptions options = {}) {
+    detail::EntryCopies copies;
+    for (auto&& each : entries)
+      copies.add(std::string{static_cast<std::string_view>(each.first)},
+                 std::string{static_cast<std::string_view>(each.second)});
+    return set_many(copies.views(), std::move(options));
+  }
 
   /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws
   /// std::length_error if the key is too long.
@@ -284,6 +292,10 @@ class GEOLRU_API Cache {
   /// Removes each of `keys`, in this order, like single calls of `erase`. Token and exceptions are like those
   /// of `set_many`.
   WriteToken erase_many(std::span<const std::string_view> keys);
+  template <KeyRange Keys = detail::KeyList>
+  WriteToken erase_many(Keys&& keys) {
+    return erase_many(detail::KeyViews{keys}.all());
+  }
 
   /// Removes every entry of the cluster that is older than this call, also entries that arrive later.
   WriteToken clear();
@@ -370,21 +382,11 @@ class GEOLRU_API Cache {
 
     template <typename Callable>
     static CallRef to(Callable& callable) {
-      return {&callable, [](void* self, Wanted wanted) -> Result {
-                Callable& target = *static_cast<Callable*>(self);
-                if constexpr (std::is_same_v<std::invoke_result_t<Callable&, Wanted>, Result>) {
-                  return target(wanted);
-                } else if constexpr (std::is_same_v<Result, std::optional<Loaded>>) {
-                  return detail::to_loaded(target(wanted));
-                } else {
-                  return detail::to_loaded_entries(target(wanted));
-                }
-              }};
+      return {&callable, [](void* self, Wanted wanted) { return (*static_cast<Callable*>(self))(wanted); }};
     }
   };
   using LoaderRef = CallRef<std::optional<Loaded>, std::string_view>;
   using ReaderRef = CallRef<void, std::string_view>;
-  using LoadedMany = std::vector<std::pair<std::string, std::string>>;
   using ManyLoaderRef = CallRef<detail::LoadedEntries, std::span<const std::string_view>>;
 
   // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit.
@@ -402,10 +404,14 @@ class GEOLRU_API Cache {
                                               const SetOptions& options, std::span<const Value> rejected,
                                               std::vector<bool>* hits);
   void look_up_async(std::string_view key, FetchCallback done, bool* hit);
+  void look_up_many_async(std::span<const std::string_view> keys, FetchManyCallback done,
+                          std::vector<bool>* hits);
   /// Like `get_or_load_async`; see `load`. `hit` is set before any callback runs.
   void load_async(std::string_view key, AsyncLoader loader, LoadCallback done, SetOptions options,
                   const Value* rejected, bool* hit);
   void note_decode_miss(bool was_hit);
+  /// Logs a warning if `prefix` has been used for another type.
+  void note_type(std::string_view prefix, std::string_view type);
 
   /// Throws std::logic_error in a child of the process that made the cache.
   [[nodiscard]] Impl& impl() const;

@@ -9,14 +9,17 @@
 #include <atomic>
 #include <coroutine>
 #include <exception>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include <geolru/cache.hpp>
+#include <geolru/typed.hpp>
 
 namespace geolru {
 
@@ -93,18 +96,21 @@ struct DetachedLoad {
 };
 
 /// Owns the loader and the key, so that they outlive the loader's coroutine even if the cache does not.
-template <typename Loader>
-DetachedLoad await_loader(Loader loader, std::string key, LoadPromise promise) {
-  std::optional<Loaded> loaded;
+template <typename Loader, typename Promise>
+DetachedLoad await_loader(Loader loader, std::string key, Promise promise) {
   std::exception_ptr error;
   try {
     auto task = loader(std::string_view{key});
     auto result = co_await std::move(task);
-    loaded = to_loaded(std::move(result));
+    if constexpr (std::is_same_v<Promise, LoadPromise>) {
+      promise.set_value(to_loaded(std::move(result)));
+    } else {
+      promise.set_value(std::move(result));
+    }
   } catch (...) {
     error = std::current_exception();
   }
-  error ? promise.set_exception(std::move(error)) : promise.set_value(std::move(loaded));
+  if (promise) promise.set_exception(std::move(error));
 }
 
 }  // namespace detail
@@ -127,6 +133,43 @@ Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view ke
   return Call{[&cache, owned = std::string{key}, load = std::move(source),
                settings = std::move(options)](Call::Resume resume) mutable {
     cache.get_or_load_async(owned, std::move(load), resume, std::move(settings));
+  }};
+}
+
+/// The same three for a TypedCache.
+template <typename T>
+Awaitable<std::optional<T>> co_fetch(const TypedCache<T>& cache, std::string_view key) {
+  using Call = Awaitable<std::optional<T>>;
+  return Call{[typed = cache, owned = std::string{key}](typename Call::Resume resume) mutable {
+    typed.fetch_async(owned, resume);
+  }};
+}
+
+template <typename T>
+Awaitable<std::vector<std::optional<T>>> co_fetch_many(const TypedCache<T>& cache,
+                                                       std::span<const std::string_view> keys) {
+  using Call = Awaitable<std::vector<std::optional<T>>>;
+  return Call{
+      [typed = cache, keys](typename Call::Resume resume) mutable { typed.fetch_many_async(keys, resume); }};
+}
+
+template <typename T, typename Loader>
+Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::string_view key, Loader loader,
+                                           SetOptions options = {}) {
+  using Call = Awaitable<std::optional<T>>;
+  // A TypedCache may call its loader twice, so each coroutine shares the loader instead of taking it.
+  auto source = [shared = std::make_shared<Loader>(std::move(loader))](std::string_view wanted,
+                                                                       TypedPromise<T> promise) {
+    if constexpr (std::invocable<Loader&, std::string_view, TypedPromise<T>>) {
+      (*shared)(wanted, std::move(promise));
+    } else {
+      detail::await_loader([shared](std::string_view kept) { return (*shared)(kept); }, std::string{wanted},
+                           std::move(promise));
+    }
+  };
+  return Call{[typed = cache, owned = std::string{key}, load = std::move(source),
+               settings = std::move(options)](typename Call::Resume resume) mutable {
+    typed.get_or_load_async(owned, std::move(load), resume, std::move(settings));
   }};
 }
 

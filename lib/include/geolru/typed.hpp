@@ -1,17 +1,14 @@
 // geolru/typed.hpp – a cache of typed values over the cache of bytes. A TypedCache is as thread-safe as its
-// Cache. How a type becomes bytes is a specialisation of Codec; some are here, one for Cap'n Proto in
-// geolru/capnp.hpp.
+// Cache. geolru/codec.hpp says how a type becomes bytes.
 #pragma once
 
-#include <array>
-#include <bit>
 #include <chrono>
 #include <concepts>
 #include <cstddef>
-#include <cstring>
+#include <exception>
 #include <functional>
+#include <memory>
 #include <optional>
-#include <ranges>
 #include <span>
 #include <string>
 #include <string_view>
@@ -20,293 +17,334 @@
 #include <vector>
 
 #include <geolru/cache.hpp>
+#include <geolru/codec.hpp>
+#include <geolru/typed_load.hpp>
 
 namespace geolru {
 
-/// Specialise this for a type of yours, with two static functions:
-///   encode(const T&)                    bytes: anything that converts to a std::string_view or a
-///                                       std::span<const std::byte>; may refer to the value
-///   decode(std::span<const std::byte>)  std::optional<T>; nullopt: these bytes are no T. They may come from
-///                                       anybody who writes to the cluster and begin at any address
-template <typename T>
-struct Codec;
-
-/// A type that `Codec<T>::encode` may return.
-template <typename Bytes>
-concept EncodedBytes = std::convertible_to<const Bytes&, std::string_view> ||
-    std::convertible_to<const Bytes&, std::span<const std::byte>>;
-
-/// A type that a TypedCache can hold.
-template <typename T>
-concept Encodable = std::movable<T> && requires(const T& value, std::span<const std::byte> bytes) {
-  { Codec<T>::encode(value) } -> EncodedBytes;
-  { Codec<T>::decode(bytes) } -> std::same_as<std::optional<T>>;
-};
-
-/// A type whose memory is its value: trivially copyable and neither a pointer nor a view of something
-/// elsewhere. Pointers inside of structs cannot be seen from here; they mean nothing in another process.
-template <typename T>
-concept PlainValue = std::is_trivially_copyable_v<T> && std::is_object_v<T> && !std::is_pointer_v<T> &&
-                     !std::is_member_pointer_v<T> && !std::is_null_pointer_v<T> && !std::is_const_v<T> &&
-                     !std::ranges::view<T> && std::same_as<std::unwrap_reference_t<T>, T>;
-
-/// The memory of the value: the whole cluster needs the same byte order and layout. Other sizes, and bytes
-/// that are no bool, are no T. Padding is sent as zeros where the compiler can clear it.
-template <PlainValue T>
-struct Codec<T> {
-  static std::array<std::byte, sizeof(T)> encode(const T& value) {
-    T copy = value;
-#if __has_builtin(__builtin_clear_padding)
-    __builtin_clear_padding(&copy);
-#endif
-    std::array<std::byte, sizeof(T)> bytes;
-    std::memcpy(bytes.data(), &copy, sizeof(T));
-    return bytes;
-  }
-
-  static std::optional<T> decode(std::span<const std::byte> bytes) {
-    if (bytes.size() != sizeof(T)) return std::nullopt;
-    if constexpr (std::is_same_v<T, bool>) {
-      if (bytes[0] > std::byte{1}) return std::nullopt;
-    }
-    std::array<std::byte, sizeof(T)> copy;
-    std::memcpy(copy.data(), bytes.data(), sizeof(T));
-    return std::bit_cast<T>(copy);
-  }
-};
-
-template <>
-struct Codec<std::string> {
-  static std::string_view encode(const std::string& value) { return value; }
-  static std::optional<std::string> decode(std::span<const std::byte> bytes) {
-    return std::string{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-  }
-};
-
-template <>
-struct Codec<std::vector<std::byte>> {
-  static std::span<const std::byte> encode(const std::vector<std::byte>& value) { return value; }
-  static std::optional<std::vector<std::byte>> decode(std::span<const std::byte> bytes) {
-    return std::vector<std::byte>{bytes.begin(), bytes.end()};
-  }
-};
-
-/// Typed access to a Cache, which has to outlive it. A value that does not decode counts in `Stats::misses`
-/// and `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec
-/// throws.
+/// Typed access to a Cache, which has to outlive it. Each call works like the call of Cache with the same name,
+/// and callbacks get keys without their prefix. A value that does not decode counts in `Stats::misses` and
+/// `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec throws.
 template <typename T>
 class TypedCache {
-  static_assert(Encodable<T>, "specialise geolru::Codec<T> with encode() and decode(), see geolru/typed.hpp");
+  static_assert(std::movable<T>,
+                "geolru: TypedCache<T> needs a T that is movable, and not const or a reference");
+  static_assert(
+      !std::movable<T> || detail::HasCodec<T>,
+      "geolru: T has no codec; specialise geolru::Codec<T>, or include json.hpp, protobuf.hpp or vector.hpp");
+  static_assert(!detail::HasCodec<T> || detail::HasEncode<T>,
+                "geolru: Codec<T> needs `static std::string encode(const T&)`, or another type of bytes");
+  static_assert(!detail::HasCodec<T> || detail::HasDecode<T>,
+                "geolru: Codec<T> needs `static std::optional<T> decode(std::span<const std::byte>)`");
 
  public:
-  /// Puts `prefix` before every key, to keep types apart: "user:".
-  explicit TypedCache(Cache& cache, std::string prefix = {}) : cache_{&cache}, prefix_{std::move(prefix)} {}
+  using Values = std::vector<std::optional<T>>;
 
-  /// The value of `key`; nullopt: there is none that decodes. `Options::loader` is asked on a miss, by the
-  /// key with its prefix.
-  [[nodiscard]] std::optional<T> get(std::string_view key) { return look_up(key, Cache::Reading::get); }
+  /// Puts `prefix` before every key, to keep types apart: "user:". Logs a warning if a TypedCache of another
+  /// type has used the same prefix on this cache.
+  explicit TypedCache(Cache& cache, std::string prefix = {}) : cache_{&cache}, prefix_{std::move(prefix)} {
+    cache.note_type(prefix_, detail::type_name<T>());
+  }
 
-  /// The result of `get` for each of `keys`, one for one, as fast as `Cache::get_many`.
-  [[nodiscard]] std::vector<std::optional<T>> get_many(std::span<const std::string_view> keys) {
+  /// For the calls that concern no key, such as `wait`, `health` and `drain`.
+  [[nodiscard]] Cache& cache() const { return *cache_; }
+
+  // -- Reading -----------------------------------------------------------------------------------------
+
+  /// The value of `key`; nullopt: there is none that decodes. It is decoded in place, as by `Cache::read`.
+  /// `Options::loader` is asked on a miss, by the key with its prefix.
+  [[nodiscard]] std::optional<T> get(std::string_view key) {
+    std::optional<T> decoded;
+    auto reader = [&decoded](std::string_view bytes) { decoded = detail::decode_from<T>(bytes); };
+    bool hit = false;
+    if (cache_->read_in_place(full(key), Cache::ReaderRef::to(reader), &hit) && !decoded)
+      cache_->note_decode_miss(hit);
+    return decoded;
+  }
+
+  [[nodiscard]] std::optional<T> fetch(std::string_view key) {
+    bool hit = false;
+    const std::optional<Value> found = cache_->look_up(full(key), Cache::Reading::fetch, hit);
+    return decode(*cache_, found, hit);
+  }
+
+  [[nodiscard]] Values get_many(std::span<const std::string_view> keys) {
+    return look_up_many(keys, Cache::Reading::get);
+  }
+  template <KeyRange Keys = detail::KeyList>
+  [[nodiscard]] Values get_many(Keys&& keys) {
     return look_up_many(keys, Cache::Reading::get);
   }
 
-  /// As `Cache::fetch`: a miss waits for the nodes that hold the key.
-  [[nodiscard]] std::optional<T> fetch(std::string_view key) { return look_up(key, Cache::Reading::fetch); }
-
-  /// As `Cache::fetch_many`.
-  [[nodiscard]] std::vector<std::optional<T>> fetch_many(std::span<const std::string_view> keys) {
+  [[nodiscard]] Values fetch_many(std::span<const std::string_view> keys) {
+    return look_up_many(keys, Cache::Reading::fetch);
+  }
+  template <KeyRange Keys = detail::KeyList>
+  [[nodiscard]] Values fetch_many(Keys&& keys) {
     return look_up_many(keys, Cache::Reading::fetch);
   }
 
-  /// As `Cache::set_many`.
-  WriteToken set_many(std::span<const std::pair<std::string_view, T>> entries, SetOptions options = {}) {
-    std::vector<std::string_view> keys;
-    std::vector<decltype(Codec<T>::encode(entries[0].second))>
-        encoded;  // what it may refer to stays where it is
-    keys.reserve(entries.size());
-    encoded.reserve(entries.size());
-    for (const auto& [key, value] : entries) {
-      keys.push_back(key);
-      encoded.push_back(Codec<T>::encode(value));
-    }
-    const Keys full{prefix_, keys};
-    std::vector<std::pair<std::string_view, std::string_view>> pairs;
-    pairs.reserve(entries.size());
-    for (std::size_t i = 0; i < entries.size(); ++i) {
-      const std::span<const std::byte> bytes = as_bytes(encoded[i]);
-      pairs.emplace_back(full.all()[i],
-                         std::string_view{reinterpret_cast<const char*>(bytes.data()), bytes.size()});
-    }
-    return cache_->set_many(pairs, options);
-  }
+  /// Whether there is a value. It may be one that does not decode.
+  [[nodiscard]] bool contains(std::string_view key) const { return cache_->contains(full(key)); }
 
-  /// As `Cache::set`.
-  WriteToken set(std::string_view key, const T& value, SetOptions options = {}) {
-    const auto encoded = Codec<T>::encode(value);
-    return cache_->set(Key{prefix_, key}, as_bytes(encoded), options);
-  }
-
-  /// As `Cache::erase`.
-  WriteToken erase(std::string_view key) { return cache_->erase(Key{prefix_, key}); }
-
-  /// As `Cache::erase_many`.
-  WriteToken erase_many(std::span<const std::string_view> keys) {
-    return cache_->erase_many(Keys{prefix_, keys}.all());
-  }
-
-  /// As `Cache::contains`: whether there is a value. It may be one that does not decode.
-  [[nodiscard]] bool contains(std::string_view key) const { return cache_->contains(Key{prefix_, key}); }
-
-  /// As `Cache::ttl`.
   [[nodiscard]] std::optional<std::chrono::milliseconds> ttl(std::string_view key) const {
-    return cache_->ttl(Key{prefix_, key});
+    return cache_->ttl(full(key));
   }
 
-  /// As `Cache::why`. A value that does not decode counts as served.
-  [[nodiscard]] Why why(std::string_view key) const { return cache_->why(Key{prefix_, key}); }
+  /// A value that does not decode counts as served.
+  [[nodiscard]] Why why(std::string_view key) const { return cache_->why(full(key)); }
 
-  /// As `Cache::get_or_load`, with `std::optional<T> loader(std::string_view key)`, which is given the key
-  /// without its prefix. A value that does not decode is loaded anew and overwritten.
+  // -- Loading -----------------------------------------------------------------------------------------
+
+  /// The loader takes a `std::string_view`, a `const std::string&` or nothing, and returns `std::optional<T>` or
+  /// `std::optional<TypedLoaded<T>>`. A value that does not decode is loaded anew and overwritten.
   template <typename Loader>
-  requires std::is_invocable_r_v<std::optional<T>, Loader&, std::string_view> std::optional<T> get_or_load(
-      std::string_view key, Loader&& loader, SetOptions options = {}) {
-    std::optional<T> loaded;
-    auto call = [&](std::string_view) -> std::optional<std::string> {
-      loaded = std::invoke(loader, key);
-      if (!loaded) return std::nullopt;
-      return to_string(*loaded);
-    };
-    const Key full{prefix_, key};
-    bool hit = false;
-    std::optional<Value> value = cache_->load(full, Cache::LoaderRef::to(call), options, nullptr, &hit);
-    if (loaded || !value) return loaded;
-    if (std::optional<T> decoded = decode(*value, hit)) return decoded;
-
-    const Value rejected = *std::exchange(value, std::nullopt);
-    value = cache_->load(full, Cache::LoaderRef::to(call), options, &rejected, nullptr);
-    if (loaded || !value) return loaded;
-    if (std::optional<T> decoded = decode(*value, false)) return decoded;
-    // Another program overwrote it meanwhile with another that does not decode.
-    return std::invoke(loader, key);
+  std::optional<T> get_or_load(std::string_view key, Loader&& loader, SetOptions options = {}) {
+    constexpr bool is_loader = detail::TypedResult<detail::LoaderResult<Loader>, T>;
+    static_assert(is_loader, "geolru: the loader must be like `std::optional<T> load(std::string_view key)`");
+    if constexpr (is_loader) return load(key, loader, options);
+    return std::nullopt;
+  }
+  template <typename Loader, typename Rep, typename Period>
+  std::optional<T> get_or_load(std::string_view key, Loader&& loader,
+                               std::chrono::duration<Rep, Period> ttl) {
+    return get_or_load(key, loader, detail::options_with_ttl(ttl));
   }
 
-  /// As `Cache::get_or_load_many`. The loader is given the keys without their prefix, and returns pairs of a
-  /// key and a T. Values that do not decode are loaded anew and overwritten. The result is nullopt where
-  /// another program overwrites such a value meanwhile with one that does not decode either.
-  template <ManyLoader<T> Loader>
-  std::vector<std::optional<T>> get_or_load_many(std::span<const std::string_view> keys, Loader&& loader,
-                                                 SetOptions options = {}) {
-    auto call = [&](std::span<const std::string_view> missed) {
-      std::vector<std::string_view> wanted;
-      wanted.reserve(missed.size());
-      for (const std::string_view key : missed) wanted.push_back(key.substr(prefix_.size()));
-      Cache::LoadedMany loaded;
-      const std::span<const std::string_view> bare{wanted};
-      for (auto&& each : std::invoke(loader, bare))
-        loaded.emplace_back(std::string{prefix_}.append(std::string_view{each.first}),
-                            to_string(each.second));
-      return loaded;
-    };
-    const auto load = Cache::ManyLoaderRef::to(call);
-    const Keys full{prefix_, keys};
+  /// The loader returns pairs of a key and a `T` or a `TypedLoaded<T>`. Values that do not decode are loaded anew
+  /// and overwritten. The result is nullopt where another program overwrites such a value meanwhile with one
+  /// that does not decode either.
+  template <typename Loader>
+  Values get_or_load_many(std::span<const std::string_view> keys, Loader&& loader, SetOptions options = {}) {
+    constexpr bool is_loader = ManyLoader<Loader, TypedLoaded<T>> || ManyLoader<Loader, T>;
+    static_assert(
+        is_loader,
+        "geolru: the loader must be like `std::map<std::string, T> load(std::span<const std::string_view>)`");
+    if constexpr (is_loader) {
+      auto call = [&](std::span<const std::string_view> missed) { return run_many_loader(loader, missed); };
+      return load_many(detail::KeyViews{keys, prefix_}.all(), Cache::ManyLoaderRef::to(call), options);
+    }
+    return {};
+  }
+  template <typename Loader, KeyRange Keys = detail::KeyList>
+  Values get_or_load_many(Keys&& keys, Loader&& loader, SetOptions options = {}) {
+    return get_or_load_many(detail::KeyViews{keys}.all(), loader, std::move(options));
+  }
 
-    std::vector<std::optional<T>> values(keys.size());
-    std::vector<std::size_t> places;  // of what does not decode
+  // -- Reading and loading without blocking --------------------------------------------------------------
+  // The TypedCache may be destroyed while these calls are under way.
+
+  /// An exception from the codec counts as a miss.
+  void fetch_async(std::string_view key, Callback<std::optional<T>> done) {
+    auto hit = std::make_unique<bool>();
+    bool* const flag = hit.get();
+    auto report = [cache = cache_, was_hit = std::move(hit),
+                   then = std::move(done)](const std::optional<Value>& found) {
+      if (then) then(decode_or_miss(*cache, found, *was_hit));
+    };
+    cache_->look_up_async(full(key), std::move(report), flag);
+  }
+
+  /// An exception from the codec counts as a miss.
+  void fetch_many_async(std::span<const std::string_view> keys, Callback<Values> done) {
+    auto hits = std::make_unique<std::vector<bool>>();
+    std::vector<bool>* const flags = hits.get();
+    auto report = [cache = cache_, were_hits = std::move(hits), values = Values(keys.size()),
+                   then = std::move(done)](const std::vector<std::optional<Value>>& found) mutable {
+      for (std::size_t i = 0; i < found.size(); ++i)
+        values[i] = decode_or_miss(*cache, found[i], (*were_hits)[i]);
+      if (then) then(std::move(values));
+    };
+    cache_->look_up_many_async(detail::KeyViews{keys, prefix_}.all(), std::move(report), flags);
+  }
+  template <KeyRange Keys = detail::KeyList>
+  void fetch_many_async(Keys&& keys, Callback<Values> done) {
+    fetch_many_async(detail::KeyViews{keys}.all(), std::move(done));
+  }
+
+  /// `loader(std::string_view key, TypedPromise<T>)` starts the work. `done(std::optional<T>, std::exception_ptr)`
+  /// receives the result. A value that does not decode is loaded anew and overwritten, which may take a second
+  /// call of the loader. If that value does not decode either, the result is nullopt.
+  template <typename Loader>
+  void get_or_load_async(std::string_view key, Loader loader,
+                         Callback<std::optional<T>, std::exception_ptr> done, SetOptions options = {}) {
+    constexpr bool is_loader = std::invocable<Loader&, std::string_view, TypedPromise<T>>;
+    static_assert(
+        is_loader,
+        "geolru: the loader must be like `void load(std::string_view key, geolru::TypedPromise<T>)`");
+    if constexpr (is_loader) {
+      AsyncLoad call{cache_,          std::string{prefix_}.append(key),
+                     prefix_.size(),  std::move(loader),
+                     std::move(done), std::move(options)};
+      AsyncLoad::start(std::make_shared<AsyncLoad>(std::move(call)), nullptr);
+    }
+  }
+
+  // -- Writing -----------------------------------------------------------------------------------------
+
+  WriteToken set(std::string_view key, const T& value, SetOptions options = {}) {
+    const auto encoded = detail::encode(value);
+    return cache_->set(full(key), detail::view_of(encoded), std::move(options));
+  }
+  template <typename Rep, typename Period>
+  WriteToken set(std::string_view key, const T& value, std::chrono::duration<Rep, Period> ttl) {
+    return set(key, value, detail::options_with_ttl(ttl));
+  }
+
+  WriteToken set_many(std::span<const std::pair<std::string_view, T>> entries, SetOptions options = {}) {
+    return set_all(entries, std::move(options));
+  }
+  template <EntryRange<T> Entries = detail::EntryList<T>>
+  WriteToken set_many(Entries&& entries, SetOptions options = {}) {
+    return set_all(entries, std::move(options));
+  }
+
+  WriteToken erase(std::string_view key) { return cache_->erase(full(key)); }
+
+  WriteToken erase_many(std::span<const std::string_view> keys) {
+    return cache_->erase_many(detail::KeyViews{keys, prefix_}.all());
+  }
+  template <KeyRange Keys = detail::KeyList>
+  WriteToken erase_many(Keys&& keys) {
+    return cache_->erase_many(detail::KeyViews{keys, prefix_}.all());
+  }
+
+  /// Tags have no prefix, so this also removes the entries of other types that have the tag.
+  WriteToken erase_tag(std::string_view tag) { return cache_->erase_tag(tag); }
+
+ private:
+  /// One call of `get_or_load_async`, which its callbacks share.
+  struct AsyncLoad {
+    static void start(const std::shared_ptr<AsyncLoad>& call, const Value* rejected) {
+      auto source = [call](std::string_view missed, LoadPromise promise) {
+        call->loader(missed.substr(call->prefix_size), TypedPromise<T>{std::move(promise)});
+      };
+      auto end = [call, may_retry = rejected == nullptr](const std::optional<Value>& found,
+                                                         std::exception_ptr error) {
+        std::optional<T> decoded;
+        try {
+          decoded = decode(*call->cache, found, call->hit);
+          if (found && !decoded && may_retry) return start(call, &*found);
+        } catch (...) {
+          error = std::current_exception();
+        }
+        if (call->done) call->done(std::move(decoded), std::move(error));
+      };
+      call->cache->load_async(call->key, std::move(source), std::move(end), call->options, rejected,
+                              &call->hit);
+    }
+
+    Cache* cache;
+    std::string key;
+    std::size_t prefix_size;
+    Callback<std::string_view, TypedPromise<T>> loader;
+    Callback<std::optional<T>, std::exception_ptr> done;
+    SetOptions options;
+    bool hit = false;
+  };
+
+  [[nodiscard]] detail::PrefixedKey full(std::string_view key) const { return {prefix_, key}; }
+
+  static std::optional<T> decode(Cache& cache, const std::optional<Value>& found, bool was_hit) {
+    if (!found) return std::nullopt;
+    std::optional<T> decoded = detail::decode_from<T>(found->view());
+    if (!decoded) cache.note_decode_miss(was_hit);
+    return decoded;
+  }
+
+  /// For callbacks that cannot report an exception.
+  static std::optional<T> decode_or_miss(Cache& cache, const std::optional<Value>& found, bool was_hit) {
+    try {
+      return decode(cache, found, was_hit);
+    } catch (...) {
+      cache.note_decode_miss(was_hit);
+      return std::nullopt;
+    }
+  }
+
+  template <typename Keys>
+  Values look_up_many(Keys& keys, Cache::Reading reading) {
+    std::vector<bool> hits;
+    const std::vector<std::optional<Value>> found =
+        cache_->look_up_many(detail::KeyViews{keys, prefix_}.all(), reading, &hits);
+    Values values;
+    values.reserve(found.size());
+    for (std::size_t i = 0; i < found.size(); ++i) values.push_back(decode(*cache_, found[i], hits[i]));
+    return values;
+  }
+
+  template <typename Entries>
+  WriteToken set_all(Entries& entries, SetOptions options) {
+    detail::EntryCopies copies;
+    for (auto&& each : entries) {
+      copies.add(std::string{prefix_}.append(static_cast<std::string_view>(each.first)),
+                 detail::encode_to_string<T>(each.second));
+    }
+    return cache_->set_many(copies.views(), std::move(options));
+  }
+
+  template <typename Loader>
+  std::optional<T> load(std::string_view key, Loader& loader, const SetOptions& options) {
+    std::optional<T> own;  // The result of this call's loader, which needs no decoding.
+    auto call = [&](std::string_view) -> std::optional<Loaded> {
+      std::optional<TypedLoaded<T>> loaded = detail::call_loader<std::string>(loader, key, [](auto&& result) {
+        return detail::to_typed_loaded<T>(std::forward<decltype(result)>(result));
+      });
+      if (!loaded) return std::nullopt;
+      Loaded encoded = detail::encode_loaded<T>(*loaded);
+      own.emplace(std::move(loaded->value));
+      return encoded;
+    };
+    const detail::PrefixedKey wanted = full(key);
+    bool hit = false;
+    const std::optional<Value> first =
+        cache_->load(wanted, Cache::LoaderRef::to(call), options, nullptr, &hit);
+    if (own || !first) return own;
+    if (std::optional<T> decoded = decode(*cache_, first, hit)) return decoded;
+
+    const std::optional<Value> second =
+        cache_->load(wanted, Cache::LoaderRef::to(call), options, &*first, nullptr);
+    if (own || !second) return own;
+    if (std::optional<T> decoded = decode(*cache_, second, false)) return decoded;
+    call(key);  // Another program has written a second value that does not decode.
+    return own;
+  }
+
+  template <typename Loader>
+  detail::LoadedEntries run_many_loader(Loader& loader, std::span<const std::string_view> missed) const {
+    std::vector<std::string_view> bare(missed.begin(), missed.end());
+    for (std::string_view& key : bare) key.remove_prefix(prefix_.size());
+    const std::span<const std::string_view> wanted{bare};
+    return detail::call_loader<std::vector<std::string>>(loader, wanted, [this](auto&& pairs) {
+      detail::LoadedEntries entries;
+      for (auto&& each : pairs) {
+        entries.emplace_back(std::string{prefix_}.append(std::string_view{each.first}),
+                             detail::encode_loaded<T>(each.second));
+      }
+      return entries;
+    });
+  }
+
+  Values load_many(std::span<const std::string_view> keys, Cache::ManyLoaderRef loader,
+                   const SetOptions& options) {
+    Values values(keys.size());
+    std::vector<std::size_t> places;  // The indexes of the values that do not decode.
     std::vector<std::string_view> again;
     std::vector<Value> rejected;
     std::vector<bool> hits;
-    const std::vector<std::optional<Value>> found = cache_->load_many(full.all(), load, options, {}, &hits);
+    const std::vector<std::optional<Value>> found = cache_->load_many(keys, loader, options, {}, &hits);
     for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (!found[i] || (values[i] = decode(*found[i], hits[i]))) continue;
+      values[i] = decode(*cache_, found[i], hits[i]);
+      if (values[i] || !found[i]) continue;
       places.push_back(i);
-      again.push_back(full.all()[i]);
+      again.push_back(keys[i]);
       rejected.push_back(*found[i]);
     }
     if (again.empty()) return values;
-    const std::vector<std::optional<Value>> anew = cache_->load_many(again, load, options, rejected, nullptr);
-    for (std::size_t i = 0; i < again.size(); ++i) {
-      if (anew[i]) values[places[i]] = decode(*anew[i], false);
-    }
+    const std::vector<std::optional<Value>> anew =
+        cache_->load_many(again, loader, options, rejected, nullptr);
+    for (std::size_t i = 0; i < again.size(); ++i) values[places[i]] = decode(*cache_, anew[i], false);
     return values;
-  }
-
- private:
-  /// A key with its prefix, without a copy where there is none.
-  class Key {
-   public:
-    Key(const std::string& prefix, std::string_view key) : key_{key} {
-      if (prefix.empty()) return;
-      joined_.reserve(prefix.size() + key.size());
-      joined_.append(prefix).append(key);
-      key_ = joined_;
-    }
-    Key(const Key&) = delete;
-    Key& operator=(const Key&) = delete;
-    operator std::string_view() const { return key_; }  // NOLINT(google-explicit-constructor)
-
-   private:
-    std::string joined_;
-    std::string_view key_;
-  };
-
-  /// Likewise for many.
-  class Keys {
-   public:
-    Keys(const std::string& prefix, std::span<const std::string_view> keys) : all_{keys} {
-      if (prefix.empty()) return;
-      joined_.reserve(keys.size());
-      for (const std::string_view key : keys) joined_.push_back(std::string{prefix}.append(key));
-      views_.assign(joined_.begin(), joined_.end());
-      all_ = views_;
-    }
-    Keys(const Keys&) = delete;
-    Keys& operator=(const Keys&) = delete;
-    [[nodiscard]] std::span<const std::string_view> all() const { return all_; }
-
-   private:
-    std::vector<std::string> joined_;
-    std::vector<std::string_view> views_;
-    std::span<const std::string_view> all_;
-  };
-
-  template <EncodedBytes Encoded>
-  static std::span<const std::byte> as_bytes(const Encoded& encoded) {
-    if constexpr (std::convertible_to<const Encoded&, std::string_view>) {
-      const std::string_view view = encoded;
-      return std::as_bytes(std::span{view.data(), view.size()});
-    } else {
-      return encoded;
-    }
-  }
-
-  static std::string to_string(const T& value) {
-    const auto encoded = Codec<T>::encode(value);
-    const std::span<const std::byte> bytes = as_bytes(encoded);
-    return std::string{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-  }
-
-  std::optional<T> look_up(std::string_view key, Cache::Reading reading) {
-    bool hit = false;
-    const std::optional<Value> found = cache_->look_up(Key{prefix_, key}, reading, hit);
-    return found ? decode(*found, hit) : std::nullopt;
-  }
-
-  std::vector<std::optional<T>> look_up_many(std::span<const std::string_view> keys, Cache::Reading reading) {
-    std::vector<bool> hits;
-    const std::vector<std::optional<Value>> found =
-        cache_->look_up_many(Keys{prefix_, keys}.all(), reading, &hits);
-    std::vector<std::optional<T>> values;
-    values.reserve(keys.size());
-    for (std::size_t i = 0; i < found.size(); ++i)
-      values.push_back(found[i] ? decode(*found[i], hits[i]) : std::nullopt);
-    return values;
-  }
-
-  std::optional<T> decode(const Value& value, bool was_hit) {
-    std::optional<T> decoded = Codec<T>::decode(value.bytes());
-    if (!decoded) cache_->note_decode_miss(was_hit);
-    return decoded;
   }
 
   Cache* cache_;

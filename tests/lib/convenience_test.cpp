@@ -1,0 +1,145 @@
+// tests/lib/convenience_test.cpp – the short forms of calls: TTLs, lists, ranges, and other shapes of loaders.
+#include <map>
+#include <mutex>
+#include <set>
+#include <sstream>
+
+#include <geolru/testing.hpp>
+#include <geolru/typed.hpp>
+
+#include "lib/prefix_types.hpp"
+#include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
+
+using namespace geolru;
+using namespace geolru::test;
+
+namespace {
+
+using Strings = std::vector<std::string>;
+
+std::string text_of(const Value& value) { return std::string{value.view()}; }
+std::string text_of(const std::string& value) { return value; }
+
+template <typename Found>
+std::string joined(const std::vector<std::optional<Found>>& values) {
+  std::string all;
+  for (const std::optional<Found>& value : values) all += value ? text_of(*value) : "-";
+  return all;
+}
+
+/// Runs `test` on a Cache and on a TypedCache, which accept the same arguments. Their time stands still.
+template <typename Test>
+void on_both(Test test) {
+  Cache bytes{{.clock = std::make_shared<ManualClock>()}};
+  TypedCache<std::string> typed{bytes, "typed:"};
+  test(bytes);
+  test(typed);
+}
+
+}  // namespace
+
+TEST_CASE("convenience: a duration is a TTL, and braces still mean options", "[lib]") {
+  on_both([](auto& cache) {
+    const auto ttl_after = [&](WriteToken) { return cache.ttl("k").value(); };
+    CHECK(ttl_after(cache.set("k", "v", 30s)) == 30s);
+    CHECK(ttl_after(cache.set("k", "v", 1.5s)) == 1500ms);
+    CHECK(ttl_after(cache.set("k", "v", 1ns)) == 1ms);
+    CHECK(ttl_after(cache.set("k", "v", std::chrono::hours::max())) == 24h);
+    CHECK(ttl_after(cache.set("k", "v", {30s})) == 30s);
+    CHECK(ttl_after(cache.set("k", "v", {})) == 24h);
+    CHECK_THROWS_AS(cache.set("k", "v", 0s), std::invalid_argument);
+    CHECK_THROWS_AS(cache.set("k", "v", std::chrono::hours::min()), std::invalid_argument);
+    cache.get_or_load(
+        "loaded", [] { return "v"; }, 5min);
+    CHECK(cache.ttl("loaded") == 5min);
+  });
+}
+
+TEST_CASE("convenience: keys and entries may be braced lists or any range", "[lib]") {
+  on_both([](auto& cache) {
+    const std::string long_key(40, 'c');
+    cache.set_many({{"a", "1"}, {std::string{"b"}, "2"}}, {.ttl = 1h});
+    cache.set_many(std::map<std::string, std::string>{{long_key, "3"}});
+    CHECK(joined(cache.get_many({"a", "x", long_key})) == "1-3");
+    CHECK(joined(cache.get_many({"a"})) == "1");
+    CHECK(cache.get_many({}).empty());
+    CHECK(joined(cache.fetch_many(Strings{"b", "a"})) == "21");
+    CHECK(joined(cache.get_many(std::set<std::string>{"b", "a"})) == "12");
+    CHECK(joined(cache.get_many(std::vector<const char*>{"b"})) == "2");
+
+    // This range overwrites its one element at each step.
+    std::istringstream words{long_key + " a"};
+    using Words = std::istream_iterator<std::string>;
+    struct Input {
+      std::istream* stream;
+      [[nodiscard]] Words begin() const { return Words{*stream}; }
+      [[nodiscard]] Words end() const { return {}; }
+    };
+    CHECK(joined(cache.get_many(Input{&words})) == "31");
+
+    cache.erase_many({"a", "b"});
+    CHECK(joined(cache.get_many({"a", "b", long_key})) == "--3");
+    cache.erase_many(Strings{long_key});
+    CHECK_FALSE(cache.contains(long_key));
+  });
+}
+
+TEST_CASE("convenience: double braces are still a span, and not one key between two pointers", "[lib]") {
+  on_both([](auto& cache) {
+    cache.set_many({{{"a", "1"}, {"b", "2"}}});
+    CHECK(joined(cache.get_many({{"a", "b"}})) == "12");
+    const std::string_view key = "b";
+    CHECK(joined(cache.get_many({&key, 1})) == "2");
+  });
+}
+
+TEST_CASE("convenience: a loader may take a string, or nothing", "[lib]") {
+  on_both([](auto& cache) {
+    const std::string key(40, 'k');
+    CHECK(cache.get_or_load(key, [](const std::string& wanted) -> const std::string& { return wanted; }) ==
+          key);
+    CHECK(cache.get_or_load("b", [] { return std::optional<std::string>{"2"}; }) == "2");
+    CHECK_FALSE(cache.get_or_load("c", [] { return std::nullopt; }));
+    const auto query = [](const Strings& missed) {
+      return std::vector<std::pair<std::string_view, std::string>>{{missed.front(), missed.back()}};
+    };
+    CHECK(joined(cache.get_or_load_many({"b", "d", "e"}, query)) == "2e-");
+    CHECK(joined(cache.get_or_load_many(Strings{"d", "e"}, query)) == "ee");
+  });
+}
+
+TEST_CASE("convenience: two types with one prefix are logged once", "[lib]") {
+  std::mutex mutex;
+  Strings warnings;
+  {
+    Cache cache{{.log = [&](LogLevel level, std::string_view text) {
+      const std::lock_guard lock{mutex};
+      if (level == LogLevel::warning) warnings.emplace_back(text);
+    }}};
+    const TypedCache<int> counts{cache, "a\n"}, more_counts{cache, "a\n"}, others{cache, "b"};
+    const TypedCache<float> prices{cache, "a\n"}, more_prices{cache, "a\n"}, apart{cache, "c"};
+    CHECK(eventually([&] {
+      const std::lock_guard lock{mutex};
+      return !warnings.empty();
+    }));
+  }
+  REQUIRE(warnings.size() == 1);
+  CHECK_THAT(warnings[0], Catch::Matchers::StartsWith(
+                              R"(TypedCache<int> and TypedCache<float> have the same prefix "a\)"));
+}
+
+TEST_CASE("convenience: threads agree on the type of a prefix, and the table is bounded", "[lib]") {
+  PrefixTypes types;
+  std::atomic<std::size_t> warnings = 0;
+  const auto note = [&](const char* type, std::size_t count) {
+    for (std::size_t i = 0; i < count; ++i) warnings += types.note(std::to_string(i), type).has_value();
+  };
+  std::thread other{note, "int", 500};
+  note("float", 500);
+  other.join();
+  CHECK(warnings == 500);
+  note("int", 5'000);
+  note("float", 5'000);
+  CHECK(warnings == PrefixTypes::prefixes_max);
+}
