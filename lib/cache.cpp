@@ -40,7 +40,9 @@ Cache::Cache(Options options) {
 }
 
 Cache::~Cache() {
-  if (impl_) impl_->async.stop();
+  if (!impl_) return;
+  impl_->watchers.stop_all();
+  impl_->async.stop();
   close();
 }
 
@@ -93,6 +95,28 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
         if (!entry.empty()) return impl().store.set(entries[i].first, entries[i].second, ttl, wall, entry);
         return impl().store.set(entries[i].first, hash, entries[i].second, ttl, wall);
       });
+}
+
+std::optional<WriteToken> Cache::update_with(
+    std::string_view key,
+    const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
+    const SetOptions& options) {
+  check_key(key);
+  impl().policy.check(options);
+  for (;;) {
+    const crdt::BlockRef held = impl().store.get_unused(key, impl().clock.now());
+    const std::optional<std::string> value = change(held ? std::optional{held->value()} : std::nullopt);
+    if (!value) return std::nullopt;
+    check_value(*value);
+    Impl& cache = impl();  // Throws in the child if `change` has forked.
+    auto [ttl, entry] = cache.policy.for_set(options);
+    const crdt::Store::Expected expected{.entry = held.get(), .keeps_expiry = held && options.keep_ttl};
+    if (expected.keeps_expiry) entry = {};
+    if (held && entry.tags.empty()) entry.tags = held->attributes().tags();
+    const WriteThrottle::Permit permit{cache.throttle, key.size() + value->size()};
+    if (const auto written = cache.store.set_if(expected, key, *value, ttl, cache.clock.now(), entry))
+      return cache.wrote(*written);
+  }
 }
 
 WriteToken Cache::erase(std::string_view key) {

@@ -27,6 +27,7 @@
 #include "lib/loader.hpp"
 #include "lib/prefix_types.hpp"
 #include "lib/setup.hpp"
+#include "lib/watchers.hpp"
 #include "lib/write_throttle.hpp"
 
 namespace geolru {
@@ -121,6 +122,7 @@ struct Cache::Impl {
 
   gossip::NodeClock clock;
   crdt::Store store;
+  Watchers watchers{store, clock};
   WriteThrottle throttle{store};
   const EntryPolicy policy;
   Loader loader;

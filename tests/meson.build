@@ -177,10 +177,13 @@ lib_tests = files(
   'lib/shared_port_test.cpp',
   'lib/replication_test.cpp',
   'lib/tags_test.cpp',
+  'lib/scan_test.cpp',
   'lib/threads_test.cpp',
   'lib/typed_load_test.cpp',
   'lib/typed_test.cpp',
   'lib/unload_test.cpp',
+  'lib/update_test.cpp',
+  'lib/watch_test.cpp',
   'lib/why_test.cpp',
   'lib/write_throttle_test.cpp',
 )

@@ -23,8 +23,10 @@
 #include <geolru/export.hpp>
 #include <geolru/health.hpp>
 #include <geolru/options.hpp>
+#include <geolru/scan.hpp>
 #include <geolru/stats.hpp>
 #include <geolru/value.hpp>
+#include <geolru/watch.hpp>
 #include <geolru/why.hpp>
 
 namespace geolru {
@@ -243,6 +245,28 @@ class GEOLRU_API Cache {
   /// the LRU order.
   [[nodiscard]] std::optional<std::chrono::milliseconds> ttl(std::string_view key) const;
 
+  /// The next entries of this node whose keys begin with `prefix`: at most `count`, in no particular order.
+  /// Call it until `cursor.done()`; a call may return none before that. A scan finds every key that is there
+  /// throughout, normally once, and may or may not find those that come or go. It holds a lock only briefly,
+  /// and does not touch the LRU order. Throws std::invalid_argument if `count` is zero.
+  [[nodiscard]] std::vector<Found> scan(Cursor& cursor, std::size_t count,
+                                        std::string_view prefix = {}) const;
+
+  /// Calls `callback` for each later change of an entry that this node holds or receives, until the
+  /// subscription or the cache is destroyed.
+  ///   - Each watch has a thread of its own. Its events come one at a time, in order for each key, and after
+  ///     reads can see the change. Of several quick writes of a key on another node, only the last may arrive.
+  ///   - Writers never wait for the callback. If 65,536 events or 32 MiB wait for it, further events are
+  ///     dropped until it has caught up. It then gets one `Event::Kind::overrun`.
+  ///   - The callback may call the cache and end its own watch, but must not destroy the cache. Its exceptions
+  ///     are ignored.
+  ///
+  /// Throws std::invalid_argument if the callback is empty, and std::system_error if no thread can be started.
+  [[nodiscard]] Subscription watch(Watch selected, std::function<void(const Event&)> callback);
+
+  /// The hash by which the nodes of this cluster know `key`. See `Event::key_hash`.
+  [[nodiscard]] std::uint64_t hash(std::string_view key) const;
+
   // -- Writing -----------------------------------------------------------------------------------------
 
   /// Sets `key`: on this node before the call returns, on the others a network hop later. If two nodes set a
@@ -283,6 +307,23 @@ class GEOLRU_API Cache {
       copies.add(std::string{static_cast<std::string_view>(each.first)},
                  std::string{static_cast<std::string_view>(each.second)});
     return set_many(copies.views(), std::move(options));
+  }
+
+  /// Replaces the value of `key` by `change(held)`, where `held` is this node's value or nullopt. If `change`
+  /// returns nullopt, the key is left alone and the call returns nullopt. `change` runs without a lock, and again
+  /// whenever the key has changed meanwhile. The write is like a `set`, but it keeps the entry's tags if
+  /// `options` has none; see also `SetOptions::keep_ttl`. Throws like `set`, and what `change` throws.
+  ///
+  /// **This is atomic on this node only.** If two nodes update a key at once, the later write wins and the
+  /// other is lost, so it is no distributed lock or counter. It neither fetches nor loads a missing value.
+  template <typename Change>
+  std::optional<WriteToken> update(std::string_view key, Change&& change, const SetOptions& options = {}) {
+    static_assert(std::is_invocable_r_v<std::optional<std::string>, Change&, std::optional<std::string_view>>,
+                  "geolru: update takes std::optional<std::string>(std::optional<std::string_view>)");
+    auto call = [&change](std::optional<std::string_view> held) -> std::optional<std::string> {
+      return std::invoke(change, held);
+    };
+    return update_with(key, call, options);
   }
 
   /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws
@@ -412,6 +453,11 @@ class GEOLRU_API Cache {
   void note_decode_miss(bool was_hit);
   /// Logs a warning if `prefix` has been used for another type.
   void note_type(std::string_view prefix, std::string_view type);
+
+  std::optional<WriteToken> update_with(
+      std::string_view key,
+      const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
+      const SetOptions& options);
 
   /// Throws std::logic_error in a child of the process that made the cache.
   [[nodiscard]] Impl& impl() const;
