@@ -151,6 +151,7 @@ void Engine::wake(Now now) {
   if (is_due(Timer::leases)) s.leases.on_leases_tick(now);
   if (now.steady >= s.outbox.log_due()) s.outbox.flush_log_if_due(now, false);
   if (is_due(Timer::resync)) r.catch_up_client.drop_some_unconfirmed(now);
+  if (is_due(Timer::restoration)) r.restoration.on_tick(now);
   if (is_due(Timer::audits)) r.auditor.resume(now);
   if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
   r.sender.pump_all(now);
@@ -172,6 +173,7 @@ void Engine::State::on_round(Now now) {
   cluster.topology.on_tick(now);
   replication.catch_up_client.schedule_requests();
   replication.catch_up_client.region_source().on_tick(now);
+  if (replication.restoration.take_released()) replication.handover_sender.start_over();
   replication.handover_sender.schedule();
   replication.handover_receiver.schedule();
   sessions.settle(now);
@@ -280,6 +282,8 @@ void Engine::leave(Now now, Ms timeout) {
   state_->sessions.leave(now, timeout);
   wake(now);
 }
+
+SavedState Engine::save(Now now) { return state_->replication.restoration.save(now); }
 
 bool Engine::gone() const { return state_->sessions.departure().is_closing() && state_->links.empty(); }
 

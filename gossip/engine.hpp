@@ -88,6 +88,8 @@ class Engine {
   /// driver stops once gone() is true, or after `timeout`.
   void leave(Now now, Ms timeout = Ms{1'000});
   [[nodiscard]] bool gone() const;
+  /// Closes this node's origin, and returns the state for a snapshot. No input or write may follow.
+  [[nodiscard]] SavedState save(Now now);
   /// Treats `regions` as unreachable, for demos and tests. An empty set heals the partition.
   void cut(Now now, std::set<std::string> regions);
 
@@ -97,6 +99,8 @@ class Engine {
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
   [[nodiscard]] Health health(Now now) const;
   [[nodiscard]] bool is_ready(Now now) const;
+  /// Returns true while the values that were restored from a snapshot wait for a confirmation.
+  [[nodiscard]] bool withholds_restored() const;
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   /// The numbers of other regions, and of other members of this region, that have acknowledged a write and

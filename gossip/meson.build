@@ -31,6 +31,7 @@ engine_sources = files(
   'replication/receiver.cpp',
   'replication/region_source.cpp',
   'replication/replica.cpp',
+  'replication/restoration.cpp',
   'replication/resume_token.cpp',
   'replication/sender.cpp',
   'replication/sender_early.cpp',
@@ -48,6 +49,9 @@ engine_sources = files(
   'session/incarnation.cpp',
   'session/roles.cpp',
   'session/sessions.cpp',
+  'snapshot/blocks.cpp',
+  'snapshot/read.cpp',
+  'snapshot/write.cpp',
   'engine.cpp',
   'views.cpp',
 )

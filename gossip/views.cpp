@@ -69,10 +69,13 @@ std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
 Health Engine::health(Now now) const {
   Health health = state_->sessions.health().report(now);
   health.warm = state_->sessions.is_warm(now);
+  state_->replication.restoration.add_to(health);
   return health;
 }
 
 bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready(now); }
+
+bool Engine::withholds_restored() const { return state_->replication.restoration.withholds(); }
 
 bool Engine::has_applied(Now now, const Stamp& write) const {
   const State& s = *state_;

@@ -107,6 +107,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"values_dropped_by_resync", "Values dropped because a peer had forgotten later writes."},
     {"writes_unsent_at_close", "Keys that no other node had acknowledged when the cache closed."},
     {"entries_handed_over", "Values sent to a new owner of their key."},
+    {"entries_restored", "Entries loaded from a snapshot at the start."},
     {"tls_handshakes", "Peers that were authenticated."},
     {"tls_wrong_secret", "Peers refused for their secret."},
     {"tls_wrong_certificate", "Peers refused for their certificate."},

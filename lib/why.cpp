@@ -59,6 +59,7 @@ static_assert(static_cast<int>(Why::Came::relayed) == static_cast<int>(crdt::Pro
 static_assert(static_cast<int>(Why::Came::caught_up) == static_cast<int>(crdt::Provenance::caught_up));
 static_assert(static_cast<int>(Why::Came::resynced) == static_cast<int>(crdt::Provenance::resynced));
 static_assert(static_cast<int>(Why::Came::fetched) == static_cast<int>(crdt::Provenance::fetched));
+static_assert(static_cast<int>(Why::Came::restored) == static_cast<int>(crdt::Provenance::restored));
 
 SystemTime to_time(crdt::WallMs wall) { return SystemTime{wall.time_since_epoch()}; }
 
@@ -108,7 +109,7 @@ std::string to_string(const Why& why) {
                                      "one of its tags was erased",
                                      "known to be absent: a loader found no value"};
   static constexpr std::array ways{"here",      "by a loader here", "streamed", "relayed",
-                                   "caught up", "resynced",         "fetched"};
+                                   "caught up", "resynced",         "fetched",  "restored"};
   std::string text = states[static_cast<std::size_t>(why.state)];
   if (why.state != Why::State::never_seen) {
     // A write may be stamped a little ahead of the clock.

@@ -106,6 +106,8 @@ const char* to_text(Why::Came came) {
       return "caught up";
     case Why::Came::resynced:
       return "resynced";
+    case Why::Came::restored:
+      return "restored";
     case Why::Came::fetched:
       break;
   }

@@ -27,21 +27,26 @@ Freshness::Holders Freshness::address_holders() const {
   return holders;
 }
 
-/// Returns true if the member has left, or was replaced by a newer process at the same address. A member that
-/// still wrote after that process started was not replaced: the two share an address, such as a balancer's.
-bool Freshness::has_ended(const Member& member, const Holders& holders) const {
-  if (member.left) return true;
+/// Returns true if the member was replaced by a newer process at the same address. A member that still
+/// wrote after that process started was not replaced: the two share an address, such as a balancer's.
+bool Freshness::was_replaced(const Member& member, const Holders& holders) const {
   const auto holder = holders.find(member.address);
   if (holder == holders.end() || holder->second->began <= member.began) return false;
   return watermarks_.of(member.origin).ms() <= holder->second->began + store_.options().max_drift;
 }
 
-std::vector<const Member*> Freshness::running_members() const {
+std::vector<const Member*> Freshness::members_not_replaced() const {
   const Holders holders = address_holders();
-  std::vector<const Member*> running;
+  std::vector<const Member*> members;
   for (const auto& [origin, member] : membership_.all()) {
-    if (origin != store_.self() && !has_ended(member, holders)) running.push_back(&member);
+    if (origin != store_.self() && !was_replaced(member, holders)) members.push_back(&member);
   }
+  return members;
+}
+
+std::vector<const Member*> Freshness::running_members() const {
+  std::vector<const Member*> running = members_not_replaced();
+  std::erase_if(running, [](const Member* member) { return member->left; });
   return running;
 }
 

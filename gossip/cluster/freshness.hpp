@@ -29,6 +29,8 @@ class Freshness : Component {
   [[nodiscard]] bool is_caught_up(Now now) const;
   /// Returns the other members that are presumed running. The next engine call invalidates the pointers.
   [[nodiscard]] std::vector<const Member*> running_members() const;
+  /// Like running_members(), but includes those that have left, unless a newer process has their address.
+  [[nodiscard]] std::vector<const Member*> members_not_replaced() const;
 
   /// Called periodically with the members that timed out without announcing that they left. They may still be
   /// writing behind a partition, so staleness() counts them until they are replaced or their writes expire.
@@ -39,7 +41,10 @@ class Freshness : Component {
   using Holders = std::map<std::string_view, const Member*>;
 
   [[nodiscard]] Holders address_holders() const;
-  [[nodiscard]] bool has_ended(const Member& member, const Holders& holders) const;
+  [[nodiscard]] bool was_replaced(const Member& member, const Holders& holders) const;
+  [[nodiscard]] bool has_ended(const Member& member, const Holders& holders) const {
+    return member.left || was_replaced(member, holders);
+  }
 
   const Watermarks& watermarks_;
   const Membership& membership_;

@@ -184,7 +184,8 @@ void Roster::write_self(Now now, bool left) {
                    .region = options_.region,
                    .name = options_.name,
                    .address = own_address(),
-                   .capacity = capacity_of(store_.options())};
+                   .capacity = capacity_of(store_.options()),
+                   .returns = left && options_.saves_store};
   if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
   self_written_at_ = now.steady;
   self_due_at_ = now.steady + timing::member_rewrite;

@@ -54,7 +54,8 @@ enum class Topic : std::uint8_t {
   values_dropped,  // A resync dropped values.
   audit,
   ingress,
-  unsent,      // The node closed with unacknowledged writes.
+  unsent,  // The node closed with unacknowledged writes.
+  snapshot,
   tls_failed,  // A peer failed to authenticate, or its bytes were altered in transit.
   tls_files,
   insecure,

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "gossip/core/log_book.hpp"
+#include "gossip/core/saved_state.hpp"
 #include "gossip/wire/codec.hpp"
 #include "lib/include/geolru/counters.hpp"
 #include "lib/include/geolru/health.hpp"
@@ -43,6 +44,7 @@ struct EngineOptions {
   /// True if the store is saved after leave(). The values that leave() hands over then displace nothing that
   /// a neighbour owns, so that stopping a whole region node by node does not evict the last nodes' shares.
   bool saves_store = false;
+  RestartOptions restart = {};
 };
 
 /// Asks the driver to look up a name, and then to call resolved().

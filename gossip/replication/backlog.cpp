@@ -45,7 +45,8 @@ void Backlog::note_members() {
     const bool is_near = member.region == options_.region;
     // If neither this node nor the member accepts connections, the two never link, so do not wait for the
     // member's acknowledgements. The nodes that relay between the two wait for them instead.
-    if (member.left || (!is_dialable && member.address.empty())) {
+    // A member that left with a snapshot still needs the stubs, or it would have to resync on its return.
+    if ((member.left && !member.returns) || (!is_dialable && member.address.empty())) {
       neighbours_.erase(origin);
       if (!is_near) left.insert(member.region);
       continue;

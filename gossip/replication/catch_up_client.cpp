@@ -12,6 +12,7 @@ void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
                                       .relayed = link.relays(),
                                       .watermarks = link.progress.watermarks().sorted(),
                                       .first_gc_horizons = link.progress.gc_horizons()};
+    requests_[link].current->heard = {link.peer().origin, now.steady, digest.testimony};
     if (resyncs_with(link)) forget_confirmed();
   } else if (requests_[link].resumed_from && digest.requests == requests_[link].count) {
     // Keep the watermarks from when the catch-up first began. The sender's current ones may include newer
@@ -150,6 +151,7 @@ void CatchUpClient::request_if_due(Now now) {
   Hlc least_behind;
   for (Link& link : links_) {
     if (!link.is_established()) continue;
+    exchange_testimony(now, link);
     CatchUpRequest& state = requests_[link];
     const bool is_unrequested = link.streams.in() == Link::In::unrequested;
     const Hlc behind = replica_.unsafe_up_to(link.progress.gc_horizons());
@@ -173,11 +175,22 @@ void CatchUpClient::request_if_due(Now now) {
     begin_resync(now, *least, least_behind);
 }
 
+/// A testimony counts only at the end of a catch-up. So a node announces a change of its testimony to its
+/// unconfirmed peers, and they request another catch-up, which is short.
+void CatchUpClient::exchange_testimony(Now now, Link& link) {
+  if (restoration_.take_news_for(link)) digests_.send_note(link, Request::nothing);
+  if (link.streams.in() == Link::In::live && !resync_ && restoration_.take_request_to(now, link))
+    request(now, link, Request::catch_up);
+}
+
 /// Called while the peer has forgotten writes that this node may lack. Returns true if a resync should start.
 /// A resync discards cached values, so this node first waits in case those writes still arrive.
 bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   CatchUpRequest& state = requests_[link];
   if (!state.behind_since) state.behind_since = now.steady;
+  // An unconfirmed peer would confirm none of its restored values, so give it time to be confirmed first.
+  if (restoration_.is_unconfirmed(link) && now.steady - *state.behind_since < timing::behind_before_resync)
+    return false;
   const bool has_resynced = now.steady - resynced_at_ < 2 * timing::behind_before_resync;
   const bool has_waited = !ever_caught_up_ ||
                           now.steady - *state.behind_since >= timing::behind_before_resync ||

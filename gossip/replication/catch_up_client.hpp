@@ -24,17 +24,19 @@ struct CatchUp {
   Stamps gc_horizons;        ///< The sender's highest GC horizons so far. A resync's end adopts them.
   ResumeToken resume_token;  ///< The scan's position after the last fully accepted message.
   SteadyMs lost_at{};        ///< When the last link on which the catch-up made progress was lost.
+  std::optional<Restoration::Heard> heard = {};  ///< The sender's testimony when the catch-up first began.
 };
 
 class CatchUpClient : Component {
  public:
   CatchUpClient(Context& context, Digests& digests, Replica& replica, const Watermarks& watermarks,
-                Sender& sender)
+                Sender& sender, Restoration& restoration)
       : Component{context},
         digests_{digests},
         replica_{replica},
         watermarks_{watermarks},
         sender_{sender},
+        restoration_{restoration},
         region_source_{context, digests} {}
 
   void schedule_requests() { is_due_ = true; }
@@ -73,6 +75,10 @@ class CatchUpClient : Component {
   void note_resume_token(Link& link, const ReceivedRecords& received);
   /// Called when all records of the catch-up have arrived. `is_relayed` says whether this node relayed them.
   void complete_catch_up(Now now, Link& link, bool is_relayed);
+  /// Called when the watermarks that a catch-up promised have been adopted.
+  void on_watermarks_adopted(Now now, const std::optional<Restoration::Heard>& heard) {
+    if (heard) restoration_.on_caught_up(now, *heard);
+  }
   /// Called when the link is closed. Keeps an unfinished catch-up, so that it can resume.
   void forget(Now now, Link& link);
   /// Called when this node begins a new incarnation. Abandons all catch-ups and the resync.
@@ -136,10 +142,12 @@ class CatchUpClient : Component {
       Hlc unsafe_up_to;  // Unconfirmed values up to this stamp are dropped.
       crdt::ScanPoint at;
       std::uint64_t dropped = 0;  // Number of values dropped so far.
+      std::optional<Restoration::Heard> heard = {};
     };
     std::optional<Ending> ending;  // Set while values are being dropped. Timer::resync then runs.
   };
 
+  void exchange_testimony(Now now, Link& link);
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
   [[nodiscard]] bool is_resync_due(Now now, const Link& link);
   [[nodiscard]] bool may_hear_from_others(const Link& forgetful) const;
@@ -167,6 +175,7 @@ class CatchUpClient : Component {
   Replica& replica_;
   const Watermarks& watermarks_;
   Sender& sender_;
+  Restoration& restoration_;
   RegionSource region_source_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;

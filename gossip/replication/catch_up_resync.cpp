@@ -99,6 +99,7 @@ void CatchUpClient::begin_ending(Now now, CatchUp promised, std::uint32_t stream
   Resync::Ending ending{.stream = stream,
                         .watermarks = std::move(promised.watermarks),
                         .gc_horizons = std::move(promised.gc_horizons)};
+  ending.heard = std::move(promised.heard);
   ending.unsafe_up_to = replica_.unsafe_up_to(ending.gc_horizons);
   learn_stamps(ending.watermarks, std::move(promised.first_gc_horizons));
   replica_.expect_gc_horizons(ending.gc_horizons);
@@ -130,6 +131,7 @@ void CatchUpClient::drop_some_unconfirmed(Now now) {
   }
   if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
   replica_.advance_watermarks(now, ended.watermarks);
+  on_watermarks_adopted(now, ended.heard);
   if (link != nullptr && link->streams.in_stream() == ended.stream &&
       link->streams.in() == Link::In::requested)
     complete_catch_up(now, *link, link->streams.is_relay_requested());

@@ -8,7 +8,8 @@ Digest Digests::without_rows(const Link& link, Request request) const {
   return {.request = request,
           .members_hash = membership_.hash(),
           .role = link.roles.role(),
-          .quarantined = clock_watch_.is_wrong()};
+          .quarantined = clock_watch_.is_wrong(),
+          .testimony = restoration_.summary(link)};
 }
 
 void Digests::send_note(Link& link, Request request) {
@@ -41,6 +42,7 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
     if (crdt::raise_stamp(state.sent_gc_horizons, origin, stamp))
       digest.gc_horizons.emplace_back(origin, stamp);
   }
+  if (digest.begins != 0) digest.testimony = restoration_.testify(now, link);
   state.has_sent = true;
   if (state.has_heard) state.hello_origins.reset();
   outbox_.send(link, digest);
@@ -70,6 +72,7 @@ bool Digests::on_digest(Link& link, const Digest& digest) {
   state.has_heard = true;
   if (state.has_sent) state.hello_origins.reset();
   link.progress.on_digest(digest);
+  restoration_.on_digest(link, digest.testimony);
   return true;
 }
 

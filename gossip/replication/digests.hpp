@@ -6,18 +6,20 @@
 #include "gossip/cluster/membership.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
+#include "gossip/replication/restoration.hpp"
 
 namespace geolru::gossip {
 
 class Digests : Component {
  public:
   Digests(Context& context, Replica& replica, Watermarks& watermarks, const Membership& membership,
-          const ClockWatch& clock_watch)
+          const ClockWatch& clock_watch, Restoration& restoration)
       : Component{context},
         replica_{replica},
         watermarks_{watermarks},
         membership_{membership},
-        clock_watch_{clock_watch} {}
+        clock_watch_{clock_watch},
+        restoration_{restoration} {}
 
   /// Sends a digest, or defers it while the send window is full.
   void send(Now now, Link& link, Request request);
@@ -54,6 +56,7 @@ class Digests : Component {
   Watermarks& watermarks_;
   const Membership& membership_;
   const ClockWatch& clock_watch_;
+  Restoration& restoration_;
   PerLink<DigestState> states_{links_};
 };
 

@@ -184,8 +184,10 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   // A peer whose clock is far ahead expires stubs too soon, so it may not have sent other origins' writes
   // that still matter here. Accept only the watermark of the peer's own writes.
   const Hlc peer_time = std::max(Hlc::at(heartbeat.wall), crdt::find_stamp(watermarks, link.peer().origin));
-  if (peer_time > replica_.admissible_at(now).trusted)
+  if (peer_time > replica_.admissible_at(now).trusted) {
     std::erase_if(watermarks, [&](const auto& row) { return row.first != link.peer().origin; });
+    if (promised) promised->heard.reset();
+  }
   if (heartbeat.complete) catch_up_client_.on_end_accepted(link);
   link.progress.on_watermarks(watermarks);
   link.streams.on_peer_watermark(crdt::find_stamp(watermarks, link.peer().origin));
@@ -200,6 +202,7 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   // Call this before advance_watermarks(): it reads the old watermark as the point where relaying began.
   if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);
   replica_.advance_watermarks(now, watermarks);
+  if (promised) catch_up_client_.on_watermarks_adopted(now, promised->heard);
   if (heartbeat.complete) catch_up_client_.complete_catch_up(now, link, promised && promised->relayed);
 }
 

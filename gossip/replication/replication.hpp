@@ -16,10 +16,11 @@ struct Replication {
   Replication(Context& context, Now now, ClusterState& cluster,
               std::function<void(crdt::KeyHash)> on_transfer_over)
       : replica{context, cluster.watermarks, cluster.origin_evictor, cluster.clock_watch},
-        digests{context, replica, cluster.watermarks, cluster.membership, cluster.clock_watch},
+        restoration{context, now, cluster},
+        digests{context, replica, cluster.watermarks, cluster.membership, cluster.clock_watch, restoration},
         sender{context, digests, replica, cluster.watermarks, cluster.clock_watch, cluster.ownership},
         backlog{context, now, cluster.watermarks, cluster.membership, digests, sender},
-        catch_up_client{context, digests, replica, cluster.watermarks, sender},
+        catch_up_client{context, digests, replica, cluster.watermarks, sender, restoration},
         transfers{context, replica, std::move(on_transfer_over)},
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
         auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
@@ -28,6 +29,7 @@ struct Replication {
         handover_receiver{context, cluster, replica, catch_up_client, transfers} {}
 
   Replica replica;
+  Restoration restoration;
   Digests digests;
   Sender sender;
   Backlog backlog;

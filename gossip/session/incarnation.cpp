@@ -5,6 +5,10 @@ namespace geolru::gossip {
 Incarnation::Incarnation(Context& context, Now now, ClusterState& cluster, Replication& replication,
                          Sessions& sessions)
     : Component{context}, cluster_{cluster}, replication_{replication}, sessions_{sessions} {
+  if (const std::optional<SavedState>& restored = options_.restart.restored) {
+    replication_.replica.advance_watermarks(now, restored->watermarks);
+    stats_.entries_restored = store_.stats().live;
+  }
   replication_.replica.advance_own(now);
   cluster_.roster.new_incarnation(now);
   log_start(now);
@@ -32,6 +36,7 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
     cluster_.watermarks = Watermarks{};
     replication_.transfers.clear();
     replication_.catch_up_client.start_from_nothing();
+    replication_.restoration.start_from_nothing();
   }
   outbox_.log(now, Severity::warning, Topic::new_incarnation, std::string_view{}, "begin a new life as ",
               fresh, ": ", why);

@@ -126,9 +126,25 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
                           .region = name(member.getRegion()),
                           .name = name(member.getName()),
                           .address = address(member.getAddress()),
-                          .capacity = member.getCapacity()});
+                          .capacity = member.getCapacity(),
+                          .returns = member.getReturns()});
   }
   return to;
+}
+
+Testimony testimony(schema::Testimony::Reader from) {
+  const auto origins = [](capnp::List<std::uint64_t>::Reader list) {
+    require(list.size() <= Testimony::runs_max, "too many runs");
+    std::vector<Origin> to;
+    to.reserve(list.size());
+    for (const std::uint64_t each : list) to.push_back(origin(each));
+    return to;
+  };
+  return {.is_unconfirmed = from.getUnconfirmed(),
+          .revision = from.getRevision(),
+          .witnessed = wall(from.getWitnessedMs()).time_since_epoch(),
+          .awaited = origins(from.getAwaited()),
+          .included = origins(from.getIncluded())};
 }
 
 Digest decode_one(schema::Digest::Reader from) {
@@ -147,7 +163,8 @@ Digest decode_one(schema::Digest::Reader from) {
           .begins = from.getBegins(),
           .resumes = from.getResumes(),
           .resume_token = resume_token(from.getResumeToken()),
-          .requests = from.getRequests()};
+          .requests = from.getRequests(),
+          .testimony = testimony(from.getTestimony())};
 }
 
 Heartbeat decode_one(schema::Heartbeat::Reader from) {

@@ -199,6 +199,7 @@ Frame encode_one(const Members& members) {
       to.setStamp(from.stamp.raw);
       to.setLifetimeMs(to_u32(from.lifetime));
       to.setLeft(from.left);
+      to.setReturns(from.returns);
       to.setBeganMs(wall_ms(from.began));
       to.setCapacity(from.capacity);
       to.setRegion(text(from.region));
@@ -208,13 +209,26 @@ Frame encode_one(const Members& members) {
   });
 }
 
+void fill_testimony(schema::Testimony::Builder to, const Testimony& from) {
+  const auto fill = [](capnp::List<std::uint64_t>::Builder list, const std::vector<Origin>& origins) {
+    for (unsigned i = 0; i < list.size(); ++i) list.set(i, to_wire(origins[i]));
+  };
+  to.setUnconfirmed(from.is_unconfirmed);
+  to.setRevision(from.revision);
+  to.setWitnessedMs(wall_ms(WallMs{from.witnessed}));
+  if (!from.awaited.empty()) fill(to.initAwaited(static_cast<unsigned>(from.awaited.size())), from.awaited);
+  if (!from.included.empty())
+    fill(to.initIncluded(static_cast<unsigned>(from.included.size())), from.included);
+}
+
 Frame encode_one(const Digest& digest) {
   const auto known = pack(digest.known);
   const auto watermarks = pack(digest.watermarks);
   const auto gc_horizons = pack(digest.gc_horizons);
   const std::size_t size = capnp::sizeInWords<schema::Digest>() + words(known.size()) +
                            words(watermarks.size()) + words(gc_horizons.size()) +
-                           words(digest.resume_token.size());
+                           words(digest.resume_token.size()) + capnp::sizeInWords<schema::Testimony>() +
+                           digest.testimony.awaited.size() + digest.testimony.included.size();
   return build_packed(size, [&](schema::Message::Builder root) {
     auto to = root.initDigest();
     to.setRequest(static_cast<schema::Request>(digest.request));
@@ -229,6 +243,7 @@ Frame encode_one(const Digest& digest) {
     to.setResumes(digest.resumes);
     to.setRequests(digest.requests);
     if (!digest.resume_token.empty()) to.setResumeToken(data(digest.resume_token));
+    if (digest.testimony != Testimony{}) fill_testimony(to.initTestimony(), digest.testimony);
   });
 }
 

@@ -72,6 +72,7 @@ struct Member {
   address @6 :Text;     # "host:port", whose host may be a name. Empty if the member cannot be dialled.
   beganMs @7 :UInt64;   # Start of the member's incarnation, by its own clock; below 2^48.
   capacity @8 :UInt64;  # Capacity of the member's store in bytes, which weights its share of the keys.
+  returns @9 :Bool;    # With `left`: the member saves a snapshot, from which it may return (protocol 6).
 }
 
 struct Members {
@@ -103,6 +104,17 @@ enum Role {
   ingress @2;           # The sender streams to the receiver, which relays the stream in its region.
 }
 
+struct Testimony {
+  # What the sender can tell a node that restarted from a snapshot. It counts at the end of the catch-up that
+  # the digest begins. Other digests have only `unconfirmed` and `revision`.
+
+  unconfirmed @0 :Bool;    # The sender was restored from a snapshot, and is not confirmed yet.
+  revision @1 :UInt32;     # Changes when another catch-up would bring an unconfirmed receiver news.
+  witnessedMs @2 :UInt64;  # For how long the sender, or those it caught up from, followed the cluster; below 2^48.
+  awaited @3 :List(UInt64);   # Origins of the members that the snapshots behind the sender's knowledge knew.
+  included @4 :List(UInt64);  # Origins of the ended runs whose knowledge the sender has.
+}
+
 struct Digest {
   # The sender's watermarks and GC horizons. After a link's first digest, only changed rows are sent.
 
@@ -122,6 +134,7 @@ struct Digest {
   resumes @9 :Bool;     # The catch-up continues an earlier one, and covers only that one's watermarks.
   resumeToken @10 :Data;  # The receiver's token from the last fully merged Records, to resume the catch-up.
   requests @11 :UInt32;  # With `stopped` or `begins`: the number of catchUp and resync requests received.
+  testimony @12 :Testimony;  # Protocol 6. Omitted if all its fields are zero.
 }
 
 struct Records {

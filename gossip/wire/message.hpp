@@ -41,6 +41,8 @@ inline constexpr std::uint32_t protocol_version_of_receipts = 6;
 inline constexpr std::uint32_t protocol_version_of_attributes = 6;
 /// The first protocol version with Handover, CatchUpNotice and the `identity` of Hello.
 inline constexpr std::uint32_t protocol_version_of_handover = 6;
+/// The first protocol version in which a Digest has a Testimony.
+inline constexpr std::uint32_t protocol_version_of_snapshots = 6;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -86,6 +88,7 @@ struct Member {
   std::string name;
   std::string address;         ///< "host:port", or empty if the member cannot be dialled.
   std::uint64_t capacity = 0;  ///< Capacity of the member's store in bytes.
+  bool returns = false;        ///< With `left`: the member saves a snapshot, from which it may return.
 
   friend bool operator==(const Member&, const Member&) = default;
 };
@@ -113,6 +116,20 @@ enum class Role : std::uint8_t {
   ingress,  ///< The receiver relays the writes in its region. Also used by a neighbour with no address.
 };
 
+/// What a node can tell a peer that has restarted from a snapshot; see gossip/replication/restoration.hpp.
+/// Only a digest that begins a catch-up has `witnessed` and the lists.
+struct Testimony {
+  static constexpr std::size_t runs_max = 4 * limits::members_max;  ///< Maximum length of each list.
+
+  bool is_unconfirmed = false;  ///< The sender was restored from a snapshot, and is not confirmed yet.
+  std::uint32_t revision = 0;   ///< Changes when another catch-up would bring an unconfirmed receiver news.
+  Ms witnessed{};  ///< For how long the sender, or the nodes that it caught up from, have followed the cluster.
+  std::vector<Origin> awaited = {};   ///< The members that the snapshots behind the sender's knowledge knew.
+  std::vector<Origin> included = {};  ///< The ended runs whose knowledge the sender has.
+
+  friend bool operator==(const Testimony&, const Testimony&) = default;
+};
+
 /// Tells a peer, for each writer, up to which stamp the sender has all writes (the watermark) and up to which
 /// stamp it has forgotten some (the GC horizon). After a link's first digest, only changes are sent.
 struct Digest {
@@ -130,6 +147,7 @@ struct Digest {
   bool resumes = false;      ///< The catch-up continues an interrupted one, and keeps its target watermarks.
   ResumeToken resume_token;  ///< In a catch-up request: where the receiver should resume its scan.
   std::uint32_t requests = 0;  ///< With `stopped` or `begins`: number of catch-up requests read so far.
+  Testimony testimony = {};
 };
 
 /// Writes of one stream, which the receiver merges in order.

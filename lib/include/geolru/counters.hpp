@@ -108,6 +108,7 @@ struct ReplicationCounters {
   /// Values that this node sent to a new owner of their key, because a member joined, drained or died. Values
   /// that the new owner already held are not sent.
   std::uint64_t entries_handed_over = 0;
+  std::uint64_t entries_restored = 0;  ///< Entries that were loaded from a snapshot at the start.
 };
 
 /// Counters of TLS, of nodes with `Options::secrets` or `Options::tls`.
@@ -197,6 +198,7 @@ inline constexpr CounterName counter_names[] = {
     {"values_dropped_by_resync", &Counters::values_dropped_by_resync},
     {"writes_unsent_at_close", &Counters::writes_unsent_at_close},
     {"entries_handed_over", &Counters::entries_handed_over},
+    {"entries_restored", &Counters::entries_restored},
     {"tls_handshakes", &Counters::tls_handshakes},
     {"tls_wrong_secret", &Counters::tls_wrong_secret},
     {"tls_wrong_certificate", &Counters::tls_wrong_certificate},

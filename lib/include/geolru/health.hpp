@@ -16,6 +16,7 @@ struct Problem {
   ///   - `region_behind`: the writes of another region have been missing for 10 s or more.
   ///   - `member_unreachable`: a member of any region has not been heard of for 10 s, and may still run.
   ///   - `catching_up`: the node is linked, and still lacks writes that its peers have.
+  ///   - `snapshot_unconfirmed`: the values restored from a snapshot are not served yet.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };

@@ -22,8 +22,10 @@ struct Why {
     /// The value came from another node, and was not stored because it would have displaced entries that are
     /// read here. A read fetches it.
     turned_away,
-    without,    ///< The node that sent the write did not hold its value, either. A read fetches it.
-    doubtful,   ///< The value may have been overwritten by a write that is no longer remembered.
+    without,  ///< The node that sent the write did not hold its value, either. A read fetches it.
+    /// The value may have been overwritten by a write that is no longer remembered, or it is from a snapshot
+    /// that is not confirmed yet.
+    doubtful,
     collision,  ///< Another key with the same hash was written later.
     /// Larger than this cache can hold, even without other entries. For the result of a loader this is
     /// remembered until its TTL ends, or until some other results were too large.
@@ -40,6 +42,7 @@ struct Why {
     caught_up,  ///< In a catch-up, after this node had missed it.
     resynced,   ///< In a comparison of the whole store, after this node was away for too long.
     fetched,    ///< Its value was fetched after a miss.
+    restored,   ///< From the snapshot of the previous run.
   };
 
   State state = State::never_seen;

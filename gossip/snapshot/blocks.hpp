@@ -1,0 +1,96 @@
+// gossip/snapshot/blocks.hpp – the framing of a snapshot: a preamble, checksummed blocks of little-endian
+// fields, and an empty block at the end. docs/snapshots.md has the layout. Not thread-safe.
+#pragma once
+
+#include <bit>
+#include <concepts>
+#include <cstring>
+#include <string>
+#include <string_view>
+
+#include "gossip/snapshot/snapshot.hpp"
+
+namespace geolru::gossip::snapshot {
+
+static_assert(std::endian::native == std::endian::little, "fields are copied as they lie in memory");
+
+/// The bits of a record's first byte.
+namespace flag {
+inline constexpr std::uint8_t has_value = 1, is_deleted = 2, is_backdated = 4, was_read = 8, all = 15;
+}
+
+/// The values whose age is above that of the previous class and at most `age_max`. The header lists the
+/// classes, so that a smaller cache can choose the most recently used values in one pass.
+struct AgeClass {
+  std::uint32_t age_max = 0;
+  std::uint64_t values = 0;
+  std::uint64_t bytes = 0;  ///< Total size of the keys and values.
+};
+
+class BlockWriter {
+ public:
+  explicit BlockWriter(const Sink& sink);
+
+  template <std::unsigned_integral Number>
+  void put(Number number) {
+    put_bytes({reinterpret_cast<const char*>(&number), sizeof number});
+  }
+  void put_bytes(std::string_view bytes) {
+    if (buffer_.size() - used_ < bytes.size()) buffer_.resize(used_ + bytes.size() + block_bytes_target);
+    if (!bytes.empty()) std::memcpy(buffer_.data() + used_, bytes.data(), bytes.size());
+    used_ += bytes.size();
+  }
+  [[nodiscard]] bool is_full() const { return used_ >= block_bytes_target; }
+  /// Passes the block to the sink, unless it is empty.
+  void end_block();
+  /// Ends the last block and the file.
+  void finish();
+
+ private:
+  static constexpr std::size_t block_bytes_target = 128 * 1024;
+
+  void write_block();
+
+  const Sink& sink_;
+  std::string buffer_;  // Begins with room for the block's length.
+  std::size_t used_ = sizeof(std::uint32_t);
+  std::uint64_t checksum_ = format_version;
+};
+
+/// All calls throw Unusable if the file is damaged or truncated.
+class BlockReader {
+ public:
+  explicit BlockReader(const Source& source);
+
+  /// Reads and verifies the next block, and invalidates all views. Returns false at the end of the file.
+  [[nodiscard]] bool next_block();
+  [[nodiscard]] bool has_more() const { return !rest_.empty(); }
+  template <std::unsigned_integral Number>
+  [[nodiscard]] Number take() {
+    Number number = 0;
+    std::memcpy(&number, take_bytes(sizeof number).data(), sizeof number);
+    return number;
+  }
+  [[nodiscard]] std::string_view take_bytes(std::size_t size) {
+    require(size <= rest_.size(), "a field runs past the end of its block");
+    const std::string_view bytes{rest_.data(), size};
+    rest_.remove_prefix(size);
+    return bytes;
+  }
+  void require(bool holds, const char* otherwise) const {
+    if (!holds) [[unlikely]]
+      throw_damaged(otherwise);
+  }
+
+ private:
+  [[noreturn]] void throw_damaged(const char* what) const;
+  void read(char* to, std::size_t size);
+
+  const Source& source_;
+  std::string buffer_;
+  std::string_view rest_;
+  std::uint64_t offset_ = 0, block_offset_ = 0;  // In the file: of the next byte, and of the current block.
+  std::uint64_t checksum_ = format_version;
+};
+
+}  // namespace geolru::gossip::snapshot

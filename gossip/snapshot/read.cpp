@@ -1,0 +1,225 @@
+// gossip/snapshot/read.cpp – checks that a snapshot suits a store, and merges its records in one pass.
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <memory>
+#include <vector>
+
+#include "gossip/snapshot/blocks.hpp"
+
+namespace geolru::gossip::snapshot {
+namespace {
+
+/// Number of records whose memory is prefetched together.
+constexpr std::size_t restored_together = 16;
+
+template <typename... Parts>
+[[noreturn]] void reject_snapshot(const Parts&... parts) {
+  throw Unusable{Words{parts...}.text()};
+}
+
+WallMs take_time(BlockReader& in) {
+  const auto ms = in.take<std::uint64_t>();
+  in.require(ms >> 48 == 0, "a time is out of range");
+  return WallMs{Ms{static_cast<Ms::rep>(ms)}};
+}
+
+Origin take_origin(BlockReader& in) {
+  const Origin origin{in.take<std::uint64_t>()};
+  in.require(origin != Origin::none, "an origin is zero");
+  return origin;
+}
+
+Stamps take_stamps(BlockReader& in, Hlc closed) {
+  Stamps stamps;
+  for (auto left = in.take<std::uint32_t>(); left != 0; --left) {
+    const Origin origin = take_origin(in);
+    in.require(stamps.empty() || stamps.back().first < origin, "the origins are not sorted");
+    stamps.emplace_back(origin, Hlc{in.take<std::uint64_t>()});
+    in.require(stamps.back().second.ms() <= closed.ms() + limits::drift_max,
+               "a stamp is later than the close");
+  }
+  return stamps;
+}
+
+std::vector<Origin> take_origins(BlockReader& in) {
+  std::vector<Origin> origins;
+  for (auto left = in.take<std::uint32_t>(); left != 0; --left) origins.push_back(take_origin(in));
+  if (origins.size() > Testimony::runs_max) reject_snapshot("it lists too many members");
+  return origins;
+}
+
+void check_settings(BlockReader& in, std::string_view cluster, const crdt::StoreOptions& options) {
+  const std::string_view saved_cluster = in.take_bytes(in.take<std::uint8_t>());
+  if (saved_cluster != cluster)
+    reject_snapshot("it is of another cluster: ", Quoted{saved_cluster}, " there, ", Quoted{cluster},
+                    " here");
+  if ((in.take<std::uint8_t>() != 0) != options.replicated) {
+    reject_snapshot(options.replicated
+                        ? Words{"it is of a local cache, and this cache is a node of a cluster"}
+                        : Words{"it is of a node of a cluster, and this cache is local"});
+  }
+  // Nodes that differ in these settings do not link, so they have missed each other's writes.
+  const Ms max_ttl{in.take<std::uint32_t>()};
+  const Ms max_drift{in.take<std::uint32_t>()};
+  if (options.replicated ? max_ttl != options.max_ttl : max_ttl > options.max_ttl)
+    reject_snapshot("it has another max_ttl: ", max_ttl, " there, ", options.max_ttl, " here");
+  if (options.replicated && max_drift != options.max_drift)
+    reject_snapshot("it has another max_drift: ", max_drift, " there, ", options.max_drift, " here");
+}
+
+SavedState take_state(BlockReader& in) {
+  SavedState state;
+  state.identity = in.take<std::uint64_t>();
+  state.closed = Hlc{in.take<std::uint64_t>()};
+  state.down_since = take_time(in);
+  if (const WallMs since = take_time(in); since != WallMs{}) state.witness_since = since;
+  state.was_confirmed = in.take<std::uint8_t>() != 0;
+  state.awaited = take_origins(in);
+  in.require(std::ranges::is_sorted(state.awaited), "the origins are not sorted");
+  state.included = take_origins(in);
+  state.watermarks = take_stamps(in, state.closed);
+  return state;
+}
+
+/// Chooses the most recently used values that fit into a store. It errs on the side of too many, since the
+/// store evicts the excess by the restored order of use.
+class Selection {
+ public:
+  Selection(BlockReader& in, const crdt::Store& store) {
+    std::uint64_t bytes = store.unused_bytes();
+    std::uint64_t entries = store.options().capacity_entries != 0 ? store.options().capacity_entries : any;
+    for (auto left = in.take<std::uint32_t>(); left != 0; --left) {
+      const AgeClass each{in.take<std::uint32_t>(), in.take<std::uint64_t>(), in.take<std::uint64_t>()};
+      in.require(each.values != 0 && each.bytes >> 48 == 0, "a class of ages is impossible");
+      values_ += each.values;
+      if (last_quota_ != any) continue;
+      const std::uint64_t bytes_each = each.bytes / each.values + crdt::Block::footprint(0);
+      const std::uint64_t fitting = std::min({each.values, entries, bytes / bytes_each});
+      bytes -= fitting * bytes_each;
+      entries -= fitting;
+      if (fitting == each.values) {
+        all_below_ = std::uint64_t{each.age_max} + 1;
+      } else {
+        last_age_max_ = each.age_max;
+        last_quota_ = fitting;
+      }
+    }
+  }
+
+  /// Returns whether to restore the next value, which has this age.
+  [[nodiscard]] bool takes(std::uint32_t age) {
+    if (last_quota_ == any || age < all_below_) return true;
+    if (age > last_age_max_ || last_quota_ == 0) return false;
+    --last_quota_;
+    return true;
+  }
+  [[nodiscard]] std::uint64_t values() const { return values_; }
+
+ private:
+  static constexpr std::uint64_t any = std::numeric_limits<std::uint64_t>::max();
+
+  std::uint64_t values_ = 0;
+  std::uint64_t all_below_ = 0;     // All values below this age fit.
+  std::uint32_t last_age_max_ = 0;  // The end of the class that fits in part.
+  std::uint64_t last_quota_ = any;  // Number of values of that class that still fit; `any` if all classes do.
+};
+
+struct SavedRecord {
+  crdt::Incoming incoming;
+  crdt::SavedUse use;
+};
+
+SavedRecord take_record(BlockReader& in, const crdt::Store& store, Hlc closed) {
+  SavedRecord record;
+  crdt::Incoming& to = record.incoming;
+  const auto flags = in.take<std::uint8_t>();
+  to.has_value = (flags & flag::has_value) != 0;
+  to.meta.deleted = (flags & flag::is_deleted) != 0;
+  to.meta.stamp.origin = take_origin(in);
+  to.meta.stamp.hlc = Hlc{in.take<std::uint64_t>()};
+  to.meta.as_of = (flags & flag::is_backdated) != 0 ? Hlc{in.take<std::uint64_t>()} : to.meta.stamp.hlc;
+  to.meta.ttl_ms = in.take<std::uint32_t>();
+  in.require(flags <= flag::all && !(to.has_value && to.meta.deleted), "a record has unknown flags");
+  in.require(to.meta.as_of <= to.meta.stamp.hlc && to.meta.stamp.hlc <= closed &&
+                 Ms{to.meta.ttl_ms} <= store.options().max_ttl,
+             "a record has impossible times");
+  if (!to.has_value) {
+    to.meta.hash = crdt::KeyHash{in.take<std::uint64_t>()};
+    return record;
+  }
+  record.use = {.age = in.take<std::uint32_t>(), .was_read = (flags & flag::was_read) != 0};
+  const std::size_t key_size = in.take<std::uint16_t>();
+  const std::size_t value_size = in.take<std::uint32_t>();
+  const std::size_t attributes_size = in.take<std::uint8_t>();
+  in.require(key_size <= limits::key_bytes_max && value_size <= limits::value_bytes_max,
+             "a key or value is too long");
+  to.key = in.take_bytes(key_size);
+  to.value = in.take_bytes(value_size);
+  to.attributes = in.take_bytes(attributes_size);
+  in.require(to.attributes.empty() || crdt::are_valid_attributes(to.attributes, value_size),
+             "a record has invalid attributes");
+  to.meta.hash = store.hash(to.key);
+  return record;
+}
+
+void restore_block(BlockReader& in, crdt::Store& store, Selection& selection, Hlc closed, WallMs now) {
+  std::array<SavedRecord, restored_together> records;
+  std::array<crdt::KeyHash, restored_together> hashes;
+  while (in.has_more()) {
+    std::size_t count = 0;
+    while (count < records.size() && in.has_more()) {
+      SavedRecord& record = records[count] = take_record(in, store, closed);
+      crdt::Incoming& incoming = record.incoming;
+      // A skipped value leaves a stub, because the watermarks claim that this node knows its version.
+      if (incoming.has_value && (incoming.meta.expires() <= now || !selection.takes(record.use.age)))
+        incoming = {.meta = incoming.meta};
+      if (incoming.has_value || store.options().replicated) hashes[count++] = incoming.meta.hash;
+    }
+    store.prepare_writes(std::span{hashes}.first(count));
+    for (const SavedRecord& record : std::span{records}.first(count)) {
+      const auto admitted = store.clock().admit(record.incoming.meta.stamp.hlc, now);
+      const bool is_taken =
+          admitted && store.restore(record.incoming, *admitted, record.use, now) != crdt::Applied::refused;
+      if (!is_taken) reject_snapshot("it has the writes of more nodes than this cache can tell apart");
+    }
+  }
+}
+
+Restored restore_all(crdt::Store& store, std::string_view cluster, Ms max_age, WallMs now,
+                     const Source& source) {
+  BlockReader in{source};
+  in.require(in.next_block(), "the header is missing");
+  check_settings(in, cluster, store.options());
+  const Ms age = now - take_time(in);
+  Restored restored{.state = take_state(in), .age = std::max(age, Ms{0})};
+  const Hlc closed = restored.state.closed;
+  if (age > max_age)
+    reject_snapshot("it is too old: it was written ", age, " ago, and snapshot_max_age is ", max_age);
+  if (!store.clock().admit(closed, now)) {
+    reject_snapshot("it is from the future: its last stamp is ", closed.ms() - now,
+                    " ahead of the clock; check the time synchronisation of this host");
+  }
+  const Stamps gc_horizons = take_stamps(in, closed);
+  Selection selection{in, store};
+  in.require(!in.has_more(), "the header is too long");
+  restored.values_saved = selection.values();
+  // If the stubs do not all fit, those that the watermarks cover must be forgotten first.
+  if (store.options().replicated) store.keep_uncovered(std::make_shared<Stamps>(restored.state.watermarks));
+  while (in.next_block()) restore_block(in, store, selection, closed, now);
+  if (!gc_horizons.empty()) store.adopt_gc_horizons(gc_horizons);
+  return restored;
+}
+
+}  // namespace
+
+Restored read(crdt::Store& store, std::string_view cluster, Ms max_age, WallMs now, const Source& source) {
+  try {
+    return restore_all(store, cluster, max_age, now, source);
+  } catch (...) {
+    store.begin_from_nothing(store.self(), now);
+    throw;
+  }
+}
+
+}  // namespace geolru::gossip::snapshot

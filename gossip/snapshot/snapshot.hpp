@@ -1,0 +1,46 @@
+// gossip/snapshot/snapshot.hpp – encodes a store and the engine's state as a stream of bytes, and restores
+// them. docs/snapshots.md describes the format. The functions do no I/O of their own, and hold one block of
+// the stream in memory: 128 KiB, plus one value.
+#pragma once
+
+#include <functional>
+#include <stdexcept>
+#include <string_view>
+
+#include "crdt/store/store.hpp"
+#include "gossip/core/types.hpp"
+
+namespace geolru::gossip::snapshot {
+
+/// Every later release must read the files of every earlier version. tests/lib/snapshots has one of each.
+inline constexpr std::uint32_t format_version = 1;
+
+/// Takes the next bytes of a snapshot. May throw, which abandons the snapshot.
+using Sink = std::function<void(std::string_view bytes)>;
+/// Copies the next `size` bytes of a snapshot, and returns their number, which is lower only at the end.
+using Source = std::function<std::size_t(char* to, std::size_t size)>;
+
+/// Says why a snapshot cannot be used, in a clause that is safe to log: "it is truncated: ...".
+class Unusable : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
+/// Writes a snapshot, and returns the number of values in it. `state` comes from Engine::save. If the store is
+/// written after that call, the snapshot is inconsistent and the caller must discard it.
+std::uint64_t write(crdt::Store& store, std::string_view cluster, const SavedState& state, WallMs now,
+                    const Sink& sink);
+
+struct Restored {
+  SavedState state;                ///< For RestartOptions::restored.
+  Ms age{};                        ///< Time since the snapshot was written.
+  std::uint64_t values_saved = 0;  ///< Number of values in the snapshot, including those that were skipped.
+};
+
+/// Fills a new store from a snapshot, and lifts its clock. Skips expired values, and the least recently used
+/// ones that do not fit. Throws Unusable, std::bad_alloc or what `source` throws, and then leaves the store
+/// empty.
+[[nodiscard]] Restored read(crdt::Store& store, std::string_view cluster, Ms max_age, WallMs now,
+                            const Source& source);
+
+}  // namespace geolru::gossip::snapshot
