@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <coroutine>
 #include <cstdint>
 #include <cstdio>
 #include <iostream>
@@ -18,9 +19,26 @@
 #include <geolru/cache.hpp>
 #include <geolru/typed.hpp>
 
+/// Stands for the task type of the application's coroutine library.
+template <typename T>
+struct Task {
+  struct promise_type {
+    Task get_return_object();
+    std::suspend_always initial_suspend();
+    std::suspend_always final_suspend() noexcept;
+    void return_value(T value);
+    void unhandled_exception();
+  };
+  bool await_ready();
+  void await_suspend(std::coroutine_handle<> waiting);
+  T await_resume();
+};
+
 /// The source of truth behind the cache.
 struct Database {
   std::optional<std::string> read(std::string_view key);
+  void read_async(std::string_view key, geolru::Callback<std::optional<std::string>> done);
+  Task<std::optional<std::string>> co_read(std::string_view key);
   std::unordered_map<std::string, std::string> read_all(std::span<const std::string_view> keys);
   void write(std::string_view key, std::string_view value);
   void remove(std::string_view key);
