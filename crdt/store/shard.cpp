@@ -241,7 +241,9 @@ void Shard::drop_entry(const Index::Cell& cell, Place place) {
 
 /// Drops an entry that no write replaces. `why` is the absence that its stub has, or would have.
 void Shard::remove_entry(const Index::Cell& cell, Place place, Absence why) {
-  const BlockRef removed = share_for_listener(cell.block());
+  // The clear was reported for all its entries. This is checked first, because a retired block has no origin.
+  const bool is_reported = listener != nullptr && version_of(*cell.block()) > cleared_;
+  const BlockRef removed = BlockRef::share(is_reported ? cell.block() : nullptr);
   drop_entry(cell, place);
   if (removed) [[unlikely]]
     report_removal(*removed, why);
@@ -260,7 +262,7 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
                    .arrived_after = CoarseMs{arrival.at - meta.stamp.hlc.ms()}};
   if (Origins::Row& row = origins_[write.origin]; row.newest.is_zero()) [[unlikely]]
     row.kept_above = forgettable_up_to(row.origin, Forgets::acknowledged);
-  const BlockRef replaced = share_for_listener(known.block());
+  const BlockRef replaced = BlockRef::share(listener != nullptr ? known.block() : nullptr);
   if (!block) {
     put_stub(write, meta.hash, known, arrival.streams);
     if (listener != nullptr) report_write(key, write, nullptr, replaced.get());

@@ -40,7 +40,7 @@ bool is_own_write(Provenance provenance) {
 
 /// Reports an entry that has just left the index without a write. `why` is the absence of its stub.
 [[gnu::noinline]] void Shard::report_removal(const Block& block, Absence why) const {
-  if (block.is_absent() || version_of(block) <= cleared_) return;
+  if (block.is_absent()) return;
   const Change::Kind kind = is_tag_erased(block, block.as_of()) ? Change::Kind::erased
                             : why == Absence::never_came        ? Change::Kind::expired
                                                                 : Change::Kind::evicted;
