@@ -465,10 +465,6 @@ class Shard {
   void retire(Block* block);
   void drop_entry(const Index::Cell& cell, Place place);
   void remove_entry(const Index::Cell& cell, Place place, Absence why);
-  /// Keeps a block alive until its change is reported. Returns an empty reference if nobody listens.
-  [[nodiscard]] BlockRef share_for_listener(const Block* block) const {
-    return BlockRef::share(listener != nullptr ? block : nullptr);
-  }
   void report_write(const LookupKey& key, const Stub& write, const Block* stored,
                     const Block* replaced) const;
   void report_removal(const Block& block, Absence why) const;
