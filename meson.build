@@ -84,6 +84,7 @@ if get_option('python').allowed()
 endif
 
 with_demo = get_option('demo')
+with_server = get_option('server')
 with_tests = get_option('tests')
 with_bench = get_option('bench')
 
@@ -92,6 +93,9 @@ if with_demo.allowed() or with_tests.allowed()
 endif
 if with_demo.allowed()
   subdir('demo')
+endif
+if with_server.allowed()
+  subdir('server')
 endif
 if with_tests.allowed()
   subdir('tests')

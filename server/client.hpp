@@ -1,0 +1,54 @@
+// server/client.hpp – what the server knows about one client. Plain values.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+
+#include <geolru/cache.hpp>
+
+#include "server/resp/reply.hpp"
+
+namespace geolru::server {
+
+/// Counts connections from 1, and is never reused.
+using ClientId = std::uint64_t;
+
+/// Ends a command with an error reply. The message begins with the error's code, such as "ERR".
+class CommandError : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
+enum class TrackingMode : std::uint8_t { off, reads, opt_in, opt_out, broadcast };
+
+struct Client {
+  ClientId id = 0;
+  Protocol protocol = Protocol::resp2;
+  bool is_authenticated = false;
+  unsigned database = 0;
+  WriteToken last_write;  ///< The write that WAIT waits for.
+
+  TrackingMode tracking = TrackingMode::off;
+  bool skips_own_writes = false;   ///< NOLOOP: the client's own writes do not invalidate its cache.
+  bool overrides_caching = false;  ///< CLIENT CACHING applies to the next command or transaction.
+
+  // For CLIENT INFO.
+  std::string name;
+  std::string library_name;
+  std::string library_version;
+  std::string_view last_command = "NULL";
+  std::chrono::milliseconds connected_at{};  ///< By the event loop's clock.
+  std::chrono::milliseconds active_at{};
+
+  /// Whether the keys that the current command reads enter the tracking table.
+  [[nodiscard]] bool tracks_reads() const {
+    if (tracking == TrackingMode::opt_in) return overrides_caching;
+    if (tracking == TrackingMode::opt_out) return !overrides_caching;
+    return tracking == TrackingMode::reads;
+  }
+};
+
+}  // namespace geolru::server

@@ -1,0 +1,214 @@
+// server/commands/client.cpp – the subcommands of CLIENT.
+#include <algorithm>
+#include <array>
+#include <sstream>
+
+#include "server/commands/table.hpp"
+
+namespace geolru::server {
+namespace {
+
+std::string client_flags(const Session& session) {
+  std::string flags;
+  if (session.transaction) flags += 'x';
+  if (session.is_waiting()) flags += 'b';
+  if (session.client.tracking != TrackingMode::off) flags += 't';
+  if (session.client.tracking == TrackingMode::broadcast) flags += 'B';
+  return flags.empty() ? "N" : flags;
+}
+
+/// Returns a line of CLIENT LIST. It has the fields that clients parse, also where they are always zero.
+std::string describe_client(const Node& node, const Session& session) {
+  const Client& client = session.client;
+  const Transport::Info link = session.transport().info();
+  const auto seconds_since = [&](Ms then) { return (node.now - then) / std::chrono::seconds{1}; };
+  std::ostringstream line;
+  line << "id=" << client.id << " addr=" << link.peer << " laddr=" << link.local << " fd=" << link.descriptor
+       << " name=" << client.name << " age=" << seconds_since(client.connected_at)
+       << " idle=" << seconds_since(client.active_at) << " flags=" << client_flags(session)
+       << " db=" << client.database << " sub=0 psub=0 ssub=0"
+       << " multi=" << (session.transaction ? std::to_string(session.transaction->count) : "-1")
+       << " qbuf=" << link.input_bytes << " qbuf-free=0 argv-mem=0"
+       << " multi-mem=" << (session.transaction ? session.transaction->requests.size() : 0) << " obl=0 oll=0"
+       << " omem=" << link.output_bytes
+       << " tot-mem=" << link.input_bytes + link.output_bytes + session.held_bytes()
+       << " events=r cmd=" << client.last_command << " user=default redir=-1"
+       << " resp=" << static_cast<int>(client.protocol) << " lib-name=" << client.library_name
+       << " lib-ver=" << client.library_version << '\n';
+  return line.str();
+}
+
+/// CLIENT LIST [TYPE type | ID id...]
+void client_list(Call& call) {
+  const Arguments words = call.arguments;
+  std::string lines;
+  if (words.size() > 3 && is_word(words[2], "id")) {
+    std::vector<ClientId> ids;
+    for (const std::string_view word : words.subspan(3)) {
+      const std::optional<std::int64_t> id = to_integer(word);
+      if (!id) throw CommandError{"ERR Invalid client ID"};
+      ids.push_back(static_cast<ClientId>(*id));
+    }
+    std::ranges::sort(ids);
+    for (const auto& [id, session] : call.node.sessions)
+      if (std::ranges::binary_search(ids, id)) lines += describe_client(call.node, *session);
+    return call.reply.text(lines);
+  }
+  if (words.size() != 2 && !(words.size() == 4 && is_word(words[2], "type")))
+    throw CommandError{syntax_error};
+  const std::string kind = words.size() == 4 ? to_lower(words[3]) : "normal";
+  if (kind == "normal") {
+    for (const auto& [id, session] : call.node.sessions) lines += describe_client(call.node, *session);
+  } else if (kind != "master" && kind != "replica" && kind != "slave" && kind != "pubsub") {
+    throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};
+  }
+  call.reply.text(lines);
+}
+
+void client_setname(Call& call) {
+  check_printable(call.arguments[2], "Client names");
+  call.client.name = call.arguments[2];
+  call.reply.ok();
+}
+
+void client_getname(Call& call) {
+  call.client.name.empty() ? call.reply.null() : call.reply.bulk(call.client.name);
+}
+
+void client_setinfo(Call& call) {
+  const std::string attribute = excerpt(call.arguments[2]);
+  const bool is_name = is_word(attribute, "lib-name");
+  if (!is_name && !is_word(attribute, "lib-ver"))
+    throw CommandError{"ERR Unrecognized option '" + attribute + "'"};
+  check_printable(call.arguments[3], attribute);
+  (is_name ? call.client.library_name : call.client.library_version) = call.arguments[3];
+  call.reply.ok();
+}
+
+// -- Tracking ------------------------------------------------------------------------------------------
+
+struct TrackingRequest {
+  bool broadcast = false;
+  bool opt_in = false;
+  bool opt_out = false;
+  bool no_loop = false;
+  std::vector<std::string> prefixes;
+};
+
+TrackingRequest parse_tracking(Arguments words) {
+  TrackingRequest request;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const bool has_value = i + 1 < words.size();
+    if (is_word(words[i], "bcast")) {
+      request.broadcast = true;
+    } else if (is_word(words[i], "optin")) {
+      request.opt_in = true;
+    } else if (is_word(words[i], "optout")) {
+      request.opt_out = true;
+    } else if (is_word(words[i], "noloop")) {
+      request.no_loop = true;
+    } else if (is_word(words[i], "prefix") && has_value) {
+      request.prefixes.emplace_back(words[++i]);
+    } else if (is_word(words[i], "redirect") && has_value) {
+      throw CommandError{
+          "ERR geolru-server has no Pub/Sub to REDIRECT to; use HELLO 3 and its push messages"};
+    } else {
+      throw CommandError{syntax_error};
+    }
+  }
+  return request;
+}
+
+TrackingMode mode_of(const TrackingRequest& request, TrackingMode current) {
+  if (!request.broadcast && !request.prefixes.empty())
+    throw CommandError{"ERR PREFIX option requires BCAST mode to be enabled"};
+  if (current != TrackingMode::off && request.broadcast != (current == TrackingMode::broadcast))
+    throw CommandError{
+        "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then "
+        "re-enabling it with a different mode."};
+  if (request.broadcast && (request.opt_in || request.opt_out))
+    throw CommandError{"ERR OPTIN and OPTOUT are not compatible with BCAST"};
+  if (request.opt_in && request.opt_out) throw CommandError{"ERR You can't use both OPTIN and OPTOUT"};
+  if ((request.opt_in && current == TrackingMode::opt_out) ||
+      (request.opt_out && current == TrackingMode::opt_in))
+    throw CommandError{
+        "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then "
+        "re-enabling it with a different mode."};
+  if (request.broadcast) return TrackingMode::broadcast;
+  return request.opt_in    ? TrackingMode::opt_in
+         : request.opt_out ? TrackingMode::opt_out
+                           : TrackingMode::reads;
+}
+
+void check_prefixes(const std::vector<std::string>& added, const std::vector<std::string>& existing) {
+  constexpr std::size_t count_max = 64;
+  constexpr std::size_t bytes_max = 1024;
+  const auto is_too_long = [](const std::string& prefix) { return prefix.size() > bytes_max; };
+  if (added.size() + existing.size() > count_max || std::ranges::any_of(added, is_too_long))
+    throw CommandError{"ERR a client may track " + std::to_string(count_max) + " prefixes of up to " +
+                       std::to_string(bytes_max) + " bytes"};
+  const auto check_apart = [](const std::string& a, const std::string& b, const char* which) {
+    if (a.starts_with(b) || b.starts_with(a))
+      throw CommandError{"ERR Prefix '" + excerpt(a) + "' overlaps with " + which + " prefix '" + excerpt(b) +
+                         "'. Prefixes for a single client must not overlap."};
+  };
+  for (std::size_t i = 0; i < added.size(); ++i) {
+    for (const std::string& other : existing) check_apart(added[i], other, "an existing");
+    for (std::size_t j = i + 1; j < added.size(); ++j) check_apart(added[i], added[j], "another provided");
+  }
+}
+
+void client_tracking(Call& call) {
+  Client& client = call.client;
+  TrackingRequest request = parse_tracking(call.arguments.subspan(3));
+  if (is_word(call.arguments[2], "off")) {
+    call.session.stop_tracking();
+    return call.reply.ok();
+  }
+  if (!is_word(call.arguments[2], "on")) throw CommandError{syntax_error};
+  if (client.protocol != Protocol::resp3)
+    throw CommandError{"ERR tracking needs the push messages of RESP3; send HELLO 3 first"};
+  const TrackingMode mode = mode_of(request, client.tracking);
+  check_prefixes(request.prefixes, call.node.tracking.prefixes_of(client.id));
+  if (request.broadcast && request.prefixes.empty()) request.prefixes.emplace_back();
+  call.node.tracking.enable(client.id, std::move(request.prefixes));
+  client.tracking = mode;
+  client.skips_own_writes = request.no_loop;
+  call.reply.ok();
+}
+
+void client_caching(Call& call) {
+  const TrackingMode mode = call.client.tracking;
+  if (mode == TrackingMode::off)
+    throw CommandError{
+        "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode "
+        "enabled"};
+  const bool caches = is_word(call.arguments[2], "yes");
+  if (!caches && !is_word(call.arguments[2], "no")) throw CommandError{syntax_error};
+  if (mode != (caches ? TrackingMode::opt_in : TrackingMode::opt_out))
+    throw CommandError{caches
+                           ? "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
+                           : "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."};
+  call.client.overrides_caching = true;
+  call.reply.ok();
+}
+
+}  // namespace
+
+std::span<const Command> client_commands() {
+  static constexpr auto commands = std::to_array<Command>({
+      {"client", -2},
+      {"client|help", 2, list_subcommands},
+      {"client|id", 2, [](Call& call) { call.reply.integer(call.client.id); }},
+      {"client|info", 2, [](Call& call) { call.reply.text(describe_client(call.node, call.session)); }},
+      {"client|list", -2, client_list},
+      {"client|setname", 3, client_setname},
+      {"client|getname", 2, client_getname},
+      {"client|setinfo", 4, client_setinfo},
+      {"client|tracking", -3, client_tracking},
+      {"client|caching", 3, client_caching},
+  });
+  return commands;
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,241 @@
+// server/commands/info.cpp – the commands that describe the server, in the forms that Redis' tools read.
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <sstream>
+
+#include <geolru/version.hpp>
+
+#include "server/commands/table.hpp"
+#include "server/databases.hpp"
+
+namespace geolru::server {
+namespace {
+
+/// Builds the sections of INFO that the client asked for.
+class InfoText {
+ public:
+  explicit InfoText(Arguments wanted) : wanted_{wanted} { text_ << std::fixed; }
+
+  /// Starts a section. Returns false if its fields are not wanted.
+  bool section(std::string_view title) {
+    const auto selects = [&](std::string_view word) {
+      return is_word(word, to_lower(title)) || is_word(word, "all") || is_word(word, "default") ||
+             is_word(word, "everything");
+    };
+    if (!wanted_.empty() && std::ranges::none_of(wanted_, selects)) return false;
+    text_ << (text_.tellp() > 0 ? "\r\n# " : "# ") << title << "\r\n";
+    return true;
+  }
+
+  template <typename T>
+  void field(std::string_view name, const T& value) {
+    text_ << name << ':' << value << "\r\n";
+  }
+
+  [[nodiscard]] std::string text() const { return text_.str(); }
+
+ private:
+  Arguments wanted_;
+  std::ostringstream text_;
+};
+
+void add_process(InfoText& info, const Node& node, const Stats& stats) {
+  if (info.section("Server")) {
+    info.field("redis_version", redis_version);
+    info.field("server_name", "geolru");
+    info.field("geolru_version", GEOLRU_VERSION);
+    info.field("redis_mode", "standalone");
+    info.field("process_id", getpid());
+    info.field("run_id", stats.origin);
+    info.field("tcp_port", node.settings.port.value_or(0));
+    info.field("uptime_in_seconds", (unix_time() - node.started_at) / std::chrono::seconds{1});
+  }
+  if (info.section("Clients")) {
+    info.field("connected_clients", node.sessions.size());
+    info.field("maxclients", node.settings.max_clients);
+    info.field("blocked_clients", node.jobs.size());
+    info.field("tracking_clients", node.tracking.client_count());
+  }
+  if (info.section("Memory")) {
+    info.field("used_memory", stats.bytes);
+    info.field("allocator_resident", stats.resident_bytes);
+    info.field("maxmemory", stats.capacity_bytes);
+    info.field("maxmemory_policy", "allkeys-lru");
+  }
+  if (info.section("Persistence")) {
+    info.field("loading", 0);
+    info.field("aof_enabled", 0);
+  }
+}
+
+void add_activity(InfoText& info, const Node& node, const Stats& stats) {
+  if (info.section("Stats")) {
+    info.field("total_connections_received", node.metrics.connections.get());
+    info.field("total_commands_processed", node.metrics.commands.get());
+    info.field("total_net_input_bytes", node.metrics.bytes_received.get());
+    info.field("total_net_output_bytes", node.metrics.bytes_sent.get());
+    info.field("rejected_connections", node.metrics.connections_rejected.get());
+    info.field("expired_keys", stats.expirations);
+    info.field("evicted_keys", stats.evictions);
+    info.field("keyspace_hits", node.metrics.hits.get());
+    info.field("keyspace_misses", node.metrics.misses.get());
+    info.field("tracking_total_items", node.tracking.read_count());
+    info.field("total_error_replies", node.metrics.command_errors.get());
+  }
+  if (info.section("Replication")) {
+    info.field("role", "master");
+    info.field("connected_slaves", 0);
+    info.field("geolru_region", node.settings.cache.region);
+    info.field("geolru_members", stats.members);
+  }
+  if (rusage usage{}; info.section("CPU") && getrusage(RUSAGE_SELF, &usage) == 0) {
+    const auto seconds = [](timeval t) {
+      return static_cast<double>(t.tv_sec * 1'000'000 + t.tv_usec) / 1e6;
+    };
+    info.field("used_cpu_sys", seconds(usage.ru_stime));
+    info.field("used_cpu_user", seconds(usage.ru_utime));
+  }
+  if (info.section("Cluster")) info.field("cluster_enabled", 0);
+  if (info.section("Keyspace") && stats.entries != 0) {
+    const std::string entries = std::to_string(stats.entries);
+    info.field("db0", "keys=" + entries + ",expires=" + entries + ",avg_ttl=0");
+  }
+}
+
+void server_info(Call& call) {
+  InfoText info{call.arguments.subspan(1)};
+  const Stats stats = call.node.cache.stats();
+  add_process(info, call.node, stats);
+  add_activity(info, call.node, stats);
+  call.reply.text(info.text());
+}
+
+void role(Call& call) {
+  call.reply.array(3);
+  call.reply.bulk("master");
+  call.reply.integer(0);
+  call.reply.array(0);
+}
+
+void server_time(Call& call) {
+  const std::int64_t now = std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds{1};
+  call.reply.bulks(std::array{std::to_string(now / 1'000'000), std::to_string(now % 1'000'000)});
+}
+
+/// Answers with the parameters of Redis that have a counterpart here. It never reveals a secret.
+void config_get(Call& call) {
+  const Settings& settings = call.node.settings;
+  std::vector<std::pair<std::string_view, std::string>> parameters{
+      {"appendonly", "no"},
+      {"cluster-enabled", "no"},
+      {"databases", std::to_string(database_count)},
+      {"maxclients", std::to_string(settings.max_clients)},
+      {"maxmemory", std::to_string(settings.cache.capacity_bytes)},
+      {"maxmemory-policy", "allkeys-lru"},
+      {"notify-keyspace-events", ""},
+      {"port", std::to_string(settings.port.value_or(0))},
+      {"proto-max-bulk-len", std::to_string(settings.max_request_bytes)},
+      {"save", ""},
+      {"timeout", "0"},
+      {"tls-port", std::to_string(settings.tls_port.value_or(0))},
+      {"unixsocket", settings.unix_socket},
+  };
+  std::erase_if(parameters, [&](const auto& parameter) {
+    return std::ranges::none_of(call.arguments.subspan(2), [&](std::string_view pattern) {
+      return matches_glob(to_lower(pattern), parameter.first);
+    });
+  });
+  call.reply.map(parameters.size());
+  for (const auto& [name, value] : parameters) call.reply.field(name).bulk(value);
+}
+
+// -- COMMAND -------------------------------------------------------------------------------------------
+
+std::vector<Command> top_level_commands() {
+  std::vector<Command> commands = all_commands();
+  std::erase_if(commands, [](const Command& each) { return each.name.find('|') != std::string_view::npos; });
+  return commands;
+}
+
+void describe_command(Reply& reply, const Command& command) {
+  const bool has_keys = command.key_step != 0;
+  std::vector<std::string_view> flags;
+  if (command.has(Command::writes)) flags.emplace_back("write");
+  if (command.has(Command::reads)) flags.emplace_back("readonly");
+  if (command.has(Command::before_auth)) flags.emplace_back("no_auth");
+  reply.array(10);
+  reply.bulk(command.name);
+  reply.integer(command.arity);
+  reply.set(flags.size());
+  for (const std::string_view flag : flags) reply.status(flag);
+  reply.integer(has_keys);
+  reply.integer(command.has(Command::many_keys) ? -1 : int{has_keys});
+  reply.integer(command.key_step);
+  reply.set(0);  // ACL categories.
+  reply.set(0);  // Tips for cluster clients.
+  reply.set(0);  // Key specifications.
+  const std::vector<Command> subcommands = subcommands_of(command.name);
+  reply.array(subcommands.size());
+  for (const Command& each : subcommands) describe_command(reply, each);
+}
+
+void command_info(Call& call) {
+  constexpr std::size_t names_max = 1024;
+  if (call.arguments.size() <= 2) {
+    const std::vector<Command> commands = top_level_commands();
+    call.reply.array(commands.size());
+    for (const Command& each : commands) describe_command(call.reply, each);
+    return;
+  }
+  const Arguments names = call.arguments.subspan(2);
+  if (names.size() > names_max) throw CommandError{"ERR too many names; COMMAND describes all commands"};
+  call.reply.array(names.size());
+  for (const std::string_view name : names) {
+    const Command* const command = find_command(name);
+    command != nullptr ? describe_command(call.reply, *command) : call.reply.null();
+  }
+}
+
+void command_list(Call& call) {
+  call.reply.array(all_commands().size());
+  for (const Command& each : all_commands()) call.reply.bulk(each.name);
+}
+
+void command_getkeys(Call& call) {
+  const Arguments words = call.arguments.subspan(2);
+  const Command* const command = find_command(words);
+  if (command == nullptr) throw CommandError{"ERR Invalid command specified"};
+  if (command->key_step == 0) throw CommandError{"ERR The command has no key arguments"};
+  if (!command->accepts(words.size()))
+    throw CommandError{"ERR Invalid number of arguments specified for command"};
+  std::vector<std::string_view> names;
+  for (std::size_t i = 1; i < command->keys_end(words.size()); i += command->key_step)
+    names.push_back(words[i]);
+  call.reply.bulks(names);
+}
+
+}  // namespace
+
+std::span<const Command> info_commands() {
+  // Without COMMAND DOCS, redis-cli falls back to its built-in help.
+  static constexpr auto commands = std::to_array<Command>({
+      {"info", -1, server_info},
+      {"role", 1, role},
+      {"time", 1, server_time},
+      {"config", -2},
+      {"config|get", -3, config_get},
+      {"config|help", 2, list_subcommands},
+      {"command", -1, command_info},
+      {"command|count", 2, [](Call& call) { call.reply.integer(top_level_commands().size()); }},
+      {"command|getkeys", -3, command_getkeys},
+      {"command|help", 2, list_subcommands},
+      {"command|info", -2, command_info},
+      {"command|list", 2, command_list},
+  });
+  return commands;
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,133 @@
+// server/commands/table.cpp – see table.hpp.
+#include "server/commands/table.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace geolru::server {
+namespace {
+
+/// Commands that geolru-server lacks by design.
+struct Missing {
+  std::string_view names;  ///< With a space on both sides of each name.
+  std::string_view reason;
+};
+
+constexpr auto missing_commands = std::to_array<Missing>({
+    {" eval evalsha eval_ro evalsha_ro script fcall fcall_ro function ",
+     "runs no scripts, because a script could not be atomic while other regions write"},
+    {" watch unwatch ", "cannot guard a transaction, because it learns of other regions' writes only later"},
+    {" hset hsetnx hget hmset hmget hgetall hdel hexists hincrby hincrbyfloat hkeys hvals hlen hscan hstrlen "
+     "hrandfield hexpire ",
+     "has no hashes, because regions replicate whole values; store each field as a key, or all as one "
+     "string"},
+    {" lpush lpushx rpush rpushx lpop rpop blpop brpop llen lrange lindex linsert lrem lset ltrim lpos lmove "
+     "blmove lmpop blmpop rpoplpush brpoplpush ",
+     "has no lists, because regions replicate whole values, and concurrent changes would be lost"},
+    {" sadd srem smembers sismember smismember scard spop srandmember smove sscan sinter sintercard "
+     "sinterstore "
+     "sunion sunionstore sdiff sdiffstore zadd zrem zrange zrangebyscore zrevrange zrevrangebyscore zscore "
+     "zcard zcount zincrby zrank zrevrank zremrangebyscore zremrangebyrank zpopmin zpopmax zscan ",
+     "has no sets, because regions replicate whole values; to group keys, use GEOLRU.SET with TAGS"},
+});
+
+bool has_subcommands(std::string_view name) {
+  return is_word(name, "client") || is_word(name, "config") || is_word(name, "command");
+}
+
+}  // namespace
+
+bool Call::gather_keys() {
+  std::vector<std::string_view> absent;
+  for (const std::string_view key : keys)
+    if (!node.cache.contains(key)) absent.push_back(key);
+  return absent.empty() || session.fetch(absent) != nullptr;
+}
+
+std::int64_t Call::integer(std::size_t index) const {
+  const std::optional<std::int64_t> number = to_integer(arguments[index]);
+  if (!number) throw CommandError{not_an_integer};
+  return *number;
+}
+
+const std::vector<Command>& all_commands() {
+  static const std::vector<Command> all = [] {
+    std::vector<Command> commands;
+    for (const auto group : {client_commands(), cluster_commands(), connection_commands(), info_commands(),
+                             key_commands(), string_commands()})
+      commands.insert(commands.end(), group.begin(), group.end());
+    std::ranges::sort(commands, {}, &Command::name);
+    return commands;
+  }();
+  return all;
+}
+
+std::vector<Command> subcommands_of(std::string_view name) {
+  const std::string prefix = std::string{name} + '|';
+  std::vector<Command> found;
+  for (const Command& command : all_commands())
+    if (command.name.starts_with(prefix)) found.push_back(command);
+  return found;
+}
+
+const Command* find_command(std::string_view name) {
+  const std::string lower = to_lower(name.substr(0, 64));
+  const auto found = std::ranges::lower_bound(all_commands(), lower, {}, &Command::name);
+  return found != all_commands().end() && found->name == lower ? &*found : nullptr;
+}
+
+const Command* find_command(Arguments arguments) {
+  const std::string_view name = arguments[0];
+  if (arguments.size() > 1 && has_subcommands(name))
+    return find_command((std::string{name} + '|').append(arguments[1].substr(0, 64)));
+  return name.find('|') == std::string_view::npos ? find_command(name) : nullptr;
+}
+
+void list_subcommands(Call& call) {
+  const std::vector<Command> commands = subcommands_of(to_lower(call.arguments[0]));
+  call.reply.array(commands.size());
+  for (const Command& command : commands) {
+    std::string line = to_upper(command.name);
+    std::ranges::replace(line, '|', ' ');
+    call.reply.status(line);
+  }
+}
+
+std::string excerpt(std::string_view argument, std::size_t bytes_max) {
+  argument = argument.substr(0, bytes_max);
+  return std::string{argument.substr(0, argument.find('\0'))};
+}
+
+std::string why_unknown(Arguments arguments) {
+  const std::string name = excerpt(arguments[0]);
+  if (has_subcommands(arguments[0]))
+    return "ERR unknown subcommand '" + excerpt(arguments[1]) + "'. Try " + to_upper(name) + " HELP.";
+  // Clients look for the first words of these errors to choose a fallback.
+  if (is_word(name, "cluster"))
+    return "ERR This instance has cluster support disabled: every geolru-server serves every key, so connect "
+           "to one as to a single Redis";
+  const std::string unknown = "ERR unknown command '" + name + "'";
+  const std::string word = ' ' + to_lower(name) + ' ';
+  for (const Missing& missing : missing_commands)
+    if (missing.names.find(word) != std::string_view::npos)
+      return unknown + ": geolru-server " + std::string{missing.reason};
+  constexpr std::size_t listed_max = 128;
+  std::string listed;
+  for (std::size_t i = 1; i < arguments.size() && listed.size() < listed_max; ++i)
+    listed += "'" + excerpt(arguments[i], listed_max - listed.size()) + "' ";
+  return unknown + ", with args beginning with: " + listed;
+}
+
+std::string wrong_arity(const Command& command) {
+  return "ERR wrong number of arguments for '" + std::string{command.name} + "' command";
+}
+
+void check_printable(std::string_view text, const std::string& what) {
+  constexpr std::size_t bytes_max = 1024;
+  if (std::ranges::any_of(text, [](char c) { return c < '!' || c > '~'; }))
+    throw CommandError{"ERR " + what + " cannot contain spaces, newlines or special characters."};
+  if (text.size() > bytes_max)
+    throw CommandError{"ERR " + what + " cannot be longer than " + std::to_string(bytes_max) + " bytes."};
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,116 @@
+// server/commands/table.hpp – the table of commands, and what their handlers get. Loop-bound.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/resp/words.hpp"
+#include "server/session.hpp"
+
+namespace geolru::server {
+
+using Arguments = std::span<const std::string_view>;
+
+/// One run of a command. The handler writes exactly one reply, throws, starts a job, or returns because it must
+/// wait for a fetch.
+struct Call {
+  Node& node;
+  Session& session;
+  Client& client;
+  const Command& command;
+  Arguments arguments;  ///< The command's name comes first.
+  Arguments keys;       ///< The keys among the arguments, as they are stored.
+  Buffer& out;
+  Reply reply;
+
+  /// Brings the values of `keys` to this node if only other nodes hold them. Returns false if the handler must
+  /// return and wait.
+  [[nodiscard]] bool gather_keys();
+
+  /// Parses an argument. Throws Redis' error for a bad number.
+  [[nodiscard]] std::int64_t integer(std::size_t index) const;
+};
+
+struct Command {
+  enum Flag : std::uint8_t {
+    reads = 1,         ///< Only reads, so that a tracking client may cache the reply.
+    writes = 2,        ///< May write.
+    many_keys = 4,     ///< The keys go on to the last argument.
+    before_auth = 8,   ///< Allowed before the client has authenticated.
+    never_queued = 16  ///< Runs at once between MULTI and EXEC.
+  };
+
+  std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
+  int arity = 0;          ///< The number of arguments with the name; if negative, their least number.
+  void (*handler)(Call&) = nullptr;
+  unsigned flags = 0;
+  std::size_t key_step = 0;  ///< Distance between keys, which start at argument 1. 0: there are none.
+
+  [[nodiscard]] bool has(Flag flag) const { return (flags & flag) != 0; }
+  /// Returns the index behind the last key, of `count` arguments.
+  [[nodiscard]] std::size_t keys_end(std::size_t count) const { return has(many_keys) ? count : 2; }
+  [[nodiscard]] bool accepts(std::size_t count) const {
+    return arity < 0 ? count >= static_cast<std::size_t>(-arity) : count == static_cast<std::size_t>(arity);
+  }
+};
+
+// The groups of commands, each in the source of its name.
+[[nodiscard]] std::span<const Command> client_commands();
+[[nodiscard]] std::span<const Command> cluster_commands();
+[[nodiscard]] std::span<const Command> connection_commands();
+[[nodiscard]] std::span<const Command> info_commands();
+[[nodiscard]] std::span<const Command> key_commands();
+[[nodiscard]] std::span<const Command> string_commands();
+
+/// Returns all commands and subcommands, ordered by name.
+[[nodiscard]] const std::vector<Command>& all_commands();
+[[nodiscard]] std::vector<Command> subcommands_of(std::string_view name);
+
+// These return null for an unknown command or subcommand.
+[[nodiscard]] const Command* find_command(Arguments arguments);
+[[nodiscard]] const Command* find_command(std::string_view name);
+
+/// The handler of every HELP subcommand.
+void list_subcommands(Call& call);
+
+// The texts of errors.
+[[nodiscard]] std::string why_unknown(Arguments arguments);
+[[nodiscard]] std::string wrong_arity(const Command& command);
+inline constexpr const char* syntax_error = "ERR syntax error";
+inline constexpr const char* not_an_integer = "ERR value is not an integer or out of range";
+
+/// Returns as much of an argument as Redis quotes in an error.
+[[nodiscard]] std::string excerpt(std::string_view argument, std::size_t bytes_max = 128);
+
+/// The version of Redis whose commands these are. Clients choose their features by it.
+inline constexpr std::string_view redis_version = "7.2.0";
+
+/// Throws Redis' error unless `text` may appear in CLIENT LIST. `what` begins the message.
+void check_printable(std::string_view text, const std::string& what);
+
+// -- Requests that can be batched, because they cannot fail ----------------------------------------------
+
+/// Returns false for keys that may be reserved or too long.
+[[nodiscard]] inline bool is_plain_key(std::string_view key) {
+  return key.size() <= (std::size_t{16} << 10) && !key.starts_with('\xff');
+}
+
+[[nodiscard]] inline bool is_plain_get(const Request& request) {
+  const auto& words = request.arguments;
+  return words.size() == 2 && is_word(words[0], "get") && is_plain_key(words[1]);
+}
+
+struct PlainSet {
+  std::string_view key;
+  std::string_view value;
+  Lifetime lifetime;
+};
+
+/// Recognises SET with no option other than EX or PX, and SETEX.
+[[nodiscard]] std::optional<PlainSet> as_plain_set(const Request& request);
+
+}  // namespace geolru::server

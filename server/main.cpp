@@ -1,0 +1,80 @@
+// server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/server.md is its manual.
+#include <csignal>
+#include <cstdio>
+#include <stdexcept>
+#include <vector>
+
+#include <geolru/version.hpp>
+
+#include "server/command_line.hpp"
+#include "server/log.hpp"
+#include "server/net/http.hpp"
+#include "server/net/server.hpp"
+#include "server/node.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr int exit_failure = 1;
+constexpr int exit_bad_settings = 2;
+
+/// Only the constructor of a Cache reads the files with the cluster's credentials. This one meets no other node.
+void check_credential_files(const Options& options) {
+  if (options.secret_file.empty() && options.tls.certificate.empty()) return;
+  const Cache trial{{.listen = "127.0.0.1:0", .tls = options.tls, .secret_file = options.secret_file}};
+}
+
+void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls) {
+  Server server{node, sockets, probes, std::move(tls)};
+  log(LogLevel::info,
+      "version " GEOLRU_VERSION " is serving in region " + in_quotes(node.settings.cache.region));
+  server.run();
+}
+
+void run_server(Settings settings, std::optional<TlsContext> tls) {
+  std::signal(SIGPIPE, SIG_IGN);
+  set_log_level(settings.log_level);
+  settings.cache.log = [](LogLevel level, std::string_view text) { log(level, text); };
+  fit_clients_to_open_files(settings);
+  Sockets sockets{settings};
+  Node node{std::move(settings)};
+  Probes probes{node};
+  std::vector<HttpServer> http;
+  http.reserve(sockets.http.size());
+  for (Socket& socket : sockets.http) http.emplace_back(std::move(socket), probes);
+
+  serve_until_signal(node, sockets, probes, std::move(tls));
+
+  // The signals have their default actions again, so another one ends the process at once.
+  if (!node.cache.drain(node.settings.drain_timeout))
+    log(LogLevel::warning, "not all keys were handed to the neighbours within drain_timeout");
+  node.cache.close();
+  log(LogLevel::info, "stopped");
+}
+
+int run_program(int argc, char** argv) {
+  try {
+    std::optional<Invocation> invocation = read_invocation(argc, argv);
+    if (!invocation) return 0;
+    std::optional<TlsContext> tls;
+    if (invocation->settings.tls_port) tls.emplace(invocation->settings.client_tls);
+    if (invocation->only_checks) {
+      check_credential_files(invocation->settings.cache);
+      std::puts("The configuration is valid.");
+    } else {
+      run_server(std::move(invocation->settings), std::move(tls));
+    }
+    return 0;
+  } catch (const std::invalid_argument& problem) {
+    log(LogLevel::error, problem.what());
+    return exit_bad_settings;
+  } catch (const std::exception& problem) {
+    log(LogLevel::error, problem.what());
+    return exit_failure;
+  }
+}
+
+}  // namespace
+}  // namespace geolru::server
+
+int main(int argc, char** argv) { return geolru::server::run_program(argc, argv); }

@@ -1,0 +1,42 @@
+server_cli_dep = dependency('CLI11', required : with_server)
+server_toml_dep = dependency('tomlplusplus', required : with_server)
+server_http_dep = dependency('libmicrohttpd', required : with_server)
+if not (server_cli_dep.found() and server_toml_dep.found() and server_http_dep.found())
+  subdir_done()
+endif
+
+# CLI11 and toml++ take longer to compile than the rest of the server, and run once at its start.
+server_command_line = static_library('server_command_line', 'command_line.cpp',
+  dependencies : [server_cli_dep, server_toml_dep, front_end],
+  include_directories : [root_inc, lib_inc], implicit_include_directories : false)
+
+server_sources = files(
+  'commands/client.cpp',
+  'commands/cluster.cpp',
+  'commands/connection.cpp',
+  'commands/info.cpp',
+  'commands/keys.cpp',
+  'commands/strings.cpp',
+  'commands/table.cpp',
+  'keyspace.cpp',
+  'log.cpp',
+  'main.cpp',
+  'net/connection.cpp',
+  'net/http.cpp',
+  'net/server.cpp',
+  'net/socket.cpp',
+  'net/tls.cpp',
+  'node.cpp',
+  'resp/parser.cpp',
+  'resp/words.cpp',
+  'session.cpp',
+  'session_batches.cpp',
+  'settings.cpp',
+  'tracking.cpp',
+)
+
+# The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to
+# the public headers.
+executable('geolru-server', server_sources, link_with : server_command_line,
+  dependencies : [lib_dep, uv_dep, openssl_dep, server_http_dep, threads_dep],
+  implicit_include_directories : false, install : true)

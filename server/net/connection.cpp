@@ -1,0 +1,257 @@
+// server/net/connection.cpp – see connection.hpp.
+#include "server/net/connection.hpp"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+
+#include "server/log.hpp"
+#include "server/net/server.hpp"
+#include "server/net/socket.hpp"
+
+namespace geolru::server {
+namespace {
+
+/// A client with this many unsent bytes is not served until it has read some.
+constexpr std::size_t unsent_bytes_to_pause = std::size_t{4} << 20;
+/// While a session waits for another node, its socket is not read beyond this many bytes.
+constexpr std::size_t input_bytes_while_waiting = std::size_t{16} << 10;
+constexpr Ms stall_timeout{5'000};
+constexpr unsigned keep_alive_seconds = 300;
+
+Connection& connection_of(void* data) { return *static_cast<Connection*>(data); }
+
+uv_buf_t to_uv(std::string_view bytes) { return {const_cast<char*>(bytes.data()), bytes.size()}; }
+
+}  // namespace
+
+Connection::Connection(Server& server, ClientId id, bool is_tcp) : server_{server}, id_{id} {
+  is_tcp ? uv_tcp_init(&server.loop(), &socket_.tcp) : uv_pipe_init(&server.loop(), &socket_.pipe, 0);
+  socket_.handle.data = this;
+}
+
+/// Runs a step from a callback of libuv, which no exception may cross.
+template <typename Step>
+void Connection::guarded(Step step) {
+  if (uv_is_closing(&socket_.handle) != 0) return;
+  try {
+    server_.update_clock();
+    step();
+  } catch (const std::exception& problem) {
+    warn(problem.what());
+    static_cast<void>(writing_.empty() && try_write(output_.view()) != 0);  // A TLS alert may be waiting.
+    close();
+  }
+}
+
+void Connection::accept(uv_stream_t& listener, const TlsContext* tls) {
+  guarded([&] {
+    if (uv_accept(&listener, &socket_.stream) != 0) return close();
+    if (socket_.handle.type == UV_TCP) {
+      uv_tcp_nodelay(&socket_.tcp, 1);
+      uv_tcp_keepalive(&socket_.tcp, 1, keep_alive_seconds);
+    }
+    if (tls != nullptr) {
+      tls_ = std::make_unique<TlsStream>(*tls, output_);
+      restart_deadline();
+    }
+    session_.emplace(server_.node(), static_cast<Transport&>(*this), id_);
+    set_reading(true);
+  });
+}
+
+void Connection::turn_away(uv_stream_t& listener, std::string_view error) {
+  guarded([&] {
+    if (uv_accept(&listener, &socket_.stream) != 0) return close();
+    send(error);
+    end_session();
+  });
+}
+
+Transport::Info Connection::info() const {
+  uv_os_fd_t descriptor = -1;
+  uv_fileno(&socket_.handle, &descriptor);
+  return {peer_address(descriptor), local_address(descriptor), descriptor, input_.size(), unsent_bytes()};
+}
+
+void Connection::wake() {
+  if (!std::exchange(is_woken_, true)) server_.wake(id_);
+}
+
+void Connection::on_woken() {
+  is_woken_ = false;
+  guarded([&] { serve({}); });
+}
+
+void Connection::on_read(ssize_t size, const char* bytes) {
+  if (size == 0) return;
+  if (size < 0) {
+    has_peer_finished_ = true;
+    set_reading(false);
+    if (size != UV_EOF) return close();
+    return session_ ? finish() : shut_down_if_sent();
+  }
+  server_.node().metrics.bytes_received.add(static_cast<std::size_t>(size));
+  if (!session_ || !takes_requests_) return;
+  const std::string_view received{bytes, static_cast<std::size_t>(size)};
+  if (!tls_) return serve(received);
+  Buffer& plaintext = server_.plaintext();
+  plaintext.truncate(0);
+  const bool goes_on = tls_->decrypt(received, plaintext);
+  if (tls_->is_established()) deadline_.reset();
+  flush();
+  serve(plaintext.view());
+  if (!goes_on) finish();
+}
+
+void Connection::serve(std::string_view fresh) {
+  if (!session_) return;
+  const bool is_idle = serve_requests(fresh);
+  if (uv_is_closing(&socket_.handle) != 0) return;
+  Node& node = server_.node();
+  // One reply may go beyond the limit, so that every value can be read, however small the limit is.
+  const std::size_t counted_output = std::min(unsent_bytes(), node.settings.max_buffer_bytes / 2);
+  if (input_.size() + session_->held_bytes() + counted_output > node.settings.max_buffer_bytes) {
+    node.metrics.clients_over_limit.add();
+    const std::string why = "its waiting requests and unread replies exceed max_buffer_bytes (" +
+                            std::to_string(node.settings.max_buffer_bytes) + ")";
+    warn(why);
+    send("-ERR closing the connection: " + why + "\r\n");
+    return end_session();
+  }
+  if (!session_->violation().empty()) {
+    node.metrics.protocol_errors.add();
+    warn(in_quotes(session_->violation()));
+  }
+  if (session_->has_ended() || (is_idle && !takes_requests_)) return end_session();
+  set_reading(!session_->is_waiting() || input_.size() < input_bytes_while_waiting);
+}
+
+/// Returns true if all complete requests have been answered.
+bool Connection::serve_requests(std::string_view fresh) {
+  if (!input_.empty()) input_.append(std::exchange(fresh, {}));
+  const std::size_t unsent_max =
+      std::min(unsent_bytes_to_pause, server_.node().settings.max_buffer_bytes / 4);
+  Buffer& replies = server_.replies();
+  bool has_more = true;
+  while (has_more && unsent_bytes() < unsent_max && uv_is_closing(&socket_.handle) == 0) {
+    replies.truncate(0);
+    if (input_.empty()) {
+      fresh.remove_prefix(session_->serve(fresh, replies));
+    } else {
+      input_.consume(session_->serve(input_.view(), replies));
+    }
+    has_more = replies.size() >= Session::output_bytes_per_call;
+    send(replies.view());
+  }
+  input_.append(fresh);
+  return !has_more && !session_->is_waiting();
+}
+
+void Connection::send(std::string_view bytes) {
+  if (bytes.empty()) return;
+  if (tls_) {
+    tls_->encrypt(bytes);
+  } else {
+    output_.append(bytes.substr(unsent_bytes() == 0 ? try_write(bytes) : 0));
+  }
+  flush();
+}
+
+/// Returns the number of bytes that the socket took. An error shows in the write of the rest.
+std::size_t Connection::try_write(std::string_view bytes) {
+  const uv_buf_t buffer = to_uv(bytes);
+  const auto written = static_cast<std::size_t>(std::max(uv_try_write(&socket_.stream, &buffer, 1), 0));
+  server_.node().metrics.bytes_sent.add(written);
+  return written;
+}
+
+void Connection::flush() {
+  if (output_.empty() || !writing_.empty()) return;
+  writing_ = std::move(output_);
+  const uv_buf_t buffer = to_uv(writing_.view());
+  const auto on_done = [](uv_write_t* write, int status) {
+    Connection& self = connection_of(write->handle->data);
+    self.guarded([&] { self.on_written(status); });
+  };
+  if (uv_write(&write_, &socket_.stream, &buffer, 1, on_done) != 0) close();
+}
+
+void Connection::on_written(int status) {
+  if (status != 0) return close();
+  server_.node().metrics.bytes_sent.add(writing_.size());
+  writing_ = {};
+  flush();
+  if (!takes_requests_) restart_deadline();
+  session_ ? serve({}) : shut_down_if_sent();
+}
+
+void Connection::finish() {
+  guarded([&] {
+    takes_requests_ = false;
+    restart_deadline();
+    serve({});
+  });
+}
+
+void Connection::end_session() {
+  session_.reset();
+  input_ = {};
+  takes_requests_ = false;
+  restart_deadline();
+  if (tls_) tls_->end();
+  flush();
+  set_reading(true);
+  shut_down_if_sent();
+}
+
+/// Closing a socket with unread input would reset it, and the client might never see the last reply. So the
+/// connection only shuts down its own direction, and discards input until the client closes too.
+void Connection::shut_down_if_sent() {
+  if (unsent_bytes() != 0) return;
+  if (has_peer_finished_) return close();
+  if (!std::exchange(is_shut_down_, true)) shutdown(info().descriptor, SHUT_WR);
+}
+
+void Connection::on_tick() {
+  if (!deadline_) return;
+  const std::size_t queued = uv_stream_get_write_queue_size(&socket_.stream);
+  if (queued != std::exchange(queued_at_last_tick_, queued)) restart_deadline();
+  if (server_.node().now > *deadline_ || (is_shut_down_ && server_.is_stopping())) close();
+}
+
+void Connection::restart_deadline() { deadline_ = server_.node().now + stall_timeout; }
+
+void Connection::set_reading(bool wanted) {
+  wanted = wanted && !has_peer_finished_ && uv_is_closing(&socket_.handle) == 0;
+  if (std::exchange(is_reading_, wanted) == wanted) return;
+  if (!wanted) {
+    uv_read_stop(&socket_.stream);
+    return;
+  }
+  const auto lend_buffer = [](uv_handle_t* handle, std::size_t, uv_buf_t* buffer) {
+    *buffer = connection_of(handle->data).server_.read_buffer();
+  };
+  const auto on_bytes = [](uv_stream_t* stream, ssize_t size, const uv_buf_t* buffer) {
+    Connection& self = connection_of(stream->data);
+    self.guarded([&] { self.on_read(size, buffer->base); });
+  };
+  if (uv_read_start(&socket_.stream, lend_buffer, on_bytes) != 0) close();
+}
+
+void Connection::close() {
+  if (uv_is_closing(&socket_.handle) != 0) return;
+  uv_close(&socket_.handle, [](uv_handle_t* handle) {
+    const Connection& self = connection_of(handle->data);
+    self.server_.on_closed(self.id_);
+  });
+}
+
+void Connection::warn(const std::string& why) {
+  const bool has_name = session_ && !session_->client.name.empty();
+  server_.warn("closing the connection of client " + std::to_string(id_) +
+               (has_name ? " " + in_quotes(session_->client.name) : "") + " from " + info().peer + ": " +
+               why);
+}
+
+}  // namespace geolru::server

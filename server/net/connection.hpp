@@ -1,0 +1,99 @@
+// server/net/connection.hpp – moves one client's bytes between its socket and its session, within the limits.
+// Loop-bound.
+#pragma once
+
+#include <uv.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "server/net/tls.hpp"
+#include "server/resp/buffer.hpp"
+#include "server/session.hpp"
+
+namespace geolru::server {
+
+class Server;
+
+/// A TCP or Unix socket of libuv.
+union Stream {
+  uv_handle_t handle;
+  uv_stream_t stream;
+  uv_tcp_t tcp;
+  uv_pipe_t pipe;
+};
+
+/// Requests are read into the server's buffer, and replies are written from another of its buffers. Only what
+/// cannot be served or sent at once is copied, so an idle connection owns no buffer.
+///
+/// A client that does not read its replies is no longer served, but its requests are still read, because many
+/// clients send a whole pipeline before they read. It is disconnected at `max_buffer_bytes`.
+class Connection final : private Transport {
+ public:
+  Connection(Server& server, ClientId id, bool is_tcp);
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+  ~Connection() = default;
+
+  /// Accepts the next client of `listener`. `tls` is null for a plain connection.
+  void accept(uv_stream_t& listener, const TlsContext* tls);
+
+  /// Accepts the next client of `listener` only to send it an error.
+  void turn_away(uv_stream_t& listener, std::string_view error);
+
+  /// Continues after the session has asked for it.
+  void on_woken();
+
+  /// Called a few times a second, to enforce the timeouts.
+  void on_tick();
+
+  /// Reads no more requests, and closes once those already read are answered.
+  void finish();
+
+  /// Closes at once. The server destroys the connection later, when libuv has let go of it.
+  void close();
+
+ private:
+  [[nodiscard]] Info info() const override;
+  void wake() override;
+
+  void on_read(ssize_t size, const char* bytes);
+  void on_written(int status);
+  template <typename Step>
+  void guarded(Step step);
+
+  void serve(std::string_view fresh);
+  [[nodiscard]] bool serve_requests(std::string_view fresh);
+  void send(std::string_view bytes);
+  void flush();
+  [[nodiscard]] std::size_t try_write(std::string_view bytes);
+  void end_session();
+  void shut_down_if_sent();
+  void set_reading(bool wanted);
+  void restart_deadline();
+  void warn(const std::string& why);
+  [[nodiscard]] std::size_t unsent_bytes() const { return writing_.size() + output_.size(); }
+
+  Server& server_;
+  const ClientId id_;
+  Stream socket_{};
+  uv_write_t write_{};
+  std::unique_ptr<TlsStream> tls_;
+  std::optional<Session> session_;  // Empty while the connection closes.
+
+  Buffer input_;    // Requests that are incomplete or wait for their turn.
+  Buffer output_;   // Bytes that wait for `writing_`.
+  Buffer writing_;  // The bytes of the write that libuv has under way.
+
+  bool is_reading_ = false;
+  bool is_woken_ = false;
+  bool takes_requests_ = true;
+  bool has_peer_finished_ = false;
+  bool is_shut_down_ = false;
+  std::optional<Ms> deadline_;  // Of the TLS handshake, or of the next progress while the connection ends.
+  std::size_t queued_at_last_tick_ = 0;
+};
+
+}  // namespace geolru::server

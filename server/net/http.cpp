@@ -1,0 +1,104 @@
+// server/net/http.cpp – see http.hpp.
+#include "server/net/http.hpp"
+
+#include <microhttpd.h>
+
+#include <array>
+#include <sstream>
+#include <stdexcept>
+
+#include <geolru/metrics.hpp>
+
+#include "server/log.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::chrono::seconds loop_silence_max{10};
+constexpr unsigned http_connections_max = 32;
+constexpr unsigned http_idle_seconds_max = 10;
+
+struct MetricInfo {
+  std::string_view name;
+  Metric Metrics::*member;
+  std::string_view help;
+};
+
+constexpr auto server_metrics = std::to_array<MetricInfo>({
+    {"clients", &Metrics::clients, "Connected clients."},
+    {"connections_total", &Metrics::connections, "Connections accepted."},
+    {"connections_rejected_total", &Metrics::connections_rejected, "Connections turned away at max_clients."},
+    {"clients_over_limit_total", &Metrics::clients_over_limit, "Clients disconnected at max_buffer_bytes."},
+    {"protocol_errors_total", &Metrics::protocol_errors, "Clients disconnected for a malformed request."},
+    {"authentication_failures_total", &Metrics::authentication_failures, "Wrong passwords or user names."},
+    {"commands_total", &Metrics::commands, "Commands served."},
+    {"command_errors_total", &Metrics::command_errors, "Commands answered with an error."},
+    {"invalidations_total", &Metrics::invalidations, "Invalidations for tracking clients."},
+    {"received_bytes_total", &Metrics::bytes_received, "Bytes received from clients."},
+    {"sent_bytes_total", &Metrics::bytes_sent, "Bytes sent to clients."},
+    {"hits_total", &Metrics::hits, "Values returned to clients, from this node or another."},
+    {"misses_total", &Metrics::misses, "Keys for which no node had a value."},
+});
+
+MHD_Result on_http_request(void* probes, MHD_Connection* connection, const char* path, const char* method,
+                           const char*, const char*, std::size_t*, void**) {
+  try {
+    Probes::Answer answer = static_cast<const Probes*>(probes)->answer(method, path);
+    const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> response{
+        MHD_create_response_from_buffer(answer.body.size(), answer.body.data(), MHD_RESPMEM_MUST_COPY),
+        MHD_destroy_response};
+    if (!response) return MHD_NO;
+    MHD_add_response_header(response.get(), MHD_HTTP_HEADER_CONTENT_TYPE, answer.type);
+    MHD_add_response_header(response.get(), MHD_HTTP_HEADER_ALLOW, "GET, HEAD");
+    MHD_add_response_header(response.get(), "X-Content-Type-Options", "nosniff");
+    return MHD_queue_response(connection, answer.status, response.get());
+  } catch (const std::exception&) {
+    return MHD_NO;
+  }
+}
+
+}  // namespace
+
+Probes::Answer Probes::answer(std::string_view method, std::string_view path) const {
+  if (method != "GET" && method != "HEAD")
+    return {MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are allowed\n"};
+  if (path == "/metrics") return {MHD_HTTP_OK, metrics(), prometheus_content_type};
+  if (path == "/readyz") return readiness();
+  if (path != "/healthz") return {MHD_HTTP_NOT_FOUND, "the paths are /metrics, /healthz and /readyz\n"};
+  if (!is_stopping_ && Steady::now() - loop_seen_at_.load() > loop_silence_max)
+    return {MHD_HTTP_SERVICE_UNAVAILABLE, "the event loop is stuck\n"};
+  return {MHD_HTTP_OK, "ok\n"};
+}
+
+Probes::Answer Probes::readiness() const {
+  if (is_stopping_) return {MHD_HTTP_SERVICE_UNAVAILABLE, "stopping\n"};
+  const Health health = node_.cache.health();
+  Answer answer =
+      health.warm ? Answer{MHD_HTTP_OK, "ready\n"} : Answer{MHD_HTTP_SERVICE_UNAVAILABLE, "joining\n"};
+  for (const Problem& problem : health.problems) answer.body += problem.code + ": " + problem.text + "\n";
+  return answer;
+}
+
+std::string Probes::metrics() const {
+  std::ostringstream text;
+  text << prometheus_text(node_.cache);
+  for (const MetricInfo& each : server_metrics) {
+    const std::string name = "geolru_server_" + std::string{each.name};
+    text << "# HELP " << name << ' ' << each.help << '\n'
+         << "# TYPE " << name << (name.ends_with("_total") ? " counter\n" : " gauge\n")  //
+         << name << ' ' << (node_.metrics.*each.member).get() << '\n';
+  }
+  return text.str();
+}
+
+HttpServer::HttpServer(Socket socket, Probes& probes) : daemon_{nullptr, MHD_stop_daemon} {
+  const std::string address = local_address(socket.get());
+  daemon_.reset(MHD_start_daemon(MHD_USE_AUTO_INTERNAL_THREAD | MHD_USE_ITC, 0, nullptr, nullptr,
+                                 on_http_request, &probes, MHD_OPTION_LISTEN_SOCKET, socket.release(),
+                                 MHD_OPTION_CONNECTION_LIMIT, http_connections_max,
+                                 MHD_OPTION_CONNECTION_TIMEOUT, http_idle_seconds_max, MHD_OPTION_END));
+  if (!daemon_) throw std::runtime_error{"cannot serve HTTP on " + address};
+  log(LogLevel::info, "listening for HTTP on " + address);
+}
+
+}  // namespace geolru::server

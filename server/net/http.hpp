@@ -1,0 +1,55 @@
+// server/net/http.hpp – serves /metrics, /healthz and /readyz on a thread of its own. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "server/net/socket.hpp"
+#include "server/node.hpp"
+
+struct MHD_Daemon;
+
+namespace geolru::server {
+
+/// The answers to HTTP requests.
+class Probes {
+ public:
+  struct Answer {
+    unsigned status = 200;
+    std::string body;
+    const char* type = "text/plain; charset=utf-8";
+  };
+
+  explicit Probes(const Node& node) : node_{node} {}
+
+  /// The event loop calls this regularly. Without these calls, /healthz fails.
+  void note_loop_is_alive() { loop_seen_at_ = Steady::now(); }
+  /// From now on /readyz fails, while /healthz succeeds until the process ends.
+  void note_stopping() { is_stopping_ = true; }
+
+  [[nodiscard]] Answer answer(std::string_view method, std::string_view path) const;
+
+ private:
+  using Steady = std::chrono::steady_clock;
+
+  [[nodiscard]] std::string metrics() const;
+  [[nodiscard]] Answer readiness() const;
+
+  const Node& node_;
+  std::atomic<Steady::time_point> loop_seen_at_ = Steady::now();
+  std::atomic<bool> is_stopping_ = false;
+};
+
+class HttpServer {
+ public:
+  /// Throws std::runtime_error.
+  HttpServer(Socket socket, Probes& probes);
+
+ private:
+  std::unique_ptr<MHD_Daemon, void (*)(MHD_Daemon*)> daemon_;
+};
+
+}  // namespace geolru::server

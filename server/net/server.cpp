@@ -1,0 +1,193 @@
+// server/net/server.cpp – see server.hpp.
+#include "server/net/server.hpp"
+
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <system_error>
+
+#include "server/log.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::size_t read_buffer_bytes = std::size_t{64} << 10;
+constexpr std::uint64_t tick_ms = 250;
+constexpr Ms stop_timeout{2'000};
+constexpr std::size_t warnings_per_second_max = 10;
+
+/// Connections beyond `max_clients` that may wait for their client to read an error and close.
+constexpr std::size_t closing_connections_max = 64;
+/// Descriptors for those connections, links to other nodes, HTTP and files.
+constexpr std::size_t reserved_descriptors = 256;
+
+template <typename Handle>
+Server& server_of(Handle* handle) {
+  return *static_cast<Server*>(handle->loop->data);
+}
+
+void require_uv(int result, const char* what) {
+  if (result != 0) throw std::system_error{-result, std::generic_category(), what};
+}
+
+}  // namespace
+
+Sockets::Sockets(Settings& settings) {
+  if (settings.port) plain = listen_on_tcp(settings.bind, *settings.port);
+  if (settings.tls_port) tls = listen_on_tcp(settings.bind, *settings.tls_port);
+  if (settings.http) http = listen_on_tcp({settings.http->host}, settings.http->port);
+  if (settings.unix_socket.empty()) return;
+  local.push_back(listen_on_unix(settings.unix_socket, settings.unix_socket_mode));
+  local_path = settings.unix_socket;
+}
+
+Sockets::~Sockets() {
+  if (!local_path.empty()) unlink(local_path.c_str());
+}
+
+void fit_clients_to_open_files(Settings& settings) {
+  const std::size_t files = raise_open_files_limit(settings.max_clients + reserved_descriptors);
+  const std::size_t clients = files - std::min(files / 2, reserved_descriptors);
+  if (clients >= settings.max_clients) return;
+  settings.max_clients = clients;
+  log(LogLevel::warning, "the limit of " + std::to_string(files) + " open files lowers max_clients to " +
+                             std::to_string(clients) + "; raise it with ulimit -n or LimitNOFILE");
+}
+
+Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls)
+    : node_{node}, probes_{probes}, tls_{std::move(tls)}, read_buffer_(read_buffer_bytes) {
+  require_uv(uv_loop_init(&loop_), "cannot start the event loop");
+  loop_.data = this;
+  require_uv(
+      uv_async_init(&loop_, &bell_, [](uv_async_t* bell) { server_of(bell).node_.mailbox.run_tasks(); }),
+      "cannot start the event loop");
+  uv_prepare_init(&loop_, &before_sleep_);
+  uv_prepare_start(&before_sleep_, [](uv_prepare_t* prepare) { server_of(prepare).serve_woken(); });
+  uv_timer_init(&loop_, &ticker_);
+  uv_timer_start(
+      &ticker_, [](uv_timer_t* timer) { server_of(timer).on_tick(); }, 0, tick_ms);
+  constexpr std::array numbers{SIGTERM, SIGINT, SIGHUP};
+  for (std::size_t i = 0; i < numbers.size(); ++i) {
+    const auto on_raised = [](uv_signal_t* signal, int number) { server_of(signal).on_signal(number); };
+    require_uv(uv_signal_init(&loop_, &signals_.at(i)), "cannot handle signals");
+    require_uv(uv_signal_start(&signals_.at(i), on_raised, numbers.at(i)), "cannot handle signals");
+  }
+  listen(sockets.plain, true, false);
+  listen(sockets.tls, true, true);
+  listen(sockets.local, false, false);
+  node_.mailbox.set_bell([this] { uv_async_send(&bell_); });
+}
+
+Server::~Server() {
+  node_.mailbox.set_bell(nullptr);
+  for (auto& [id, connection] : connections_) connection.close();
+  const auto close_handle = [](uv_handle_t* handle, void*) {
+    if (uv_is_closing(handle) == 0) uv_close(handle, nullptr);
+  };
+  uv_walk(&loop_, close_handle, nullptr);
+  while (uv_run(&loop_, UV_RUN_DEFAULT) != 0) {
+  }
+  uv_loop_close(&loop_);
+}
+
+void Server::run() { uv_run(&loop_, UV_RUN_DEFAULT); }
+
+void Server::listen(std::vector<Socket>& sockets, bool is_tcp, bool uses_tls) {
+  for (Socket& socket : sockets) {
+    const std::string address = is_tcp ? local_address(socket.get()) : node_.settings.unix_socket;
+    Listener& listener = listeners_.emplace_back();
+    listener.uses_tls = uses_tls;
+    Stream& stream = listener.socket;
+    is_tcp ? uv_tcp_init(&loop_, &stream.tcp) : uv_pipe_init(&loop_, &stream.pipe, 0);
+    stream.handle.data = &listener;
+    const int descriptor = socket.release();
+    require_uv(is_tcp ? uv_tcp_open(&stream.tcp, descriptor) : uv_pipe_open(&stream.pipe, descriptor),
+               "cannot listen");
+    const auto on_pending = [](uv_stream_t* from, int status) {
+      if (status == 0) return server_of(from).on_connection(*from);
+      server_of(from).warn(std::string{"cannot accept a client: "} + uv_strerror(status));
+    };
+    require_uv(uv_listen(&stream.stream, SOMAXCONN, on_pending), "cannot listen");
+    log(LogLevel::info,
+        std::string{"listening for "} + (uses_tls ? "TLS clients" : "clients") + " on " + address);
+  }
+}
+
+void Server::on_connection(uv_stream_t& listener) {
+  const bool uses_tls = static_cast<const Listener*>(listener.data)->uses_tls;
+  const ClientId id = ++last_id_;
+  Connection& connection = connections_.try_emplace(id, *this, id, listener.type == UV_TCP).first->second;
+  const std::size_t clients_max = node_.settings.max_clients;
+  const bool is_crowded = connections_.size() > clients_max + closing_connections_max;
+  if (node_.sessions.size() < clients_max && !is_crowded) {
+    node_.metrics.connections.add();
+    return connection.accept(listener, uses_tls ? &*tls_ : nullptr);
+  }
+  node_.metrics.connections_rejected.add();
+  warn("turned a client away, because max_clients (" + std::to_string(clients_max) + ") are connected");
+  connection.turn_away(listener, uses_tls ? "" : "-ERR max number of clients reached\r\n");
+  if (is_crowded) connection.close();
+}
+
+void Server::on_closed(ClientId id) {
+  connections_.erase(id);
+  if (is_stopping() && connections_.empty()) uv_stop(&loop_);
+}
+
+void Server::serve_woken() {
+  // A connection that is served may wake others.
+  while (!woken_.empty()) {
+    for (const ClientId id : std::exchange(woken_, {}))
+      if (const auto found = connections_.find(id); found != connections_.end()) found->second.on_woken();
+  }
+}
+
+void Server::on_tick() {
+  update_clock();
+  probes_.note_loop_is_alive();
+  for (auto& [id, connection] : connections_) connection.on_tick();
+  if (is_stopping() && node_.now > *stop_deadline_) uv_stop(&loop_);
+  // One large request or reply must not keep the shared buffers large.
+  replies_ = {};
+  node_.workspace = {};
+
+  if (node_.now - warnings_since_ < std::chrono::seconds{1}) return;
+  if (warnings_ > warnings_per_second_max)
+    log(LogLevel::warning,
+        std::to_string(warnings_ - warnings_per_second_max) + " more warnings about clients");
+  warnings_since_ = node_.now;
+  warnings_ = 0;
+}
+
+void Server::warn(const std::string& text) {
+  if (++warnings_ <= warnings_per_second_max) log(LogLevel::warning, text);
+}
+
+void Server::on_signal(int number) {
+  update_clock();
+  if (number == SIGHUP) return reload_certificates();
+  is_stopping() ? uv_stop(&loop_) : stop();
+}
+
+void Server::reload_certificates() {
+  if (!tls_) return;
+  try {
+    tls_ = TlsContext{node_.settings.client_tls};
+    log(LogLevel::info, "reloaded the certificates for clients");
+  } catch (const std::exception& problem) {
+    log(LogLevel::error, std::string{problem.what()} + "; the previous certificates stay in use");
+  }
+}
+
+void Server::stop() {
+  log(LogLevel::info, "stopping");
+  stop_deadline_ = node_.now + stop_timeout;
+  probes_.note_stopping();
+  for (Listener& listener : listeners_) uv_close(&listener.socket.handle, nullptr);
+  for (auto& [id, connection] : connections_) connection.finish();
+  if (connections_.empty()) uv_stop(&loop_);
+}
+
+}  // namespace geolru::server

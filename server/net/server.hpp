@@ -1,0 +1,107 @@
+// server/net/server.hpp – the event loop: listeners, connections and signals. Loop-bound.
+#pragma once
+
+#include <uv.h>
+
+#include <array>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "server/net/connection.hpp"
+#include "server/net/http.hpp"
+#include "server/net/socket.hpp"
+#include "server/net/tls.hpp"
+#include "server/node.hpp"
+
+namespace geolru::server {
+
+/// The listening sockets. They are opened before the cache starts, so that a taken port is reported before the
+/// node joins its cluster or consumes its snapshot.
+struct Sockets {
+  /// Replaces each port 0 in `settings` by the port that was picked. Throws std::system_error.
+  explicit Sockets(Settings& settings);
+  ~Sockets();
+  Sockets(const Sockets&) = delete;
+  Sockets& operator=(const Sockets&) = delete;
+
+  std::vector<Socket> plain;
+  std::vector<Socket> tls;
+  std::vector<Socket> http;
+  std::vector<Socket> local;  ///< The Unix socket, whose file the destructor removes.
+  std::string local_path;
+};
+
+class Server {
+ public:
+  Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls);
+  ~Server();
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  /// Serves clients until SIGTERM or SIGINT, and then until their pending requests are answered.
+  void run();
+
+  // -- For connections -----------------------------------------------------------------------------------
+
+  [[nodiscard]] uv_loop_t& loop() { return loop_; }
+  [[nodiscard]] Node& node() { return node_; }
+  [[nodiscard]] bool is_stopping() const { return stop_deadline_.has_value(); }
+  void update_clock() { node_.now = Ms{uv_now(&loop_)}; }
+
+  // The buffers that connections share. Each is theirs until they return to the loop.
+  [[nodiscard]] uv_buf_t read_buffer() { return {read_buffer_.data(), read_buffer_.size()}; }
+  [[nodiscard]] Buffer& plaintext() { return plaintext_; }
+  [[nodiscard]] Buffer& replies() { return replies_; }
+
+  void wake(ClientId id) { woken_.push_back(id); }
+  void on_closed(ClientId id);
+
+  /// Logs a warning about a client, unless there have been many within the last second.
+  void warn(const std::string& text);
+
+ private:
+  struct Listener {
+    Stream socket{};
+    bool uses_tls = false;
+  };
+
+  void listen(std::vector<Socket>& sockets, bool is_tcp, bool uses_tls);
+  void on_connection(uv_stream_t& listener);
+  void on_signal(int number);
+  void on_tick();
+  void serve_woken();
+  void reload_certificates();
+  void stop();
+
+  Node& node_;
+  Probes& probes_;
+  std::optional<TlsContext> tls_;
+
+  uv_loop_t loop_{};
+  uv_async_t bell_{};
+  uv_prepare_t before_sleep_{};
+  uv_timer_t ticker_{};
+  std::array<uv_signal_t, 3> signals_{};
+  std::list<Listener> listeners_;
+
+  std::unordered_map<ClientId, Connection> connections_;
+  std::vector<ClientId> woken_;
+  ClientId last_id_ = 0;
+  std::optional<Ms> stop_deadline_;
+
+  std::vector<char> read_buffer_;
+  Buffer plaintext_;
+  Buffer replies_;
+
+  Ms warnings_since_{};
+  std::size_t warnings_ = 0;
+};
+
+/// Lowers `max_clients` if the limit of open files cannot be raised to fit it.
+void fit_clients_to_open_files(Settings& settings);
+
+}  // namespace geolru::server

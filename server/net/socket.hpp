@@ -1,0 +1,45 @@
+// server/net/socket.hpp – opens listening sockets. A host is an IP address, "localhost" for the loopback
+// addresses of IPv4 and IPv6, or "*" for all addresses.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace geolru::server {
+
+/// Owns a file descriptor.
+class Socket {
+ public:
+  explicit Socket(int descriptor) : descriptor_{descriptor} {}
+  Socket(Socket&& other) noexcept : descriptor_{other.release()} {}
+  Socket& operator=(Socket&&) = delete;
+  ~Socket();
+
+  [[nodiscard]] int get() const { return descriptor_; }
+  int release() { return std::exchange(descriptor_, -1); }
+
+ private:
+  int descriptor_;
+};
+
+// These three throw std::invalid_argument if the host or the path is not valid.
+void check_host(const std::string& host);
+void check_socket_path(const std::string& path);
+[[nodiscard]] bool is_loopback(const std::string& host);
+
+/// Listens on each address of `hosts`. If `port` is 0, it is replaced by a free one. Throws std::system_error.
+[[nodiscard]] std::vector<Socket> listen_on_tcp(const std::vector<std::string>& hosts, std::uint16_t& port);
+
+/// Listens at `path`, and replaces a socket that a dead process left there. Throws std::system_error.
+[[nodiscard]] Socket listen_on_unix(const std::string& path, unsigned mode);
+
+// These return "host:port", or "path:0" for a Unix socket, as Redis does.
+[[nodiscard]] std::string local_address(int descriptor);
+[[nodiscard]] std::string peer_address(int descriptor);
+
+/// Raises the limit of open files to `wanted`, as far as that is allowed. Returns the new limit.
+std::size_t raise_open_files_limit(std::size_t wanted);
+
+}  // namespace geolru::server

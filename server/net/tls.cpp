@@ -1,0 +1,122 @@
+// server/net/tls.cpp – see tls.hpp.
+#include "server/net/tls.hpp"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+
+#include <cstring>
+#include <stdexcept>
+
+#include "server/log.hpp"
+
+namespace geolru::server {
+namespace {
+
+/// Returns the first cause in OpenSSL's error queue, and empties the queue.
+std::string take_tls_error() {
+  const unsigned long code = ERR_get_error();
+  ERR_clear_error();
+  const char* const reason =
+      ERR_SYSTEM_ERROR(code) ? std::strerror(ERR_GET_REASON(code)) : ERR_reason_error_string(code);
+  return reason != nullptr ? reason : "unknown error";
+}
+
+void require_loaded(int result, const std::string& setting, const std::string& path) {
+  if (result != 1)
+    throw std::invalid_argument{setting + ": cannot use " + in_quotes(path) + ": " + take_tls_error()};
+}
+
+}  // namespace
+
+TlsContext::TlsContext(const TlsFiles& files) : context_{SSL_CTX_new(TLS_server_method()), SSL_CTX_free} {
+  SSL_CTX* const context = context_.get();
+  if (context == nullptr) throw std::bad_alloc{};
+  SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+  // Without resumption, every connection is checked against the current CAs.
+  SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
+  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_num_tickets(context, 0);
+  // An encrypted key is an error. By default, OpenSSL would ask for its password on the terminal.
+  SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
+  require_loaded(SSL_CTX_use_certificate_chain_file(context, files.certificate.c_str()),
+                 "client_tls_certificate", files.certificate);
+  require_loaded(SSL_CTX_use_PrivateKey_file(context, files.key.c_str(), SSL_FILETYPE_PEM), "client_tls_key",
+                 files.key);
+  require_loaded(SSL_CTX_check_private_key(context), "client_tls_key", files.key);
+  if (files.ca.empty()) return;
+  require_loaded(SSL_CTX_load_verify_file(context, files.ca.c_str()), "client_tls_ca", files.ca);
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+  SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+}
+
+/// Returns a BIO that reads `incoming_` and writes `outgoing_`. OpenSSL's memory BIO would copy all data once
+/// more, and keep its largest size for the life of the connection.
+const BIO_METHOD* TlsStream::transport() {
+  static const BIO_METHOD* const method = [] {
+    BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "geolru-server");
+    if (made == nullptr) throw std::bad_alloc{};
+    BIO_meth_set_read_ex(made, [](BIO* bio, char* to, std::size_t room, std::size_t* read) {
+      std::string_view& incoming = static_cast<TlsStream*>(BIO_get_data(bio))->incoming_;
+      *read = incoming.copy(to, room);
+      incoming.remove_prefix(*read);
+      BIO_clear_retry_flags(bio);
+      if (*read == 0) BIO_set_retry_read(bio);
+      return *read == 0 ? 0 : 1;
+    });
+    BIO_meth_set_write_ex(made, [](BIO* bio, const char* from, std::size_t size, std::size_t* written) {
+      try {
+        static_cast<TlsStream*>(BIO_get_data(bio))->outgoing_.append({from, size});
+      } catch (const std::bad_alloc&) {
+        return 0;
+      }
+      *written = size;
+      return 1;
+    });
+    BIO_meth_set_ctrl(made,
+                      [](BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1L : 0L; });
+    return made;
+  }();
+  return method;
+}
+
+TlsStream::TlsStream(const TlsContext& context, Buffer& outgoing)
+    : ssl_{SSL_new(context.context_.get()), SSL_free}, outgoing_{outgoing} {
+  BIO* const bio = ssl_ ? BIO_new(transport()) : nullptr;
+  if (bio == nullptr) throw std::bad_alloc{};
+  BIO_set_data(bio, this);
+  BIO_set_init(bio, 1);
+  SSL_set_bio(ssl_.get(), bio, bio);
+  SSL_set_accept_state(ssl_.get());
+}
+
+bool TlsStream::decrypt(std::string_view ciphertext, Buffer& plaintext) {
+  incoming_ = ciphertext;
+  while (true) {
+    char* const room = plaintext.prepare(SSL3_RT_MAX_PLAIN_LENGTH);
+    std::size_t size = 0;
+    if (SSL_read_ex(ssl_.get(), room, SSL3_RT_MAX_PLAIN_LENGTH, &size) != 1) break;
+    plaintext.commit(room + size);
+  }
+  incoming_ = {};
+  const int error = SSL_get_error(ssl_.get(), 0);
+  if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_ZERO_RETURN)
+    throw std::runtime_error{"TLS failed: " + take_tls_error()};
+  return error == SSL_ERROR_WANT_READ;
+}
+
+void TlsStream::encrypt(std::string_view plaintext) {
+  if (plaintext.empty() || !is_established()) return;
+  std::size_t written = 0;
+  if (SSL_write_ex(ssl_.get(), plaintext.data(), plaintext.size(), &written) != 1)
+    throw std::runtime_error{"TLS failed: " + take_tls_error()};
+}
+
+void TlsStream::end() {
+  if (is_established()) SSL_shutdown(ssl_.get());
+  ERR_clear_error();
+}
+
+bool TlsStream::is_established() const { return SSL_is_init_finished(ssl_.get()) == 1; }
+
+}  // namespace geolru::server

@@ -1,0 +1,22 @@
+// server/node.cpp – see node.hpp.
+#include "server/node.hpp"
+
+#include "server/session.hpp"
+
+namespace geolru::server {
+
+Node::Node(Settings given)
+    : settings{std::move(given)},
+      cache{settings.cache},
+      tracking{cache, mailbox, settings.max_tracking_bytes,
+               [this](ClientId id, std::optional<std::string_view> key) {
+                 if (Session* session = find_session(id)) session->invalidate(key);
+               }},
+      keyspace{cache, tracking, settings.cache.max_ttl} {}
+
+Session* Node::find_session(ClientId id) const {
+  const auto found = sessions.find(id);
+  return found == sessions.end() ? nullptr : found->second;
+}
+
+}  // namespace geolru::server

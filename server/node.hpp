@@ -1,0 +1,84 @@
+// server/node.hpp – the cache, and the state that all sessions share. Loop-bound, except where noted.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <geolru/cache.hpp>
+
+#include "server/keyspace.hpp"
+#include "server/mailbox.hpp"
+#include "server/resp/parser.hpp"
+#include "server/settings.hpp"
+#include "server/tracking.hpp"
+
+namespace geolru::server {
+
+class Session;
+using Values = std::vector<std::optional<Value>>;
+
+/// A number that the loop changes and any thread may read.
+class Metric {
+ public:
+  void set(std::uint64_t value) { value_.store(value, std::memory_order_relaxed); }
+  void add(std::uint64_t amount = 1) { set(get() + amount); }
+  [[nodiscard]] std::uint64_t get() const { return value_.load(std::memory_order_relaxed); }
+
+ private:
+  std::atomic<std::uint64_t> value_ = 0;
+};
+
+struct Metrics {
+  Metric clients;
+  Metric connections;
+  Metric connections_rejected;
+  Metric clients_over_limit;
+  Metric protocol_errors;
+  Metric authentication_failures;
+  Metric commands;
+  Metric command_errors;
+  Metric invalidations;
+  Metric bytes_received;
+  Metric bytes_sent;
+  Metric hits;    ///< Keys for which a command returned a value, from this node or another.
+  Metric misses;  ///< Keys for which it returned none.
+};
+
+/// Memory for the request that is being served. Sessions share it, which keeps idle ones small.
+struct Workspace {
+  Request request;
+  std::vector<std::string_view> keys;
+  std::deque<std::string> prefixed_keys;  ///< Backs `keys` outside database 0.
+  std::vector<Entry> entries;
+  std::vector<std::size_t> request_ends;
+  std::optional<Values> fetched_at_once;
+};
+
+/// The order of the members matters: threads of the cache, the watch and the jobs use the members above them.
+struct Node {
+  /// Starts the cache, and throws like its constructor.
+  explicit Node(Settings given);
+
+  /// Returns null if the client has gone.
+  [[nodiscard]] Session* find_session(ClientId id) const;
+
+  Settings settings;
+  const std::thread::id loop_thread = std::this_thread::get_id();
+  const Ms started_at = unix_time();
+  Ms now{};  ///< The event loop's monotonic clock.
+  Metrics metrics;
+  Mailbox mailbox;
+  Cache cache;
+  Tracking tracking;
+  Keyspace keyspace;
+  Workspace workspace;
+  std::map<ClientId, Session*> sessions;
+  std::map<ClientId, std::jthread> jobs;  ///< The threads of commands that would block the loop.
+};
+
+}  // namespace geolru::server

@@ -1,0 +1,126 @@
+// server/session.hpp – one client's conversation: turns request bytes into reply bytes, without I/O.
+// Loop-bound.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <stop_token>
+#include <string>
+#include <string_view>
+
+#include "server/client.hpp"
+#include "server/node.hpp"
+#include "server/resp/buffer.hpp"
+#include "server/resp/parser.hpp"
+#include "server/resp/reply.hpp"
+
+namespace geolru::server {
+
+struct Command;
+
+/// The connection that carries a session.
+class Transport {
+ public:
+  struct Info {
+    std::string peer;
+    std::string local;
+    int descriptor = -1;
+    std::size_t input_bytes = 0;
+    std::size_t output_bytes = 0;
+  };
+  [[nodiscard]] virtual Info info() const = 0;
+
+  /// Asks for a call of `Session::serve` before the loop next sleeps.
+  virtual void wake() = 0;
+
+ protected:
+  ~Transport() = default;
+};
+
+/// The commands between MULTI and EXEC.
+struct Transaction {
+  Buffer requests;
+  std::size_t count = 0;
+  bool has_failed = false;  ///< A command was rejected, so EXEC will be too.
+};
+
+/// Serves a client's requests in order. A request that has to wait for another node is not consumed: the session
+/// pauses, and serves it again when the values are there.
+class Session {
+ public:
+  /// `serve` returns once the output has reached this size, so that the caller can send it.
+  static constexpr std::size_t output_bytes_per_call = std::size_t{64} << 10;
+
+  Session(Node& node, Transport& transport, ClientId id);
+  ~Session();
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  // -- For the connection --------------------------------------------------------------------------------
+
+  /// Serves the requests at the start of `input`, and appends replies and invalidations to `out`. Returns the
+  /// number of bytes consumed. The next call must pass the other bytes again.
+  [[nodiscard]] std::size_t serve(std::string_view input, Buffer& out);
+
+  /// The session waits for a fetch or a job, and will wake its transport.
+  [[nodiscard]] bool is_waiting() const { return is_waiting_; }
+  /// The connection should be closed once the output is sent.
+  [[nodiscard]] bool has_ended() const { return has_ended_; }
+  /// The violation of the protocol that ended the session, if any.
+  [[nodiscard]] const std::string& violation() const { return violation_; }
+  /// The size of queued commands and of invalidations that `serve` has not passed on yet.
+  [[nodiscard]] std::size_t held_bytes() const;
+
+  // -- For commands --------------------------------------------------------------------------------------
+
+  Client client;
+  std::optional<Transaction> transaction;
+
+  [[nodiscard]] const Transport& transport() const { return transport_; }
+  [[nodiscard]] bool is_executing_transaction() const { return !executing_.empty(); }
+
+  /// Returns the values of `keys`, from other nodes if necessary. Null means that the session must wait. The
+  /// command then has to return without any effect, and is run again.
+  [[nodiscard]] const Values* fetch(std::span<const std::string_view> keys);
+
+  /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
+  using Job = std::function<void(const std::stop_token&, Reply&)>;
+  void start_job(Job job);
+
+  /// Ends the transaction, and serves its commands before any further input.
+  void execute_transaction();
+  void stop_tracking();
+  void end() { has_ended_ = true; }
+
+  /// Queues an invalidation of `key`, or of all keys.
+  void invalidate(std::optional<std::string_view> key);
+
+ private:
+  // Each of these serves requests at the start of `input`, and returns the number of bytes consumed.
+  std::size_t serve_next(std::string_view input, Buffer& out);
+  std::size_t serve_reads(std::string_view input, Buffer& out);
+  std::size_t serve_writes(std::string_view input, Buffer& out);
+
+  void dispatch(std::span<const std::string_view> arguments, Buffer& out);
+  void run(const Command& command, std::span<const std::string_view> arguments, Buffer& out);
+  void reject(const Command* command, const std::string& error, Reply& reply);
+  void collect_keys(const Command& command, std::span<const std::string_view> arguments);
+  [[nodiscard]] std::string_view stored_key(std::string_view key);
+  [[nodiscard]] RequestLimits limits() const;
+  [[nodiscard]] bool peek(std::string_view input);
+  void resume();
+
+  Node& node_;
+  Transport& transport_;
+  Parser parser_;
+  bool is_waiting_ = false;
+  bool has_ended_ = false;
+  std::optional<Values> fetched_;  // For the request that is served next.
+  Buffer job_reply_;
+  Buffer executing_;  // The requests of a transaction that EXEC has started.
+  Buffer invalidations_;
+  std::string violation_;
+};
+
+}  // namespace geolru::server

@@ -1,0 +1,76 @@
+// server/session_batches.cpp – see session.hpp. Consecutive GETs or SETs of a pipeline become one call of the
+// cache, which overlaps the memory accesses of their keys and asks other nodes for all misses at once.
+#include <algorithm>
+
+#include "server/commands/table.hpp"
+#include "server/session.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::size_t batch_requests_max = 64;
+
+/// A batch of reads ends early at this much output. Its remaining keys are read again later.
+constexpr std::size_t batch_output_bytes_max = std::size_t{1} << 20;
+
+}  // namespace
+
+/// Parses the request after those of a batch, and leaves any error to `serve_next`.
+bool Session::peek(std::string_view input) {
+  return input.starts_with('*') &&
+         Parser{}.parse(input, limits(), node_.workspace.request) == Parsed::complete;
+}
+
+std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
+  Workspace& space = node_.workspace;
+  const std::size_t count_max = fetched_ ? fetched_->size() : batch_requests_max;
+  space.request_ends.clear();
+  std::size_t end = 0;
+  do {
+    space.keys.push_back(stored_key(space.request.arguments[1]));
+    space.request_ends.push_back(end += space.request.size);
+  } while (space.keys.size() < count_max && peek(input.substr(end)) && is_plain_get(space.request));
+  client.last_command = "get";
+  if (client.tracks_reads())
+    for (const std::string_view key : space.keys) node_.tracking.on_read(key, client.id);
+
+  const Values* const values = fetch(space.keys);
+  if (values == nullptr) return 0;
+  const std::size_t output_bytes_max = std::min(batch_output_bytes_max, node_.settings.max_buffer_bytes / 4);
+  Reply reply{out, client.protocol};
+  std::size_t served = 0;
+  std::size_t hits = 0;
+  do {
+    const std::optional<Value>& value = (*values)[served++];
+    value ? reply.bulk(value->view()) : reply.null();
+    hits += value.has_value();
+  } while (served < values->size() && out.size() < output_bytes_max);
+  fetched_.reset();
+  node_.metrics.commands.add(served);
+  node_.metrics.hits.add(hits);
+  node_.metrics.misses.add(served - hits);
+  return space.request_ends[served - 1];
+}
+
+/// Returns 0 if the first request is not a plain SET.
+std::size_t Session::serve_writes(std::string_view input, Buffer& out) {
+  Workspace& space = node_.workspace;
+  const std::optional<PlainSet> first = as_plain_set(space.request);
+  if (!first) return 0;
+  space.entries.clear();
+  std::size_t end = 0;
+  for (std::optional<PlainSet> next = first; next && next->lifetime == first->lifetime;) {
+    space.entries.emplace_back(stored_key(next->key), next->value);
+    end += space.request.size;
+    if (space.entries.size() == batch_requests_max || !peek(input.substr(end))) break;
+    next = as_plain_set(space.request);
+  }
+  client.last_command = "set";
+  node_.keyspace.set_many(client, space.entries, first->lifetime);
+  Reply reply{out, client.protocol};
+  for (std::size_t i = 0; i < space.entries.size(); ++i) reply.ok();
+  node_.metrics.commands.add(space.entries.size());
+  return end;
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,276 @@
+// server/settings.cpp – see settings.hpp.
+#include "server/settings.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <cstdlib>
+#include <cstring>
+#include <fstream>
+#include <stdexcept>
+
+#include <geolru/config.hpp>
+
+#include "server/log.hpp"
+#include "server/net/socket.hpp"
+#include "server/resp/words.hpp"
+
+namespace geolru::server {
+namespace {
+
+using Text = std::string_view;
+
+[[noreturn]] void refuse_value(Text text, Text wanted) {
+  throw std::invalid_argument{in_quotes(text) + " is not " + std::string{wanted}};
+}
+
+Text trimmed(Text text) {
+  constexpr Text blanks = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
+unsigned read_number(Text text, unsigned least, unsigned most, Text wanted, int base = 10) {
+  unsigned number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(text.data(), end, number, base);
+  if (error != std::errc{} || stop != end || number < least || number > most) refuse_value(text, wanted);
+  return number;
+}
+
+bool read_bool(Text text) {
+  for (const Text word : {"true", "yes", "on", "1"})
+    if (is_word(text, word)) return true;
+  for (const Text word : {"false", "no", "off", "0"})
+    if (is_word(text, word)) return false;
+  refuse_value(text, "true or false");
+}
+
+Port read_port(Text text) {
+  if (text == "0" || is_word(text, "off")) return std::nullopt;
+  if (is_word(text, "any")) return std::uint16_t{0};
+  return static_cast<std::uint16_t>(read_number(text, 1, 65535, R"(a port from 1 to 65535, "any" or "off")"));
+}
+
+std::optional<HostPort> read_http(Text text) {
+  const std::size_t colon = text.rfind(':');
+  const Port port = read_port(text.substr(colon + 1));
+  if (!port) return std::nullopt;
+  const Text host = colon == Text::npos ? "127.0.0.1" : colon == 0 ? "0.0.0.0" : text.substr(0, colon);
+  return HostPort{std::string{host}, *port};
+}
+
+std::vector<std::string> read_hosts(Text text) {
+  std::vector<std::string> hosts;
+  while (!text.empty()) {
+    const std::size_t end = std::min(text.find_first_of(",; \t\r\n"), text.size());
+    if (end != 0) hosts.emplace_back(text.substr(0, end));
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  if (hosts.empty()) refuse_value(text, "a list of addresses");
+  return hosts;
+}
+
+std::size_t read_limit(Text text) {
+  const std::size_t bytes = parse_size(text);
+  if (bytes < (std::size_t{64} << 10)) refuse_value(text, "a size of at least 64KiB");
+  return bytes;
+}
+
+LogLevel read_level(Text text) {
+  constexpr std::array names{"debug", "info", "warning", "error"};
+  for (std::size_t i = 0; i < names.size(); ++i)
+    if (is_word(text, names.at(i))) return static_cast<LogLevel>(i);
+  refuse_value(text, "debug, info, warning or error");
+}
+
+struct OwnSetting {
+  SettingInfo info;
+  void (*set)(Settings&, Text);
+};
+
+constexpr auto own_settings = std::to_array<OwnSetting>({
+    {{"bind", "LIST", "Addresses for clients: IP addresses, localhost (the default), or * for all"},
+     [](Settings& s, Text t) { s.bind = read_hosts(t); }},
+    {{"port", "PORT", "Port for clients without TLS (6379); any picks a free one, and off or 0 opens none"},
+     [](Settings& s, Text t) { s.port = read_port(t); }},
+    {{"tls_port", "PORT", "Port for clients with TLS (off)"},
+     [](Settings& s, Text t) { s.tls_port = read_port(t); }},
+    {{"unix_socket", "PATH", "Unix socket for clients"}, [](Settings& s, Text t) { s.unix_socket = t; }},
+    {{"unix_socket_mode", "OCTAL", "Permissions of the Unix socket (660)"},
+     [](Settings& s, Text t) { s.unix_socket_mode = read_number(t, 0, 0777, "a mode such as 660", 8); }},
+    {{"http", "ADDRESS", "PORT on loopback, or HOST:PORT, for /metrics, /healthz and /readyz (off)"},
+     [](Settings& s, Text t) { s.http = read_http(t); }},
+    {{"password", "TEXT", "Password of clients; other users of the machine can see a flag"},
+     [](Settings& s, Text t) {
+       // An unset shell variable must not turn authentication off.
+       if (t.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
+       s.password = t;
+     }},
+    {{"password_file", "PATH", "File whose first line is the password of clients"},
+     [](Settings& s, Text t) { s.password_file = t; }},
+    {{"client_tls_certificate", "PATH", "Certificate chain that the TLS port presents; SIGHUP reloads it"},
+     [](Settings& s, Text t) { s.client_tls.certificate = t; }},
+    {{"client_tls_key", "PATH", "Key of that certificate"},
+     [](Settings& s, Text t) { s.client_tls.key = t; }},
+    {{"client_tls_ca", "PATH", "If set, clients of the TLS port need a certificate from one of these CAs"},
+     [](Settings& s, Text t) { s.client_tls.ca = t; }},
+    {{"max_clients", "NUMBER", "Maximum number of connected clients (10000)"},
+     [](Settings& s, Text t) { s.max_clients = read_number(t, 1, 1'000'000, "a number from 1 to 1000000"); }},
+    {{"max_request_bytes", "SIZE", "Maximum size of a request (32MiB)"},
+     [](Settings& s, Text t) { s.max_request_bytes = read_limit(t); }},
+    {{"max_buffer_bytes", "SIZE", "Maximum size of one client's waiting requests and unread replies (64MiB)"},
+     [](Settings& s, Text t) { s.max_buffer_bytes = read_limit(t); }},
+    {{"max_tracking_bytes", "SIZE", "Memory for the keys of CLIENT TRACKING (64MiB)"},
+     [](Settings& s, Text t) { s.max_tracking_bytes = read_limit(t); }},
+    {{"allow_flush", "BOOL", "Allow FLUSHDB and FLUSHALL, which reach the whole cluster (true)"},
+     [](Settings& s, Text t) { s.allow_flush = read_bool(t); }},
+    {{"allow_conditional", "BOOL",
+      "Allow INCR and conditional writes, which are atomic on one server only (true)"},
+     [](Settings& s, Text t) { s.allow_conditional = read_bool(t); }},
+    {{"drain_timeout", "TIME", "Time for handing keys to the neighbours after SIGTERM (10s)"},
+     [](Settings& s, Text t) { s.drain_timeout = parse_duration(t); }},
+    {{"log_level", "LEVEL", "debug, info (the default), warning or error"},
+     [](Settings& s, Text t) { s.log_level = read_level(t); }},
+});
+
+/// Help for the options of the cache. An option that is missing here is still accepted.
+constexpr auto cache_help = std::to_array<SettingInfo>({
+    {"capacity_bytes", "SIZE", "Memory for keys, values and bookkeeping (64MiB)"},
+    {"capacity_entries", "NUMBER", "Maximum number of keys (no limit)"},
+    {"ttl", "TIME", "Time to live of a key that is set without one (max-ttl)"},
+    {"max_ttl", "TIME", "Longest life of any key; the same in the whole cluster (24h)"},
+    {"eviction", "POLICY", "lru (the default), sieve or s3fifo"},
+    {"cluster", "TEXT", "Name of the cluster"},
+    {"region", "TEXT", "Name of this node's region"},
+    {"name", "TEXT", "Name of this node in logs and member lists"},
+    {"listen", "ADDRESS", "HOST:PORT for other nodes, not for clients"},
+    {"advertise", "ADDRESS", "HOST:PORT that other nodes dial"},
+    {"seeds", "LIST", "HOST:PORT of nodes to join through"},
+    {"copies", "NUMBER", "Copies of a key in a full region (1)"},
+    {"connect_timeout", "TIME", "Time limit for connecting to a node (5s)"},
+    {"gossip_interval", "TIME", "Interval of anti-entropy (1s)"},
+    {"max_drift", "TIME", "How far clocks may differ; the same in the whole cluster (500ms)"},
+    {"fetch_timeout", "TIME", "How long a miss waits for the node that holds the key (250ms)"},
+    {"secrets", "LIST", "Secrets that nodes need to join"},
+    {"secret_file", "PATH", "File with one such secret a line"},
+    {"tls_certificate", "PATH", "Certificate for links between nodes, instead of a secret"},
+    {"tls_key", "PATH", "Key of that certificate"},
+    {"tls_ca", "PATH", "CAs that sign the certificates of nodes"},
+    {"tls_allow", "LIST", "Names in the certificates of nodes that may join"},
+    {"share_port", "BOOL", "Let several nodes of this host use the same listen address"},
+    {"insecure", "BOOL", "Allow links to other machines without a secret or certificates"},
+    {"snapshot_dir", "PATH", "Directory for the snapshot that a restart reads"},
+    {"snapshot_max_age", "TIME", "Age at which a snapshot is discarded (10m)"},
+    {"serve_unconfirmed_snapshot", "BOOL", "Serve a snapshot even if no other node confirms it"},
+});
+
+SettingInfo find_setting(Text name) {
+  const std::vector<SettingInfo> all = all_settings();
+  const auto found = std::ranges::find(all, name, &SettingInfo::name);
+  if (found != all.end()) return *found;
+  throw std::invalid_argument{"there is no setting " + in_quotes(name) + "; --help lists the settings"};
+}
+
+std::string read_password(const std::string& path) {
+  std::ifstream file{path};
+  if (!file)
+    throw std::invalid_argument{"password_file: cannot read " + in_quotes(path) + ": " +
+                                std::strerror(errno)};
+  std::string line;
+  std::getline(file, line);
+  constexpr Text byte_order_mark = "\xef\xbb\xbf";
+  const Text password = trimmed(Text{line}.substr(line.starts_with(byte_order_mark) ? 3 : 0));
+  if (password.empty() || password.find('\0') != Text::npos)
+    throw std::invalid_argument{"password_file: the first line of " + in_quotes(path) +
+                                " must be the password, in UTF-8"};
+  return std::string{password};
+}
+
+void check_tls(const Settings& settings) {
+  const TlsFiles& files = settings.client_tls;
+  if (settings.tls_port && (files.certificate.empty() || files.key.empty()))
+    throw std::invalid_argument{"tls_port needs client_tls_certificate and client_tls_key"};
+  if (!settings.tls_port && !(files.certificate.empty() && files.key.empty() && files.ca.empty()))
+    throw std::invalid_argument{"the client_tls settings have no effect without tls_port; set that too"};
+}
+
+void check_exposure(const Settings& settings) {
+  const bool is_open =
+      settings.password.empty() && (settings.port || (settings.tls_port && settings.client_tls.ca.empty()));
+  for (const std::string& host : settings.bind) {
+    if (!is_loopback(host) && is_open)
+      throw std::invalid_argument{
+          "bind: everyone who reaches " + in_quotes(host) +
+          " could read and write all keys; set password or password_file, or serve only tls_port with "
+          "client_tls_ca and port = off"};
+  }
+}
+
+}  // namespace
+
+std::vector<SettingInfo> all_settings() {
+  std::vector<SettingInfo> all;
+  all.reserve(own_settings.size());
+  for (const OwnSetting& each : own_settings) all.push_back(each.info);
+  for (const Text name : option_names()) {
+    const auto* const known = std::ranges::find(cache_help, name, &SettingInfo::name);
+    all.push_back(known != cache_help.end() ? *known
+                                            : SettingInfo{name, "VALUE", "As in geolru/options.hpp"});
+    all.back().is_of_cache = true;
+  }
+  return all;
+}
+
+void assign(Settings& settings, Text name, std::span<const std::string> values) {
+  const SettingInfo info = find_setting(name);
+  if (info.type != "LIST" && values.size() != 1)
+    throw std::invalid_argument{std::string{name} + " takes one value, not a list"};
+  if (name == "secrets") {  // A secret may contain the separators of a list.
+    settings.cache.secrets.assign(values.begin(), values.end());
+    return;
+  }
+  std::string lines;
+  for (const std::string& value : values) lines += value + '\n';
+  if (info.is_of_cache) return set_option(settings.cache, name, trimmed(lines));
+  try {
+    std::ranges::find(own_settings, name, [](const OwnSetting& each) {
+      return each.info.name;
+    })->set(settings, trimmed(lines));
+  } catch (const std::invalid_argument& problem) {
+    throw std::invalid_argument{std::string{name} + ": " + problem.what()};
+  }
+}
+
+void assign_from_environment(Settings& settings) {
+  settings.cache = options_from_env(std::move(settings.cache));
+  for (const OwnSetting& each : own_settings) {
+    const std::string variable = "GEOLRU_" + to_upper(each.info.name);
+    const char* const value = std::getenv(variable.c_str());
+    if (value == nullptr || trimmed(value).empty()) continue;
+    // Kubernetes sets GEOLRU_PORT to such a URL in every pod if a service is called "geolru".
+    if (each.info.type == "PORT" && Text{value}.starts_with("tcp://")) continue;
+    try {
+      each.set(settings, trimmed(value));
+    } catch (const std::invalid_argument& problem) {
+      throw std::invalid_argument{variable + ": " + problem.what()};
+    }
+  }
+}
+
+void complete(Settings& settings) {
+  if (!settings.password_file.empty()) {
+    if (!settings.password.empty()) throw std::invalid_argument{"set password or password_file, not both"};
+    settings.password = read_password(settings.password_file);
+  }
+  if (!settings.port && !settings.tls_port && settings.unix_socket.empty())
+    throw std::invalid_argument{"no client could connect; set port, tls_port or unix_socket"};
+  check_tls(settings);
+  check_exposure(settings);
+  if (settings.http) check_host(settings.http->host);
+  if (!settings.unix_socket.empty()) check_socket_path(settings.unix_socket);
+  check_options(settings.cache);
+}
+
+}  // namespace geolru::server
