@@ -1,5 +1,6 @@
 # Name (of NAME_fuzz.cpp and of the folder corpus/NAME) and what is fuzzed.
 harnesses = [
+  ['attributes', crdt_dep],
   ['engine', engine_dep],
   ['frame', wire_dep],
   ['merge', crdt_dep],

@@ -94,6 +94,13 @@ class Siege {
   }
   KeyVersion wanted() { return {KeyHash{input_.next()}, {hlc(), origin()}}; }
 
+  /// The low bits of a value's size choose its attributes. An empty value is an absent key.
+  static crdt::EntryOptions entry_options(std::size_t size) {
+    crdt::EntryOptions entry{.stale_for = Ms{size & 2}, .is_absent = size == 0};
+    if ((size & 1) != 0) entry.tags.add(crdt::Tag{1});
+    if ((size & 4) != 0) entry.refresh_after = Ms{1};
+    return entry;
+  }
   std::vector<crdt::Outgoing> records() {
     std::vector<crdt::Outgoing> records;
     for (int left = input_.next() & 15; left > 0; --left) {
@@ -104,8 +111,13 @@ class Siege {
                                      .as_of = stamp,
                                      .ttl_ms = 3'600'000,
                                      .deleted = input_.flag()}};
-      if (!record.meta.deleted && input_.flag())
-        record.block = crdt::BlockRef{crdt::Block::make(key, std::string(input_.next() * 16, 'x'))};
+      if (record.meta.deleted && key == "k7") record.meta.hash = crdt::tag_hash(crdt::Tag{1});
+      if (!record.meta.deleted && input_.flag()) {
+        const std::size_t size = input_.next();
+        const crdt::EntryPlan plan{entry_options(size), Ms::zero(), Ms{size}, hour};
+        record.block =
+            crdt::BlockRef{crdt::Block::make(key, std::string(size * 16, 'x'), false, plan.attributes())};
+      }
       records.push_back(std::move(record));
     }
     return records;

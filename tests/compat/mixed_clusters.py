@@ -163,3 +163,41 @@ def _(world):
         eventually(lambda: traffic() or counts_in_both_versions(nodes, counter),
                    f"nodes of both versions count {counter}", PATIENCE)
     expect_no_rejections(nodes)
+
+
+@case("cluster: an old node gets only the stubs of tagged values, by streams, catch-ups, fetches and loads")
+def _(world):
+    new = start(world, "new", "eu")
+    new.ask("set-tagged caught-up tagged group")
+    old = start(world, "old", "eu", seeds=[new])
+    eventually(lambda: joined([new, old]), "the nodes find each other", PATIENCE)
+    old.ask("set streamed plain")
+    everywhere([new], lambda node: holds(node, "streamed", "plain"), "the value to overwrite")
+    new.ask("set-tagged streamed tagged group")
+    new.ask("fill 1 1000000 large- group")
+    new.ask("set last plain")
+    expect(new.ask(f"wait 0 {PATIENCE}s 1", 2 * PATIENCE)["acknowledged"], "no acknowledgement")
+    expect(holds(old, "last", "plain"), "a value without tags is missing")
+    let_clocks_pass()
+    for key in ("caught-up", "streamed", "large-0"):
+        expect("never came" in old.ask(f"why {key}")["why"], f"the old node has no stub of {key}")
+        old.ask(f"get {key}")  # A miss starts a fetch.
+        answer = old.ask(f"load {key} its-own")
+        expect(answer["loaded"] and answer["value"] == "its-own", f"the old node was given {key}")
+    expect(old.ask("stats")["fetches"] > 0, "the old node fetched nothing")
+    expect_no_rejections([new, old])
+
+
+@case("cluster: an old node relays the erase of a tag")
+def _(world):
+    old = start(world, "old", "eu")
+    # Neither new node listens, so everything between them passes through the old one.
+    eraser, holder = (start(world, "new", region, seeds=[old], listen="") for region in ("us", "eu"))
+    holder.ask("set-tagged erased value group")
+    holder.ask("set-tagged kept value other")
+    holder.ask("set last value")
+    everywhere([eraser], lambda node: holds(node, "last", "value"), "the writes before the erase")
+    eraser.ask("erase-tag group")
+    everywhere([holder], lambda node: lacks(node, "erased"), "the erase of the tag")
+    expect(holds(holder, "kept", "value"), "an entry with another tag was erased")
+    expect_no_rejections([old, eraser, holder])

@@ -118,6 +118,29 @@ inline Claim claim_with_value() {
   return claim;
 }
 
+/// Gives a block attributes. A key is absent if its value is empty.
+inline crdt::BlockRef with_attributes(const crdt::BlockRef& block) {
+  crdt::EntryOptions entry{
+      .refresh_after = Ms{1'000}, .stale_for = Ms{2'000}, .is_absent = block->value().empty()};
+  entry.tags.add(crdt::Tag{0x0102030405});
+  entry.tags.add(crdt::Tag{0xf1f2f3f4f5});
+  const crdt::EntryPlan plan{entry, Ms::zero(), Ms{5'000}, Ms{ttl_ms}};
+  return crdt::BlockRef{crdt::Block::make(block->key(), block->value(), false, plan.attributes())};
+}
+
+inline Records attributed_records() {
+  Records records = plain_records(3);
+  records.records.push_back(value({hlc(4), origin(1)}, "absent", ""));
+  for (const std::size_t i : {1, 3}) records.records[i].block = with_attributes(records.records[i].block);
+  return records;
+}
+
+inline Chunk attributed_chunk() {
+  Chunk last = chunk(7, 262'145, 262'144);
+  last.block = with_attributes(last.block);
+  return last;
+}
+
 inline std::vector<Message> all() {
   const auto member = [](std::uint64_t n, bool left, std::string at) {
     return Member{origin(n),
@@ -160,6 +183,8 @@ inline std::vector<Message> all() {
       chunk(7, 262'145, 262'144),  // the last, of 8 bytes
       Chunk{.wanted = {crdt::KeyHash{8}, {hlc(8), origin(8)}}, .offset = 3},
       confirming_records(),
+      attributed_records(),
+      attributed_chunk(),
       Records{},
       Heartbeat{.stream = 8,
                 .complete = true,
@@ -220,7 +245,8 @@ inline std::vector<crdt::Outgoing> resend(const std::vector<crdt::Incoming>& rec
   std::vector<crdt::Outgoing> records;
   for (const crdt::Incoming& record : received) {
     crdt::BlockRef block;
-    if (record.has_value) block = crdt::BlockRef{crdt::Block::make(record.key, record.value)};
+    if (record.has_value)
+      block = crdt::BlockRef{crdt::Block::make(record.key, record.value, false, record.attributes)};
     if (record.large_bytes != 0)
       block = crdt::BlockRef{crdt::Block::make({}, std::string(record.large_bytes, 'v'))};
     records.push_back({record.meta, std::move(block), record.is_held});
@@ -269,8 +295,8 @@ inline Message resend(const Received& received) {
           std::string content(std::size_t{message.key_bytes} + message.value_bytes, '.');
           content.replace(message.offset, message.bytes.size(), message.bytes);
           const std::string_view view = content;
-          chunk.block = crdt::BlockRef{
-              crdt::Block::make(view.substr(0, message.key_bytes), view.substr(message.key_bytes))};
+          chunk.block = crdt::BlockRef{crdt::Block::make(
+              view.substr(0, message.key_bytes), view.substr(message.key_bytes), false, message.attributes)};
           return chunk;
         } else {
           return message;
@@ -338,6 +364,7 @@ class Text {
         line("large", block->value().size());  // which alone is sent
       } else {
         line(block->key().size(), block->value().size(), block->key(), '|', block->value());
+        if (block->has_attributes()) line("attributes", block->attributes().bytes());
       }
     }
   }
@@ -378,6 +405,7 @@ class Text {
     if (!m.block) return;
     line(m.content_hash, m.block->key().size(), m.block->value().size());
     line(m.block->content().substr(m.offset, crdt::limits::chunk_bytes_max));
+    if (m.block->has_attributes()) line("attributes", m.block->attributes().bytes());
   }
   void add(const crdt::AuditRange& range, const crdt::Parts& parts) {
     line(range.above.raw, range.up_to.raw, range.slice_bits, range.slice, range.part_bits);
