@@ -122,6 +122,7 @@ class Cluster:
         process = Process(self._program, self._started, host, variables, log)
         self.processes.append(process)
         wait_for(lambda: process.ask("audit")["members"] >= len(self.processes), f"{host} does not join")
+        wait_for(lambda: bool(process.ask("audit")["warm"]), f"{host} does not get warm")
         return process
 
     def stop(self, process: Process) -> None:

@@ -95,6 +95,30 @@ def deploy_when_full(cluster: Cluster) -> None:
     deploy(cluster)
 
 
+def with_half_full_regions(setup: Setup) -> Setup:
+    entries = setup.workload.rows * 2 // setup.nodes_per_region
+    return dataclasses.replace(setup, options={"capacity_entries": str(entries)})
+
+
+@scenario(adjust=with_half_full_regions, loads_per_ideal_max=None)
+def rolling_restart(cluster: Cluster) -> None:
+    """Restarts in regions that are half full. Compare the loads per write with those of the steady phase."""
+    cluster.serve()
+    cluster.report("warming")
+    cluster.serve()
+    cluster.report("steady")
+    for phase in ("new first", "old first"):
+        for process in list(cluster.processes):
+            if phase == "new first":
+                cluster.start(process.region)
+            cluster.stop(process)
+            if phase == "old first":
+                cluster.start(process.region, process.host)
+            cluster.serve(0.2)
+        cluster.report(phase)
+    recover(cluster)
+
+
 def with_hot_rows(setup: Setup) -> Setup:
     workload = dataclasses.replace(setup.workload, rows=20, absent_rows=1, query_ms=100, writes_per_s=1)
     return dataclasses.replace(setup, workload=workload)

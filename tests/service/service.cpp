@@ -90,6 +90,7 @@ class Service {
     stop_clients();
     std::mt19937_64 random{load_.seed + load_.id};
     for (int i = 0; i < 5; ++i) write_any(random);
+    cache_.drain(std::chrono::seconds{10});
     cache_.close();
   }
 
@@ -180,7 +181,10 @@ class Service {
       if (value && version_in(*value, row) != database_.rows[row].version()) ++outdated;
     }
     const Stats stats = cache_.stats();
-    return {{"outdated", outdated}, {"members", stats.members}, {"tls_handshakes", stats.tls_handshakes}};
+    return {{"outdated", outdated},
+            {"members", stats.members},
+            {"tls_handshakes", stats.tls_handshakes},
+            {"warm", cache_.health().warm}};
   }
 
   const Workload load_;
