@@ -29,6 +29,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.address = "10.0." + std::to_string(i % f.regions) + '.' + std::to_string(i + 1) + ":7400";
   spec.dialable = i + f.dial_only < f.nodes;
   spec.is_protocol_5 = i < f.protocol_5;
+  if (f.identities) spec.identity = crdt::hash_content(spec.name);
   if (f.by_name) spec.advertise = "host" + std::to_string(i) + ":7400";
   spec.seeds = {f.balancer ? balancer_address : "all:7400"};
   const Capacity& capacity = f.capacities[i % f.capacities.size()];

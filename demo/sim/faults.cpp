@@ -171,6 +171,9 @@ Faults Faults::swarm(std::uint64_t seed) {
   // Most reserves are too small for a long cut, so that stubs are still forgotten and nodes have to resync.
   f.reserve_bytes = r.pick({0u, 0u, 200u, 2'000u, 100'000u, 64u << 20});
   use_attributes(f, r);
+  // These go by the seed's number too, and draw nothing, so that the choices above stay the same.
+  if (f.copies != 0 && seed % 3 == 1) f.drains = 1 + static_cast<unsigned>(seed / 3 % 8);
+  f.identities = seed % 2 == 1;
   return f;
 }
 
@@ -201,6 +204,7 @@ constexpr std::array all_knobs{
     knob<&Faults::resets>("resets"),
     knob<&Faults::crashes>("crashes"),
     knob<&Faults::leaves>("leaves"),
+    knob<&Faults::drains>("drains"),
     knob<&Faults::pauses>("pauses"),
     knob<&Faults::slow_readers>("slow_readers"),
     knob<&Faults::clock_changes>("clock_changes"),
@@ -236,6 +240,7 @@ constexpr std::array all_knobs{
     knob<&Faults::by_name>("by_name"),
     knob<&Faults::balancer>("balancer"),
     knob<&Faults::same_names>("same_names"),
+    knob<&Faults::identities>("identities"),
     knob<&Faults::fetches>("fetches"),
     knob<&Faults::copies>("copies"),
     knob<&Faults::skewed_keys>("skewed_keys"),
@@ -308,6 +313,7 @@ std::string Faults::describe() const {
   add("nodes of protocol 5", protocol_5);
   add("nodes that only dial", dial_only);
   add("by name", by_name);
+  add("identities", identities);
   add("balancer", balancer);
   add("link cuts/min", link_cuts);
   add("one-way cuts/min", one_way_cuts);
@@ -317,6 +323,7 @@ std::string Faults::describe() const {
   add("bytes a link lasts for", static_cast<std::int64_t>(link_bytes));
   add("crashes/min", crashes);
   add("leaves/min", leaves);
+  add("drains/min", drains);
   add("pauses/min", pauses);
   add("slow readers/min", slow_readers);
   add("clock changes/min", clock_changes);

@@ -25,6 +25,7 @@ struct Faults {
   bool by_name = false;                  ///< Nodes say a name where they can be dialled.
   bool balancer = false;                 ///< The only seed leads to any node, also to the one that dials.
   bool same_names = false;               ///< All nodes bear one name.
+  bool identities = false;               ///< The names of the nodes determine their shares of the keys.
   std::vector<Capacity> capacities{{}};  ///< Node i has the i-th, counted round.
   std::size_t capacity_bytes = std::size_t{1} << 20;
   unsigned shards = 1;
@@ -65,6 +66,7 @@ struct Faults {
   unsigned blips =
       0;  ///< The clocks of one node, of several or of all step for a moment or a minute, and back.
   unsigned freezes = 0;  ///< A machine and its clocks stand still. The system clock is corrected later.
+  unsigned drains = 0;   ///< A node drains, serves for a while, and then leaves and restarts.
   unsigned detours = 0;  ///< One direction is slow for a while: what goes by other nodes overtakes it.
   unsigned floods = 0;   ///< A node writes many keys at once, which press values and stubs out.
   Ms cut_max{8'000};

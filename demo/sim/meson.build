@@ -11,6 +11,7 @@ sim_sources = files(
   'checker.cpp',
   'cluster.cpp',
   'decompress.cpp',
+  'drain_check.cpp',
   'entry_checker.cpp',
   'entry_load.cpp',
   'faults.cpp',

@@ -9,7 +9,7 @@ Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
 const char* Nemesis::name(std::size_t kind) {
   static constexpr std::array<const char*, kinds> names{
       "link cuts",    "one-way cuts",  "region cuts", "resets",  "crashes", "leaves", "pauses",
-      "slow readers", "clock changes", "blips",       "freezes", "detours", "floods"};
+      "slow readers", "clock changes", "blips",       "freezes", "detours", "floods", "drains"};
   return names[kind];
 }
 
@@ -35,6 +35,7 @@ void Nemesis::run() {
   next(freeze, f.freezes);
   next(detour, f.detours);
   next(flood, f.floods);
+  next(drain, f.drains);
 }
 
 void Nemesis::next(Kind kind, unsigned per_minute) {
@@ -60,9 +61,9 @@ void Nemesis::strike(Kind kind) {
       world_.network().reset_one(random_.next());
       return;
     case crash:
-      return stop(false);
+      return stop(any_node(), false);
     case leave:
-      return stop(true);
+      return stop(any_node(), true);
     case clock:
       return set_clock(any_node());
     case blip:
@@ -73,6 +74,8 @@ void Nemesis::strike(Kind kind) {
       return delay_one_way();
     case flood:
       return write_many(any_node());
+    case drain:
+      return drain_and_stop(any_node());
     case pause: {
       const NodeId node = any_node();
       world_.happened(world_.name(node) + " pauses");
@@ -118,8 +121,13 @@ void Nemesis::cut_region() {
   });
 }
 
-void Nemesis::stop(bool politely) {
-  const NodeId node = any_node();
+void Nemesis::drain_and_stop(NodeId node) {
+  if (!world_.up(node) || world_.paused(node) || world_.leaving(node)) return;
+  world_.begin_drain(node);
+  later(up_to(Ms{3'000}), [this, node] { stop(node, true); });
+}
+
+void Nemesis::stop(NodeId node, bool politely) {
   if (!world_.up(node) || world_.paused(node) || world_.leaving(node)) return;
   if (politely) {
     world_.happened(world_.name(node) + " leaves");

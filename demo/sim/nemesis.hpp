@@ -30,6 +30,7 @@ class Nemesis {
     freeze,
     detour,
     flood,
+    drain,
     kinds
   };
   [[nodiscard]] static const char* name(std::size_t kind);
@@ -40,7 +41,8 @@ class Nemesis {
   void strike(Kind kind);
   void cut(bool both_ways);
   void cut_region();
-  void stop(bool politely);
+  void stop(NodeId node, bool politely);
+  void drain_and_stop(NodeId node);
   void set_clock(NodeId node);
   void step_and_back();
   void freeze_one(NodeId node);

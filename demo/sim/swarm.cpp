@@ -14,6 +14,7 @@
 
 #include "crdt/units.hpp"
 #include "demo/sim/cluster.hpp"
+#include "demo/sim/drain_check.hpp"
 #include "demo/sim/late_joiner.hpp"
 
 namespace geolru::sim {
@@ -54,6 +55,7 @@ Tally tally_of(Cluster& cluster) {
               {"rights to load given", e.rights_given},
               {"waits for another's load", e.rights_waited},
               {"rights and waits that timed out", e.rights_timed_out},
+              {"values handed over", e.entries_handed_over},
               {"pieces of large values", e.chunks_in},
               {"large values that came", e.large_values_in},
               {"lives begun", e.lives},
@@ -250,6 +252,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     cluster.heal();
     keeps_flapping = !settle(cluster, options.quiet_for);
     if (!keeps_flapping) cluster.writes_in_real_time();
+    if (!keeps_flapping && faults.drains != 0) check_drain(cluster, agreement_timeout(faults));
     cluster.resyncs_beside_erasures();
     cluster.writes_with_clocks_apart();
     cluster.loads_between_clocks();

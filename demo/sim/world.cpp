@@ -103,6 +103,7 @@ void World::start(NodeId id) {
   options.connect_timeout = options_.connect_timeout;
   options.gossip_interval = options_.gossip_interval;
   options.copies = options_.copies;
+  options.identity = node.spec.identity;
   options.seed = random_.next();
   ++node.incarnation;
   node.frozen = node.frozen_from = node.frozen_until = Us{0};
@@ -130,6 +131,12 @@ void World::crash(NodeId id, bool peers_learn) {
   for (Watcher* w : watchers_) w->crashing(id);
   retire(*nodes_[id]);
   network_.host_gone(id, peers_learn);
+}
+
+void World::begin_drain(NodeId id) {
+  happened(name(id) + " drains");
+  nodes_[id]->engine->drain(now_at(id));
+  drain(id);
 }
 
 void World::leave(NodeId id) {

@@ -36,6 +36,7 @@ struct NodeSpec {
   std::vector<std::string> seeds;
   crdt::StoreOptions store;
   bool is_protocol_5 = false;  ///< Its links use protocol 5.
+  std::uint64_t identity = 0;  ///< See gossip::EngineOptions::identity.
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
@@ -142,6 +143,8 @@ class World : private Hosts {
   /// Starts a node with an empty store and a new origin.
   void start(NodeId node);
   void crash(NodeId node, bool peers_learn = true);
+  /// Makes the node give up its share of the keys. It goes on running.
+  void begin_drain(NodeId node);
   /// Leaves politely, then stops within a second.
   void leave(NodeId node);
   /// Nothing reaches the node, and it does nothing, until then.

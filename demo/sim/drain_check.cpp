@@ -1,0 +1,80 @@
+// demo/sim/drain_check.cpp – see drain_check.hpp.
+#include "demo/sim/drain_check.hpp"
+
+#include "gossip/cluster/ownership.hpp"
+
+namespace geolru::sim {
+namespace {
+
+bool comes_true(World& world, Us timeout, const std::function<bool()>& holds) {
+  for (const Us deadline = world.now() + timeout; !holds(); world.events().run_until(world.now() + 20ms)) {
+    if (world.now() >= deadline) return false;
+  }
+  return true;
+}
+
+bool is_served_at(World& world, NodeId node, const crdt::Meta& meta) {
+  const auto held = world.store(node).peek(meta.hash);
+  return held && held->meta.version() >= meta.version() && world.store(node).serves(*held, world.wall(node));
+}
+
+/// Returns the records of the keys that `node` owns, if its region divides them.
+std::vector<crdt::Meta> owned_by(World& world, NodeId node, const Faults& faults) {
+  const std::vector<Origin> origins = world.engine(node).owners();
+  std::vector<crdt::Owners::Member> members;
+  for (NodeId each = 0; each < world.size(); ++each) {
+    crdt::Store& store = world.store(each);
+    if (std::ranges::find(origins, store.self()) == origins.end()) continue;
+    const std::uint64_t identity = faults.same_names ? 0 : world.spec(each).identity;
+    members.push_back({store.self(), gossip::capacity_of(store.options()), identity});
+  }
+  const crdt::Owners owners{members, world.store(node).self(), faults.copies};
+  std::vector<crdt::Meta> owned;
+  world.store(node).for_each([&](const crdt::Outgoing& slot) {
+    if (slot.block && owners.owns(slot.meta.hash)) owned.push_back(slot.meta);
+  });
+  return owned;
+}
+
+/// Returns true if a neighbour serves the value, or has a reason to refuse it.
+bool has_arrived(World& world, NodeId from, const crdt::Meta& meta) {
+  // The clocks differ, so a value that is about to expire may have expired at the neighbour.
+  if (meta.expires() < world.wall(from) + world.spec(from).store.max_drift) return true;
+  for (NodeId node = 0; node < world.size(); ++node) {
+    if (node == from || world.region(node) != world.region(from)) continue;
+    const bool is_doubtful =
+        meta.as_of <= gossip::unsafe_up_to(world.store(node).gc_horizons(), world.engine(from).watermarks());
+    if (is_doubtful || is_served_at(world, node, meta)) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+void check_drain(Cluster& cluster, Us timeout) {
+  World& world = cluster.world();
+  const Faults& faults = cluster.faults();
+  if (cluster.checker().is_any_outvoted()) return;
+  for (NodeId node = 0; node < world.size(); ++node) {
+    if (!comes_true(world, timeout, [&] { return world.engine(node).health(world.now_at(node)).warm; }))
+      cluster.checker().fail("Hand-over", node, "it does not get warm");
+  }
+  const auto shortages = [&] {
+    const StoreCounters all = world.total_store_stats();
+    return all.evictions + all.turned_away + all.too_large + all.stubs_dropped;
+  };
+  const NodeId node = faults.seed % world.size();
+  const std::vector<crdt::Meta> owned = owned_by(world, node, faults);
+  const std::uint64_t shortages_before = shortages();
+  world.begin_drain(node);
+  if (!comes_true(world, timeout, [&] { return world.engine(node).is_drained(); }))
+    cluster.checker().fail("Hand-over", node, "its drain does not end");
+  if (shortages() != shortages_before || faults.protocol_5 + faults.large_values != 0) return;
+  for (const crdt::Meta& meta : owned) {
+    if (is_served_at(world, node, meta) && !has_arrived(world, node, meta))
+      cluster.checker().fail("Hand-over", node,
+                             "it has drained, but no neighbour holds a value that it owned");
+  }
+}
+
+}  // namespace geolru::sim
