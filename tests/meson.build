@@ -79,6 +79,7 @@ crdt_tests = files(
   'crdt/table/link_test.cpp',
   'crdt/tags_test.cpp',
   'crdt/trace_test.cpp',
+  'crdt/use_order_test.cpp',
   'support/failing_allocations.cpp',
 )
 
@@ -111,6 +112,7 @@ gossip_tests = files(
   'gossip/engine_test.cpp',
   'gossip/fetch_test.cpp',
   'gossip/floors_test.cpp',
+  'gossip/handover_test.cpp',
   'gossip/handshake_test.cpp',
   'gossip/health_test.cpp',
   'gossip/hostile_peer_test.cpp',

@@ -1,0 +1,340 @@
+// tests/gossip/handover_test.cpp – keys follow their owners when members join, drain, leave and die.
+#include <set>
+
+#include "tests/gossip/helpers.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// A region whose nodes each have room for only a part of its keys.
+struct FullRegion {
+  using Node = Wires::Node;
+
+  FullRegion(std::size_t size, std::size_t its_room, std::size_t its_copies)
+      : room{its_room}, copies{its_copies} {
+    for (std::size_t i = 0; i < size; ++i) join();
+    wires.run(2s);
+  }
+
+  Node& join(std::uint64_t identity = 0) {
+    Setup setup = joining({nodes.begin(), nodes.end()}, roomy());
+    setup.engine.copies = copies;
+    setup.engine.identity = identity;
+    setup.store.capacity_entries = room;
+    nodes.push_back(&wires.add(setup));
+    return *nodes.back();
+  }
+  [[nodiscard]] bool warms(const Node& node) {
+    return wires.run_until([&] { return node.engine->health(wires.now(node)).warm; }, 10s);
+  }
+  void begin_drain(Node& node) {
+    wires.act(node, [](Engine& engine, Now at) { engine.drain(at); });
+  }
+  [[nodiscard]] bool drains(Node& node) {
+    begin_drain(node);
+    return wires.run_until([&] { return node.engine->is_drained(); }, 10s);
+  }
+  void kill(const Node& node) {
+    std::erase(nodes, &node);
+    for (const Node* other : nodes) wires.cut(node, *other);
+    dead.push_back(&node);
+  }
+  /// Starts a node that cannot reach the dead ones, whose engines still run.
+  Node& replace(std::uint64_t identity = 0) {
+    Node& node = join(identity);
+    for (const Node* other : dead) wires.cut(node, *other);
+    return node;
+  }
+
+  static std::string key(std::size_t number) { return "key:" + std::to_string(number); }
+  void write(std::size_t count) {
+    for (; keys < count; ++keys) {
+      wires.set(*nodes[keys % nodes.size()], key(keys), "value");
+      if (keys % 20 == 0) wires.run(2ms);
+    }
+    wires.run(1s);
+  }
+  [[nodiscard]] static bool holds(const Node& node, const std::string& name) {
+    const auto held = node.store->peek(node.store->hash(name));
+    return held && held->block;
+  }
+  /// Returns the owners of a key, for nodes without identities.
+  [[nodiscard]] std::vector<Node*> owners_of(const std::string& name) const {
+    std::vector<crdt::Owners::Member> members;
+    members.reserve(nodes.size());
+    for (const Node* node : nodes) members.push_back({node->origin()});
+    std::vector<Node*> owners;
+    const crdt::KeyHash hash = nodes[0]->store->hash(name);
+    for (const Origin origin : crdt::Owners{members, nodes[0]->origin(), copies}.ranked(hash, copies))
+      owners.push_back(*std::ranges::find(nodes, origin, &Node::origin));
+    return owners;
+  }
+  /// Returns how many values are missing at the owners of their keys.
+  [[nodiscard]] std::size_t missing() const {
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < keys; ++i) {
+      for (const Node* owner : owners_of(key(i))) count += holds(*owner, key(i)) ? 0 : 1;
+    }
+    return count;
+  }
+  /// Returns the keys whose values a node was handed, in order.
+  [[nodiscard]] std::vector<std::string> handed_to(const Node& node) const {
+    std::vector<std::string> names;
+    for (const Wires::Arrival& arrival : wires.arrivals) {
+      if (arrival.to != node.index) continue;
+      const Received received = decoded(arrival.frame);
+      const auto* message = std::get_if<ReceivedHandover>(&received);
+      if (message == nullptr || message->kind != HandoverKind::values) continue;
+      for (const crdt::Incoming& record : message->records) names.emplace_back(record.key);
+    }
+    return names;
+  }
+
+  std::size_t room, copies, keys = 0;
+  Wires wires;
+  std::vector<Node*> nodes;
+  std::vector<const Node*> dead;
+};
+
+/// Links a stranger of the node's region, which introduces itself with `hello`.
+Wires::Stranger& neighbour_of(Wires& wires, Wires::Node& node, const Hello& hello) {
+  Wires::Stranger& stranger = wires.stranger(node);
+  wires.say(stranger, hello);
+  return stranger;
+}
+
+/// Returns the hand-over messages of one kind that a stranger has heard. They point into its frames.
+std::vector<ReceivedHandover> handovers(const Wires::Stranger& stranger, HandoverKind kind) {
+  std::vector<ReceivedHandover> found;
+  for (const Frame& frame : stranger.heard) {
+    const Received received = decoded(frame);
+    const auto* message = std::get_if<ReceivedHandover>(&received);
+    if (message != nullptr && message->kind == kind) found.push_back(*message);
+  }
+  return found;
+}
+
+}  // namespace
+
+TEST_CASE("handover: a joining node is warm once it holds its share, and not before") {
+  FullRegion region{3, 150, 1};
+  region.write(300);
+  REQUIRE(region.missing() == 0);
+  Wires::Node& joiner = region.join();
+  for (const Wires::Node* node : {region.nodes[1], region.nodes[2]}) region.wires.stall(*node, joiner);
+  region.wires.run(1s);
+  CHECK(joiner.engine->health(region.wires.now(joiner)).ready);
+  CHECK_FALSE(joiner.engine->health(region.wires.now(joiner)).warm);
+  for (const Wires::Node* node : {region.nodes[1], region.nodes[2]}) region.wires.stall(*node, joiner, false);
+  REQUIRE(region.warms(joiner));
+  CHECK(region.missing() == 0);
+}
+
+TEST_CASE("handover: a rolling restart of a half-full region loses at most a hundredth of its values") {
+  const bool is_old_first = GENERATE(false, true);
+  const std::size_t copies = GENERATE(1, 2);
+  FullRegion region{4, 200 * copies, copies};
+  region.write(400);
+  for (int round = 0; round < 4; ++round) {
+    Wires::Node& old = *region.nodes.front();
+    if (!is_old_first) REQUIRE(region.warms(region.replace()));
+    REQUIRE(region.drains(old));
+    region.kill(old);
+    if (is_old_first) REQUIRE(region.warms(region.replace()));
+  }
+  CHECK(region.missing() <= 4 * copies);  // Eviction goes by samples, so it may take a few owned entries.
+}
+
+TEST_CASE("handover: a leaving node hands its share over before it says goodbye") {
+  FullRegion region{3, 200, 1};
+  region.write(300);
+  Wires::Node& old = *region.nodes.back();
+  region.wires.act(old, [](Engine& engine, Now at) { engine.leave(at); });
+  REQUIRE(region.wires.run_until([&] { return old.engine->gone(); }, 500ms));
+  region.kill(old);
+  CHECK(region.missing() == 0);
+  CHECK(old.stats().entries_handed_over > 0);
+}
+
+TEST_CASE("handover: the region restores its copies after a death") {
+  FullRegion region{4, 250, 2};
+  region.write(300);
+  region.kill(*region.nodes.back());
+  REQUIRE(region.missing() > 20);
+  region.wires.run(1s);
+  CHECK(region.missing() == 0);
+}
+
+TEST_CASE("handover: restoring a copy displaces no key of which the region would have none") {
+  FullRegion region{4, 170, 2};
+  region.write(300);
+  region.kill(*region.nodes.back());
+  region.wires.run(2s);
+  std::size_t lost = 0;
+  for (std::size_t i = 0; i < region.keys; ++i) {
+    const auto holds = [&](const Wires::Node* node) { return FullRegion::holds(*node, FullRegion::key(i)); };
+    lost += std::ranges::any_of(region.owners_of(FullRegion::key(i)), holds) ? 0 : 1;
+  }
+  CHECK(lost <= 3);
+}
+
+TEST_CASE("handover: the most recently used values go first, large ones too") {
+  FullRegion region{2, 100, 1};
+  region.write(160);
+  Wires::Node& old = *region.nodes[0];
+  Wires::Node& heir = *region.nodes[1];
+  std::vector<std::string> lacking;
+  for (std::size_t i = 0; i < region.keys; ++i) {
+    if (!FullRegion::holds(heir, FullRegion::key(i))) lacking.push_back(FullRegion::key(i));
+  }
+  REQUIRE(lacking.size() > 40);
+  const std::string large = lacking.back();
+  region.wires.set(old, large, std::string(600'000, 'x'));
+  region.wires.run(1s);
+  REQUIRE(heir.store->lose(heir.store->hash(large)));
+  CHECK(region.wires.get(old, lacking[5]) == "value");
+  REQUIRE(region.drains(old));
+  const std::vector<std::string> order = region.handed_to(heir);
+  const auto position = [&](const std::string& name) {
+    return std::ranges::find(order, name) - order.begin();
+  };
+  CHECK(position(lacking[5]) < 13);
+  CHECK(position(lacking[30]) < position(lacking[0]));
+  CHECK(region.wires.get(heir, large).size() == 600'000);
+}
+
+TEST_CASE("handover: a key that is erased or overwritten after its offer is not handed over") {
+  Wires wires;
+  Wires::Node& node = wires.add({.engine = {.copies = 1}});
+  for (const char* key : {"erased", "overwritten", "kept"}) wires.set(node, key, "old");
+  Wires::Stranger& heir = neighbour_of(wires, node, hello_of(wires, node));
+  wires.act(node, [](Engine& engine, Now at) { engine.drain(at); });
+  wires.run(10ms);
+  CHECK_FALSE(node.engine->is_drained());
+  wires.say(heir, Handover{.kind = HandoverKind::ask});
+  wires.run(10ms);
+  REQUIRE(handovers(heir, HandoverKind::offer).size() == 1);
+  wires.erase(node, "erased");
+  wires.set(node, "overwritten", "new");
+  for (int i = 0; i < 4; ++i)
+    wires.say(heir, Handover{.kind = HandoverKind::want, .marks = {true, true, true}});
+  CHECK(node.engine->is_drained());
+  const auto values = handovers(heir, HandoverKind::values);
+  REQUIRE(values.size() == 1);
+  REQUIRE(values[0].records.size() == 1);
+  CHECK(values[0].records[0].key == "kept");
+}
+
+TEST_CASE("handover: a value is refused if a forgotten write may have replaced it") {
+  Wires wires;
+  Setup setup{.engine = {.copies = 1}};
+  setup.store.stub_slots = 0;
+  setup.store.stub_age_min = 0ms;
+  Wires::Node& node = wires.add(setup);
+  crdt::Store other = store_of(Origin{77});
+  other.set("stale", "old", hour, wires.wall(node));
+  wires.run(1s);
+  wires.erase(node, "stale");
+  wires.run(1s);
+  REQUIRE_FALSE(node.store->peek(node.store->hash("stale")));
+  other.set("fresh", "new", hour, wires.wall(node));
+  const std::vector records{*other.peek(other.hash("stale")), *other.peek(other.hash("fresh"))};
+  Wires::Stranger& lagging = neighbour_of(wires, node, hello_of(wires, node));
+  wires.say(lagging, Handover{.kind = HandoverKind::offer,
+                              .marks = {true, true},
+                              .records = {{records[0].meta}, {records[1].meta}}});
+  CHECK(handovers(lagging, HandoverKind::want).at(0).marks == std::vector{false, true});
+  wires.say(lagging, Handover{.kind = HandoverKind::values, .marks = {true, true}, .records = records});
+  CHECK(wires.get(node, "stale") == "-");
+  CHECK(wires.get(node, "fresh") == "new");
+}
+
+TEST_CASE("handover: a miss finds a value that its draining owner has not handed over yet") {
+  FullRegion region{5, 100, 1};
+  region.write(300);
+  Wires::Node& old = *region.nodes[0];
+  Wires::Node& reader = *region.nodes[1];
+  std::vector<std::string> moving;
+  for (std::size_t i = 0; i < region.keys; ++i) {
+    const std::string name = FullRegion::key(i);
+    if (region.owners_of(name)[0] == &old && !FullRegion::holds(reader, name)) moving.push_back(name);
+  }
+  REQUIRE(moving.size() > 10);
+  for (std::size_t i = 2; i < 5; ++i) region.wires.stall(old, *region.nodes[i]);
+  region.begin_drain(old);
+  region.wires.run(2ms);
+  for (const std::string& name : moving) region.wires.fetch(reader, name);
+  region.wires.run(200ms);
+  CHECK(
+      std::ranges::all_of(moving, [&](const std::string& name) { return FullRegion::holds(reader, name); }));
+}
+
+TEST_CASE("handover: a node that restarts with its identity gets its old share back") {
+  FullRegion region{3, 1'000, 1};
+  const auto share_of = [&](Wires::Node& node) {
+    REQUIRE(region.warms(node));
+    region.wires.run(1s);
+    std::set<std::size_t> share;
+    for (std::size_t i = 0; i < 100; ++i) {
+      const std::uint64_t granted = node.stats().rights_given;
+      region.wires.claim(node, FullRegion::key(i));
+      if (node.stats().rights_given != granted) share.insert(i);
+      region.wires.run(3ms);
+      region.wires.end_claim(node, FullRegion::key(i));
+      region.wires.run(3ms);
+    }
+    return share;
+  };
+  Wires::Node& first = region.join(42);
+  const auto before = share_of(first);
+  REQUIRE(before.size() > 10);
+  region.kill(first);
+  Wires::Node& second = region.replace(42);
+  CHECK(share_of(second) == before);
+
+  SECTION("two live members with one identity divide the keys by their origins") {
+    const auto of_third = share_of(region.replace(42));
+    const auto of_second = share_of(second);
+    CHECK(of_second != before);
+    CHECK(of_third.size() > 5);
+    CHECK(std::ranges::none_of(of_third, [&](std::size_t i) { return of_second.contains(i); }));
+  }
+  SECTION("a member of protocol 5 makes all count by their origins, and is sent no hand-over") {
+    Hello hello = hello_of(region.wires, second);
+    hello.version = 5;
+    const Wires::Stranger& old = neighbour_of(region.wires, second, hello);
+    CHECK(share_of(second) != before);
+    CHECK(region.drains(second));
+    CHECK_FALSE(
+        heard(old, [](const Received& each) { return std::holds_alternative<ReceivedHandover>(each); }));
+  }
+}
+
+TEST_CASE("after a cut, a missed write crosses into a region of eight at most twice") {
+  constexpr std::size_t size = 8;
+  constexpr std::size_t writes = 160;
+  Wires wires;
+  std::vector<Wires::Node*> nodes;
+  for (std::size_t i = 0; i < 2 * size; ++i) {
+    const Setup setup = in_region(i < size ? "eu" : "us");
+    nodes.push_back(&wires.add(i == 0 ? setup : joining({nodes.front()}, setup)));
+  }
+  wires.run(3s);
+  for (std::size_t i = 0; i < size * size; ++i) wires.cut(*nodes[i / size], *nodes[size + i % size]);
+  for (std::size_t i = 0; i < writes; ++i) wires.set(*nodes[i % size], FullRegion::key(i), "value");
+  wires.run(5s);
+  wires.heal();
+  wires.arrivals.clear();
+  wires.run(8s);
+  std::size_t crossings = 0;
+  for (const Wires::Arrival& arrival : wires.arrivals) {
+    if (arrival.from >= size || arrival.to < size) continue;
+    const Received received = decoded(arrival.frame);
+    if (const auto* records = std::get_if<ReceivedRecords>(&received)) crossings += records->records.size();
+  }
+  CHECK(crossings <= 2 * writes);
+  for (std::size_t i = size; i < 2 * size; ++i) CHECK(nodes[i]->store->stats().live == writes);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,35 @@
+"""Mutants of hand-overs, identities, and the catch-up that one member takes for its region.
+
+Each entry is the rule, the file, the text to replace, and its replacement.
+"""
+
+SENDER = "gossip/replication/handover_sender.cpp"
+RECEIVER = "gossip/replication/handover_receiver.cpp"
+OWNERSHIP = "gossip/cluster/ownership.cpp"
+
+MUTANTS: list[tuple[str, str, str, str]] = [
+    ("hand-over: only the offered version is sent", SENDER,
+     " && held->meta.version() == item.meta.version()", ""),
+    ("hand-over: a member that is gone starts a walk", SENDER,
+     "(!needy.empty() || !gone.empty())", "!needy.empty()"),
+    ("hand-over: a drain waits for every neighbour to ask", SENDER,
+     " && !must_restart_ && has_all_asked();", " && !must_restart_;"),
+    ("hand-over: a value that may have been overwritten is not wanted", RECEIVER,
+     "meta.as_of > unsafe && ", "(unsafe.is_zero() || true) && "),
+    ("hand-over: an additional copy needs spare room", "crdt/store/use_order.cpp",
+     "return shares_keys() && unread >= spare_min;", "return true;"),
+    ("hand-over: an answer waits for the large values", RECEIVER, " || !source.large.empty()", ""),
+    ("hand-over: a node is warm once its neighbours have offered all", RECEIVER,
+     "    if (is_source && !sources_[*link].has_given_share) return true;\n",
+     "    static_cast<void>(is_source);\n"),
+    ("hand-over: a leaving node stays for it", "gossip/session/departure.cpp",
+     "if (is_handing_over && ", "if (is_handing_over && false && "),
+    ("hand-over: a miss asks the draining owner", "gossip/fetch/fetcher.cpp",
+     "  add(ownership_.draining_owner(hash));\n", ""),
+    ("identity: members that share one count by their origins", OWNERSHIP,
+     "are_known && last - first == 1", "are_known"),
+    ("identity: all count by their origins beside protocol 5", OWNERSHIP,
+     "are_known && last - first == 1", "(are_known || true) && last - first == 1"),
+    ("catch-up: one member takes a large one for its region", "gossip/replication/region_source.cpp",
+     "  taken_until_ = now.steady + timing::catch_up_stall;\n  if (!notice", "  if (!notice"),
+]
