@@ -4,6 +4,10 @@
 // If the result is known at once, as for a hit, the coroutine goes on without being suspended. Otherwise it is
 // resumed where a `done` callback would run (see `Cache::fetch_async`), and should move back to its own
 // executor before it does slow work. It must not be destroyed while it is suspended.
+//
+// GCC 12.2 destroys the members of a lambda or an aggregate twice if it is a temporary in a `co_await`
+// expression. With that compiler, put a loader that captures objects by value, and options with tags, into
+// variables first.
 #pragma once
 
 #include <atomic>
@@ -120,7 +124,7 @@ DetachedLoad await_loader(Loader loader, std::string key, Promise promise) {
 /// an awaitable of what a loader of `Cache::get_or_load` returns.
 template <typename Loader>
 Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader loader,
-                                               SetOptions options = {}) {
+                                               SetOptions options) {
   using Call = Awaitable<std::optional<Value>>;
   AsyncLoader source;
   if constexpr (std::invocable<Loader&, std::string_view, LoadPromise>) {
@@ -171,6 +175,12 @@ Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::stri
                settings = std::move(options)](typename Call::Resume resume) mutable {
     typed.get_or_load_async(owned, std::move(load), resume, std::move(settings));
   }};
+}
+
+/// The same with default options. A default argument would be a temporary of the kind that GCC 12.2 mishandles.
+template <typename Loader>
+Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader loader) {
+  return co_get_or_load(cache, key, std::move(loader), SetOptions{});
 }
 
 }  // namespace geolru
