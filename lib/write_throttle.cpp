@@ -12,13 +12,13 @@ constexpr std::size_t allowance_min = 4 * 1024 * 1024;
 /// Readers tell nobody that they are done, so a writer polls. Its sleep leaves the core to them.
 constexpr std::chrono::microseconds poll_interval{200};
 
-/// Frees retired blocks until `succeeds()` returns true, for at most the delay of `quanta` quanta. Returns
+/// Releases memory until `succeeds()` returns true, for at most the delay of `quanta` quanta. Returns
 /// whether it succeeded.
 template <typename Attempt>
 bool poll(crdt::Store& store, std::size_t quanta, Attempt succeeds) {
   const auto deadline = std::chrono::steady_clock::now() + quanta * WriteThrottle::delay_per_quantum;
   for (;;) {
-    store.free_retired();
+    store.release_memory();
     if (succeeds()) return true;
     if (std::chrono::steady_clock::now() >= deadline) return false;
     std::this_thread::sleep_for(poll_interval);
@@ -32,7 +32,7 @@ WriteThrottle::WriteThrottle(crdt::Store& store)
 
 /// A write's own bytes do not count, so that a value of any size gets through.
 bool WriteThrottle::is_within_allowance(std::size_t copying) const {
-  const std::size_t outside = copying + store_.retired_bytes();
+  const std::size_t outside = copying + store_.bytes_to_release();
   return outside <= allowance_ || outside - allowance_ <= store_.unused_bytes();
 }
 

@@ -1,8 +1,9 @@
 // lib/write_throttle.hpp – slows writers down while too much memory is on its way into or out of the store.
 // Thread-safe.
 //
-// The capacity bounds neither values that are being copied, nor replaced values that a reader may still see.
-// With more busy threads than cores, writers and readers are preempted midway, and both kinds pile up. A
+// The capacity does not bound values that are being copied, replaced values that a reader may still see, or
+// memory that compaction has yet to release. With more busy threads than cores, writers and readers are
+// preempted midway, and all three pile up. A
 // write then waits for memory, but only in proportion to its size, like a delayed write in RocksDB. So a
 // reader that stalls for ever blocks nobody.
 #pragma once
@@ -36,7 +37,7 @@ class WriteThrottle {
     Permit(WriteThrottle& throttle, std::size_t bytes) : throttle_{throttle}, bytes_{bytes} {
       if (bytes >= large_bytes) {
         throttle.admit_large(bytes);
-      } else if (throttle.store_.retired_bytes() > throttle.allowance_) [[unlikely]] {
+      } else if (throttle.store_.bytes_to_release() > throttle.allowance_) [[unlikely]] {
         throttle.admit_small(bytes);
       }
     }

@@ -55,6 +55,7 @@ crdt_tests = files(
   'crdt/eviction/hand_test.cpp',
   'crdt/eviction/keepers_test.cpp',
   'crdt/eviction/policy_test.cpp',
+  'crdt/eviction/s3fifo_test.cpp',
   'crdt/explanation_test.cpp',
   'crdt/memory/block_test.cpp',
   'crdt/memory/limbo_test.cpp',
@@ -90,6 +91,7 @@ crdt_threads_tests = files(
   'crdt/memory/epoch_domain_threads_test.cpp',
   'crdt/memory/shared_readers_test.cpp',
   'crdt/memory/thread_number_test.cpp',
+  'crdt/store_batching_test.cpp',
   'crdt/store_threads_test.cpp',
 )
 

@@ -76,6 +76,9 @@ class Arena {
   [[nodiscard]] bool is_tight() const {
     return held_bytes() > held_to_move_max_.load(std::memory_order_relaxed) / 20 * 19;
   }
+  /// Returns by how much the unused memory exceeds about a ninth of the capacity, while a round is under way that may
+  /// release it. Otherwise returns 0.
+  [[nodiscard]] std::size_t compaction_lag() const { return is_compacting() ? lag_of_round() : 0; }
   [[nodiscard]] bool is_compacting() const { return is_compacting_.load(std::memory_order_acquire); }
   /// Whether a block should be moved or dropped.
   [[nodiscard]] bool is_leaving(const void* block) const {
@@ -192,6 +195,7 @@ class Arena {
   [[nodiscard]] std::size_t live_bytes(std::size_t area) const;
   [[nodiscard]] std::size_t excess_bytes() const;
   [[nodiscard]] std::size_t excess_max() const;
+  [[nodiscard]] std::size_t lag_of_round() const;
   [[nodiscard]] bool is_of_this_process() const {
     return made_in_ == process_.load(std::memory_order_relaxed);
   }

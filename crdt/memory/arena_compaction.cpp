@@ -12,9 +12,19 @@ namespace {
 // Where little is allocated, so much of the capacity counts instead.
 constexpr std::size_t excess_part = 12;
 constexpr std::size_t excess_part_of_capacity = 32;
-/// Of a smaller one, the slabs that are partly used make up too much.
-constexpr std::size_t capacity_compacted_min = 32 * 1024 * 1024;
+/// Each size class has a slab that is partly used, which no compaction fills. A small cache tolerates up to this
+/// much more unused memory for them. The allowance falls by 1/16 of the capacity, so large caches have none.
+constexpr std::size_t partial_slabs_bytes = 2 * 1024 * 1024;
+constexpr std::size_t partial_slabs_part = 16;
+/// A round lags by the unused memory beyond this part of the capacity, less the margin. The margin is for the
+/// values that threads are writing meanwhile.
+constexpr std::size_t lagging_part = 9;
+constexpr std::size_t lagging_margin = 1024 * 1024;
 constexpr unsigned futile_rounds_max = 8;
+
+std::size_t allowance_for_partial_slabs(std::size_t capacity) {
+  return partial_slabs_bytes - std::min(partial_slabs_bytes, capacity / partial_slabs_part);
+}
 
 /// A histogram of areas by fill, and the number to empty of each: the emptiest first.
 class AreaChoice {
@@ -58,11 +68,17 @@ std::size_t Arena::excess_bytes() const { return held_bytes() - std::min(held_by
 
 std::size_t Arena::excess_max() const {
   return std::max(allocated_bytes() / excess_part, capacity_ / excess_part_of_capacity) +
-         empty_areas_max() * area_bytes();
+         empty_areas_max() * area_bytes() + allowance_for_partial_slabs(capacity_);
+}
+
+std::size_t Arena::lag_of_round() const {
+  const std::size_t excess = excess_bytes();
+  const std::size_t tolerated = std::max(capacity_ / lagging_part, lagging_margin) - lagging_margin;
+  return excess - std::min(excess, tolerated + pinned_bytes());
 }
 
 bool Arena::should_compact(std::size_t held_beside) {
-  if (capacity_ < capacity_compacted_min || range_.size() == 0 || is_compacting()) return false;
+  if (range_.size() == 0 || is_compacting()) return false;
   if (held_bytes() + held_beside <= capacity_ || excess_bytes() <= excess_max()) return false;
   if (excess_bytes() > excess_urgent_.load(std::memory_order_relaxed)) return true;
   const unsigned left = checks_to_skip_.load(std::memory_order_relaxed);
@@ -71,7 +87,7 @@ bool Arena::should_compact(std::size_t held_beside) {
 }
 
 void Arena::begin_compaction(std::size_t held_beside) noexcept {
-  const std::size_t most = capacity_ / 20 * 23;
+  const std::size_t most = capacity_ / 20 * 23 + 2 * allowance_for_partial_slabs(capacity_);
   // One more area is granted in any case: it may take in the last blocks of many.
   held_to_move_max_.store(
       std::max(most - std::min(most, held_beside + area_bytes()), held_bytes() + area_bytes() * 3 / 2),
@@ -79,7 +95,7 @@ void Arena::begin_compaction(std::size_t held_beside) noexcept {
   excess_before_ = excess_bytes();
   const Lock lock{mutex_};
   // Areas that an earlier round could not empty are tried again: their blocks may no longer be pinned.
-  const std::size_t expected = excess_max() / 3 + pinned_bytes();
+  const std::size_t expected = excess_max() / 3 + allowance_for_partial_slabs(capacity_) / 2 + pinned_bytes();
   const std::size_t count = (excess_before_ - std::min(excess_before_, expected)) / area_bytes() + 1;
   const auto is_choice = [&](const Area& area) {
     return area.is_held && area.free_slabs != all_slabs() && !area.is_leaving.load(std::memory_order_relaxed);

@@ -12,7 +12,7 @@ namespace geolru::crdt {
 namespace {
 
 /// Number of entries that the hand samples for one eviction.
-constexpr std::size_t met_per_eviction = 5;
+constexpr std::size_t met_per_eviction = 4;
 /// Replaces `met_per_eviction` if keys are shared. Few entries are on probation then, and the hand has to
 /// find one for most evictions.
 constexpr std::size_t met_per_eviction_shared = 10;

@@ -58,6 +58,8 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
 /// During compaction, sweeping one slot does as much work as a write with this eviction quota, in bytes.
 constexpr std::size_t debt_per_slot_swept = 1'024;
 constexpr std::size_t debt_of_sweep_max = 8 * 1'024 * 1'024;
+/// Bytes of the overdraft that a sweep repays for each slot that it may look at.
+constexpr std::size_t repaid_per_slot_swept = 32;
 
 }  // namespace
 
@@ -192,12 +194,13 @@ void Store::prepare_writes(std::span<const KeyHash> next) const {
 [[gnu::flatten]] Store::Draft Store::draft(std::string_view key, std::string_view value, bool is_load,
                                            std::string_view attributes) const {
   const LookupKey wanted = lookup_key(hash(key), key);
-  const Shard& shard = *prepare(begin_reading(), wanted.place).shard;
-  shard.prefetch_for_write();
-  Draft draft{wanted, make_block(wanted, value, is_load, attributes)};
-  const EpochDomain::Guard reading = begin_reading();
-  shard.probe_for(wanted.place).prefetch_block(wanted.place, line_bytes);
-  return draft;
+  {
+    const EpochDomain::Guard reading = begin_reading();
+    const Lookup lookup = prepare(reading, wanted.place);
+    lookup.probe.prefetch_third_group();
+    lookup.shard->prefetch_for_write();
+  }
+  return {wanted, make_block(wanted, value, is_load, attributes)};
 }
 
 BlockRef Store::make_block(const LookupKey& key, std::string_view value, bool is_load,
@@ -276,6 +279,9 @@ void Store::note_gc_horizon(Hlc gc_horizon) {
 void Store::sweep(std::size_t slots, WallMs wall) {
   const WallMs now = clock_.now(wall);
   epochs_.reclaim_all();  // Also frees blocks that were retired by threads which are now idle.
+  if (const std::size_t repaid = overdraft_.repay(slots * repaid_per_slot_swept))
+    evict_to_fit(evict_hand_.load(std::memory_order_relaxed) % shards_.size(), nullptr,
+                 {.bytes = 2 * repaid});
   check_compaction();
   if (arena_->is_compacting()) help_moving(std::min(slots * debt_per_slot_swept, debt_of_sweep_max));
   const Lock upkeep{upkeep_mutex_};

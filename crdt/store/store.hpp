@@ -28,6 +28,7 @@
 #include "crdt/store/listing.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/options.hpp"
+#include "crdt/store/overdraft.hpp"
 #include "crdt/store/saved.hpp"
 #include "crdt/store/scan.hpp"
 #include "crdt/store/stats.hpp"
@@ -290,6 +291,10 @@ class Store {
   [[nodiscard]] std::size_t retired_bytes() const { return epochs_.retired_bytes(); }
   /// Frees the retired blocks that no reader can see.
   void free_retired() noexcept { epochs_.reclaim_all(); }
+  /// Bytes that wait to be released: retired blocks, and unused memory with which compaction is behind. Cheap.
+  [[nodiscard]] std::size_t bytes_to_release() const { return retired_bytes() + arena_->compaction_lag(); }
+  /// Releases some of those bytes. The caller must not hold a shard's lock.
+  void release_memory();
   /// Bytes of the capacity that are not in use.
   [[nodiscard]] std::size_t unused_bytes() const {
     return options_.capacity_bytes -
@@ -373,8 +378,9 @@ class Store {
     std::size_t bytes;
     std::size_t entries;
   };
+  [[nodiscard]] std::size_t bytes_allowed() const { return options_.capacity_bytes + overdraft_.bytes(); }
   [[nodiscard]] bool exceeds_capacity(std::size_t live, std::size_t bytes, Slack slack = {}) const {
-    return bytes + slack.bytes > options_.capacity_bytes ||
+    return bytes + slack.bytes > bytes_allowed() ||
            (options_.capacity_entries != 0 && live + slack.entries > options_.capacity_entries);
   }
   [[nodiscard]] bool over_capacity() const {
@@ -382,6 +388,7 @@ class Store {
   }
   [[nodiscard]] bool has_work(const Debt& debt) const;
   [[nodiscard]] Debt settle(Hold& shard, const Block* written, MayGo which);
+  void spread_evictions(std::size_t written_bytes, Debt& debt);
   void evict_to_fit(std::size_t preferred, const Block* written, Debt debt);
   void admit(std::size_t shard, const LookupKey& key, const Block* arrived, const Meta& meta, MayGo which,
              Debt debt);
@@ -419,6 +426,7 @@ class Store {
   std::atomic<ChangeListener*> listener_{nullptr};
   alignas(64) std::atomic<std::size_t> bytes_{0};  // Total of all shards.
   std::atomic<std::size_t> live_{0};
+  Overdraft overdraft_;
   std::atomic<std::size_t> evict_hand_{0};
   std::atomic<std::size_t> move_hand_{0};
   std::atomic<std::size_t> shards_moving_{0};

@@ -18,6 +18,11 @@ constexpr std::size_t effort_tight = 16;
 /// An arriving value is turned away after this many searches found no victim. Shards are alike, so further
 /// searches would probably fail too.
 constexpr unsigned failed_searches_max = 6;
+/// A value may overdraw the capacity if it has this many bytes, and would displace this many average entries.
+constexpr std::size_t overdrawing_bytes_min = 32 * 1024;
+constexpr std::size_t overdrawing_entries_min = 128;
+/// Bytes of the overdraft that each other write repays.
+constexpr std::size_t repaid_per_write = 2 * 1024;
 
 }  // namespace
 
@@ -55,9 +60,26 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
   Debt debt = shard.publish();
   debt.checks_compaction =
       written != nullptr && shard->is_check_due(written->footprint(), check_interval_bytes_);
+  const std::size_t bytes = written != nullptr ? written->footprint() : 0;
+  if ((bytes >= overdrawing_bytes_min || overdraft_.bytes() != 0) && which == MayGo::any) [[unlikely]]
+    spread_evictions(bytes, debt);
   if (over_capacity()) [[unlikely]]
     evict_from(shard, written, which, debt);
   return debt;
+}
+
+/// Moves evictions from a large write to the overdraft, or from the overdraft to any other write.
+[[gnu::noinline]] void Store::spread_evictions(std::size_t written_bytes, Debt& debt) {
+  const std::size_t bytes = bytes_.load(std::memory_order_relaxed);
+  const std::size_t average = bytes / std::max<std::size_t>(live_.load(std::memory_order_relaxed), 1);
+  if (written_bytes < std::max(overdrawing_bytes_min, overdrawing_entries_min * average)) {
+    debt.bytes += overdraft_.repay(repaid_per_write);
+    return;
+  }
+  const std::size_t excess = bytes - std::min(bytes, bytes_allowed());
+  // The quota is twice the bytes that the write added, and also measures its share of compaction.
+  debt.bytes -=
+      2 * overdraft_.draw(std::min(excess, (debt.bytes - Hold::debt_min) / 2), options_.capacity_bytes);
 }
 
 [[gnu::noinline]] void Store::evict_to_fit(std::size_t preferred, const Block* written, Debt debt) {
@@ -163,6 +185,13 @@ void Store::help_moving(std::size_t bytes) {
     note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
     if (!shard->is_moving()) shards_moving_.fetch_sub(1, std::memory_order_release);
   }
+}
+
+void Store::release_memory() {
+  free_retired();
+  if (arena_->compaction_lag() == 0) return;
+  help_moving(moved_min * effort_tight);
+  check_compaction();
 }
 
 /// Ends a finished round of compaction, and begins a new one if enough memory would be released. Writes and

@@ -23,6 +23,9 @@ struct Store::Debt {
 /// Holds a shard's lock. The destructor publishes the shard's totals, unlocks, and frees retired blocks.
 class Store::Hold {
  public:
+  /// The minimum quota. It covers a few entries, so that an overfull store shrinks even if calls add nothing.
+  static constexpr std::size_t debt_min = 4'096;
+
   Hold(Store& store, std::size_t shard)
       : store_{store},
         shard_{*store.shards_[shard]},
@@ -58,7 +61,7 @@ class Store::Hold {
   [[nodiscard]] Slack excess(Slack slack) const {
     const StoreOptions& options = store_.options_;
     const auto above = [](std::size_t amount, std::size_t limit) { return amount - std::min(amount, limit); };
-    return {.bytes = above(all_bytes() + slack.bytes, options.capacity_bytes),
+    return {.bytes = above(all_bytes() + slack.bytes, store_.bytes_allowed()),
             .entries = options.capacity_entries == 0
                            ? 0
                            : above(all_live() + slack.entries, options.capacity_entries)};
@@ -71,9 +74,6 @@ class Store::Hold {
   [[nodiscard]] std::size_t all_bytes() const {
     return store_.bytes_.load(std::memory_order_relaxed) + shard_.bytes() - bytes_;
   }
-
-  /// The minimum quota. It covers a few entries, so that an overfull store shrinks even if calls add nothing.
-  static constexpr std::size_t debt_min = 4'096;
 
   Store& store_;
   Shard& shard_;

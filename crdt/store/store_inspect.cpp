@@ -134,6 +134,8 @@ StoreStats Store::stats() {
   // The arena does not count blocks that lie on the heap.
   sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena +
                        erased_tags_.bytes();
+  // The overdraft counts only as resident memory.
+  sum.bytes -= std::min(overdraft_.bytes(), sum.bytes - std::min(sum.bytes, sum.capacity_bytes));
   if (oldest != WallMs::max()) sum.horizon = oldest;
   return sum;
 }

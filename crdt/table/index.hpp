@@ -72,6 +72,10 @@ class Index {
    public:
     /// Prefetches the group, and the next group, into which a probe may continue.
     [[gnu::always_inline]] void prefetch_groups() const { prefetch(group_, sizeof(Group)); }
+    /// The probe for a new key often goes on that far, and so does the search for a free cell.
+    [[gnu::always_inline]] void prefetch_third_group() const {
+      __builtin_prefetch(reinterpret_cast<const char*>(group_) + 2 * sizeof(Group));
+    }
     /// Prefetches the first bytes of the block that is probably found there.
     void prefetch_block(Place place, std::size_t bytes) const {
       const std::uint64_t alike = cells_alike(group_->tags.load(std::memory_order_acquire), place);
