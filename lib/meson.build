@@ -50,6 +50,10 @@ lib_internal = static_library('geolru_internal', lib_sources,
 lib_dep = declare_dependency(link_with : lib_internal, include_directories : [root_inc, lib_inc],
   dependencies : [crdt_dep, gossip_dep, threads_dep])
 
+if get_option('python_only')
+  subdir_done()
+endif
+
 # Before 1.0 each minor version has an ABI of its own.
 version_parts = meson.project_version().split('.')
 abi = version_parts[0] == '0' ? '0.' + version_parts[1] : version_parts[0]

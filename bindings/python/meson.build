@@ -9,6 +9,7 @@ endif
 
 core_sources = files(
   'core/call.cpp',
+  'core/callbacks.cpp',
   'core/convert.cpp',
   'core/interpreter.cpp',
   'core/mailbox.cpp',

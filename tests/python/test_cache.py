@@ -165,12 +165,12 @@ def test_reports_have_every_field_and_name_of_the_headers(cache):
     sys.path.append(str(TOP / "tests/docs"))
     import subjects
     include = TOP / "lib/include/geolru"
-    headers = "".join((include / f"{name}.hpp").read_text() for name in ("stats", "health", "why"))
+    headers = "".join((include / f"{name}.hpp").read_text() for name in "stats health why watch".split())
     assert set(subjects.fields_of(headers, "Stats : Counters")) <= set(cache.stats())
     assert set(subjects.fields_of(headers, "Member")) == set(cache.members()[0])
     assert set(subjects.fields_of(headers, "Health")) == set(cache.health())
     for enum, names in (("MemberState", "_MEMBER_STATES"), ("State : std::uint8_t", "_WHY_STATES"),
-                        ("Came : std::uint8_t", "_WHY_CAME")):
+                        ("Came : std::uint8_t", "_WHY_CAME"), ("Kind : std::uint8_t", "_EVENT_KINDS")):
         assert tuple(subjects.enumerators_of(headers, enum)) == getattr(geolru._records, names)
     table = (TOP / "lib/option_table.cpp").read_text()
     assert set(re.findall(r'{"(\w+)", [^\n]*parse_duration>', table)) <= geolru._options._DURATIONS

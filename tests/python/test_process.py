@@ -7,7 +7,7 @@ import time
 import pytest
 
 import geolru
-from support import PATIENCE, eventually, in_thread, output_of, python, reserved_port, running
+from support import PATIENCE, TOP, eventually, in_thread, output_of, python, reserved_port, running
 
 WAITS = """
     import asyncio, signal, sys, threading, geolru
@@ -133,3 +133,9 @@ def test_the_first_load_of_a_new_node_waits_for_the_cluster(node, monkeypatch):
     first["key"] = "held"
     with geolru.Cache(listen=address_of(first), connect_timeout=PATIENCE) as worker:
         assert worker.get_or_load("key", lambda key: "loaded") == "held"
+
+
+def test_the_example_with_two_regions():
+    lines = output_of([sys.executable, TOP / "demo/python/two_regions.py"]).splitlines()
+    assert [(line[:2], line[-9:-7]) for line in lines if "took" in line] == [
+        ("eu", "eu"), ("eu", "eu"), ("us", "eu"), ("us", "us")]

@@ -9,17 +9,17 @@ Number checked(Number number) {
   return number;
 }
 
-PyObject* item_of(PyObject* tuple, Py_ssize_t index) {
-  PyObject* const item = PyTuple_GetItem(tuple, index);
-  if (item == nullptr) throw ErrorIsSet{};
-  return item;
-}
-
 std::optional<Ms> optional_duration_of(PyObject* object) {
   return object == Py_None ? std::nullopt : std::optional{duration_of(object)};
 }
 
 }  // namespace
+
+PyObject* item_of(PyObject* tuple, Py_ssize_t index) {
+  PyObject* const item = PyTuple_GetItem(tuple, index);
+  if (item == nullptr) throw ErrorIsSet{};
+  return item;
+}
 
 std::string_view key_of(PyObject* object) {
   if (PyUnicode_CheckExact(object) || PyUnicode_Check(object)) [[likely]] {

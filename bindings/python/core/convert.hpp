@@ -19,6 +19,8 @@ using Ms = std::chrono::milliseconds;
 
 // -- From Python. A view is valid as long as the object. ---------------------------------------------------
 
+/// Returns a borrowed reference.
+[[nodiscard]] PyObject* item_of(PyObject* tuple, Py_ssize_t index);
 /// Returns the UTF-8 of a str, or the contents of a bytes object.
 [[nodiscard]] std::string_view key_of(PyObject* object);
 [[nodiscard]] std::string_view bytes_of(PyObject* object);

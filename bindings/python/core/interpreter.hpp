@@ -101,6 +101,15 @@ auto without_gil(Body body) {
   return body();
 }
 
+/// Calls `body` with the GIL, from inside without_gil() on the same thread, whose state is `state`.
+template <typename Body>
+auto with_gil(PyThreadState* state, Body body) {
+  restore_gil(state);
+  const auto release = [](PyThreadState*) { PyEval_SaveThread(); };
+  const std::unique_ptr<PyThreadState, decltype(release)> held{state, release};
+  return body();
+}
+
 /// Runs pending signal handlers. Throws ErrorIsSet if one raises, as the handler of Ctrl-C does.
 inline void check_signals() {
   if (PyErr_CheckSignals() != 0) throw ErrorIsSet{};

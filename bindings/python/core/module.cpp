@@ -40,7 +40,8 @@ Ref create_module() {
   if (PyModule_AddObjectRef(module.get(), "Abandoned", abandoned_type) != 0 ||
       PyModule_AddStringConstant(module.get(), "version", GEOLRU_VERSION) != 0)
     throw ErrorIsSet{};
-  for (const auto define : {define_mailbox, define_call, define_options, define_node, define_reader})
+  for (const auto define :
+       {define_mailbox, define_call, define_options, define_node, define_watch, define_reader})
     define(module.get());
   return module;
 }

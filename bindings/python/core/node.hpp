@@ -42,10 +42,18 @@ class Node {
 void define_options(PyObject* module);
 /// Adds `_core.Node`.
 void define_node(PyObject* module);
+/// Adds `_core.Watch`.
+void define_watch(PyObject* module);
 /// Adds `_core.Reader`, the base class of `geolru.Cache`.
 void define_reader(PyObject* module);
 
+// The methods of `_core.Node` that take a Python function.
+Ref node_load_many(Node& node, Arguments arguments);
+Ref node_update(Node& node, Arguments arguments);
+Ref node_watch(Node& node, Arguments arguments);
+
 // The methods of `_core.Node` that describe the cache and its cluster. They return dicts.
+Ref node_scan(Node& node, Arguments arguments);
 Ref node_stats(Node& node, Arguments);
 Ref node_members(Node& node, Arguments);
 Ref node_staleness(Node& node, Arguments);

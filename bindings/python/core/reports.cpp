@@ -51,6 +51,17 @@ Stats Node::stats() {
   return stats;
 }
 
+Ref node_scan(Node& node, Arguments arguments) {
+  Cursor cursor{count_of(arguments[0])};
+  const std::size_t count = count_of(arguments[1]);
+  const std::string_view prefix = key_of(arguments[2]);
+  const std::vector<Found> found = without_gil([&] { return node.cache().scan(cursor, count, prefix); });
+  const auto fields = [](const Found& each) {
+    return Fields{}.add("key", to_key(each.key)).add("ttl", each.ttl).add("size", each.size).take();
+  };
+  return tuple_of(list_of(found, fields), cursor.done() ? Ref::none() : to_python(cursor.position()));
+}
+
 Ref node_stats(Node& node, Arguments) {
   const Stats stats = node.stats();
   Fields fields;

@@ -7,14 +7,16 @@
 
 Each process holds a replica, so a hit is a memory read. Writes reach the other processes a network hop later.
 """
-from ._cache import Cache
+from ._cache import KEEP, Cache
 from ._cached import CachedFunction
 from ._codecs import Codec
 from ._core import version as __version__
 from ._options import Duration, Key, Loaded, ManualClock, WriteToken
-from ._records import Health, Member, Problem, Staleness, Stats, Why
+from ._records import Event, Found, Health, Member, Problem, Staleness, Stats, Why
+from ._watch import Subscription
 
 __all__ = [
-    "Cache", "CachedFunction", "Codec", "Duration", "Health", "Key", "Loaded", "ManualClock", "Member",
-    "Problem", "Staleness", "Stats", "Why", "WriteToken", "__version__",
+    "KEEP", "Cache", "CachedFunction", "Codec", "Duration", "Event", "Found", "Health", "Key", "Loaded",
+    "ManualClock", "Member", "Problem", "Staleness", "Stats", "Subscription", "Why", "WriteToken",
+    "__version__",
 ]

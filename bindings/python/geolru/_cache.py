@@ -1,18 +1,30 @@
 """The class Cache."""
+import enum
 import functools
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import Any, ParamSpec, TypeVar, overload
 
-from . import _cached, _codecs, _core, _loads, _options, _process, _records
+from . import _batches, _cached, _codecs, _core, _loads, _options, _process, _records
 from ._cached import CachedFunction, KeyRule, TagRule
 from ._options import Duration, Key, WriteToken, entry_options, milliseconds
 from ._replica import MISSING, Log, Replica
+from ._watch import Subscription
 
 P = ParamSpec("P")
 R = TypeVar("R")
 K = TypeVar("K", bound=Key)
 C = TypeVar("C", bound="Cache")
 Tags = Key | Iterable[Key]
+
+_SCAN_STEP = 1000
+
+
+class _Keep(enum.Enum):
+    KEEP = enum.auto()
+
+
+KEEP = _Keep.KEEP
+"""What the function of `Cache.update` returns to leave the key alone."""
 
 
 def _timeout(timeout: Duration | None) -> int:
@@ -59,6 +71,7 @@ class Cache(_core.Reader):
                 raise TypeError(f"geolru: {name} must be a function, not a {type(function).__name__}")
         self._replica: Replica | None = None
         self._closed_in: _process.Process | None = None
+        self._subscriptions: list[Subscription] = []
         decode = None if isinstance(self._codec, _codecs.Raw) else self._codec.decode
         super().__init__(decode, isinstance(self._codec, _codecs.Msgpack), loader is not None)
 
@@ -77,6 +90,8 @@ class Cache(_core.Reader):
             if self._replica is None or self._replica.process is not process:
                 self._replica = Replica(self._options, self._codec, self._log, self._closed_in is process)
                 process.close_at_exit(self)
+                for subscription in self._subscriptions:
+                    subscription._start(self._replica)
             return self._replica.node
 
     def _own(self) -> Replica:
@@ -86,7 +101,7 @@ class Cache(_core.Reader):
         return self._replica
 
     def close(self) -> None:
-        """Delivers this node's last writes, for at most a second, and leaves the cluster.
+        """Delivers this node's last writes, for at most a second, leaves the cluster, and ends the watches.
 
         The cache then goes on as a local one. Other processes, also those that are forked later, are not
         affected. The end of the interpreter closes every cache.
@@ -95,6 +110,8 @@ class Cache(_core.Reader):
         with process.lock:
             self._closed_in = process
         if self._replica and self._replica.process is process:
+            for subscription in list(self._subscriptions):
+                subscription._stop(timeout=1)
             self._replica.close()
 
     def __enter__(self: C) -> C:
@@ -183,6 +200,18 @@ class Cache(_core.Reader):
         options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most)
         return await _loads.aget_or_load(self._own(), key, functools.partial(load, key), options)
 
+    def get_or_load_many(self, keys: Iterable[K], load: Callable[[list[K]], Mapping[K, Any]],
+                         ttl: Duration | None = None, *, tags: Tags = (),
+                         refresh_after: Duration | None = None, stale_if_error: Duration | None = None,
+                         empty_ttl: Duration | None = None) -> dict[K, Any]:
+        """Like `get_or_load`, with one call `load(missed keys)` for up to 1,024 misses.
+
+        `load` returns a mapping. The keys that it leaves out are missing from the result, too. Other nodes
+        may load the same keys meanwhile, and a refresh runs in the call that finds it due.
+        """
+        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl)
+        return _batches.get_or_load_many(self._own(), _as_keys(keys), load, options)
+
     @overload
     def cached(self, function: Callable[P, R], /) -> CachedFunction[P, R]: ...
 
@@ -229,6 +258,22 @@ class Cache(_core.Reader):
         options = entry_options(ttl, tags, refresh_after, stale_if_error)
         return self._node().set_many(tuple(values), tuple(map(self._codec.encode, values.values())), options)
 
+    def update(self, key: Key, function: Callable[[Any], Any], ttl: Duration | None = None, *,
+               default: Any = None, tags: Tags = (), keep_ttl: bool = False) -> WriteToken | None:
+        """Sets `key` to `function(value)`, or to `function(default)` if this node has no value.
+
+        This is atomic on this node only, so it is no distributed lock or counter. `function` runs again if
+        the key changes meanwhile. If it returns `geolru.KEEP`, nothing is written and the result is None.
+        With `keep_ttl`, an existing entry keeps its expiry and tags.
+        """
+        def change(data: bytes | None) -> bytes | None:
+            old = replica.decode(data, False)
+            new = function(default if old is MISSING else old)
+            return None if new is KEEP else self._codec.encode(new)
+
+        replica = self._own()
+        return replica.node.update(key, change, entry_options(ttl, tags), keep_ttl)
+
     def erase(self, key: Key) -> WriteToken:
         """Removes `key` on every node."""
         return self._node().erase(key)
@@ -247,6 +292,33 @@ class Cache(_core.Reader):
     def clear(self) -> WriteToken:
         """Removes every older entry of the cluster."""
         return self._node().clear()
+
+    # -- Looking and listening -----------------------------------------------------------------------------
+
+    def scan(self, prefix: Key = "") -> Iterator[_records.Found]:
+        """Yields this node's entries in no particular order, including every one that is there throughout."""
+        position: int | None = 0
+        while position is not None:
+            found, position = self._node().scan(position, _SCAN_STEP, prefix)
+            yield from map(_records.Found, found)
+
+    def __iter__(self) -> Iterator[Any]:
+        """Yields the keys of `scan`."""
+        return (found.key for found in self.scan())
+
+    def watch(self, callback: Callable[[_records.Event], object], prefix: Key = "") -> Subscription:
+        """Calls `callback(event)` for each change on this node, on a thread of its own.
+
+        The events of one key come in order. Writers never wait: a callback that is too slow gets an "overrun"
+        instead of the lost events. Its exceptions are logged.
+        """
+        if not callable(callback):
+            raise TypeError(f"geolru: watch() takes a function, not {callback!r}; pass a prefix as prefix=")
+        subscription, replica = Subscription(prefix, callback, self._subscriptions), self._own()
+        with replica.process.lock:
+            subscription._start(replica)
+            self._subscriptions.append(subscription)
+        return subscription
 
     # -- The cluster. A timeout of None waits without a limit. ---------------------------------------------
 

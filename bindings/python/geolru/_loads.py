@@ -25,6 +25,9 @@ from ._replica import MISSING, Replica, call_in_loop, resolve
 
 _Name = tuple[Replica, bytes]
 
+NO_ROW: Any = object()
+"""What a loader of the package returns if the source has no value, not even None."""
+
 
 @dataclasses.dataclass(eq=False)
 class _Running:
@@ -43,8 +46,34 @@ _awaited = weakref.WeakKeyDictionary()
 _tasks: set[asyncio.Task[None]] = set()
 
 
-def _bare(result: Any) -> Any:
+def bare(result: Any) -> Any:
     return result.value if isinstance(result, Loaded) else result
+
+
+def chosen_options(result: Any) -> EntryOptions | None:
+    if not isinstance(result, Loaded):
+        return None
+    return entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error)
+
+
+def as_bytes(key: Key) -> bytes:
+    return key.encode() if isinstance(key, str) else key
+
+
+@contextlib.contextmanager
+def loading(replica: Replica, keys: list[bytes], is_awaited: bool) -> Iterator[None]:
+    """Records that this thread loads these keys, and whether the enclosing loaders wait for that."""
+    loads, running = replica.process.loads, _Running(threading.get_native_id())
+    loads.update(((replica, key), running) for key in keys)
+    token = _enclosing.set((*_enclosing.get(), running) if is_awaited else (running,))
+    try:
+        yield
+    finally:
+        for key in keys:
+            if loads.get((replica, key)) is running:
+                loads.pop((replica, key), None)
+        with contextlib.suppress(ValueError):  # A coroutine that is collected has left its context.
+            _enclosing.reset(token)
 
 
 class _Load:
@@ -64,7 +93,7 @@ class _Load:
 
     @property
     def name(self) -> _Name:
-        return self.replica, self.key.encode() if isinstance(self.key, str) else self.key
+        return self.replica, as_bytes(self.key)
 
     @property
     def wait_at_most(self) -> int | None:
@@ -103,11 +132,9 @@ class _Load:
 
         If the loader is interrupted or cancelled, one of the waiters loads instead.
         """
-        loads, running = self.replica.process.loads, _Running(threading.get_native_id())
-        loads[self.name] = running
-        token = _enclosing.set((*_enclosing.get(), running) if is_awaited else (running,))
         try:
-            yield
+            with loading(self.replica, [as_bytes(self.key)], is_awaited):
+                yield
         except Exception as error:
             if is_awaited:
                 self.error = "".join(traceback.format_exception_only(type(error), error)).strip()
@@ -115,29 +142,21 @@ class _Load:
                 logger.warning("The background load of %r failed", self.key, exc_info=True)
             promise.fail(error)
         finally:
-            if loads.get(self.name) is running:
-                loads.pop(self.name, None)
-            with contextlib.suppress(ValueError):  # A coroutine that is collected has left its context.
-                _enclosing.reset(token)
             promise.abandon()
 
     def fulfil(self, promise: _core.Promise, result: Any) -> None:
         replica, options = self.replica, self.options
         self.has_led = True
-        if isinstance(result, Loaded):
-            chosen = entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error)
-        else:
-            chosen = None
-        value = _bare(result)
+        value, chosen = bare(result), chosen_options(result)
         has_empty_ttl = bool(options.empty_ttl) if options and options.empty_ttl is not None \
             else replica.remembers_empty
-        if value is None and (not replica.stores_none or has_empty_ttl and chosen is None):
+        if value is NO_ROW or value is None and (not replica.stores_none or has_empty_ttl and chosen is None):
             promise.fulfil(None, None)
         else:
             promise.fulfil(replica.codec.encode(value), chosen)
 
     def outcome(self, call: _core.Call) -> Any:
-        """Returns the value, or MISSING if it does not decode. Raises the loader's exception."""
+        """Returns the value, NO_ROW, or MISSING if decoding fails. Raises the loader's exception."""
         data = call.result()
         if self.error:
             logger.warning("The load of %r failed, so its expired value is served: %s", self.key, self.error)
@@ -146,9 +165,9 @@ class _Load:
         patience = self.wait_at_most
         # The library's timers have a resolution of a millisecond.
         if patience is None or self.has_led or (time.monotonic() - self.began) * 1000 + 2 < patience:
-            return None
+            return NO_ROW
         if _records.why(self.replica.node.why(self.key)).state == "absent":
-            return None
+            return NO_ROW
         raise TimeoutError(f"geolru: another caller's load of {self.key!r} took longer than wait_at_most")
 
 
@@ -190,7 +209,7 @@ class _ThreadLoad(_Load):
     def finish(self, call: _core.Call) -> Any:
         with self.waiting():
             if self._would_block_the_loader():
-                return _bare(self.compute())
+                return bare(self.compute())
             try:
                 while promise := call.wait():
                     if not (self._may_leave_early() and self._run_in_background(promise, True)):
@@ -253,9 +272,10 @@ class _TaskLoad(_Load):
             return self.outcome(call)
 
 
-def get_or_load(replica: Replica, key: Key, compute: Callable[[], Any], options: EntryOptions | None) -> Any:
+def get_or_load(replica: Replica, key: Key, compute: Callable[[], Any], options: EntryOptions | None,
+                no_row: Any = None) -> Any:
     if replica.is_joining:
-        replica.join(key)
+        replica.join((key,))
     has_erased = False
     while True:
         load = _ThreadLoad(replica, key, compute, options)
@@ -265,9 +285,9 @@ def get_or_load(replica: Replica, key: Key, compute: Callable[[], Any], options:
         except _core.Abandoned:
             continue
         if value is not MISSING:
-            return value
+            return no_row if value is NO_ROW else value
         if has_erased:  # A program with another codec keeps writing the key.
-            return _bare(compute())
+            return bare(compute())
         has_erased = True
         replica.node.erase(key)
 
@@ -275,7 +295,7 @@ def get_or_load(replica: Replica, key: Key, compute: Callable[[], Any], options:
 async def aget_or_load(replica: Replica, key: Key, compute: Callable[[], Awaitable[Any]],
                        options: EntryOptions | None) -> Any:
     if replica.is_joining:
-        await replica.ajoin(key)
+        await replica.ajoin((key,))
     has_erased = False
     while True:
         load = _TaskLoad(replica, key, compute, options)
@@ -287,8 +307,8 @@ async def aget_or_load(replica: Replica, key: Key, compute: Callable[[], Awaitab
                 raise asyncio.CancelledError from None
             continue
         if value is not MISSING:
-            return value
+            return None if value is NO_ROW else value
         if has_erased:
-            return _bare(await load.result())
+            return bare(await load.result())
         has_erased = True
         replica.node.erase(key)

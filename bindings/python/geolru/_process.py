@@ -42,12 +42,11 @@ class Courier:
             except RuntimeError:
                 self._starting.release()
 
-    def stop(self) -> None:
+    def stop(self, timeout: float) -> None:
         """Drops the waiting calls, and waits for the running one unless that is the caller."""
         self._is_stopped = True
         self.mailbox.close()
-        with self._delivering:
-            pass
+        self.flush(timeout)
 
     def flush(self, timeout: float) -> None:
         """Makes the waiting calls on this thread, unless the courier stays busy for `timeout` seconds."""

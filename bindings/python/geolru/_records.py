@@ -9,6 +9,7 @@ _MEMBER_STATES = ("alive", "suspect", "unreachable", "left")
 _WHY_STATES = ("served", "never_seen", "expired", "erased", "cleared", "evicted", "turned_away", "without",
                "doubtful", "collision", "too_large", "tag_erased", "absent")
 _WHY_CAME = ("written", "loaded", "streamed", "relayed", "caught_up", "resynced", "fetched")
+_EVENT_KINDS = ("set", "erased", "expired", "evicted", "cleared", "overrun")
 
 
 class Record(dict[str, Any]):
@@ -87,6 +88,33 @@ class Why(Record):
 
     def __str__(self) -> str:
         return self.text
+
+
+class Found(Record):
+    """An entry that a scan has found. `key` is bytes if it is not valid UTF-8."""
+
+    key: Any
+    ttl: float
+    size: int
+
+
+class Event(Record):
+    """A change on this node.
+
+    `kind` is "set", "erased", "expired", "evicted", "cleared", or "overrun" if events were lost. `key` is
+    None for the last two, and for another node's erase of a key that this node did not hold. `has_value` is
+    True if this node got and decoded the value of a "set". `local` is True if the event began on this node.
+    """
+
+    kind: str
+    key: Any
+    value: Any
+    has_value: bool
+    local: bool
+
+
+def event(fields: dict[str, Any], value: Any, has_value: bool) -> Event:
+    return Event(fields, kind=_EVENT_KINDS[fields["kind"]], value=value, has_value=has_value)
 
 
 def member(fields: dict[str, Any]) -> Member:

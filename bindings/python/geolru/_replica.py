@@ -60,24 +60,22 @@ class Replica:
             self.node.note_decode_miss(was_hit)
             return MISSING
 
-    def join(self, key: Key) -> None:
-        """Waits for the node to become ready if it has just been opened and lacks `key`."""
-        if not self.node.contains(key):
+    def join(self, keys: tuple[Key, ...]) -> None:
+        """Waits for the node to become ready if it has just been opened and lacks one of the keys."""
+        if self.is_joining and not all(map(self.node.contains, keys)):
             self.node.wait_ready(milliseconds("timeout", self._joined_by - time.monotonic()))
             self.is_joining = False
 
-    async def ajoin(self, key: Key) -> None:
-        while not self.node.contains(key):
+    async def ajoin(self, keys: tuple[Key, ...]) -> None:
+        while self.is_joining and not all(map(self.node.contains, keys)):
             if time.monotonic() >= self._joined_by or self.node.wait_ready(0):
                 self.is_joining = False
-                return
-            await asyncio.sleep(_JOINING_POLL)
+            else:
+                await asyncio.sleep(_JOINING_POLL)
 
     def fetch_many(self, keys: tuple[Key, ...]) -> list[Any]:
         """Returns a value or MISSING for each key."""
-        for key in keys:
-            if self.is_joining:
-                self.join(key)
+        self.join(keys)
         return [self._fetched(each) for each in [self.node.fetch(key) for key in keys]]
 
     def _fetched(self, begun: bytes | _core.Call) -> Any:
@@ -87,9 +85,7 @@ class Replica:
         return self.decode(begun.result(), False)
 
     async def afetch_many(self, keys: tuple[Key, ...]) -> list[Any]:
-        for key in keys:
-            if self.is_joining:
-                await self.ajoin(key)
+        await self.ajoin(keys)
         begun = [self.node.fetch(key) for key in keys]
         for call in begun:
             if not isinstance(call, bytes):

@@ -9,6 +9,8 @@ python_files += shared_module('_core', core_sources,
 
 modules = [
   '__init__.py',
+  '_backend.py',
+  '_batches.py',
   '_cache.py',
   '_cached.py',
   '_codecs.py',
@@ -19,6 +21,9 @@ modules = [
   '_process.py',
   '_records.py',
   '_replica.py',
+  '_watch.py',
+  'django.py',
+  'flask.py',
   'py.typed',
 ]
 python.install_sources(modules, subdir : 'geolru')

@@ -1,0 +1,106 @@
+"""The back ends, in the real Django and Flask-Caching."""
+import itertools
+
+import django
+import django.conf
+import flask
+import flask_caching
+import pytest
+from django.core.cache import caches
+from django.core.exceptions import ImproperlyConfigured
+from django.http import HttpResponse
+from django.test import Client, override_settings
+from django.urls import path
+from django.views.decorators.cache import cache_page
+
+import geolru
+from support import eventually, in_thread, never
+
+renders = itertools.count()
+django.conf.settings.configure(ROOT_URLCONF=__name__, SECRET_KEY="test", ALLOWED_HOSTS=["testserver"])
+django.setup()
+urlpatterns = []
+
+
+def django_caches(location, **options):
+    return override_settings(CACHES={"default": {
+        "BACKEND": "geolru.django.GeolruCache", "LOCATION": location, "OPTIONS": options}})
+
+
+def address_of(cache):
+    return next(member.address for member in cache.members() if member.self)
+
+
+def test_django_cache_page_is_shared_and_invalidated_across_regions(node):
+    peer = node(codec="pickle", region="us")
+    with django_caches("pages", REGION="eu", SEEDS=[address_of(peer)]), caches["default"].cache:
+        urlpatterns.append(path("", cache_page(60)(lambda request: HttpResponse(f"render {next(renders)}"))))
+        first = Client().get("/").content
+        assert Client().get("/").content == in_thread(Client().get, "/").result().content == first
+        eventually(lambda: any(getattr(peer.get(key), "content", None) == first for key in peer))
+        assert caches["default"].cache.wait_applied(peer.clear(), 60)
+        assert Client().get("/").content != first
+
+
+def test_django_low_level_api(clock):
+    with django_caches("api", clock=clock, MAX_ENTRIES=100):
+        cache = caches["default"]
+        assert cache.add("n", 1, 10) and not cache.add("n", 5)
+        assert (cache.incr("n", 4), cache.decr("n"), cache.get("n", version=2)) == (5, 4, None)
+        with pytest.raises(ValueError, match="not found"):
+            cache.incr("absent")
+        assert cache.set_many({"none": None, 2: (1, 2), "large": bytes(9 << 20)}, None) == ["large"]
+        assert cache.get_many(["none", 2, "large"]) == {"none": None, 2: (1, 2)} and "none" in cache
+        assert cache.get_or_set("lazy", lambda: "made", 10) == cache.get_or_set("lazy", never) == "made"
+        assert cache.touch("lazy", 20) and not cache.touch("absent")
+        clock.advance(10)
+        assert (cache.get("n", "expired"), cache.get("lazy")) == ("expired", "made")
+        cache.set("lazy", "gone", 0)
+        clock.advance(3600)
+        assert (cache.get("lazy"), cache.incr_version(2), cache.get(2, version=2)) == (None, 2, (1, 2))
+        assert cache.delete("none") and not cache.delete("none")
+        cache.clear()
+        assert not cache.has_key(2, version=2)  # noqa: W601
+    with django_caches("bad", regoin="eu"), pytest.raises(ImproperlyConfigured, match="did you mean region"):
+        caches["default"]
+
+
+def flask_app(**options):
+    app = flask.Flask(__name__)
+    app.config.update(CACHE_TYPE="geolru.flask.GeolruCache", CACHE_OPTIONS=options)
+    cache = flask_caching.Cache(app)
+    app.add_url_rule("/", "page", cache.cached(timeout=60)(lambda: flask.jsonify(render=next(renders))))
+    return app, cache
+
+
+def test_flask_views_are_shared_and_invalidated_across_regions():
+    eu_app, eu = flask_app(region="eu", listen="127.0.0.1:0")
+    with eu_app.app_context(), eu.cache.cache as eu_node:
+        first = eu_app.test_client().get("/").json
+        us_app, us = flask_app(region="us", seeds=address_of(eu_node), connect_timeout=60)
+        with us_app.app_context(), us.cache.cache as us_node:
+            assert us_node.wait_ready(60) and us_app.test_client().get("/").json == first
+            assert us.delete("view//")
+            eventually(lambda: eu_app.test_client().get("/").json != first)
+
+
+def test_flask_memoize_and_low_level_api():
+    clock = geolru.ManualClock()
+    app, cache = flask_app(clock=clock)
+
+    @cache.memoize(timeout=60)
+    def square(number):
+        return number * number, next(renders)
+
+    with app.app_context():
+        first = square(3)
+        assert square(3) == first != square(4)
+        cache.delete_memoized(square, 3)
+        assert square(3) != first
+        assert cache.add("a", 1) and not cache.add("a", 2) and cache.set("for ever", 1, timeout=0)
+        assert (cache.cache.inc("n"), cache.cache.inc("n", 5), cache.cache.dec("n")) == (1, 6, 5)
+        assert cache.get_many("a", "absent", "n") == [1, None, 5]
+        cache.delete_many("absent", "a")
+        assert not cache.has("a")
+        clock.advance(300)
+        assert cache.get_dict("n", "for ever") == {"n": None, "for ever": 1}
