@@ -170,9 +170,8 @@ def test_a_watch_reports_local_and_remote_changes(node):
 def test_a_slow_watcher_gets_an_overrun_and_writers_do_not_wait(cache):
     kinds, opened = set(), threading.Event()
     with cache.watch(lambda event: opened.wait(PATIENCE) and kinds.add(event.kind)):
-        for _ in range(100):
-            cache["key"] = bytes(1 << 20)
-        cache.set_many({str(i): i for i in range(2000)})
+        for _ in range(400):  # The queues hold 32 MiB and 128 events.
+            cache["key"] = bytes(1 << 18)
         opened.set()
         eventually(lambda: "overrun" in kinds)
 
