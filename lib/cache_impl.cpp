@@ -35,6 +35,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       region{std::move(options.region)},
       default_loader{to_load_one(std::move(options.loader))},
       name{setup.loop.engine.name},
+      snapshot_dir{options},
       clock{replicated ? gossip::WallTime::Follows::the_system_clock : gossip::WallTime::Follows::nothing,
             setup.store.max_drift, elapsed_by(options.clock)},
       store{setup.store, setup.origin},
@@ -43,14 +44,43 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
               [this](const crdt::Written& written) { wrote(written); }},
              replicated ? options.fetch_timeout : crdt::Ms::zero(),
              options.load_wait},
-      loop{std::move(setup.loop), store, clock} {
+      loop{with_restore(std::move(setup.loop)), store, clock} {
+  log_snapshot_lines();
   if (!replicated) return;
   loop.on_progress([this] { note_progress(); });
   loop.on_fetch_ended([this](crdt::KeyHash hash, bool found) { loader.on_fetch_ended(hash, found); });
   loop.on_claimed([this](const gossip::Claimed& claimed) { loader.on_claimed(claimed); });
 }
 
+/// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses nothing.
+gossip::LoopOptions Cache::Impl::with_restore(gossip::LoopOptions options) {
+  options.before_start = [this](gossip::EngineOptions& engine) {
+    snapshot_dir.restore(store, clock.now(), engine);
+  };
+  return options;
+}
+
+/// Must be called after `closed` is set. A write that does not see the flag then precedes the closing stamp, and
+/// is in the snapshot. Every other write calls `keep_up`, which removes the snapshot.
+void Cache::Impl::save_snapshot() {
+  if (!snapshot_dir.is_open()) return;
+  snapshot_dir.save(store, clock.now(), [this] {
+    std::optional<gossip::SavedState> state;
+    loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
+      if (!engine.clock_is_wrong()) state = engine.save(now);
+    });
+    if (!state) throw std::runtime_error{"this node's clock is wrong, so its stamps cannot be trusted"};
+    return *std::move(state);
+  });
+  log_snapshot_lines();
+}
+
+void Cache::Impl::log_snapshot_lines() {
+  for (gossip::Log& line : snapshot_dir.take_log()) loop.log(std::move(line));
+}
+
 void Cache::Impl::keep_up() {
+  snapshot_dir.invalidate();
   if (writes_after_close.fetch_add(1, std::memory_order_relaxed) % writes_per_sweep == 0)
     store.sweep(slots_per_sweep, clock.now());
 }
@@ -63,6 +93,7 @@ void Cache::Impl::close() {
       closed.store(true, std::memory_order_release);
       loader.close();
       note_progress();
+      save_snapshot();
     }
   }
   // Without the lock: the log may be closing this cache as well.

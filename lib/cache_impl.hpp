@@ -27,6 +27,7 @@
 #include "lib/loader.hpp"
 #include "lib/prefix_types.hpp"
 #include "lib/setup.hpp"
+#include "lib/snapshot_dir.hpp"
 #include "lib/watchers.hpp"
 #include "lib/write_throttle.hpp"
 
@@ -63,7 +64,8 @@ struct Cache::Impl {
   /// Returns the result of `get` or `fetch` for a key that this node does not hold.
   [[nodiscard]] std::optional<Value> miss(std::string_view key, Reading reading);
 
-  /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep.
+  /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep,
+  /// and they outdate the snapshot.
   WriteToken wrote(const crdt::Written& written) {
     if (written.wake) loop.wake();
     if (closed.load(std::memory_order_relaxed)) [[unlikely]]
@@ -114,12 +116,16 @@ struct Cache::Impl {
       crdt::Ms timeout);
   void note_progress();
   void close();
+  [[nodiscard]] gossip::LoopOptions with_restore(gossip::LoopOptions options);
+  void save_snapshot();
+  void log_snapshot_lines();
 
   const bool replicated;
   const std::string region;
   const Loader::LoadOne default_loader;
   const std::string name;
 
+  SnapshotDir snapshot_dir;
   gossip::NodeClock clock;
   crdt::Store store;
   Watchers watchers{store, clock};

@@ -28,6 +28,7 @@ lib_sources = files(
   'refreshes.cpp',
   'scheduler.cpp',
   'setup.cpp',
+  'snapshot_dir.cpp',
   'stats.cpp',
   'value.cpp',
   'waiting.cpp',

@@ -80,6 +80,9 @@ constexpr OptionSetter option_setters[] = {
     {"empty_ttl", assign<&Options::empty_ttl, parse_duration>},
     {"ttl_jitter", assign<&Options::ttl_jitter, parse_share>},
     {"share_port", assign<&Options::share_port, parse_boolean>},
+    {"snapshot_dir", assign<&Options::snapshot_dir, verbatim>},
+    {"snapshot_max_age", assign<&Options::snapshot_max_age, parse_duration>},
+    {"serve_unconfirmed_snapshot", assign<&Options::serve_unconfirmed_snapshot, parse_boolean>},
 };
 
 /// Runs a setter, and puts `source` in front of its error message.

@@ -305,6 +305,13 @@ LogLevel to_level(gossip::Severity severity) {
   return LogLevel::error;
 }
 
+gossip::RestartOptions restart_options(const Options& options) {
+  check_duration("snapshot_max_age", options.snapshot_max_age, limits::ttl_max);
+  if (options.snapshot_dir.find('\0') != std::string::npos)
+    refuse("Options::snapshot_dir has a zero byte; set it to the path of a directory");
+  return {.max_age = options.snapshot_max_age, .serves_unconfirmed = options.serve_unconfirmed_snapshot};
+}
+
 gossip::LoopOptions loop_options(const Options& options) {
   gossip::LoopOptions loop;
   loop.engine = {.cluster = options.cluster,
@@ -319,6 +326,7 @@ gossip::LoopOptions loop_options(const Options& options) {
                  .copies = options.copies,
                  .seed = draw_unique(),
                  .identity = options.name.empty() ? 0 : crdt::hash_content(options.name)};
+  loop.engine.restart = restart_options(options);
   loop.listen = options.listen;
   loop.share_port = options.share_port;
   loop.security = security(options);

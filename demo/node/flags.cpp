@@ -86,6 +86,14 @@ void add_cluster_flags(CLI::App& app, Options& options) {
              "For another node's load of the same key; 0s: each node loads for itself (2s)");
 }
 
+void add_snapshot_flags(CLI::App& app, Options& options) {
+  add_parsed(app, options, "--snapshot-dir", "PATH",
+             "Saves the entries there at the end, and loads them at the start");
+  add_parsed(app, options, "--snapshot-max-age", "DURATION", "An older snapshot is discarded (10m)");
+  app.add_flag("--serve-unconfirmed-snapshot", options.serve_unconfirmed_snapshot,
+               "Serves restored values after --connect-timeout even if no peer has confirmed them");
+}
+
 void add_security_flags(CLI::App& app, Options& options) {
   app.add_option(
          "--secret", options.secrets,
@@ -114,6 +122,7 @@ Parsed parse_flags(int argc, char** argv) {
   std::string log_level = "warning";
   add_cache_flags(app, flags.options);
   add_cluster_flags(app, flags.options);
+  add_snapshot_flags(app, flags.options);
   add_security_flags(app, flags.options);
   app.add_option("--log-level", log_level, "To standard error (warning)")
       ->transform([](const std::string& level) { return text::lower(text::trim(level)); })

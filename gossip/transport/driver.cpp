@@ -57,6 +57,7 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     uv_prepare_start(prepare_.get(),
                      [](uv_prepare_t* handle) { static_cast<Driver*>(handle->data)->turn(); });
     resolver_ = std::make_unique<Resolver>([waker = waker_] { waker->wake(); });
+    if (options.before_start) options.before_start(options.engine);
     engine_ = std::make_unique<Engine>(std::move(options.engine), store, clock_.read());
     note_input();
     if (!tls_ && allows_plain_) {

@@ -63,6 +63,7 @@ const char* name_of(Why::Came came) {
     GEOLRU_NAME_CASE(Why::Came, caught_up);
     GEOLRU_NAME_CASE(Why::Came, resynced);
     GEOLRU_NAME_CASE(Why::Came, fetched);
+    GEOLRU_NAME_CASE(Why::Came, restored);
   }
   return "";
 }

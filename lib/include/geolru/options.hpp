@@ -210,6 +210,20 @@ struct Options {
   /// For tests: the cache's time stands still, except when this clock is advanced. See <geolru/testing.hpp>.
   /// Only for a local cache. Null: real time.
   std::shared_ptr<ManualClock> clock = nullptr;
+
+  /// Directory for the snapshot that `Cache::close` writes and the next start reads (docs/snapshots.md). It is
+  /// created if it is missing, and only its owner can read it. The snapshot is not encrypted. If another open
+  /// cache has the directory, the constructor throws std::system_error with std::errc::device_or_resource_busy.
+  /// A node serves restored values only once its peers have confirmed them. Empty: a cache starts empty.
+  std::string snapshot_dir = {};
+
+  /// An older snapshot is discarded, and restored values that stay unconfirmed for this long are dropped.
+  /// Positive.
+  std::chrono::milliseconds snapshot_max_age = std::chrono::minutes{10};
+
+  /// Serves restored values after `connect_timeout` even if no peer has confirmed them. Values that were erased
+  /// or overwritten during the downtime may then be served, here and on the nodes that fetch them.
+  bool serve_unconfirmed_snapshot = false;
 };
 
 /// Options of a single write.

@@ -1,0 +1,261 @@
+// lib/snapshot_dir.cpp – see snapshot_dir.hpp.
+#include "lib/snapshot_dir.hpp"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <system_error>
+
+#include "crdt/text.hpp"
+#include "gossip/transport/open_files.hpp"
+#include "lib/setup.hpp"
+
+namespace geolru {
+namespace {
+
+using gossip::Quoted;
+using gossip::Severity;
+
+constexpr const char* snapshot_name = "snapshot";
+constexpr const char* aside_name = "snapshot.tmp";
+/// The kernel is asked to start writing after this many bytes, so that the final sync has little left to do.
+constexpr off_t writeback_bytes = 8 * 1024 * 1024;
+
+/// Thrown to stop writing a snapshot that a write to the cache has outdated.
+struct Outdated {};
+
+[[noreturn]] void throw_errno(const char* what, int error = errno) {
+  throw std::system_error{error, std::generic_category(), what};
+}
+
+bool is_disk_problem(int error) { return error == ENOSPC || error == EDQUOT || error == EROFS; }
+
+/// Like `mkdir -p`. Only the owner can enter the directories that it creates.
+void make_directories(const std::filesystem::path& path) {
+  std::filesystem::path partial;
+  for (const auto& part : path) {
+    partial /= part;
+    struct stat status {};
+    if (::stat(partial.c_str(), &status) == 0) continue;
+    if (::mkdir(partial.c_str(), S_IRWXU) != 0 && errno != EEXIST) throw_errno("cannot be created");
+  }
+}
+
+void sync_file(int fd) {
+  // Some file systems cannot sync a directory, and report EINVAL.
+  if (::fsync(fd) != 0 && errno != EINVAL) throw_errno("syncing failed");
+}
+
+void write_fully(int fd, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(fd, bytes.data(), bytes.size());
+    if (written < 0 && errno != EINTR) throw_errno("writing failed");
+    bytes.remove_prefix(static_cast<std::size_t>(std::max<ssize_t>(written, 0)));
+  }
+}
+
+std::size_t read_fully(int fd, char* to, std::size_t size) {
+  std::size_t done = 0;
+  while (done < size) {
+    const ssize_t got = ::read(fd, to + done, size - done);
+    if (got == 0) break;
+    if (got < 0 && errno != EINTR) throw_errno("reading failed");
+    done += static_cast<std::size_t>(std::max<ssize_t>(got, 0));
+  }
+  return done;
+}
+
+/// Returns the limit on the size of files. A write beyond it would kill the process with SIGXFSZ.
+rlim_t file_size_limit() {
+  rlimit limit{};
+  return ::getrlimit(RLIMIT_FSIZE, &limit) == 0 ? limit.rlim_cur : RLIM_INFINITY;
+}
+
+}  // namespace
+
+SnapshotDir::SnapshotDir(const Options& options) : path_{options.snapshot_dir}, cluster_{options.cluster} {
+  if (path_.empty()) return;
+  try {
+    open_and_lock();
+  } catch (const std::system_error& error) {
+    if (!is_disk_problem(error.code().value())) {
+      const std::string what = error.what();
+      throw std::system_error{error.code(), "geolru: Options::snapshot_dir " + text::quote(path_) + " " +
+                                                what.substr(0, what.rfind(": "))};
+    }
+    directory_ = {};
+    log(Severity::error, "snapshot_dir ", Quoted{path_}, " ", std::string_view{error.what()},
+        ". This cache starts empty and will write no snapshot");
+  }
+}
+
+void SnapshotDir::open_and_lock() {
+  make_directories(path_);
+  directory_ = open_file(path_.c_str(), O_RDONLY | O_DIRECTORY);
+  if (!directory_) throw_errno("cannot be opened as a directory");
+  // The lock belongs to this descriptor, so it also excludes other caches of this process, and a crash
+  // releases it. Locking the directory itself needs no write access.
+  if (::flock(directory_.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (errno != EWOULDBLOCK) throw_errno("cannot be locked; use a directory on a local disk");
+    throw_errno("is in use by another cache; give each cache a directory of its own", EBUSY);
+  }
+  restrict_access();
+}
+
+/// Takes all access from other users, unless the directory also serves other purposes, as /tmp does. The
+/// snapshot itself is private in either case.
+void SnapshotDir::restrict_access() const {
+  struct stat status {};
+  if (::fstat(directory_.get(), &status) != 0 || (status.st_mode & S_ISVTX) != 0) return;
+  std::error_code error;
+  for (std::filesystem::directory_iterator each{path_, error}, end; each != end; each.increment(error)) {
+    if (each->path().filename() != snapshot_name && each->path().filename() != aside_name) return;
+  }
+  if (!error && status.st_uid == ::geteuid()) ::fchmod(directory_.get(), status.st_mode & S_IRWXU);
+}
+
+/// Opens a path relative to the directory, if that is open. A forked child closes the descriptor. Returns an
+/// empty descriptor and sets errno on failure.
+SnapshotDir::FileDescriptor SnapshotDir::open_file(const char* name, int flags) const {
+  FileDescriptor file;
+  int error = 0;
+  {
+    const gossip::transport::OpenFiles::Change change;
+    const int fd =
+        ::openat(directory_ ? directory_.get() : AT_FDCWD, name, flags | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    error = errno;
+    change.opened(fd);
+    file = FileDescriptor{fd};
+  }
+  errno = error;
+  return file;
+}
+
+void SnapshotDir::unlock() const noexcept {
+  if (directory_) ::flock(directory_.get(), LOCK_UN);
+}
+
+void SnapshotDir::remove_snapshot() const {
+  if (::unlinkat(directory_.get(), snapshot_name, 0) != 0 && errno != ENOENT)
+    throw_errno("deleting it failed");
+  sync_file(directory_.get());
+}
+
+// -- Starting ----------------------------------------------------------------------------------------
+
+/// Opens the snapshot, if there is one, and deletes it. If it stayed, it would be loaded again after a crash,
+/// and bring back the values that this run erases.
+SnapshotDir::FileDescriptor SnapshotDir::take_snapshot() {
+  ::unlinkat(directory_.get(), aside_name, 0);  // Left by a run that was killed while it closed.
+  FileDescriptor file = open_file(snapshot_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+  const int error = errno;
+  if (!file && error == ENOENT) return file;
+  try {
+    remove_snapshot();
+  } catch (const std::system_error& failure) {
+    log(Severity::error, "the snapshot in ", Quoted{path_}, " is not loaded, because ",
+        std::string_view{failure.what()},
+        ". Delete it before the next start, or that may load outdated values");
+    return {};
+  }
+  if (!file) throw_errno("opening it failed", error);
+  struct stat status {};
+  if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_uid != ::geteuid())
+    throw gossip::snapshot::Unusable{"it is not a regular file of this user"};
+  return file;
+}
+
+void SnapshotDir::restore(crdt::Store& store, crdt::WallMs now, gossip::EngineOptions& engine) {
+  if (!directory_) return;
+  engine.saves_store = true;
+  try {
+    if (const FileDescriptor file = take_snapshot()) {
+      gossip::snapshot::Restored restored = gossip::snapshot::read(
+          store, cluster_, engine.restart.max_age, now,
+          [&](char* to, std::size_t size) { return read_fully(file.get(), to, size); });
+      log(Severity::info, "restored ", store.stats().live, " of ", restored.values_saved,
+          " entries from the snapshot in ", Quoted{path_}, ", which was written ", restored.age, " ago");
+      if (engine.identity == 0) engine.identity = restored.state.identity;
+      engine.restart.restored = std::move(restored.state);
+    }
+  } catch (const gossip::snapshot::Unusable& unusable) {
+    log(Severity::warning, "discarded the snapshot in ", Quoted{path_}, ", and starting empty: ");
+    log_.back().text += unusable.what();
+  } catch (const std::system_error& failure) {
+    log(Severity::warning, "discarded the snapshot in ", Quoted{path_},
+        ", and starting empty: ", std::string_view{failure.what()});
+  }
+  if (engine.identity == 0) engine.identity = draw_unique();
+}
+
+// -- Closing -----------------------------------------------------------------------------------------
+
+void SnapshotDir::save(crdt::Store& store, crdt::WallMs now,
+                       const std::function<gossip::SavedState()>& close_origin) noexcept {
+  try {
+    try {
+      const std::uint64_t values = write_aside(store, close_origin(), now);
+      if (!publish()) throw Outdated{};
+      log(Severity::info, "saved ", values, " entries in a snapshot in ", Quoted{path_});
+    } catch (const Outdated&) {
+      log(Severity::warning, "no snapshot is left in ", Quoted{path_},
+          ", because the cache was written while it closed; stop all writes before calling close()");
+    } catch (const std::exception& failure) {
+      log(Severity::error, "cannot save the snapshot in ", Quoted{path_}, ": ",
+          std::string_view{failure.what()}, ". The next start will be empty");
+    }
+  } catch (const std::bad_alloc&) {
+    // Only the log line is lost.
+  }
+  ::unlinkat(directory_.get(), aside_name, 0);
+  unlock();
+}
+
+std::uint64_t SnapshotDir::write_aside(crdt::Store& store, const gossip::SavedState& state,
+                                       crdt::WallMs now) {
+  const FileDescriptor file = open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL);
+  if (!file) throw_errno("creating the file failed");
+  const rlim_t size_max = file_size_limit();
+  off_t size = 0, started = 0;
+  const std::uint64_t values =
+      gossip::snapshot::write(store, cluster_, state, now, [&](std::string_view bytes) {
+        if (is_invalid_.load(std::memory_order_relaxed)) throw Outdated{};
+        size += static_cast<off_t>(bytes.size());
+        if (static_cast<rlim_t>(size) > size_max) throw_errno("writing failed", EFBIG);
+        write_fully(file.get(), bytes);
+        if (size - started >= writeback_bytes) {
+          ::sync_file_range(file.get(), started, size - started, SYNC_FILE_RANGE_WRITE);
+          started = size;
+        }
+      });
+  sync_file(file.get());
+  return values;
+}
+
+/// Renames the complete file, unless a write has outdated it. Returns whether it did.
+bool SnapshotDir::publish() {
+  const crdt::Lock lock{mutex_};
+  if (is_invalid_.load(std::memory_order_relaxed)) return false;
+  if (::renameat(directory_.get(), aside_name, directory_.get(), snapshot_name) != 0)
+    throw_errno("renaming the file failed");
+  is_published_ = true;
+  sync_file(directory_.get());
+  return true;
+}
+
+void SnapshotDir::invalidate() noexcept {
+  if (!directory_ || is_invalid_.load(std::memory_order_acquire)) return;
+  const crdt::Lock lock{mutex_};
+  // A failure cannot be reported: the write has succeeded, and the log has ended with `close`.
+  if (std::exchange(is_published_, false) && ::unlinkat(directory_.get(), snapshot_name, 0) == 0)
+    ::fsync(directory_.get());
+  is_invalid_.store(true, std::memory_order_release);
+}
+
+}  // namespace geolru

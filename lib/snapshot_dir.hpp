@@ -1,0 +1,71 @@
+// lib/snapshot_dir.hpp – the directory in which a cache keeps its snapshot between two runs.
+// `invalidate` is thread-safe. The other calls are made in order, by the thread that opens or closes the cache.
+//
+// At any moment the directory holds either no snapshot, or a complete one that no write has followed. So a
+// kill never leaves a file that loads wrongly.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <geolru/options.hpp>
+
+#include "crdt/mutex.hpp"
+#include "gossip/snapshot/snapshot.hpp"
+#include "gossip/transport/socket.hpp"
+
+namespace geolru {
+
+class SnapshotDir {
+ public:
+  /// Creates and locks `options.snapshot_dir`; if that is empty, all calls do nothing. Throws
+  /// std::system_error, with std::errc::device_or_resource_busy if another cache has the directory. A full or
+  /// read-only disk is only logged.
+  explicit SnapshotDir(const Options& options);
+  ~SnapshotDir() { unlock(); }
+  SnapshotDir(const SnapshotDir&) = delete;
+  SnapshotDir& operator=(const SnapshotDir&) = delete;
+
+  /// Deletes the snapshot durably, loads it into the new `store`, and tells `engine` of it.
+  void restore(crdt::Store& store, crdt::WallMs now, gossip::EngineOptions& engine);
+  [[nodiscard]] bool is_open() const { return static_cast<bool>(directory_); }
+  /// Writes the snapshot, or logs why that or `close_origin` failed. Then lets another cache use the directory.
+  void save(crdt::Store& store, crdt::WallMs now,
+            const std::function<gossip::SavedState()>& close_origin) noexcept;
+  /// Called after each write that follows the start of `save`. Deletes the snapshot durably, or keeps a
+  /// running `save` from completing it.
+  void invalidate() noexcept;
+
+  /// Returns the lines to log since the last call.
+  [[nodiscard]] std::vector<gossip::Log> take_log() { return std::exchange(log_, {}); }
+
+ private:
+  using FileDescriptor = gossip::transport::FileDescriptor;
+
+  void open_and_lock();
+  void unlock() const noexcept;
+  void restrict_access() const;
+  [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
+  [[nodiscard]] FileDescriptor take_snapshot();
+  [[nodiscard]] std::uint64_t write_aside(crdt::Store& store, const gossip::SavedState& state,
+                                          crdt::WallMs now);
+  [[nodiscard]] bool publish();
+  void remove_snapshot() const;
+  template <typename... Parts>
+  void log(gossip::Severity severity, const Parts&... parts) {
+    log_.push_back({severity, gossip::Words{parts...}.text()});
+  }
+
+  const std::string path_, cluster_;
+  FileDescriptor directory_;  // Carries the lock. Stays open after `unlock`, for `invalidate`.
+  std::vector<gossip::Log> log_;
+
+  crdt::Mutex mutex_;  // Orders `publish` and `invalidate`.
+  bool is_published_ GUARDED_BY(mutex_) = false;
+  std::atomic<bool> is_invalid_{false};  // Set under `mutex_`, once no snapshot of this run can be loaded.
+};
+
+}  // namespace geolru

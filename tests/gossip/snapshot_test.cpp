@@ -1,0 +1,242 @@
+// tests/gossip/snapshot_test.cpp – the encoding of snapshots, and the file that version 1 of the format wrote.
+#include "gossip/snapshot/snapshot.hpp"
+
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <string>
+#include <tuple>
+
+#include "tests/support/catch.hpp"
+
+using namespace geolru;
+using namespace geolru::gossip;
+using namespace std::chrono_literals;
+using Catch::Matchers::ContainsSubstring;
+
+namespace {
+
+constexpr WallMs saved_at{Ms{1'700'000'000'000}};
+constexpr Origin saver{7}, other_writer{9};
+
+crdt::StoreOptions snapshot_store(std::size_t entries = 0, std::size_t bytes = std::size_t{16} << 20) {
+  return {.capacity_bytes = bytes, .capacity_entries = entries, .hash_seed = crdt::cluster_seed("shop")};
+}
+
+SavedState state_of(crdt::Store& store) {
+  const Hlc closed = store.clock().tick(saved_at);
+  return {.identity = 42,
+          .closed = closed,
+          .watermarks = {{saver, closed}, {other_writer, Hlc::at(saved_at - 1s)}},
+          .down_since = saved_at,
+          .witness_since = saved_at - 1h,
+          .awaited = {other_writer},
+          .included = {saver, Origin{5}}};
+}
+
+std::string snapshot_of(crdt::Store& store) {
+  std::string file;
+  snapshot::write(store, "shop", state_of(store), saved_at, [&](std::string_view bytes) { file += bytes; });
+  return file;
+}
+
+snapshot::Restored restore_from(std::string_view file, crdt::Store& store, WallMs now = saved_at + 1s) {
+  return snapshot::read(store, "shop", 10min, now, [&](char* to, std::size_t size) {
+    const std::size_t copied = file.copy(to, size);
+    file.remove_prefix(copied);
+    return copied;
+  });
+}
+
+std::string served_by(crdt::Store& store, std::string_view key, WallMs now = saved_at + 1s) {
+  const crdt::BlockRef block = store.get(key, now);
+  return block ? std::string{block->value()} : "-";
+}
+
+crdt::EntryOptions tagged_with(crdt::Store& store, std::string_view tag) {
+  crdt::EntryOptions options;
+  options.tags.add(store.tag(tag));
+  return options;
+}
+
+/// Writes one record of every kind that a snapshot can hold.
+void write_every_kind(crdt::Store& store) {
+  const WallMs then = saved_at - 10s;
+  store.set("cleared", "v", 1h, then - 10s);
+  store.clear(then - 10s);
+  store.set("plain", "value", 1h, then);
+  store.set(std::string{"bin\0ary", 7}, std::string{"\0\xff", 2}, 1h, then);
+  store.set("empty", "", 1h, then);
+  store.set("expires", "soon", 15s, then);
+  store.set("expired", "v", 1s, then);
+  store.set("erased", "v", 1h, then);
+  store.erase("erased", then);
+  store.set("tagged", "kept", 1h, then, tagged_with(store, "live"));
+  store.set("tag erased", "v", 1h, then, tagged_with(store, "dead"));
+  store.erase_tag(store.tag("dead"), then);
+  store.finish_load(store.begin_load("loaded", then), "loaded", "row", 1min, then,
+                    {.refresh_after = 30s, .stale_for = 5min});
+  store.finish_load(store.begin_load("absent", then), "absent", "", 1min, then, {.is_absent = true});
+  const Hlc stamp = Hlc::at(then + 1s);
+  store.apply({.meta = {store.hash("remote"), {stamp, other_writer}, stamp, 3'600'000},
+               .has_value = true,
+               .key = "remote",
+               .value = "theirs"},
+              *store.clock().admit(stamp, saved_at), {}, saved_at);
+  store.adopt_gc_horizons({{other_writer, Hlc::at(then - 1min)}});
+}
+
+void check_every_kind(crdt::Store& store, const snapshot::Restored& restored) {
+  CHECK(restored.state.identity == 42);
+  CHECK(restored.state.closed.ms() == saved_at);
+  CHECK(restored.state.watermarks ==
+        Stamps{{saver, restored.state.closed}, {other_writer, Hlc::at(saved_at - 1s)}});
+  CHECK(restored.state.down_since == saved_at);
+  CHECK(restored.state.was_confirmed);
+  CHECK(restored.state.witness_since == saved_at - 1h);
+  CHECK(restored.state.awaited == std::vector{other_writer});
+  CHECK(restored.state.included == std::vector{saver, Origin{5}});
+  CHECK(store.gc_horizons() == Stamps{{other_writer, Hlc::at(saved_at - 70s)}});
+  CHECK(store.check().empty());
+
+  const std::map<std::string, std::string> served{
+      {"plain", "value"},  {std::string{"bin\0ary", 7}, std::string{"\0\xff", 2}},
+      {"empty", ""},       {"expires", "soon"},
+      {"tagged", "kept"},  {"loaded", "row"},
+      {"remote", "theirs"}};
+  for (const auto& [key, value] : served) CHECK(served_by(store, key) == value);
+  using State = crdt::Explanation::State;
+  const WallMs now = saved_at + 1s;
+  CHECK(store.explain("cleared", now).state == State::cleared);
+  CHECK(store.explain("expired", now).state == State::expired);
+  CHECK(store.explain("erased", now).state == State::erased);
+  CHECK(store.explain("absent", now).state == State::known_absent);
+  CHECK(served_by(store, "tag erased") == "-");
+  CHECK(store.explain("remote", now).meta.stamp.origin == other_writer);
+  CHECK(store.ttl("plain", now) == 1h - 11s);
+  CHECK(store.get("loaded", now)->refresh_at() == saved_at + 20s);
+  store.erase_tag(store.tag("live"), now);
+  CHECK(served_by(store, "tagged") == "-");
+
+  const WallMs later = saved_at + 2min;
+  CHECK(served_by(store, "expires", later) == "-");
+  CHECK(served_by(store, "loaded", later) == "-");
+  CHECK(store.get_held("loaded", later));  // Still there for stale_if_error.
+}
+
+/// Returns whether an old value with this tag, which arrives from a peer after the restart, is served.
+bool serves_late_arrival(crdt::Store& store, std::string_view tag) {
+  crdt::Store peer{snapshot_store(), other_writer};
+  peer.set("late", "v", 1h, saved_at - 15s, tagged_with(peer, tag));
+  const crdt::Outgoing sent = *peer.peek(peer.hash("late"));
+  crdt::Incoming record{.meta = sent.meta, .has_value = true, .key = "late", .value = "v"};
+  record.attributes = sent.block->attributes().bytes();
+  store.apply(record, *store.clock().admit(sent.meta.stamp.hlc, saved_at), {}, saved_at);
+  return served_by(store, "late") == "v";
+}
+
+}  // namespace
+
+TEST_CASE("snapshot: every kind of record and the engine's state come back", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}};
+  write_every_kind(before);
+  const std::string file = snapshot_of(before);
+  // A new version of the format adds its fixture this way. Existing fixtures are never rewritten.
+  if (const char* path = std::getenv("GEOLRU_WRITE_SNAPSHOT")) std::ofstream{path, std::ios::binary} << file;
+  check_every_kind(after, restore_from(file, after));
+}
+
+TEST_CASE("snapshot: the file that version 1 wrote still loads", "[snapshot]") {
+  std::ifstream in{GEOLRU_RECORDED "/snapshot_1.bin", std::ios::binary};
+  const std::string file{std::istreambuf_iterator<char>{in}, {}};
+  crdt::Store store{snapshot_store(), Origin{8}};
+  check_every_kind(store, restore_from(file, store));
+}
+
+TEST_CASE("snapshot: an erased tag still hides older entries that arrive after the restart", "[snapshot]") {
+  const std::string tag = GENERATE("dead", "live");
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}};
+  write_every_kind(before);
+  static_cast<void>(restore_from(snapshot_of(before), after));
+  CHECK(serves_late_arrival(after, tag) == (tag == "live"));
+}
+
+TEST_CASE("snapshot: no truncated or altered file loads, and the store stays empty", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(0, 1 << 20), Origin{8}};
+  write_every_kind(before);
+  const std::string file = snapshot_of(before);
+  for (std::size_t at = 0; at < file.size(); ++at) {
+    INFO("byte " << at);
+    REQUIRE_THROWS_WITH(restore_from(file.substr(0, at), after), ContainsSubstring("truncated"));
+    std::string altered = file;
+    altered[at] ^= 1;
+    REQUIRE_THROWS_AS(restore_from(altered, after), snapshot::Unusable);
+    REQUIRE_FALSE(after.peek(after.hash("plain")));
+  }
+  CHECK_THROWS_WITH(restore_from(file + '\0', after), ContainsSubstring("bytes follow"));
+  check_every_kind(after, restore_from(file, after));
+}
+
+TEST_CASE("snapshot: one that does not suit the cache is refused with the reason", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver};
+  const std::string file = snapshot_of(before);
+  const auto refusal = [&](void (*change)(crdt::StoreOptions&), WallMs now) {
+    crdt::StoreOptions options = snapshot_store();
+    change(options);
+    crdt::Store store{options, Origin{8}};
+    static_cast<void>(restore_from(file, store, now));
+  };
+  const auto same = [](crdt::StoreOptions&) {};
+  CHECK_NOTHROW(refusal(same, saved_at + 10min));
+  CHECK_THROWS_WITH(refusal(same, saved_at + 10min + 1ms), ContainsSubstring("too old"));
+  CHECK_NOTHROW(refusal(same, saved_at - 400ms));
+  CHECK_THROWS_WITH(refusal(same, saved_at - 600ms), ContainsSubstring("from the future"));
+  CHECK_THROWS_WITH(refusal([](auto& o) { o.max_ttl = 48h; }, saved_at), ContainsSubstring("max_ttl"));
+  CHECK_THROWS_WITH(refusal([](auto& o) { o.max_drift = 1s; }, saved_at), ContainsSubstring("max_drift"));
+  CHECK_THROWS_WITH(refusal([](auto& o) { o.replicated = false; }, saved_at), ContainsSubstring("is local"));
+}
+
+TEST_CASE("snapshot: a write after the restart wins, even if the clock is behind", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{1}};
+  const snapshot::Restored restored = restore_from(snapshot_of(before), after, saved_at - 400ms);
+  CHECK(after.set("key", "v", 1h, saved_at - 400ms).stamp.hlc > restored.state.closed);
+}
+
+TEST_CASE("snapshot: the order of use survives, and a smaller cache loads the most recent part",
+          "[snapshot]") {
+  static constexpr int keys = 4'000, hot = 300;
+  const std::string value(1'000, 'v');
+  crdt::Store before{snapshot_store(), saver};
+  for (int i = 0; i < keys; ++i) before.set(std::to_string(i), value, 1h, saved_at - 1min);
+  for (int i = 0; i < hot; ++i) REQUIRE(served_by(before, std::to_string(i), saved_at) == value);
+
+  const auto [entries, bytes, added] = GENERATE(table<std::size_t, std::size_t, int>(
+      {{1'000, 16 << 20, 0}, {0, 1 << 20, 0}, {keys, 16 << 20, keys / 2}}));
+  crdt::Store after{snapshot_store(entries, bytes), Origin{8}};
+  CHECK(restore_from(snapshot_of(before), after).values_saved == keys);
+  CHECK(after.stats().live >= 700);
+  for (int i = 0; i < added; ++i) after.set("new" + std::to_string(i), "v", 1h, saved_at + 1s);
+  const auto held = [&](int from) {
+    int count = 0;
+    for (int i = from; i < from + hot; ++i) count += after.ttl(std::to_string(i), saved_at) ? 1 : 0;
+    return count;
+  };
+  CHECK(held(0) >= hot * 98 / 100);
+  CHECK(held(keys - hot) >= hot * 9 / 10);
+  CHECK(held(hot) <= hot / 4);
+  CHECK(after.peek(after.hash(std::to_string(hot))));  // A skipped value leaves its version.
+}
+
+TEST_CASE("snapshot: it is written in small pieces, whatever its size", "[snapshot]") {
+  crdt::Store before{snapshot_store(0, 64 << 20), saver}, after{snapshot_store(0, 64 << 20), Origin{8}};
+  for (int i = 0; i < 2'000; ++i) before.set(std::to_string(i), std::string(1'000, 'v'), 1h, saved_at);
+  std::size_t largest = 0;
+  snapshot::write(before, "shop", state_of(before), saved_at,
+                  [&](std::string_view bytes) { largest = std::max(largest, bytes.size()); });
+  CHECK(largest < 130 * 1024);
+  const std::string key(limits::key_bytes_max, 'k'), value(limits::value_bytes_max, 'v');
+  before.set(key, value, 1h, saved_at);
+  CHECK(restore_from(snapshot_of(before), after).values_saved == 2'001);
+  CHECK((served_by(after, key) == value));
+}
