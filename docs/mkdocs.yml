@@ -28,6 +28,7 @@ nav:
       - Getting started: getting-started.md
       - Guide: guide.md
       - C: c.md
+      - Redis clients: server.md
       - Invalidation: invalidation.md
       - Configuration: configuration.md
       - Guarantees: guarantees.md

@@ -6,6 +6,7 @@ harnesses = [
   ['merge', crdt_dep],
   ['message', wire_dep],
   ['peer', engine_dep],
+  ['resp', declare_dependency(sources : files('../server/resp/parser.cpp', '../server/resp/words.cpp'))],
   ['store', crdt_dep],
 ]
 fuzzers = []

@@ -66,6 +66,8 @@ class Keyspace {
   /// The key keeps its tags. Returns whether it was written.
   template <typename Change>
   bool update(Client& writer, std::string_view key, Lifetime lifetime, Change change) {
+    if (lifetime.kind == Lifetime::Kind::kept && expiry(key).value_or(Expiry{}).is_persistent)
+      lifetime.kind = Lifetime::Kind::persistent;
     const std::optional<WriteToken> token = cache_.update(key, change, options_for(writer, lifetime, {}));
     if (token) note_write(writer, *token, key);
     return token.has_value();

@@ -72,11 +72,11 @@ struct Node {
   const Ms started_at = unix_time();
   Ms now{};  ///< The event loop's monotonic clock.
   Metrics metrics;
+  Workspace workspace;
   Mailbox mailbox;
   Cache cache;
   Tracking tracking;
   Keyspace keyspace;
-  Workspace workspace;
   std::map<ClientId, Session*> sessions;
   std::map<ClientId, std::jthread> jobs;  ///< The threads of commands that would block the loop.
 };

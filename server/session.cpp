@@ -85,6 +85,8 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
   const bool waits_for_fetch = is_waiting_ && !node_.jobs.contains(client.id);
   if (waits_for_fetch) return 0;
   fetched_.reset();
+  if (!transaction && !is_executing_transaction() && client.last_command != "client|caching")
+    client.overrides_caching = false;
   node_.metrics.commands.add();
   return request.size;
 }
@@ -105,8 +107,8 @@ void Session::dispatch(std::span<const std::string_view> arguments, Buffer& out)
     return end();
   }
   const Command* const command = find_command(arguments);
+  client.last_command = command != nullptr ? command->name : "NULL";
   if (command == nullptr) return reject(command, why_unknown(arguments), reply);
-  client.last_command = command->name;
   if (!command->accepts(arguments.size())) return reject(command, wrong_arity(*command), reply);
   if (!client.is_authenticated && !command->has(Command::before_auth))
     return reject(command, "NOAUTH Authentication required.", reply);
@@ -116,8 +118,6 @@ void Session::dispatch(std::span<const std::string_view> arguments, Buffer& out)
     return reply.status("QUEUED");
   }
   run(*command, arguments, out);
-  if (!is_waiting_ && !transaction && !is_executing_transaction() && command->name != "client|caching")
-    client.overrides_caching = false;
 }
 
 void Session::run(const Command& command, std::span<const std::string_view> arguments, Buffer& out) {

@@ -109,9 +109,10 @@ void Connection::serve(std::string_view fresh) {
   const bool is_idle = serve_requests(fresh);
   if (uv_is_closing(&socket_.handle) != 0) return;
   Node& node = server_.node();
-  // One reply may go beyond the limit, so that every value can be read, however small the limit is.
+  // One request and one reply may go beyond the limit, so that it does not limit the size of values.
+  const std::size_t counted_input = is_idle ? 0 : input_.size();
   const std::size_t counted_output = std::min(unsent_bytes(), node.settings.max_buffer_bytes / 2);
-  if (input_.size() + session_->held_bytes() + counted_output > node.settings.max_buffer_bytes) {
+  if (counted_input + session_->held_bytes() + counted_output > node.settings.max_buffer_bytes) {
     node.metrics.clients_over_limit.add();
     const std::string why = "its waiting requests and unread replies exceed max_buffer_bytes (" +
                             std::to_string(node.settings.max_buffer_bytes) + ")";

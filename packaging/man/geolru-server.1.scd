@@ -1,0 +1,64 @@
+geolru-server(1)
+
+# NAME
+
+geolru-server - a node of a geo-distributed cache that Redis clients can use
+
+# SYNOPSIS
+
+*geolru-server* [*--config* _FILE_] [*--check-config*] [_OPTION_...]
+
+# DESCRIPTION
+
+*geolru-server* is a node of a geolru cluster that speaks RESP2 and RESP3. Every server takes reads and writes, and
+replicates the writes to all regions. It has Redis' commands for strings and keys, MULTI, WAIT and client-side caching.
+
+Conditional writes and INCR are atomic on one server only. Between servers the last write wins, so they are no lock and no
+exact counter. No key lives longer than *--max-ttl*. The manual in the package geolru-doc lists all differences from Redis.
+
+Without *--listen* and *--seeds* the server is a local cache. It accepts clients beyond the loopback only with a password
+or with client certificates.
+
+Each option is also a variable, such as *GEOLRU\_MAX\_CLIENTS*, and a key of the configuration file, such as
+*max\_clients*. Options override variables, and variables override the file. Sizes and times need units, such as 256MiB and
+10min.
+
+# OPTIONS
+
+@options@
+# SIGNALS
+
+*SIGTERM*, *SIGINT*
+	Answer the requests already received, hand this node's keys to its neighbours, write the snapshot, and exit.
+
+*SIGHUP*
+	Read the certificates for clients again.
+
+# EXIT STATUS
+
+0 after a signal or a successful check, 2 if the settings are invalid, and 1 after any other failure, such as a port that
+is in use.
+
+# FILES
+
+_/etc/geolru/geolru-server.toml_
+	The configuration that the systemd unit passes. The unit runs as the user \_geolru, who must be able to read the files
+	that the configuration names.
+
+_/var/lib/geolru_
+	The snapshot, with that configuration.
+
+# EXAMPLES
+
+Two regions on one machine:
+
+```
+geolru-server --region eu --port 6379 --listen 127.0.0.1:7400 &
+geolru-server --region us --port 6380 --seeds 127.0.0.1:7400 &
+redis-cli -p 6379 SET greeting hello
+redis-cli -p 6380 GET greeting
+```
+
+# SEE ALSO
+
+*geolru-node*(1), *redis-cli*(1)
