@@ -8,7 +8,7 @@ from typing import Any
 _MEMBER_STATES = ("alive", "suspect", "unreachable", "left")
 _WHY_STATES = ("served", "never_seen", "expired", "erased", "cleared", "evicted", "turned_away", "without",
                "doubtful", "collision", "too_large", "tag_erased", "absent")
-_WHY_CAME = ("written", "loaded", "streamed", "relayed", "caught_up", "resynced", "fetched")
+_WHY_CAME = ("written", "loaded", "streamed", "relayed", "caught_up", "resynced", "fetched", "restored")
 _EVENT_KINDS = ("set", "erased", "expired", "evicted", "cleared", "overrun")
 
 
