@@ -5,6 +5,7 @@ lib_sources = files(
   'c/async.cpp',
   'c/errors.cpp',
   'c/inspect.cpp',
+  'c/observe.cpp',
   'c/options.cpp',
   'c/reads.cpp',
   'c/writes.cpp',

@@ -175,6 +175,7 @@ lib_tests = files(
   'lib/local_test.cpp',
   'lib/metrics_test.cpp',
   'lib/manual_clock_test.cpp',
+  'lib/observe_bindings_test.cpp',
   'lib/options_test.cpp',
   'lib/read_test.cpp',
   'lib/refresh_test.cpp',

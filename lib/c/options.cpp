@@ -85,6 +85,10 @@ geolru_status geolru_entry_options_add_tag(geolru_entry_options* options, const 
   });
 }
 
+geolru_status geolru_entry_options_keep_ttl(geolru_entry_options* options, bool keep) {
+  return c_api::guarded([&] { c_api::required(options, "options").options.keep_ttl = keep; });
+}
+
 void geolru_entry_options_free(geolru_entry_options* options) { delete options; }
 
 // -- A clock for tests -------------------------------------------------------------------------------

@@ -69,6 +69,26 @@ geolru_status geolru_set_many(geolru_cache* cache, const geolru_bytes* keys, con
   });
 }
 
+geolru_status geolru_update(geolru_cache* cache, const char* key, size_t key_size, geolru_updater updater,
+                            void* context, const geolru_entry_options* options, geolru_token* out) {
+  c_api::store_token({}, out);
+  return c_api::guarded([&] {
+    c_api::required(updater, "updater");
+    const auto change = [&](std::optional<std::string_view> held) -> std::optional<std::string> {
+      const geolru_bytes current{held ? held->data() : nullptr, held ? held->size() : 0};
+      auto produced = c_api::produce(
+          [&](geolru_result* result) { return updater(context, held ? &current : nullptr, result); });
+      if (!produced) return std::nullopt;
+      return std::move(produced->value);
+    };
+    const auto token = c_api::cache_of(cache).update(c_api::bytes_of(key, key_size, "key"), change,
+                                                     c_api::options_of(options));
+    if (!token) return GEOLRU_MISS;
+    c_api::store_token(*token, out);
+    return GEOLRU_OK;
+  });
+}
+
 geolru_status geolru_erase(geolru_cache* cache, const char* key, size_t key_size, geolru_token* out) {
   return c_api::guarded_write(
       out, [&] { return c_api::cache_of(cache).erase(c_api::bytes_of(key, key_size, "key")); });

@@ -100,6 +100,8 @@ GEOLRU_API geolru_status geolru_entry_options_set_ms(geolru_entry_options* optio
 /// Adds a tag for geolru_erase_tag. A write with more than 8 tags fails.
 GEOLRU_API geolru_status geolru_entry_options_add_tag(geolru_entry_options* options, const char* tag,
                                                       size_t tag_size);
+/// Makes geolru_update keep the expiry and the tags of the entry that it replaces.
+GEOLRU_API geolru_status geolru_entry_options_keep_ttl(geolru_entry_options* options, bool keep);
 GEOLRU_API void geolru_entry_options_free(geolru_entry_options* options);
 
 // -- Loaders -----------------------------------------------------------------------------------------
@@ -274,6 +276,15 @@ GEOLRU_API geolru_status geolru_set_many(geolru_cache* cache, const geolru_bytes
                                          const geolru_bytes* values, size_t count,
                                          const geolru_entry_options* options, geolru_token* out);
 
+/// Computes a new value from `current`, which is NULL if the key has none. Returns the status of
+/// geolru_result_set, whose options are ignored, GEOLRU_MISS to leave the key alone, or an error. It may run more
+/// than once.
+typedef geolru_status (*geolru_updater)(void* context, const geolru_bytes* current, geolru_result* result);
+/// Replaces a value atomically, on this node only. Returns GEOLRU_MISS if the updater left the key alone.
+GEOLRU_API geolru_status geolru_update(geolru_cache* cache, const char* key, size_t key_size,
+                                       geolru_updater updater, void* context,
+                                       const geolru_entry_options* options, geolru_token* out);
+
 /// These return GEOLRU_OK whether or not there was a value, because other nodes may have one.
 GEOLRU_API geolru_status geolru_erase(geolru_cache* cache, const char* key, size_t key_size,
                                       geolru_token* out);
@@ -295,6 +306,56 @@ GEOLRU_API geolru_status geolru_wait_applied(geolru_cache* cache, geolru_token t
 GEOLRU_API geolru_status geolru_wait_ready(geolru_cache* cache, int64_t timeout_ms);
 /// Hands this node's keys to its neighbours. Call it before geolru_close. It goes on after a timeout.
 GEOLRU_API geolru_status geolru_drain(geolru_cache* cache, int64_t timeout_ms);
+
+// -- Scanning and watching ---------------------------------------------------------------------------
+
+typedef struct geolru_found {
+  const char* key;
+  size_t key_size;
+  size_t value_size;
+  int64_t ttl_ms;
+} geolru_found;
+
+typedef struct geolru_listing {
+  const geolru_found* items;
+  size_t count;
+} geolru_listing;
+
+/// Lists up to `count` of this node's entries whose keys begin with `prefix`. Start with a `*cursor` of 0, and
+/// repeat until it is 0 again. A listing may be empty before that.
+GEOLRU_API geolru_status geolru_scan(const geolru_cache* cache, uint64_t* cursor, size_t count,
+                                     const char* prefix, size_t prefix_size, geolru_listing** out);
+GEOLRU_API void geolru_listing_free(geolru_listing* listing);
+
+typedef enum geolru_event_kind {
+  GEOLRU_EVENT_SET,
+  GEOLRU_EVENT_ERASED,
+  GEOLRU_EVENT_EXPIRED,
+  GEOLRU_EVENT_EVICTED,
+  GEOLRU_EVENT_CLEARED,
+  GEOLRU_EVENT_OVERRUN  ///< The listener was too slow, and events were lost.
+} geolru_event_kind;
+
+/// geolru::Event; <geolru/watch.hpp> says which events have a key and a value.
+typedef struct geolru_event {
+  geolru_event_kind kind;
+  const char* key;  ///< NULL if the event has none.
+  size_t key_size;
+  uint64_t key_hash;          ///< The result of geolru_hash, also where the key is unknown.
+  const geolru_value* value;  ///< NULL if the event has none.
+  bool local;
+} geolru_event;
+
+typedef void (*geolru_listener)(void* context, const geolru_event* event);
+typedef struct geolru_subscription geolru_subscription;
+
+/// Reports each change of an entry whose key begins with `prefix` to `listener`, on a thread of the cache.
+GEOLRU_API geolru_status geolru_watch(geolru_cache* cache, const char* prefix, size_t prefix_size,
+                                      geolru_listener listener, void* context, geolru_subscription** out);
+/// Ends the watch, and waits for its listener, unless the listener calls it. It may follow geolru_close.
+GEOLRU_API void geolru_subscription_free(geolru_subscription* subscription);
+GEOLRU_API geolru_status geolru_hash(const geolru_cache* cache, const char* key, size_t key_size,
+                                     uint64_t* out);
 
 // -- Inspection --------------------------------------------------------------------------------------
 // Each report is a snapshot that owns its texts and arrays. The C++ struct of the same name describes its

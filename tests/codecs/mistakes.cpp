@@ -44,6 +44,7 @@ void mistakes(geolru::Cache& cache, geolru::TypedCache<int>& typed) {
   typed.get_or_load_many({"key"}, [](std::span<const std::string_view>) {});
   // error: void load(std::string_view key, geolru::TypedPromise<T>)
   typed.get_or_load_async("key", [](std::string_view) { return 1; }, {});
+  typed.update("key", [](std::string_view) { return 1; });  // error: f(std::optional<T> current)
 }
 
 #endif

@@ -193,3 +193,43 @@ TEST_CASE("C: asynchronous fetches report hits and misses", "[lib]") {
   REQUIRE(geolru_fetch_many_async(cache.get(), keys.data(), 2, join, &all) == GEOLRU_OK);
   CHECK(all == "(miss)v");
 }
+
+TEST_CASE("C: options of a load keep an expired value for errors, and remember an absent one", "[lib]") {
+  const c::Timed timed;
+  const auto options = c::entry_options("ttl", "1s");
+  REQUIRE(geolru_entry_options_set(options.get(), "stale_if_error", "1m") == GEOLRU_OK);
+  REQUIRE(geolru_entry_options_set_ms(options.get(), "empty_ttl", 5'000) == GEOLRU_OK);
+  const auto load = [&](std::string_view key, const char* behaviour) {
+    const geolru_loader behave = [](void* how, const char*, size_t, geolru_result* result) {
+      const std::string& text = *static_cast<std::string*>(how);
+      return obey(nullptr, text.data(), text.size(), result);
+    };
+    std::string how = behaviour;
+    geolru_value* value = nullptr;
+    const geolru_status status =
+        geolru_get_or_load(timed.cache.get(), key.data(), key.size(), behave, &how, options.get(), &value);
+    return status > GEOLRU_MISS ? "(error)" : c::take(value);
+  };
+  CHECK(load("a", "old") == "old");
+  CHECK(load("b", "absent") == "(miss)");
+  timed.advance(2'000);
+  CHECK(load("a", "fail") == "old");
+  CHECK(load("b", "new") == "(miss)");
+  timed.advance(60'000);
+  CHECK(load("a", "fail") == "(error)");
+  CHECK(load("b", "new") == "new");
+}
+
+TEST_CASE("C: a refresh starts after the held value is served, and the context lives until then", "[lib]") {
+  Call call;
+  const c::Timed timed;
+  const auto options = c::entry_options("refresh_after", "1s");
+  REQUIRE(geolru_set_with(timed.cache.get(), "k", 1, "old", 3, options.get(), nullptr) == GEOLRU_OK);
+  timed.advance(2'000);
+  REQUIRE(geolru_get_or_load_async(timed.cache.get(), "k", 1, call.callbacks(), options.get()) == GEOLRU_OK);
+  CHECK(call.ends_with(GEOLRU_OK, "old"));
+  REQUIRE(eventually([&] { return call.promise != nullptr; }));
+  CHECK(call.releases == 0);
+  CHECK(geolru_promise_set(call.promise, "new", 3, nullptr) == GEOLRU_OK);
+  CHECK(eventually([&] { return call.releases == 1 && c::get(timed.cache, "k") == "new"; }));
+}

@@ -112,3 +112,25 @@ TEST_CASE("typed: coroutines await fetches and loads", "[lib]") {
   await_both(TypedCache<int>{cache, "n:"}, seen);
   CHECK(seen == TypedCache<int>::Values{std::nullopt, 3, 3});
 }
+
+TEST_CASE("typed: values are refreshed, served stale after an error, and remembered as absent", "[lib]") {
+  const auto clock = std::make_shared<ManualClock>();
+  Cache cache{{.ttl = 1min, .refresh_after = 10s, .stale_if_error = 1h, .empty_ttl = 5s, .clock = clock}};
+  TypedCache<int> numbers{cache, "n:"};
+  const auto fail = []() -> int { throw std::range_error{"down"}; };
+  CHECK_FALSE(numbers.get_or_load("absent", [] { return std::nullopt; }));
+  CHECK_FALSE(numbers.get_or_load("absent", fail));
+
+  CHECK(numbers.get_or_load("a", [] { return 1; }) == 1);
+  clock->advance(11s);
+  CHECK(numbers.get_or_load("a", [] { return 2; }) == 2);
+  clock->advance(11s);
+  CHECK(start_load(numbers, "a", [](std::string_view, TypedPromise<int> promise) {
+          promise.set_value(3);
+        }).get() == 2);
+  CHECK(eventually([&] { return numbers.get("a") == 3; }));
+
+  clock->advance(2min);
+  CHECK_FALSE(numbers.get("a"));
+  CHECK(numbers.get_or_load("a", fail) == 3);
+}

@@ -124,6 +124,15 @@ std::optional<T> decode_from([[maybe_unused]] std::string_view bytes) {
   return std::nullopt;
 }
 
+template <typename T>
+std::optional<T> decode_or_nothing(std::string_view bytes) {
+  try {
+    return decode_from<T>(bytes);
+  } catch (...) {
+    return std::nullopt;
+  }
+}
+
 template <EncodedBytes Encoded>
 std::string_view view_of(const Encoded& encoded) {
   if constexpr (std::convertible_to<const Encoded&, std::string_view>) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -21,6 +22,17 @@
 #include <geolru/typed_load.hpp>
 
 namespace geolru {
+
+/// An Event of a TypedCache. Its key has no prefix.
+template <typename T>
+struct TypedEvent {
+  Event::Kind kind = Event::Kind::set;
+  std::string key = {};
+  std::optional<T> value = std::nullopt;  ///< Also empty if the value does not decode, or the codec throws.
+  bool local = false;
+  bool has_key = false;
+  std::uint64_t key_hash = 0;  ///< Of the key with its prefix.
+};
 
 /// Typed access to a Cache, which has to outlive it. Each call works like the call of Cache with the same name,
 /// and callbacks get keys without their prefix. A value that does not decode counts in `Stats::misses` and
@@ -199,6 +211,25 @@ class TypedCache {
     return set_all(entries, std::move(options));
   }
 
+  /// `change(std::optional<T> current)` returns the new `std::optional<T>`, or nullopt to leave the key alone. A
+  /// value that does not decode counts as absent.
+  template <typename Change>
+  std::optional<WriteToken> update(std::string_view key, Change&& change, SetOptions options = {}) {
+    constexpr bool is_change = std::is_invocable_r_v<std::optional<T>, Change&, std::optional<T>>;
+    static_assert(is_change,
+                  "geolru: update needs a function like `std::optional<T> f(std::optional<T> current)`");
+    if constexpr (is_change) {
+      const auto change_bytes = [&](std::optional<std::string_view> held) -> std::optional<std::string> {
+        const std::optional<T> next =
+            std::invoke(change, held ? detail::decode_from<T>(*held) : std::nullopt);
+        if (!next) return std::nullopt;
+        return detail::encode_to_string(*next);
+      };
+      return cache_->update(full(key), change_bytes, std::move(options));
+    }
+    return std::nullopt;
+  }
+
   WriteToken erase(std::string_view key) { return cache_->erase(full(key)); }
 
   WriteToken erase_many(std::span<const std::string_view> keys) {
@@ -211,6 +242,31 @@ class TypedCache {
 
   /// Tags have no prefix, so this also removes the entries of other types that have the tag.
   WriteToken erase_tag(std::string_view tag) { return cache_->erase_tag(tag); }
+
+  // -- Scanning and watching ---------------------------------------------------------------------------
+
+  /// Lists the entries that have the prefix of this TypedCache and then `prefix`. It does not decode them.
+  [[nodiscard]] std::vector<Found> scan(Cursor& cursor, std::size_t count,
+                                        std::string_view prefix = {}) const {
+    std::vector<Found> found = cache_->scan(cursor, count, full(prefix));
+    for (Found& each : found) each.key.erase(0, prefix_.size());
+    return found;
+  }
+
+  /// Watches the keys that have the prefix of this TypedCache and then that of `selected`. The watch may outlive
+  /// the TypedCache.
+  [[nodiscard]] Subscription watch(Watch selected, std::function<void(const TypedEvent<T>&)> callback) {
+    if (!callback) return cache_->watch(std::move(selected), nullptr);  // This throws.
+    selected.prefix.insert(0, prefix_);
+    return cache_->watch(std::move(selected), [prefix_size = prefix_.size(),
+                                               listener = std::move(callback)](const Event& event) {
+      TypedEvent<T> typed{
+          .kind = event.kind, .local = event.local, .has_key = event.has_key, .key_hash = event.key_hash};
+      if (event.has_key) typed.key = event.key.substr(prefix_size);
+      if (event.value) typed.value = detail::decode_or_nothing<T>(event.value->view());
+      listener(typed);
+    });
+  }
 
  private:
   /// One call of `get_or_load_async`, which its callbacks share.
@@ -254,12 +310,10 @@ class TypedCache {
 
   /// For callbacks that cannot report an exception.
   static std::optional<T> decode_or_miss(Cache& cache, const std::optional<Value>& found, bool was_hit) {
-    try {
-      return decode(cache, found, was_hit);
-    } catch (...) {
-      cache.note_decode_miss(was_hit);
-      return std::nullopt;
-    }
+    if (!found) return std::nullopt;
+    std::optional<T> decoded = detail::decode_or_nothing<T>(found->view());
+    if (!decoded) cache.note_decode_miss(was_hit);
+    return decoded;
   }
 
   template <typename Keys>

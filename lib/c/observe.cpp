@@ -1,0 +1,81 @@
+// lib/c/observe.cpp – the calls of <geolru.h> that scan and watch entries.
+#include <utility>
+
+#include "lib/c/report.hpp"
+
+struct geolru_subscription {
+  geolru::Subscription subscription;
+};
+
+namespace geolru::c_api {
+namespace {
+
+using ListingReport = Report<geolru_listing, geolru_found>;
+
+geolru_event_kind kind_of(Event::Kind kind) {
+  switch (kind) {
+    case Event::Kind::set:
+      return GEOLRU_EVENT_SET;
+    case Event::Kind::erased:
+      return GEOLRU_EVENT_ERASED;
+    case Event::Kind::expired:
+      return GEOLRU_EVENT_EXPIRED;
+    case Event::Kind::evicted:
+      return GEOLRU_EVENT_EVICTED;
+    case Event::Kind::cleared:
+      return GEOLRU_EVENT_CLEARED;
+    case Event::Kind::overrun:
+      break;
+  }
+  return GEOLRU_EVENT_OVERRUN;
+}
+
+void report_event(geolru_listener listener, void* context, const Event& event) {
+  const geolru_value value{event.value.value_or(Value{})};
+  const geolru_event view{.kind = kind_of(event.kind),
+                          .key = event.has_key ? event.key.c_str() : nullptr,
+                          .key_size = event.key.size(),
+                          .key_hash = event.key_hash,
+                          .value = event.value ? &value : nullptr,
+                          .local = event.local};
+  listener(context, &view);
+}
+
+}  // namespace
+}  // namespace geolru::c_api
+
+geolru_status geolru_scan(const geolru_cache* cache, uint64_t* cursor, size_t count, const char* prefix,
+                          size_t prefix_size, geolru_listing** out) {
+  return c_api::ListingReport::make(out, [&](c_api::ListingReport& report) {
+    geolru::Cursor next{c_api::required(cursor, "cursor")};
+    for (geolru::Found& found :
+         c_api::cache_of(cache).scan(next, count, c_api::bytes_of(prefix, prefix_size, "prefix"))) {
+      const std::size_t key_size = found.key.size();
+      report.append({report.keep(std::move(found.key)), key_size, found.size, found.ttl.count()},
+                    report.items, report.count);
+    }
+    *cursor = next.position();
+  });
+}
+
+void geolru_listing_free(geolru_listing* listing) { c_api::ListingReport::destroy(listing); }
+
+geolru_status geolru_watch(geolru_cache* cache, const char* prefix, size_t prefix_size,
+                           geolru_listener listener, void* context, geolru_subscription** out) {
+  return c_api::guarded(out, [&](geolru_subscription*& subscription) {
+    c_api::required(listener, "listener");
+    geolru::Watch selected{.prefix = std::string{c_api::bytes_of(prefix, prefix_size, "prefix")}};
+    const auto report = [listener, context](const geolru::Event& event) {
+      c_api::report_event(listener, context, event);
+    };
+    subscription = new geolru_subscription{c_api::cache_of(cache).watch(std::move(selected), report)};
+  });
+}
+
+void geolru_subscription_free(geolru_subscription* subscription) { delete subscription; }
+
+geolru_status geolru_hash(const geolru_cache* cache, const char* key, size_t key_size, uint64_t* out) {
+  return c_api::guarded(out, [&](uint64_t& hash) {
+    hash = c_api::cache_of(cache).hash(c_api::bytes_of(key, key_size, "key"));
+  });
+}
