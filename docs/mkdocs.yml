@@ -27,6 +27,7 @@ nav:
   - Use it:
       - Getting started: getting-started.md
       - Guide: guide.md
+      - Python: python.md
       - C: c.md
       - Redis clients: server.md
       - Invalidation: invalidation.md

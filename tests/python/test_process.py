@@ -139,3 +139,26 @@ def test_the_example_with_two_regions():
     lines = output_of([sys.executable, TOP / "demo/python/two_regions.py"]).splitlines()
     assert [(line[:2], line[-9:-7]) for line in lines if "took" in line] == [
         ("eu", "eu"), ("eu", "eu"), ("us", "eu"), ("us", "us")]
+
+
+def test_workers_take_numbered_snapshot_directories_and_save_at_exit(tmp_path):
+    assert output_of(python("""
+        import sys, geolru
+        workers = [geolru.Cache(snapshot_dir=sys.argv[1]) for _ in range(2)]
+        for number, worker in enumerate(workers):
+            worker["number"] = number
+    """, tmp_path / "snapshots")) == ""
+    assert sorted(path.name for path in (tmp_path / "snapshots").iterdir()) == ["0", "1"]
+    options = {"snapshot_dir": tmp_path / "snapshots", "snapshot_max_age": 600}
+    with geolru.Cache(**options) as first, geolru.Cache(**options) as second:
+        assert (first["number"], second["number"]) == (0, 1)
+        assert (first.why("number").came, first.stats().entries_restored) == ("restored", 1)
+
+
+def test_a_node_drains_and_a_new_one_becomes_warm(node):
+    old, new = node(), node()
+    eventually(lambda: new.health().warm)
+    old.set_many({str(i): i for i in range(100)})
+    assert old.drain(timeout=PATIENCE)
+    old.close()
+    assert len(new.fetch_many(map(str, range(100)))) == 100

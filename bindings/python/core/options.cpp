@@ -88,12 +88,15 @@ Ref options_summary(Options& options, Arguments) {
       .add("connect_timeout", options.connect_timeout)
       .add("stale_if_error", options.stale_if_error)
       .add("empty_ttl", options.empty_ttl)
+      .add("snapshot_dir", to_bytes(options.snapshot_dir))
       .take();
 }
 
-/// Arguments: the mailbox for the log, or None for standard error; the log function; whether to stay local.
+/// Arguments: the mailbox for the log, or None for standard error; the log function; whether to stay local;
+/// and this node's directory for snapshots, which may be empty.
 Ref options_open(Options& given, Arguments arguments) {
   Options options = given;
+  options.snapshot_dir = bytes_of(arguments[3]);
   options.log = log_to_stderr;
   if (arguments[0] != Py_None)
     options.log = log_into(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});

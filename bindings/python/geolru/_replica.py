@@ -1,7 +1,9 @@
 """The node that one process has opened for a Cache."""
 import asyncio
+import errno
 import functools
 import logging
+import os
 import time
 from collections.abc import Callable
 from typing import Any
@@ -22,9 +24,22 @@ _LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
 _JOINING_MAX = 1.0
 _JOINING_POLL = 0.005
 
+_WORKERS_MAX = 4096
+
 
 def _log_line(log: Log, level: int, text: str) -> None:
     log(_LEVELS[level], text)
+
+
+def _open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: bytes) -> _core.Node:
+    """Gives the node the first numbered subdirectory for snapshots that no other node has locked."""
+    for number in range(_WORKERS_MAX):
+        try:
+            return open_node(os.path.join(parent, b"%d" % number))
+        except OSError as error:
+            if error.errno != errno.EBUSY:
+                raise
+    raise OSError(errno.EBUSY, f"geolru: {_WORKERS_MAX} running nodes already use this snapshot_dir", parent)
 
 
 class Replica:
@@ -39,7 +54,9 @@ class Replica:
 
         has_threads = not _process.is_uwsgi_master()
         log_mailbox = self.process.log.mailbox if has_threads else None
-        self.node = options.open(log_mailbox, functools.partial(_log_line, log), local)
+        open_node = functools.partial(options.open, log_mailbox, functools.partial(_log_line, log), local)
+        snapshots = b"" if local else summary["snapshot_dir"]
+        self.node = _open_in_free_directory(open_node, snapshots) if snapshots else open_node(b"")
         if has_threads:
             self.process.log.start()
             self.process.calls.start()
