@@ -31,6 +31,8 @@ class Workload:
     writes_per_s: int
     query_ms: int = 5
     absent_rows: int = 0  # This many of the most popular rows do not exist.
+    constant_rows: int = 0  # This many of the most popular rows are never written.
+    owns_loader: bool = False  # Reads call `get` with Options::loader, instead of `get_or_load`.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -90,6 +92,7 @@ class Cluster:
         self.random = random.Random(seed)
         self.processes: list[Process] = []
         self.phases: dict[str, dict[str, int]] = {}  # The figures of each phase, by its name.
+        self.findings: list[str] = []  # What a scenario has measured besides.
         self._program = program
         self._folder = folder
         self._seed = seed
@@ -149,6 +152,18 @@ class Cluster:
         self._network.cut_off.add(region)
         yield
         self._network.cut_off.remove(region)
+
+    @contextlib.contextmanager
+    def database_down(self) -> Iterator[None]:
+        self.processes[0].ask("set_database_down", 1)
+        yield
+        self.processes[0].ask("set_database_down", 0)
+
+    def ask_all(self, command: str) -> list[dict[str, int]]:
+        """Lets all processes execute a command at the same time."""
+        for process in self.processes:
+            process.send(command)
+        return [process.receive() for process in self.processes]
 
     def serve(self, phases: float = 1) -> None:
         """Lets the processes serve requests for a multiple of the setup's phase length."""

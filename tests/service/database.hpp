@@ -13,11 +13,16 @@
 #include <cstdint>
 #include <string>
 #include <system_error>
+#include <utility>
+#include <vector>
 
 namespace geolru::service {
 
 using Number = std::atomic<std::uint64_t>;
 static_assert(Number::is_always_lock_free, "Only lock-free atomics work across processes.");
+
+/// The members of the JSON object that answers a command.
+using Answer = std::vector<std::pair<const char*, std::uint64_t>>;
 
 /// Returns the milliseconds since the machine started, which all processes agree on.
 inline std::uint64_t now_ms() {
@@ -74,6 +79,9 @@ struct Figures {
   Number stale_reads;         ///< Reads of a version that had been erased for more than a second.
   Number wrong_reads;  ///< Reads of another row, or of a version that the same process had erased before.
   Number stalest_ms, slowest_ms;
+  Number failed_reads;  ///< Reads that threw, because the database was down.
+  /// Of the rows that are never written: the loads, the reads that missed or ran a query, and those that threw.
+  Number constant_loads, constant_waits, constant_failures;
 };
 
 /// All zero bytes are the initial state, so the first process only has to give the file its size.
@@ -89,6 +97,9 @@ struct Database {
   }
 
   Figures figures;
+  Number is_down;         ///< While it is not 0, queries throw and nothing is committed.
+  Number tag_erased_at;   ///< When the last `erase_tag` began.
+  Number tagged_entries;  ///< How many entries have that tag.
   std::array<Row, 100'000> rows;
 };
 

@@ -1,8 +1,9 @@
 """What happens to the service. To add a scenario, write a function of a warm Cluster and decorate it."""
 import dataclasses
+import time
 from collections.abc import Callable
 
-from cluster import Cluster, Setup, Workload
+from cluster import Cluster, Failed, Setup, Workload, wait_for
 
 FULL = Setup(nodes_per_region=3, workload=Workload(rows=5000, reads_per_s=1000, writes_per_s=5),
              phase_seconds=15)
@@ -128,3 +129,97 @@ def with_hot_rows(setup: Setup) -> Setup:
 def hot_rows(cluster: Cluster) -> None:
     """All processes read and write a few slow rows, and the most popular row does not exist."""
     steady(cluster)
+
+
+def with_refreshes(setup: Setup) -> Setup:
+    workload = dataclasses.replace(setup.workload, rows=20, constant_rows=10, query_ms=100, owns_loader=True)
+    ttl = max(setup.phase_seconds / 2, 3)
+    return dataclasses.replace(setup, workload=workload,
+                               options={"ttl": f"{ttl}s", "refresh_after": f"{ttl / 3}s"})
+
+
+@scenario(adjust=with_refreshes, loads_per_ideal_max=None)
+def refresh(cluster: Cluster) -> None:
+    """Slow, hot rows outlive their TTL with `refresh_after`. No reader of them may wait for a query."""
+    cluster.ask_all("read_constant_rows")
+    cluster.report("warming")
+    cluster.serve(3)
+    cluster.report("refreshing")
+    figures = cluster.phases["refreshing"]
+    cluster.findings.append(f"{figures['constant_loads']} loads of the hot rows; "
+                            f"{figures['constant_waits']} reads waited for one")
+    if figures["constant_waits"]:
+        raise Failed("readers of hot rows waited for the loader")
+    if figures["constant_loads"] < cluster.setup.workload.constant_rows:
+        raise Failed("the hot rows were not loaded again")
+
+
+def with_stale_values(setup: Setup) -> Setup:
+    workload = dataclasses.replace(setup.workload, rows=300, constant_rows=250)
+    options = {"ttl": f"{setup.phase_seconds}s", "ttl_jitter": "0.5", "stale_if_error": "10min"}
+    return dataclasses.replace(setup, workload=workload, options=options)
+
+
+@scenario(adjust=with_stale_values, loads_per_ideal_max=None)
+def outage(cluster: Cluster) -> None:
+    """The database is down for twice the TTL. With `stale_if_error`, no read of a cached row may fail."""
+    cluster.ask_all("read_constant_rows")
+    cluster.report("warming")
+    with cluster.database_down():
+        cluster.serve(2)
+        cluster.report("outage")
+    figures = cluster.phases["outage"]
+    stale = sum(audit["stale_served"] for audit in cluster.ask_all("audit"))
+    cluster.findings.append(f"{stale} reads got an expired value; {figures['failed_reads']} failed, "
+                            f"{figures['constant_failures']} of them of cached rows")
+    if figures["constant_failures"]:
+        raise Failed("reads of cached rows failed")
+    if not stale:
+        raise Failed("no row expired during the outage")
+    recover(cluster)
+
+
+def most_records_during(cluster: Cluster, step: Callable[[], None]) -> int:
+    """Returns the largest number of records that a node receives while `step` runs."""
+    before = cluster.ask_all("audit")
+    step()
+    return max(now["records_in"] - then["records_in"] for then, now in zip(before, cluster.ask_all("audit")))
+
+
+def with_light_load(setup: Setup) -> Setup:
+    workload = dataclasses.replace(setup.workload, reads_per_s=20, writes_per_s=1)
+    return dataclasses.replace(setup, workload=workload, phase_seconds=2)
+
+
+@scenario(adjust=with_light_load, loads_per_ideal_max=None)
+def erase_tag(cluster: Cluster) -> None:
+    """One `erase_tag` removes 100,000 entries (6,000 with --short) from each node at once, by one record."""
+    entries = 20 * cluster.setup.workload.rows
+    writer, eraser = cluster.processes[0], cluster.processes[-1]
+    writer.ask("set_tagged", entries)
+    wait_for(lambda: all(node["tagged"] == entries for node in cluster.ask_all("count_tagged")),
+             "the tagged entries do not reach every node")
+    # The burst may have overrun a stream, and the catch-up that follows repeats records.
+    wait_for(lambda: most_records_during(cluster, lambda: time.sleep(1)) < entries // 50,
+             "replication does not settle")
+    cluster.report("tagging")
+    nodes: list[dict[str, int]] = []
+
+    def erase() -> None:
+        others = [process for process in cluster.processes if process is not eraser]
+        for process in others:
+            process.send("await_tag_erase")
+        eraser.ask("erase_tag")
+        nodes.extend([process.receive() for process in others] + [eraser.ask("count_tagged")])
+
+    records = most_records_during(cluster, erase)
+    cluster.report("erased")
+    cluster.findings.append(f"the last node stopped serving the entries after "
+                            f"{max(node.get('after_ms', 0) for node in nodes)} ms; "
+                            f"no node received more than {records} records meanwhile")
+    if any(node["tagged"] or not node.get("was_at_once", True) for node in nodes):
+        raise Failed("a node still serves entries with the erased tag")
+    if not all(node["has_bystander"] for node in nodes):
+        raise Failed("an entry with another tag is gone")
+    if records > entries // 10:
+        raise Failed("the erase was sent entry by entry")

@@ -16,12 +16,12 @@
 #include <vector>
 
 #include "tests/service/database.hpp"
+#include "tests/service/tagged_entries.hpp"
 
 namespace geolru::service {
 namespace {
 
 using std::chrono::milliseconds;
-using Answer = std::vector<std::pair<const char*, std::uint64_t>>;
 
 std::string variable(const std::string& name) {
   const char* const value = std::getenv(("SERVICE_" + name).c_str());
@@ -36,10 +36,17 @@ struct Workload {
   unsigned seed = number("SEED");
   unsigned rows = number("ROWS");
   unsigned absent_rows = number("ABSENT_ROWS");
+  unsigned constant_rows = number("CONSTANT_ROWS");
+  bool owns_loader = variable("OWNS_LOADER") == "True";
   unsigned reads_per_s = number("READS_PER_S");
   unsigned writes_per_s = number("WRITES_PER_S");
   milliseconds query_time{number("QUERY_MS")};
 };
+
+struct DatabaseDown : std::exception {};
+
+/// Whether the calling thread has run a query since it last cleared this.
+thread_local bool has_queried = false;
 
 std::string key_of(std::size_t row) { return "row:" + std::to_string(row); }
 
@@ -67,7 +74,17 @@ class Service {
   Answer execute(const std::string& command, unsigned argument) {
     if (command == "report") return report();
     if (command == "audit") return audit();
-    if (command == "stop") {
+    if (command == "count_tagged") return tagged_.count();
+    if (command == "await_tag_erase") return tagged_.await_erase();
+    if (command == "set_tagged") {
+      tagged_.set(argument);
+    } else if (command == "erase_tag") {
+      tagged_.erase();
+    } else if (command == "set_database_down") {
+      database_.is_down = argument;
+    } else if (command == "read_constant_rows") {
+      for (std::size_t row = 0; row < load_.constant_rows; ++row) read(row);
+    } else if (command == "stop") {
       stop_clients();
     } else if (command == "freeze") {
       ++freezes_;
@@ -95,6 +112,18 @@ class Service {
   }
 
  private:
+  Options options() {
+    Options defaults{.log = [](LogLevel level, std::string_view line) {
+      if (level >= LogLevel::info) std::cerr << std::to_string(now_ms()) + ' ' + std::string{line} + '\n';
+    }};
+    if (load_.owns_loader) {
+      defaults.loader = [this](std::string_view key) {
+        return query(std::stoul(std::string{key.substr(key.find(':') + 1)}));
+      };
+    }
+    return options_from_env(std::move(defaults));
+  }
+
   /// Starts a thread that makes requests at random intervals. It waits for each answer, as a client does.
   void start_client(double per_second, void (Service::*request)(std::mt19937_64&)) {
     clients_.emplace_back([this, per_second, request, index = static_cast<unsigned>(clients_.size())] {
@@ -114,6 +143,9 @@ class Service {
   }
 
   std::optional<std::string> query(std::size_t row) {
+    has_queried = true;
+    if (database_.is_down != 0) throw DatabaseDown{};
+    if (row < load_.constant_rows) ++figures_.constant_loads;
     // The row is read before the delay, so that a commit can overtake the load.
     const bool exists = row >= load_.absent_rows;
     const std::uint64_t version = database_.rows[row].version();
@@ -124,6 +156,16 @@ class Service {
     return key_of(row) + ' ' + std::to_string(version) + ' ' + std::string(200, '.');
   }
 
+  std::optional<Value> read(std::size_t row) {
+    const std::string key = key_of(row);
+    const bool was_held = cache_.contains(key);
+    has_queried = false;
+    auto value = load_.owns_loader ? cache_.get(key)
+                                   : cache_.get_or_load(key, [&](std::string_view) { return query(row); });
+    if (row < load_.constant_rows && (!was_held || has_queried)) ++figures_.constant_waits;
+    return value;
+  }
+
   void read_any(std::mt19937_64& random) {
     // Squaring makes the first rows the most popular ones.
     const double share = std::pow(std::uniform_real_distribution<double>{}(random), 2);
@@ -131,7 +173,14 @@ class Service {
     const std::uint64_t oldest_allowed = erased_here_[row];
     const unsigned freezes = freezes_;
     const std::uint64_t began = now_ms();
-    const auto value = cache_.get_or_load(key_of(row), [&](std::string_view) { return query(row); });
+    std::optional<Value> value;
+    try {
+      value = read(row);
+    } catch (const DatabaseDown&) {
+      ++figures_.failed_reads;
+      if (row < load_.constant_rows) ++figures_.constant_failures;
+      return;
+    }
     const std::uint64_t took = now_ms() - began;
     ++figures_.reads;
     // A read in a frozen process is slow through no fault of the cache.
@@ -152,7 +201,8 @@ class Service {
   }
 
   void write_any(std::mt19937_64& random) {
-    const std::size_t row = random() % load_.rows;
+    if (database_.is_down != 0) return;
+    const std::size_t row = load_.constant_rows + random() % (load_.rows - load_.constant_rows);
     const std::uint64_t version = database_.rows[row].commit(load_.id);
     cache_.erase(key_of(row));
     database_.rows[row].note_erase(version);
@@ -169,6 +219,10 @@ class Service {
             {"ideal_loads", take(figures_.ideal_loads)},
             {"stale_reads", take(figures_.stale_reads)},
             {"wrong_reads", take(figures_.wrong_reads)},
+            {"failed_reads", take(figures_.failed_reads)},
+            {"constant_loads", take(figures_.constant_loads)},
+            {"constant_waits", take(figures_.constant_waits)},
+            {"constant_failures", take(figures_.constant_failures)},
             {"stalest_ms", take(figures_.stalest_ms)},
             {"slowest_ms", take(figures_.slowest_ms)}};
   }
@@ -183,6 +237,8 @@ class Service {
     const Stats stats = cache_.stats();
     return {{"outdated", outdated},
             {"members", stats.members},
+            {"stale_served", stats.stale_served},
+            {"records_in", stats.records_in},
             {"tls_handshakes", stats.tls_handshakes},
             {"warm", cache_.health().warm}};
   }
@@ -190,9 +246,8 @@ class Service {
   const Workload load_;
   Database& database_ = Database::open(variable("DATABASE"));
   Figures& figures_ = database_.figures;
-  Cache cache_{options_from_env({.log = [](LogLevel level, std::string_view line) {
-    if (level >= LogLevel::info) std::cerr << std::to_string(now_ms()) + ' ' + std::string{line} + '\n';
-  }})};
+  Cache cache_{options()};
+  TaggedEntries tagged_{cache_, database_};
   std::vector<Number> erased_here_ =
       std::vector<Number>(load_.rows);  // The latest version that this process wrote.
   std::atomic<unsigned> freezes_{0};    // Odd while the process is frozen.
