@@ -42,7 +42,7 @@ class AsyncFetch final : public Scheduler::Job {
   }
 
   Poll advance() {
-    if (!turn_) turn_.emplace(calls_.asking_, misses_.size(), *this);
+    if (!turn_) turn_.emplace(calls_.fetch_turns_, misses_.size(), *this);
     if (!turn_->is_granted()) return no_deadline;
     if (!fetching_) fetching_.emplace(calls_.loader_, misses_, *this);
     return fetching_->poll();
@@ -204,7 +204,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
     if (!turn_) {
       if (!calls_.loader_.may_fetch()) return finished;
       require_thread();
-      turn_.emplace(calls_.asking_, 1, *this);
+      turn_.emplace(calls_.claim_turns_, 1, *this);
     }
     if (!turn_->is_granted()) return no_deadline;
     if (const Poll until = ((*load_).*step)()) return until;

@@ -19,9 +19,11 @@ namespace geolru {
 
 /// Maximum number of asynchronous calls of one cache that are under way. Further calls throw.
 inline constexpr std::size_t async_calls_max = std::size_t{1} << 20;
-/// Maximum number of keys for which asynchronous calls wait for other nodes at the same time. Further calls
-/// queue, because the engine reports a key as missing once it runs `fetches_max` fetches.
-inline constexpr std::size_t async_keys_asked_max = crdt::limits::fetches_max / 2;
+/// Maximum numbers of keys for which asynchronous fetches and loads wait for other nodes at the same time. Further
+/// calls queue, because the engine reports a key as missing once it runs `fetches_max` fetches. Fetches have
+/// their own queue, since a load may wait as long as another node's loader runs.
+inline constexpr std::size_t async_fetches_max = crdt::limits::fetches_max / 2;
+inline constexpr std::size_t async_claims_max = crdt::limits::fetches_max / 4;
 
 /// Maximum number of threads that refresh values with `Options::loader`.
 inline constexpr std::size_t refresh_threads_max = 8;
@@ -53,7 +55,8 @@ class AsyncCalls {
   friend class AsyncLoad;
 
   Loader& loader_;
-  Turns asking_{async_keys_asked_max};
+  Turns fetch_turns_{async_fetches_max};
+  Turns claim_turns_{async_claims_max};
   const std::shared_ptr<Scheduler> callbacks_ = std::make_shared<Scheduler>(1, async_calls_max);
   const std::shared_ptr<Scheduler> refreshers_ =
       std::make_shared<Scheduler>(refresh_threads_max, refreshes_max);
