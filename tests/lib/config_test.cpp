@@ -142,6 +142,9 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
                         {"GEOLRU_STALE_IF_ERROR", "6s"},
                         {"GEOLRU_EMPTY_TTL", "7s"},
                         {"GEOLRU_TTL_JITTER", "25 %"},
+                        {"GEOLRU_SNAPSHOT_DIR", "/var/lib/my shop\r\n"},
+                        {"GEOLRU_SNAPSHOT_MAX_AGE", "1h"},
+                        {"GEOLRU_SERVE_UNCONFIRMED_SNAPSHOT", "true"},
                         {"GEOLRU_SECRET_FILE", "/s"}};
   REQUIRE(variables.size() == option_table().size());
   const Environment environment{variables};
@@ -165,6 +168,9 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
   CHECK(got.eviction == Eviction::sieve);
   CHECK(got.insecure);
   CHECK(got.share_port);
+  CHECK(got.snapshot_dir == "/var/lib/my shop");
+  CHECK(got.snapshot_max_age == 1h);
+  CHECK(got.serve_unconfirmed_snapshot);
 }
 
 TEST_CASE("config: a blank variable keeps the default, and GEOLRU_SECRET is one secret as given", "[lib]") {

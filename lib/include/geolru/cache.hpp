@@ -405,6 +405,10 @@ class GEOLRU_API Cache {
   /// to another second until `Options::log` has received the pending lines, unless it is called from there,
   /// and drops the rest. Idempotent. Never throws: without memory for its goodbye, the node leaves as if it
   /// had crashed. Within the first second, it also does as much of `drain` as fits.
+  ///
+  /// With `Options::snapshot_dir`, it then writes the snapshot, which takes as long as the size of the cache
+  /// requires, and releases the directory. A failure is logged. A write or stored load during or after `close`
+  /// deletes the snapshot.
   void close();
 
  private:

@@ -174,6 +174,8 @@ inline std::vector<Message> all() {
       Digest{.known = {Hlc{1}, Hlc{~std::uint64_t{0}}}},
       Digest{},
       Digest{.request = Request::report},
+      Digest{.begins = 1, .testimony = {true, 3, Ms{90'000}, {origin(2), origin(9)}, {origin(4)}}},
+      Members{.members = {{.origin = origin(3), .stamp = hlc(1), .left = true, .returns = true}}},
       plain_records(5),
       plain_records(1),
       mixed_records(),
@@ -332,13 +334,16 @@ class Text {
   void add(const Members& m) {
     line("members");
     for (const Member& one : m.members) {
-      line(n(one.origin), one.stamp.raw, one.lifetime.count(), one.left, n(one.began));
+      line(n(one.origin), one.stamp.raw, one.lifetime.count(), one.left, one.returns, n(one.began));
       line(one.region, '|', one.name, '|', one.address, '|', one.capacity);
     }
   }
   void add(const Digest& m) {
     line("digest", static_cast<int>(m.request), m.resync_up_to.raw, m.members_hash, static_cast<int>(m.role),
          m.quarantined, m.begins, m.resumes, m.requests);
+    line(m.testimony.is_unconfirmed, m.testimony.revision, m.testimony.witnessed.count());
+    for (const Origin run : m.testimony.awaited) line("awaited", n(run));
+    for (const Origin run : m.testimony.included) line("included", n(run));
     add(m.resume_token);
     for (const Hlc known : m.known) line(known.raw);
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons}) {
