@@ -132,7 +132,12 @@ class GEOLRU_API Cache {
   ///     It takes nullopt, or a value that was not stored, only from a load that began after this node asked.
   ///     So it waits for two loads of other nodes at most. It runs its own loader if the other node's loader
   ///     throws, or after `Options::load_wait`.
-  ///   - nullopt is not stored. A result too large for this cache (see `set`) is returned and not stored.
+  ///   - nullopt is stored only with an `empty_ttl`. A result too large for this cache (see `set`) is returned
+  ///     and not stored.
+  ///   - A hit that is due for a refresh (`refresh_after`) runs the loader and returns its result, unless another
+  ///     caller in the region does so. If that loader throws, the call returns the held value.
+  ///   - With `stale_if_error`, the call returns the expired value instead of an exception, and instead of
+  ///     waiting past `wait_at_most` for a loader of this node or another.
   ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the call,
   ///     and `max_drift` earlier if the cache has peers.
   ///
@@ -147,8 +152,10 @@ class GEOLRU_API Cache {
   ///     know of that write, and whose clock is behind, may have written meanwhile: the load hides its write
   ///     until then, at most 3 × `max_drift`.
   ///
+  /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
+  ///
   /// The loader may use this and other caches, also to load other keys. Throws the exceptions of the loader,
-  /// std::length_error if the key or the value is too long, std::invalid_argument for a bad TTL, and
+  /// std::length_error if the key or the value is too long, std::invalid_argument for bad options, and
   /// std::logic_error if the loader waits for itself: it loads its own key again, directly or through loaders
   /// of other threads or caches.
   template <typename Loader>
@@ -178,7 +185,9 @@ class GEOLRU_API Cache {
   ///   - A key that another caller of this cache is loading is left to that call. This call takes its result
   ///     or exception, after its own loader has returned. `SetOptions::wait_at_most` limits all such waits
   ///     together.
-  ///   - Other nodes of the region may load the same keys meanwhile.
+  ///   - Other nodes of the region may load or refresh the same keys meanwhile.
+  ///   - Hits that are due for a refresh are passed to the loader with the misses. If the loader throws, the call
+  ///     returns only if each of its keys has a held or stale value (`stale_if_error`).
   ///   - All keys of a loader call are its own: it must not load one of them again. So do not ask at once for
   ///     users and teams if the loader of a user loads its team.
   ///
@@ -216,8 +225,9 @@ class GEOLRU_API Cache {
   ///     are dropped. A slow callback delays the others, and one that waits for another never ends.
   ///   - A blocking load on the callback thread runs its own loader instead of waiting for another caller's,
   ///     unless it has a `SetOptions::wait_at_most`.
-  ///   - The calls ask other nodes for 2,048 keys at a time. Further calls queue, and their `fetch_timeout`
-  ///     begins with their turn. With 1,048,576 calls under way, the next one throws std::length_error.
+  ///   - The calls ask other nodes for 2,048 fetches and 1,024 loads at a time. Further calls queue, and their
+  ///     timeouts begin with their turn. A node holds up to 4,096 leases; beyond that, other nodes may load the
+  ///     same keys. With 1,048,576 calls under way, the next one throws std::length_error.
   ///   - `close` ends the waits for other nodes. The destructor ends all calls: fetches miss, and loads fail
   ///     with std::runtime_error. In a forked child, the parent's calls never end.
   void fetch_async(std::string_view key, FetchCallback done);
@@ -235,6 +245,9 @@ class GEOLRU_API Cache {
   /// and returns. It is called at most once, on the calling thread or on the callback thread. Its exceptions
   /// count like `LoadPromise::set_exception`. `done(std::optional<Value>, std::exception_ptr)` receives the
   /// result or the error. The call itself throws only for its arguments, and for lack of memory.
+  ///
+  /// A hit that is due for a refresh calls `done` at once, and the loader in the background. So the loader must
+  /// own what it uses, and may run after `done`. It also goes on after `done` has taken a stale value.
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,
                          SetOptions options = {});
 

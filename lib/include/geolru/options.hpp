@@ -80,8 +80,9 @@ struct Options {
   std::chrono::milliseconds max_ttl = std::chrono::hours{24};
 
   /// Loads a missed key in `Cache::get`, as `Cache::get_or_load` does. Empty: `get` returns nullopt. Called
-  /// on the threads that call `get`, concurrently for different keys. It may call the cache, also
-  /// `Cache::close`.
+  /// on the threads that call `get`, concurrently for different keys. Refreshes (`refresh_after`) call it on up to
+  /// eight threads of the cache, until the cache is destroyed. It may call the cache, also `Cache::close`. It cannot
+  /// return `Loaded`.
   std::function<std::optional<std::string>(std::string_view key)> loader = nullptr;
 
   /// Nodes of other clusters are refused. At most 255 bytes, without control characters.
@@ -183,7 +184,7 @@ struct Options {
   /// a loader starts the refresh, and one node of the region runs it. `get_or_load_async` and `loader` refresh
   /// in the background. In `get_or_load` the first caller runs its loader, and the others are served. A failed
   /// refresh keeps the value, and is retried with back-off. A refresh that finds nothing ends the value.
-  /// Unset, or not below the TTL: values are not refreshed.
+  /// Unset, or not below the TTL: values are not refreshed. A value that was set is refreshed only if its `SetOptions` ask for that.
   std::optional<std::chrono::milliseconds> refresh_after = std::nullopt;
 
   /// For this long after a value's TTL, a load of its key that fails, or that runs past
