@@ -14,6 +14,7 @@ crdt_sources = files(
   'memory/block.cpp',
   'memory/epoch_domain.cpp',
   'memory/limbo.cpp',
+  'memory/table_pages.cpp',
   'memory/thread_number.cpp',
   'register.cpp',
   'store/erased_tags.cpp',

@@ -21,6 +21,7 @@
 #include "crdt/memory/address_range.hpp"
 #include "crdt/memory/size_class.hpp"
 #include "crdt/memory/slab.hpp"
+#include "crdt/memory/table_pages.hpp"
 #include "crdt/mutex.hpp"
 
 namespace geolru::crdt {
@@ -61,6 +62,11 @@ class Arena {
   [[nodiscard]] std::size_t held_bytes() const { return held_.load(std::memory_order_relaxed); }
   /// Bytes of areas that could not be emptied, since callers still refer to blocks in them.
   [[nodiscard]] std::size_t pinned_bytes() const { return pinned_.load(std::memory_order_relaxed); }
+
+  /// Returns where the owner's index tables should lie, or null if the capacity is too small for huge pages.
+  [[nodiscard]] TablePages* table_pages() {
+    return capacity_ >= TablePages::capacity_min ? &table_pages_ : nullptr;
+  }
 
   // -- Compaction: the owner asks whether it is wanted, begins a round, goes over all its blocks, moves or
   // drops those that
@@ -204,6 +210,7 @@ class Arena {
   const unsigned made_in_ = process_.load(std::memory_order_relaxed);
   const std::size_t capacity_;
   AddressRange range_;  // areas in the first half, slabs of slots in the second
+  TablePages table_pages_;
   const unsigned area_log2_;
   const std::size_t stripe_count_;
   const std::unique_ptr<Stripe[]> stripes_;

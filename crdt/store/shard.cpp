@@ -26,6 +26,7 @@ Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Re
       arena_{arena},
       erased_tags_{erased_tags},
       options_{options},
+      index_{arena.table_pages()},
       policy_{EvictionPolicy::make(options.eviction, index_)},
       ring_{options.ring_events},
       stubs_{arena},

@@ -7,9 +7,12 @@
 
 namespace geolru::crdt {
 
-Index::Group* Index::Table::make_groups(std::size_t count) {
+Index::Group* Index::Table::make_groups(std::size_t count, TablePages* pages) {
   const std::size_t bytes = count * sizeof(Group);
   if (bytes < mapped_bytes_min) return new Group[count];
+  if (pages != nullptr && bytes >= TablePages::table_bytes_min) {
+    if (void* const shared = pages->take(bytes)) return static_cast<Group*>(shared);
+  }
   // New pages are zero, as empty groups are. Those of a large table come with the steps that fill it.
   void* const memory = map_pages(bytes, count <= 2 * groups_per_step ? Pages::at_once : Pages::on_demand);
   if (memory == nullptr) throw_out_of_memory();

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "crdt/memory/block.hpp"
+#include "crdt/memory/table_pages.hpp"
 #include "crdt/prefetch.hpp"
 #include "crdt/table/link.hpp"
 #include "crdt/table/placement.hpp"
@@ -41,7 +42,8 @@ class Index {
  public:
   /// An index that grows gets a new table; readers may still be in the old one.
   struct Table {
-    explicit Table(std::size_t groups_count) : count{groups_count}, groups{make_groups(count)} {}
+    explicit Table(std::size_t groups_count, TablePages* pages = nullptr)
+        : count{groups_count}, groups{make_groups(count, pages)} {}
     ~Table();
     Table(const Table&) = delete;
     Table& operator=(const Table&) = delete;
@@ -57,10 +59,12 @@ class Index {
    private:
     /// Tables of this size or more are mapped, so that an outgrown one goes back to the system.
     static constexpr std::size_t mapped_bytes_min = 16 * 1024;
-    [[nodiscard]] static Group* make_groups(std::size_t count);
+    [[nodiscard]] static Group* make_groups(std::size_t count, TablePages* pages);
   };
 
   Index() : table_{new Table{groups_min}} {}
+  /// Takes its large tables from `pages`, unless that is null.
+  explicit Index(TablePages* pages) : Index{} { pages_ = pages; }
   ~Index() { delete table_.load(std::memory_order_relaxed); }
   Index(const Index&) = delete;
   Index& operator=(const Index&) = delete;
@@ -164,7 +168,7 @@ class Index {
                                                Moved moved) {
     Table& old = table();
     if (!next_ || step >= old.count) {
-      next_ = std::make_unique<Table>(wanted);
+      next_ = std::make_unique<Table>(wanted, pages_);
       copied_ = 0;
     }
     const std::size_t count = next_->count;
@@ -389,6 +393,7 @@ class Index {
   alignas(64) std::size_t size_ = 0;  // apart from what readers look at
   std::unique_ptr<Table> next_;       // of a rebuild under way,
   std::size_t copied_ = 0;            // which holds the entries of the first so many groups
+  TablePages* pages_ = nullptr;
 };
 
 }  // namespace geolru::crdt
