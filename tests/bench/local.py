@@ -7,13 +7,15 @@ import subprocess
 from rows import Aim, Row
 
 OURS, NODE, SIEVE = "geolru", "geolru-node", "with Eviction::sieve"
+S3FIFO = "with Eviction::s3fifo"
 PEERS = ("LevelDB", "RocksDB-LRU", "RocksDB-HyperClock")
 LIMIT, BATCH_LIMIT, FLAT_LRU = "limit", "limit-batch", "flat-LRU"
 ORDERS = ("zipf", "uniform")
 SIZES = (100, 1024)
 # Speeds whose measures ask for the same keys of a cache of the same room, which is filled once.
 TOGETHER = (("fill",), ("get", "get_many", "set", "set_many"), ("mix_100_0/zipf", "mix_95_5/zipf", "mix_50_50/zipf"),
-            ("mix_100_0/uniform", "mix_95_5/uniform", "mix_50_50/uniform"), ("pour_50_50",))
+            ("mix_100_0/uniform", "mix_95_5/uniform", "mix_50_50/uniform"), ("pour_100_0", "pour_50_50"),
+            ("flood",))
 SPEEDS = tuple(dict.fromkeys(measure.split("/")[0] for group in TOGETHER for measure in group))
 TURNS_PER_ROUND = 4
 BURSTS_KIB = (64, 256, 1024)
@@ -32,8 +34,9 @@ class Local:
         self.capacity = (8 if smoke else 256) << 20
         self.turns = 1 if smoke else TURNS_PER_ROUND * rounds
         self.speeds = [measure for measure in SPEEDS if wanted(measure)]
-        self.tasks = [task for task in (self.memory, self.stubs, self.resident, self.expiry, self.burst, self.traces)
-                      if wanted(task.__name__)]
+        tasks = (self.memory, self.stubs, self.resident, self.expiry, self.burst, self.large, self.paced, self.hot,
+                 self.traces)
+        self.tasks = [task for task in tasks if wanted(task.__name__)]
         self.subjects = [subject for subject in self.run("list").split() if not subjects or subject in subjects]
         self.trace_files = traces
 
@@ -92,6 +95,10 @@ class Local:
         samples.add("resident/entries", NODE, got["entries"])
         for when in ("peak", "idle"):
             samples.add(f"resident/{when}", NODE, got[when] / self.capacity)
+        small = self.capacity // 16
+        for writers in (1, 4):
+            got = json.loads(self.run("resident", small, writers))
+            samples.add(f"resident/small/{writers}", NODE, (got["peak"] - 1.15 * small) / (1 << 20))
 
     def expiry(self, samples):
         got = json.loads(self.run("expiry", self.entries))
@@ -110,12 +117,26 @@ class Local:
                 samples.add(f"burst/{kib}/{call}", OURS, got[f"{kib}_full"][call]["worst_us"])
                 samples.add(f"burst/{kib}/{call}", "with room", got[f"{kib}_room"][call]["worst_us"])
 
+    def large(self, samples):
+        samples.add("large", NODE, json.loads(self.run("large", self.entries))["worst_us"])
+
+    def paced(self, samples):
+        got = json.loads(self.run("paced", 20_000))
+        for what in ("set", "loops"):
+            samples.add(f"paced/{what}", NODE, got[f"{what}_ns"])
+
+    def hot(self, samples):
+        got = json.loads(self.run("hot", 5 * self.entries))
+        for call in ("get", "read"):
+            samples.add(f"hot/{call}", NODE, got[f"{call}_ns"])
+
     def traces(self, samples):
         for got in json.loads(self.run("traces", *self.trace_files)):
             measure = f"hits/{got['trace']}/{got['one_of']}"
             samples.add(measure, OURS, got["geolru"] * 100)
             samples.add(measure, "exact LRU", got["lru"] * 100)
             samples.add(measure, SIEVE, got["sieve"] * 100)
+            samples.add(measure, S3FIFO, got["s3fifo"] * 100)
 
 
 def best_peer(samples, measure, peers=PEERS):
@@ -172,7 +193,9 @@ WRITES = (("fill", "fill of an empty cache", None, 0.85, 0.85),
           ("mix_100_0", "get, set on a miss", 0.85, 0.85, 0.90),
           ("mix_95_5", "95/5, a miss is set", 0.85, 0.95, 0.90),
           ("mix_50_50", "50/50, a miss is set", 0.80, 0.90, 0.90),
-          ("pour_50_50", "50/50, twice as many keys as fit", None, 0.90, 0.90))
+          ("pour_100_0", "get, set on a miss, twice as many keys as fit", None, 0.85, 0.90),
+          ("pour_50_50", "50/50, twice as many keys as fit", None, 0.85, 0.90),
+          ("flood", "only new keys into a full cache", None, 1.3, 1.3))
 
 
 def write_rows(samples, order, size):
@@ -186,6 +209,10 @@ def write_rows(samples, order, size):
                       limit=median_if_any(samples, one, LIMIT if measure == "set" else FLAT_LRU))
         if samples.has(two, NODE):
             yield calls_of_both(samples, f"{title}, two threads, {what}", two, most)
+    flood = name("flood", order, size)
+    if samples.has(flood, OURS):
+        yield Row(f"only new keys into a full local cache, {what}", "ns", samples.of(flood, OURS),
+                  **against_peers(samples, flood, 0.95, OURS))
     one, many = name("set", order, size), name("set_many", order, size)
     if samples.has(many, NODE):
         aims = [Aim("≤ 0.60 × set", samples.ratio(many, NODE, one, NODE), 0.60)] if samples.has(one, NODE) else []
@@ -220,6 +247,22 @@ def memory_rows(samples):
             at_least = unit == "entries"
             yield Row(title, unit, samples.of(measure, NODE), aims=[
                 Aim(f"{'≥' if at_least else '≤'} {bound:,}", samples.median(measure, NODE), bound, at_least, unit)])
+    for writers in (1, 4):
+        measure = f"resident/small/{writers}"
+        if samples.has(measure, NODE):
+            yield Row(f"resident memory beyond 1.15 × 16 MiB, {writers} writing", "MiB", samples.of(measure, NODE),
+                      aims=[Aim("≤ 4 MiB", samples.median(measure, NODE), 4, unit="MiB")])
+
+
+def service_rows(samples):
+    for measure, title, unit in (
+            ("paced/set", "set at 20,000 a second with one peer", "ns"),
+            ("paced/loops", "CPU time of both network threads for each such set", "ns"),
+            ("large", "slowest set of 1 MiB among small ones", "µs"),
+            ("hot/get", "get of one 1 KiB value by two threads", "ns"),
+            ("hot/read", "the same by read", "ns")):
+        if samples.has(measure, NODE):
+            yield Row(title, unit, samples.of(measure, NODE))
 
 
 def trace_rows(samples):
@@ -228,7 +271,8 @@ def trace_rows(samples):
         here, lru = samples.median(measure, OURS), samples.median(measure, "exact LRU")
         yield Row(f"{trace}, {100 / int(one_of):g} % of the keys", "%", samples.of(measure, OURS), peer="exact LRU",
                   peer_value=lru, aims=[Aim("at most 0.1 points less", lru - here, 0.1, unit="points")])
-        yield Row(f"the same, {SIEVE}", "%", samples.of(measure, SIEVE), peer="exact LRU", peer_value=lru)
+        for policy in (SIEVE, S3FIFO):
+            yield Row(f"the same, {policy}", "%", samples.of(measure, policy), peer="exact LRU", peer_value=lru)
 
 
 def worst_rows(samples):
@@ -255,6 +299,7 @@ def sections(samples):
     return {"Reading": [row for size in SIZES for order in ORDERS for row in get_rows(samples, order, size)],
             "Writing": [row for size in SIZES for order in ORDERS for row in write_rows(samples, order, size)],
             "CPU time of a call on two threads": list(cpu_rows(samples)),
+            "As in a service": list(service_rows(samples)),
             "Memory": list(memory_rows(samples)),
             "Hits on recorded requests": list(trace_rows(samples)),
             "The slowest call": list(worst_rows(samples))}

@@ -5,7 +5,8 @@ if not benchmark_dep.found() or not with_demo.allowed() or not have_demo
 endif
 
 local_sources = files('local/main.cpp', 'local/subject_geolru.cpp', 'local/subject_limit_batch.cpp',
-  'local/subject_textbook.cpp', 'local/resident.cpp', 'local/traces.cpp', 'local/worst.cpp')
+  'local/subject_textbook.cpp', 'local/resident.cpp', 'local/traces.cpp', 'local/worst.cpp',
+  'local/hot_key.cpp', 'local/service.cpp')
 local_deps = [benchmark_dep, lib_dep, sim_dep, threads_dep, xxhash_dep]
 
 if cpp.has_header('boost/unordered/unordered_flat_set.hpp')

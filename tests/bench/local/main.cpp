@@ -1,7 +1,6 @@
 // bench-local: measures caches. `bench-local SUBJECT[,SUBJECT...] speed [ENTRIES] [VALUE_BYTES] [SECONDS]`, then flags
 // of Google Benchmark, which can let several caches take turns; `bench-local SUBJECT memory [ENTRIES] [VALUE_BYTES]`;
-// `bench-local list` names the subjects. `bench-local stubs ENTRIES [SECONDS]`, `bench-local expiry|burst ENTRIES`,
-// `bench-local resident BYTES` and `bench-local traces FILE...` measure geolru alone.
+// `bench-local list` names the subjects. The other commands measure geolru alone; see tasks.hpp.
 #include <benchmark/benchmark.h>
 
 #include <algorithm>
@@ -22,8 +21,9 @@ using namespace geolru::bench;
 int usage() {
   std::fputs(
       "usage: bench-local list | SUBJECT[,SUBJECT...] speed [ENTRIES] [VALUE_BYTES] [SECONDS] |\n"
-      "       SUBJECT memory [ENTRIES] [VALUE_BYTES] | stubs ENTRIES [SECONDS] | expiry|burst ENTRIES |\n"
-      "       resident BYTES | traces FILE...\n",
+      "       SUBJECT memory [ENTRIES] [VALUE_BYTES] | stubs ENTRIES [SECONDS] | expiry|burst|large ENTRIES "
+      "|\n"
+      "       resident BYTES [WRITERS] | paced PER_SECOND | hot CALLS | traces FILE...\n",
       stderr);
   return 2;
 }
@@ -73,7 +73,13 @@ int run(std::vector<std::string> words, const std::vector<char*>& flags) {
   if (words[0] == "stubs") {
     measure_stubs(count(words[1]), words.size() > 2 ? count(words[2]) : 0);
   } else if (words[0] == "resident") {
-    measure_resident(count(words[1]));
+    measure_resident(count(words[1]), words.size() > 2 ? std::max<std::size_t>(count(words[2]), 1) : 1);
+  } else if (words[0] == "large") {
+    measure_large(count(words[1]));
+  } else if (words[0] == "paced") {
+    measure_paced(count(words[1]));
+  } else if (words[0] == "hot") {
+    measure_hot_key(count(words[1]));
   } else if (words[0] == "expiry") {
     measure_expiry(count(words[1]));
   } else if (words[0] == "burst") {

@@ -259,6 +259,29 @@ void fill_empty(benchmark::State& state) {
   }
 }
 
+/// Sets of keys that were never set before, into a full cache. The cache has 256 MiB for each million entries of
+/// the plan, or else room for as many entries as geolru holds in that.
+template <Readable C>
+void flood(benchmark::State& state) {
+  static std::unique_ptr<C> cache;
+  static std::uint64_t count = 0;
+  const auto set_next = [] {
+    std::uint64_t seed = count++;
+    const std::uint64_t word = sim::splitmix(seed);
+    const std::array<std::uint64_t, 4> key{word, 3 * word, 5 * word, 7 * word};
+    cache->set({reinterpret_cast<const char*>(key.data()), 8 + (word >> 20) % 25}, workload->values[count]);
+  };
+  if (!cache) {
+    const Plan& plan = workload->plan();
+    const std::size_t bytes = plan.entries * (std::size_t{256} << 20) / 1'000'000;
+    const std::size_t entries = bytes / (plan.value_bytes + 92);
+    cache = std::make_unique<C>(
+        Room{.entries = entries, .value_bytes = plan.value_bytes, .tight = true, .bytes_max = bytes});
+    while (count < 2 * entries) set_next();
+  }
+  for ([[maybe_unused]] auto _ : state) set_next();
+}
+
 /// An iteration is one key, so that it compares with `overwrite`.
 template <Readable C>
 void set_many(benchmark::State& state, Stream stream) {
@@ -311,7 +334,12 @@ void register_speed(const Plan& plan, const std::string& name) {
       register_loop<C, Keys::tight>(name, "mix_95_5", zipf, one_in(20), threads);
       register_loop<C, Keys::tight>(name, "mix_50_50", zipf, one_in(2), threads);
     }
+    register_loop<C, Keys::twice>(name, "pour_100_0", false, one_in(0), 1);
     register_loop<C, Keys::twice>(name, "pour_50_50", false, one_in(2), threads);
+    benchmark::RegisterBenchmark(("flood/uniform/" + name).c_str(), flood<C>)
+        ->Iterations(static_cast<std::int64_t>(plan.entries / 10))
+        ->Threads(1)
+        ->UseRealTime();
   }
 }
 

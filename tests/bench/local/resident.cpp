@@ -1,6 +1,7 @@
 // The memory that a node holds, as the system counts it.
 #include <geolru/cache.hpp>
 
+#include <atomic>
 #include <cstdio>
 #include <stdexcept>
 #include <thread>
@@ -27,22 +28,30 @@ void measure_stubs(std::size_t entries, std::size_t seconds) {
   std::printf("{\"entries\": %zu, \"young\": %zu, \"old\": %zu}\n", entries, young - before, both - young);
 }
 
-void measure_resident(std::size_t capacity) {
+void measure_resident(std::size_t capacity, std::size_t writers) {
   const Strings keys = make_keys(capacity / 40, 1);
   const std::string bytes(1'000'000, 'v');
-  Random random{3};
   const std::size_t before = resident_bytes();
   Cache cache{{.capacity_bytes = capacity, .listen = "127.0.0.1:0"}};
-  std::size_t next = 0, peak = 0, idle = 0;
-  const auto pour = [&](std::size_t least, std::size_t most) {
-    for (std::size_t written = 0, look = 0; written < capacity;) {
+  std::atomic<std::size_t> next{0};
+  std::vector<std::size_t> peaks(writers);
+  std::size_t idle = 0;
+  const auto pour_share = [&](std::size_t writer, std::size_t least, std::size_t most) {
+    Random random{3 + writer};
+    for (std::size_t written = 0, look = 0; written < capacity / writers;) {
       const std::size_t size = least + random.below(most - least + 1);
       cache.set(keys[next++ % keys.size()], std::string_view{bytes}.substr(0, size));
       written += size + 60;
       if (written < look) continue;
       look = written + capacity / 256;
-      peak = std::max(peak, untrimmed_resident_bytes() - before);
+      peaks[writer] = std::max(peaks[writer], untrimmed_resident_bytes() - before);
     }
+  };
+  const auto pour = [&](std::size_t least, std::size_t most) {
+    std::vector<std::jthread> others;
+    for (std::size_t writer = 1; writer < writers; ++writer)
+      others.emplace_back(pour_share, writer, least, most);
+    pour_share(0, least, most);
   };
   pour(100, 100);
   pour(100, 100);
@@ -55,7 +64,7 @@ void measure_resident(std::size_t capacity) {
     std::this_thread::sleep_for(std::chrono::milliseconds{capacity >> 18});
     idle = std::max(idle, untrimmed_resident_bytes() - before);
   }
-  std::printf("{\"entries\": %zu, \"peak\": %zu, \"idle\": %zu}\n", entries, peak, idle);
+  std::printf("{\"entries\": %zu, \"peak\": %zu, \"idle\": %zu}\n", entries, std::ranges::max(peaks), idle);
 }
 
 }  // namespace geolru::bench

@@ -17,6 +17,8 @@ struct Room {
   std::size_t entries = 0;
   std::size_t value_bytes = 0;  ///< Of each entry.
   bool tight = false;           ///< Holds no more than `entries`; else whatever fits comfortably.
+  std::size_t bytes_max =
+      0;  ///< If not 0, a cache that counts bytes is bounded by this instead of `entries`.
 
   /// In entries, for caches that spread their room evenly over shards.
   [[nodiscard]] std::size_t charge() const { return tight ? entries : entries + entries / 4 + 1'000; }

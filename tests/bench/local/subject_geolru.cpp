@@ -12,8 +12,8 @@ class Geolru {
   static constexpr bool shared = true, evicts = true, writes = true;
 
   explicit Geolru(const Room& room)
-      : cache_{{.capacity_bytes = room.bytes(),
-                .capacity_entries = room.tight ? room.entries : 0,
+      : cache_{{.capacity_bytes = room.bytes_max != 0 ? room.bytes_max : room.bytes(),
+                .capacity_entries = room.tight && room.bytes_max == 0 ? room.entries : 0,
                 .listen = replicated ? "127.0.0.1:0" : ""}} {}
 
   std::size_t get(std::string_view key, char* out) { return read(cache_.get(key), out); }

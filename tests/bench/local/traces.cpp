@@ -61,9 +61,10 @@ void measure_traces(const std::vector<std::string>& files) {
       const auto ratio = [&](std::size_t hits) { return static_cast<double>(hits) / requests; };
       std::printf("%s{\"trace\": \"%s\", \"one_of\": %zu, \"entries\": %zu, ", comma,
                   std::filesystem::path{file}.stem().stem().c_str(), one_of, entries);
-      std::printf("\"geolru\": %.6f, \"sieve\": %.6f, \"lru\": %.6f}",
+      std::printf("\"geolru\": %.6f, \"sieve\": %.6f, \"s3fifo\": %.6f, \"lru\": %.6f}",
                   ratio(hits_of_cache(trace, entries, Eviction::lru)),
                   ratio(hits_of_cache(trace, entries, Eviction::sieve)),
+                  ratio(hits_of_cache(trace, entries, Eviction::s3fifo)),
                   ratio(hits_of_exact_lru(trace, entries)));
       comma = ", ";
     }
