@@ -20,6 +20,13 @@ add_project_arguments(cpp.get_supported_arguments(
 # Names in anonymous namespaces must therefore be unique within a target. A subproject's default options do not apply,
 # so the libraries repeat them.
 library_options = meson.is_subproject() ? ['unity=on', 'unity_size=30'] : []
+# The options of an archive that is linked whole, by the number of its sources. Meson 1.0 looks for one object too many
+# if that number is a multiple of the unity size.
+archive_options = []
+foreach sources : range(200)
+  is_multiple = sources % (meson.is_subproject() ? 30 : get_option('unity_size')) == 0
+  archive_options += [library_options + (is_multiple ? ['unity_size=@0@'.format(sources + 1)] : [])]
+endforeach
 unity = get_option('unity') == 'on' or meson.is_subproject()
 if not unity
   # In a unity build, this warning would report the names of one source in another.

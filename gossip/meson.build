@@ -58,7 +58,7 @@ engine_sources = files(
 
 engine_lib = static_library('engine', engine_sources,
   dependencies : [crdt_dep, wire_dep, xxhash_dep], include_directories : root_inc,
-  implicit_include_directories : false, pic : true, override_options : library_options)
+  implicit_include_directories : false, pic : true, override_options : archive_options[engine_sources.length()])
 engine_dep = declare_dependency(link_with : engine_lib, dependencies : [crdt_dep, wire_dep])
 
 subdir('transport')

@@ -39,16 +39,11 @@ lib_sources = files(
   'write_token.cpp',
 )
 
-# Meson 1.0 cannot link an archive whole if the number of its sources is a multiple of the unity size.
-lib_options = library_options
-if lib_sources.length() % (meson.is_subproject() ? 30 : get_option('unity_size')) == 0
-  lib_options += 'unity_size=@0@'.format(lib_sources.length() + 1)
-endif
-
 # Hidden names are reachable in this archive, so the tests link it and not the library itself.
 lib_internal = static_library('geolru_internal', lib_sources,
   dependencies : [crdt_dep, gossip_dep, threads_dep],
-  include_directories : [root_inc, lib_inc], implicit_include_directories : false, override_options : lib_options)
+  include_directories : [root_inc, lib_inc], implicit_include_directories : false,
+  override_options : archive_options[lib_sources.length()])
 lib_dep = declare_dependency(link_with : lib_internal, include_directories : [root_inc, lib_inc],
   dependencies : [crdt_dep, gossip_dep, threads_dep])
 

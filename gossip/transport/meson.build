@@ -28,7 +28,7 @@ congestion_lib = static_library('congestion', 'congestion.cpp', include_director
 # libuv and OpenSSL end here.
 transport_lib = static_library('transport', transport_sources, objects : congestion_lib.extract_objects('congestion.cpp'),
   dependencies : [engine_dep, openssl_dep, threads_dep, uv_dep], include_directories : root_inc,
-  implicit_include_directories : false, pic : true, override_options : library_options)
+  implicit_include_directories : false, pic : true, override_options : archive_options[transport_sources.length()])
 
 transport_dep = declare_dependency(link_with : transport_lib, include_directories : root_inc,
   dependencies : [engine_dep, threads_dep])

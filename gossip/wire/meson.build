@@ -16,7 +16,7 @@ wire_sources = files(
 wire_lib = static_library('wire', wire_sources, schema[1],
   dependencies : [crdt_dep, capnp_dep, xxhash_dep],
   include_directories : [root_inc, include_directories('.', is_system : true)], implicit_include_directories : false,
-  pic : true, override_options : library_options)
+  pic : true, override_options : archive_options[wire_sources.length()])
 
 # Nothing above sees Cap'n Proto: headers are plain values.
 wire_dep = declare_dependency(link_with : wire_lib, dependencies : crdt_dep, include_directories : root_inc)
