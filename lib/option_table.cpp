@@ -23,7 +23,8 @@ Eviction parse_eviction(std::string_view input) {
   const std::string word = text::lower(text::trim(input));
   if (word == "lru") return Eviction::lru;
   if (word == "sieve") return Eviction::sieve;
-  throw std::invalid_argument{text::quote(input) + " is not an eviction policy; write lru or sieve"};
+  if (word == "s3fifo" || word == "s3-fifo") return Eviction::s3fifo;
+  throw std::invalid_argument{text::quote(input) + " is not an eviction policy; write lru, sieve or s3fifo"};
 }
 
 /// Parses "0.1" or "10%".

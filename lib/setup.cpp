@@ -84,9 +84,11 @@ crdt::Eviction to_eviction(Eviction eviction) {
       return crdt::Eviction::lru;
     case Eviction::sieve:
       return crdt::Eviction::sieve;
+    case Eviction::s3fifo:
+      return crdt::Eviction::s3fifo;
   }
   refuse("Options::eviction is " + std::to_string(static_cast<unsigned>(eviction)) +
-         ", which is no such value; use Eviction::lru or Eviction::sieve");
+         ", which is no such value; use Eviction::lru, Eviction::sieve or Eviction::s3fifo");
 }
 
 bool is_replicated(const Options& options) { return !options.listen.empty() || !options.seeds.empty(); }

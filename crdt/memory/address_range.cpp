@@ -112,7 +112,9 @@ void* map_pages(std::size_t bytes, Pages pages) noexcept {
   const int when = pages == Pages::at_once ? MAP_POPULATE : 0;
   void* const memory =
       mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | when, -1, 0);
-  return memory == MAP_FAILED ? nullptr : memory;
+  if (memory == MAP_FAILED) return nullptr;
+  if (pages == Pages::huge_on_demand) madvise(memory, bytes, MADV_HUGEPAGE);
+  return memory;
 }
 
 void unmap_pages(void* memory, std::size_t bytes) noexcept {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 
 namespace geolru::crdt {
@@ -50,7 +51,7 @@ class AddressRange {
 };
 
 /// When the system provides pages. At once spares a fault for each.
-enum class Pages : bool { on_demand, at_once };
+enum class Pages : std::uint8_t { on_demand, huge_on_demand, at_once };
 /// Maps pages outside of any range, for a large object. Returns null if the system is out of memory or at its
 /// limit on the number of mappings.
 [[nodiscard]] void* map_pages(std::size_t bytes, Pages pages = Pages::at_once) noexcept;

@@ -1,8 +1,6 @@
 // crdt/memory/table_pages.cpp – see table_pages.hpp.
 #include "crdt/memory/table_pages.hpp"
 
-#include <sys/mman.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -28,9 +26,8 @@ void* TablePages::take(std::size_t bytes) noexcept {
   if (bytes > left_) {
     if (is_address_space_limited()) return nullptr;
     const std::size_t run = std::max(bytes, table_run_bytes);
-    void* const memory = map_pages(run, Pages::on_demand);
+    void* const memory = map_pages(run, Pages::huge_on_demand);
     if (memory == nullptr) return nullptr;
-    madvise(memory, run, MADV_HUGEPAGE);
     if (left_ != 0) unmap_pages(next_, left_);
     next_ = static_cast<std::byte*>(memory);
     left_ = run;

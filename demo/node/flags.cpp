@@ -59,7 +59,7 @@ void add_cache_flags(CLI::App& app, Options& options) {
   add_parsed(app, options, "--ttl", "DURATION", "Time to live of writes that name none (--max-ttl)");
   add_parsed(app, options, "--max-ttl", "DURATION",
              "Nothing lives longer; the same in the whole cluster (24h)");
-  add_parsed(app, options, "--eviction", "POLICY", "lru or sieve (lru)");
+  add_parsed(app, options, "--eviction", "POLICY", "lru, sieve or s3fifo (lru)");
 }
 
 void add_cluster_flags(CLI::App& app, Options& options) {

@@ -33,6 +33,9 @@ enum class Eviction : std::uint8_t {
   lru,    ///< The least recently used ones.
   sieve,  ///< SIEVE (Zhang et al. 2024): entries not read since they were last considered. A scan over many
           ///< keys does not evict the popular ones.
+  /// S3-FIFO (Yang et al. 2023): first new entries that were not used again, then those that are seldom used. It
+  /// resists scans, and usually hits more often than `lru`. Takes about 3 bytes more for each entry.
+  s3fifo,
 };
 
 /// PEM files for mutual TLS: both ends of every link show a certificate. A changed file is read again, and

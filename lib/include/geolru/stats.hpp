@@ -66,10 +66,9 @@ struct Stats : Counters {
   std::size_t stubs = 0;    ///< Keys of which only the version is held, so that older values cannot return.
   std::size_t bytes = 0;    ///< In use, bookkeeping included.
   std::size_t capacity_bytes = 0;  ///< `Options::capacity_bytes`.
-  /// Bytes of memory that the cache holds from the system: `bytes`, free memory in between, and values that
-  /// were replaced or evicted but are still read. Beside `pinned_bytes`, at most 1.15 × `capacity_bytes`
-  /// where that is 128 MiB or more, whatever sizes the values have, and one thread writes; several threads
-  /// may be a little ahead of compaction (1.17 × was seen with four). 1.10 × once nothing is written.
+  /// Bytes of memory that the cache holds from the system: `bytes`, free memory in between, values that were
+  /// replaced or evicted but are still read, and entries that are yet to be evicted for a large value. Beside
+  /// `pinned_bytes` and `reserve_bytes`, at most 1.15 × `capacity_bytes` + 4 MiB, whatever sizes the values have.
   std::size_t resident_bytes = 0;
   /// Part of `resident_bytes` that cannot be given back, since callers hold values there.
   std::size_t pinned_bytes = 0;

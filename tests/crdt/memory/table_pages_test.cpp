@@ -16,8 +16,9 @@ TEST_CASE("table pages: tables lie side by side, and each outlives the others an
     TablePages pages;
     char* const first = static_cast<char*>(pages.take(bytes));
     kept = {static_cast<char*>(pages.take(bytes)), bytes};
-    CHECK(kept.data() - first == TablePages::table_bytes_min + AddressRange::system_page());
-    CHECK(std::ranges::count(kept, 0) == bytes);
+    CHECK(static_cast<std::size_t>(kept.data() - first) ==
+          TablePages::table_bytes_min + AddressRange::system_page());
+    CHECK(std::ranges::count(kept, 0) == std::ssize(kept));
     std::ranges::fill(kept, 'k');
     unmap_pages(first, bytes);
 
@@ -26,7 +27,7 @@ TEST_CASE("table pages: tables lie side by side, and each outlives the others an
     CHECK(large[larger_than_a_run - 1] == 0);
     unmap_pages(large, larger_than_a_run);
   }
-  CHECK(std::ranges::count(kept, 'k') == bytes);
+  CHECK(std::ranges::count(kept, 'k') == std::ssize(kept));
   unmap_pages(kept.data(), bytes);
 }
 
