@@ -206,6 +206,7 @@ sim_tests = files(
   'demo/cache_load_test.cpp',
   'demo/checker_test.cpp',
   'demo/pooled_lru_test.cpp',
+  'demo/restart_test.cpp',
   'demo/rounds_service_test.cpp',
   'demo/scenario_test.cpp',
   'demo/swarm_test.cpp',

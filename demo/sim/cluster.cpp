@@ -19,6 +19,7 @@ WorldOptions world_options(const Faults& f) {
   options.resolve_fails = f.resolve_fails;
   options.fetches = f.fetches;
   options.copies = f.copies;
+  options.restart.max_age = Ms{40'000};  // Short enough that some snapshots are too old, or never confirmed.
   return options;
 }
 
@@ -41,6 +42,7 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.store.reserve_bytes = f.reserve_bytes;
   spec.store.max_ttl = f.max_ttl;
   spec.store.max_drift = f.max_drift;
+  spec.saves_snapshots = i < f.snapshots;
   return spec;
 }
 
@@ -76,6 +78,7 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   outliers_ = std::make_unique<OutlierChecker>(*world_, *checker_);
   leases_ = std::make_unique<LeaseChecker>(*world_, *checker_, is_prompt(faults));
   entries_ = std::make_unique<EntryChecker>(*world_, *checker_);
+  restores_ = std::make_unique<RestoreChecker>(*world_, *checker_);
   transcript_ = std::make_unique<Transcript>(*world_, out);
   nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
   users_ = std::make_unique<MixedLoad>(*world_, faults, seeds.next());

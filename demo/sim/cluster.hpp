@@ -15,6 +15,7 @@
 #include "demo/sim/mute_checker.hpp"
 #include "demo/sim/nemesis.hpp"
 #include "demo/sim/outlier_checker.hpp"
+#include "demo/sim/restore_checker.hpp"
 #include "demo/sim/transcript.hpp"
 #include "demo/sim/wall_checker.hpp"
 #include "demo/sim/workload.hpp"
@@ -67,6 +68,7 @@ class Cluster {
   [[nodiscard]] World& world() { return *world_; }
   [[nodiscard]] Checker& checker() { return *checker_; }
   [[nodiscard]] const LoadChecker& loads() const { return *loads_; }
+  [[nodiscard]] const RestoreChecker& restores() const { return *restores_; }
   [[nodiscard]] const Nemesis& nemesis() const { return *nemesis_; }
   [[nodiscard]] const MixedLoad& users() const { return *users_; }
   [[nodiscard]] const EntryLoad& entry_users() const { return *entry_users_; }
@@ -97,6 +99,7 @@ class Cluster {
   std::unique_ptr<OutlierChecker> outliers_;
   std::unique_ptr<LeaseChecker> leases_;
   std::unique_ptr<EntryChecker> entries_;
+  std::unique_ptr<RestoreChecker> restores_;
   std::unique_ptr<Transcript> transcript_;
   std::unique_ptr<Nemesis> nemesis_;
   std::unique_ptr<MixedLoad> users_;

@@ -131,6 +131,14 @@ void use_attributes(Faults& f, Random& r) {
   if (kind == 7) f.protocol_5 = 1 + static_cast<unsigned>(r.below(f.nodes / 2));
 }
 
+/// Nodes restart from snapshots, one at a time and all together. Sometimes one node has no disk.
+void keep_snapshots(Faults& f, Random& r) {
+  f.snapshots = f.nodes - r.pick({0u, 0u, 0u, 1u});
+  f.leaves = r.pick({2u, 6u, 20u});
+  f.shutdowns = r.pick({0u, 2u, 6u});
+  f.erases = std::max(f.erases, 5u);
+}
+
 /// Keys beside the users': of floods, of links that are short, and of the writes between clocks far apart.
 constexpr unsigned further_keys = 300;
 
@@ -174,6 +182,7 @@ Faults Faults::swarm(std::uint64_t seed) {
   // These go by the seed's number too, and draw nothing, so that the choices above stay the same.
   if (f.copies != 0 && seed % 3 == 1) f.drains = 1 + static_cast<unsigned>(seed / 3 % 8);
   f.identities = seed % 2 == 1;
+  if (seed % 8 == 1 || seed % 8 == 3) keep_snapshots(f, r);
   return f;
 }
 
@@ -204,6 +213,8 @@ constexpr std::array all_knobs{
     knob<&Faults::resets>("resets"),
     knob<&Faults::crashes>("crashes"),
     knob<&Faults::leaves>("leaves"),
+    knob<&Faults::shutdowns>("shutdowns"),
+    knob<&Faults::snapshots>("snapshots"),
     knob<&Faults::drains>("drains"),
     knob<&Faults::pauses>("pauses"),
     knob<&Faults::slow_readers>("slow_readers"),
@@ -323,6 +334,8 @@ std::string Faults::describe() const {
   add("bytes a link lasts for", static_cast<std::int64_t>(link_bytes));
   add("crashes/min", crashes);
   add("leaves/min", leaves);
+  add("shutdowns/min", shutdowns);
+  add("nodes with snapshots", snapshots);
   add("drains/min", drains);
   add("pauses/min", pauses);
   add("slow readers/min", slow_readers);

@@ -65,10 +65,12 @@ struct Faults {
   unsigned crashes = 0, leaves = 0, pauses = 0, slow_readers = 0, clock_changes = 0;
   unsigned blips =
       0;  ///< The clocks of one node, of several or of all step for a moment or a minute, and back.
-  unsigned freezes = 0;  ///< A machine and its clocks stand still. The system clock is corrected later.
-  unsigned drains = 0;   ///< A node drains, serves for a while, and then leaves and restarts.
-  unsigned detours = 0;  ///< One direction is slow for a while: what goes by other nodes overtakes it.
-  unsigned floods = 0;   ///< A node writes many keys at once, which press values and stubs out.
+  unsigned freezes = 0;    ///< A machine and its clocks stand still. The system clock is corrected later.
+  unsigned drains = 0;     ///< A node drains, serves for a while, and then leaves and restarts.
+  unsigned detours = 0;    ///< One direction is slow for a while: what goes by other nodes overtakes it.
+  unsigned floods = 0;     ///< A node writes many keys at once, which press values and stubs out.
+  unsigned snapshots = 0;  ///< This many of the first nodes save a snapshot when they leave.
+  unsigned shutdowns = 0;  ///< All nodes leave at about the same time, and then restart.
   Ms cut_max{8'000};
   Ms down_max{5'000};
   Ms pause_max{3'000};

@@ -29,6 +29,7 @@ sim_sources = files(
   'recorder.cpp',
   'regions.cpp',
   'report.cpp',
+  'restore_checker.cpp',
   'swarm.cpp',
   'trace.cpp',
   'transcript.cpp',
@@ -36,6 +37,7 @@ sim_sources = files(
   'workload.cpp',
   'world.cpp',
   'world_drive.cpp',
+  'world_snapshots.cpp',
   'world_entries.cpp',
 )
 

@@ -8,8 +8,9 @@ Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
 
 const char* Nemesis::name(std::size_t kind) {
   static constexpr std::array<const char*, kinds> names{
-      "link cuts",    "one-way cuts",  "region cuts", "resets",  "crashes", "leaves", "pauses",
-      "slow readers", "clock changes", "blips",       "freezes", "detours", "floods", "drains"};
+      "link cuts", "one-way cuts", "region cuts",  "resets",        "crashes",
+      "leaves",    "pauses",       "slow readers", "clock changes", "blips",
+      "freezes",   "detours",      "floods",       "drains",        "shutdowns"};
   return names[kind];
 }
 
@@ -36,6 +37,7 @@ void Nemesis::run() {
   next(detour, f.detours);
   next(flood, f.floods);
   next(drain, f.drains);
+  next(shutdown, f.shutdowns);
 }
 
 void Nemesis::next(Kind kind, unsigned per_minute) {
@@ -64,6 +66,8 @@ void Nemesis::strike(Kind kind) {
       return stop(any_node(), false);
     case leave:
       return stop(any_node(), true);
+    case shutdown:
+      return shut_down_all();
     case clock:
       return set_clock(any_node());
     case blip:
@@ -138,9 +142,16 @@ void Nemesis::stop(NodeId node, bool politely) {
   }
   later(Us{1s} + up_to(faults_.down_max), [this, node] {
     if (world_.up(node)) return;
+    if (world_.has_snapshot(node) && random_.chance(50)) world_.lose_snapshot(node);
     world_.happened(world_.name(node) + " restarts");
     world_.start(node);
   });
+}
+
+void Nemesis::shut_down_all() {
+  const Ms spread = random_.pick({Ms{1}, Ms{500}, Ms{3'000}});
+  for (NodeId node = 0; node < world_.size(); ++node)
+    later(up_to(spread), [this, node] { stop(node, true); });
 }
 
 void Nemesis::set_clock(NodeId node) {

@@ -31,6 +31,7 @@ class Nemesis {
     detour,
     flood,
     drain,
+    shutdown,
     kinds
   };
   [[nodiscard]] static const char* name(std::size_t kind);
@@ -42,6 +43,7 @@ class Nemesis {
   void cut(bool both_ways);
   void cut_region();
   void stop(NodeId node, bool politely);
+  void shut_down_all();
   void drain_and_stop(NodeId node);
   void set_clock(NodeId node);
   void step_and_back();

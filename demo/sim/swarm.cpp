@@ -59,6 +59,8 @@ Tally tally_of(Cluster& cluster) {
               {"pieces of large values", e.chunks_in},
               {"large values that came", e.large_values_in},
               {"lives begun", e.lives},
+              {"entries restored", e.entries_restored},
+              {"restarts that served restored values", cluster.restores().confirmations()},
               {"audits", e.audits},
               {"audited parts that differed twice", e.audit_parts_unequal},
               {"slots lost and found by audits", e.audit_repairs},

@@ -110,6 +110,7 @@ void World::start(NodeId id) {
   begin_wall(id);
   node.wake_at = Us::max();
   node.leaving = false;
+  restore_snapshot(id, options);
   node.engine = std::make_unique<gossip::Engine>(options, *node.store, now_at(id));
   for (Watcher* w : watchers_) w->started(id);
   events_.after(options_.sweep_every,
@@ -144,7 +145,9 @@ void World::leave(NodeId id) {
   nodes_[id]->engine->leave(now_at(id));
   drain(id);
   events_.after(1s, [this, id, incarnation = nodes_[id]->incarnation] {
-    if (up(id) && nodes_[id]->incarnation == incarnation) crash(id);
+    if (!up(id) || nodes_[id]->incarnation != incarnation) return;
+    save_snapshot(id, cluster_name);
+    crash(id);
   });
 }
 

@@ -35,8 +35,9 @@ struct NodeSpec {
   bool dialable = true;
   std::vector<std::string> seeds;
   crdt::StoreOptions store;
-  bool is_protocol_5 = false;  ///< Its links use protocol 5.
-  std::uint64_t identity = 0;  ///< See gossip::EngineOptions::identity.
+  bool is_protocol_5 = false;    ///< Its links use protocol 5.
+  std::uint64_t identity = 0;    ///< See gossip::EngineOptions::identity.
+  bool saves_snapshots = false;  ///< The node saves a snapshot when it leaves, and starts from it.
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
@@ -94,6 +95,8 @@ class Watcher {
   virtual void heard(NodeId /*to*/, NodeId /*from*/) {}
   /// A node has taken an input and its outputs are carried out.
   virtual void stepped(NodeId) {}
+  virtual void saved(NodeId, const gossip::SavedState&) {
+  }                                       ///< The node has saved a snapshot, and stops next.
   virtual void crashing(NodeId) {}        ///< Its store is still there.
   virtual void clock_changing(NodeId) {}  ///< It still shows what it showed.
   virtual void wall_set(NodeId) {}        ///< Its wall time begins anew at the system's clock.
@@ -116,6 +119,7 @@ struct WorldOptions {
   Us sweep_every{100'000};     ///< As the owner of a store does.
   bool fetches = true;         ///< A value that was evicted is asked of others when it is missed.
   std::size_t copies = 0;      ///< Members of a region that keep a key for the others; 0: all keep every key.
+  gossip::RestartOptions restart = {};  ///< For the nodes that save snapshots.
 };
 
 class World : private Hosts {
@@ -140,13 +144,14 @@ class World : private Hosts {
   [[nodiscard]] gossip::Now now_at(NodeId node) const;
 
   // -- Faults ----------------------------------------------------------------------------------------
-  /// Starts a node with an empty store and a new origin.
+  /// Starts a node with a new origin. Its store is empty, unless it has a snapshot.
   void start(NodeId node);
   void crash(NodeId node, bool peers_learn = true);
   /// Makes the node give up its share of the keys. It goes on running.
   void begin_drain(NodeId node);
   /// Leaves politely, then stops within a second.
   void leave(NodeId node);
+  void lose_snapshot(NodeId node) { nodes_[node]->snapshot.clear(); }
   /// Nothing reaches the node, and it does nothing, until then.
   void pause(NodeId node, Us until);
   /// Ends all pauses.
@@ -205,6 +210,8 @@ class World : private Hosts {
   [[nodiscard]] std::size_t size() const { return nodes_.size(); }
   [[nodiscard]] bool up(NodeId node) const { return nodes_[node]->engine != nullptr; }
   [[nodiscard]] bool leaving(NodeId node) const { return nodes_[node]->leaving; }
+  [[nodiscard]] bool has_snapshot(NodeId node) const { return !nodes_[node]->snapshot.empty(); }
+  [[nodiscard]] bool was_restored(NodeId node) const { return nodes_[node]->was_restored; }
   [[nodiscard]] bool paused(NodeId node) const { return nodes_[node]->paused_until > now(); }
   /// Whether it has been paused at any moment after `since`.
   [[nodiscard]] bool paused_since(NodeId node, Us since) const { return nodes_[node]->paused_until > since; }
@@ -237,6 +244,8 @@ class World : private Hosts {
     std::size_t region = 0;
     std::uint32_t incarnation = 0;
     bool leaving = false;
+    std::string snapshot;  // The file on the node's disk, or empty.
+    bool was_restored = false;
     std::unique_ptr<crdt::Store> store;
     std::map<LoadId, UnderWay> loads;                                               // of the store
     std::map<gossip::ClaimId, std::function<void(const gossip::Claimed&)>> claims;  // Not answered yet.
@@ -283,6 +292,8 @@ class World : private Hosts {
   void note_write(NodeId node, Write write, const crdt::Written& written);
   [[nodiscard]] std::string value(std::uint64_t id, std::size_t bytes, const std::string& text) const;
   void retire(Node& node);
+  void save_snapshot(NodeId node, std::string_view cluster);
+  void restore_snapshot(NodeId node, gossip::EngineOptions& options);
 
   WorldOptions options_;
   std::uint64_t hash_seed_;

@@ -1,0 +1,112 @@
+// demo/sim/restore_checker.cpp – see restore_checker.hpp.
+#include "demo/sim/restore_checker.hpp"
+
+#include <algorithm>
+
+#include "gossip/wire/codec.hpp"
+
+namespace geolru::sim {
+
+void RestoreChecker::saved(NodeId node, const gossip::SavedState& state) {
+  Downtime& downtime = downtimes_[node];  // An unconfirmed node's earlier downtime continues.
+  downtime.closed = state.closed;
+  for (const gossip::MemberView& member : world_.engine(node).members(world_.now_at(node))) {
+    if (!member.self && member.liveness != gossip::Liveness::left) downtime.members.insert(member.origin);
+  }
+}
+
+void RestoreChecker::crashing(NodeId node) {
+  if (!world_.has_snapshot(node)) downtimes_.erase(node);
+  note_settled(std::nullopt);
+}
+
+void RestoreChecker::started(NodeId node) {
+  note_settled(node);
+  if (!world_.was_restored(node)) downtimes_.erase(node);
+}
+
+/// Called just before the set of running nodes changes. `without` has only just started.
+void RestoreChecker::note_settled(std::optional<NodeId> without) {
+  if (downtimes_.empty()) return;
+  std::vector<NodeId> running;
+  for (NodeId node = 0; node < world_.size(); ++node) {
+    if (world_.up(node) && node != without) running.push_back(node);
+  }
+  const auto is_down = [&](NodeId node) { return !world_.up(node) || node == without; };
+  const auto is_known_to_all = [&](NodeId node) {
+    return std::ranges::all_of(downtimes_, [&](const auto& each) {
+      return !is_down(each.first) || each.second.members.contains(world_.store(node).self());
+    });
+  };
+  if (std::ranges::none_of(running, is_known_to_all)) return;
+  const History& history = checker_.history();
+  for (std::size_t key = 0; key < history.keys(); ++key) {
+    const KeyHash hash = history.hash(KeyId(key));
+    std::optional<Version> least;
+    for (const NodeId node : running) {
+      const auto held = world_.store(node).peek(hash);
+      const Version version = held ? held->meta.version() : Version{};
+      least = std::min(least.value_or(version), version);
+    }
+    for (auto& [node, downtime] : downtimes_) {
+      if (is_down(node)) downtime.settled[hash] = std::max(downtime.settled[hash], *least);
+    }
+  }
+}
+
+const RestoreChecker::Downtime* RestoreChecker::withheld_by(NodeId node) const {
+  const auto found = downtimes_.find(node);
+  return found != downtimes_.end() && world_.engine(node).withholds_restored() ? &found->second : nullptr;
+}
+
+void RestoreChecker::stepped(NodeId node) {
+  const auto found = downtimes_.find(node);
+  if (found == downtimes_.end() || world_.engine(node).withholds_restored()) return;
+  check_released(node, found->second);
+  downtimes_.erase(found);
+}
+
+void RestoreChecker::check_released(NodeId node, const Downtime& downtime) {
+  crdt::Store& store = world_.store(node);
+  const auto clear = downtime.settled.find(crdt::clear_hash);
+  const Version cleared = clear == downtime.settled.end() ? Version{} : clear->second;
+  bool serves_any = false;
+  for (const auto& [hash, settled] : downtime.settled) {
+    const auto held = store.peek(hash);
+    if (!held || held->meta.as_of > downtime.closed || !store.serves(*held, world_.wall(node))) continue;
+    serves_any = true;
+    if (held->meta.version() >= std::max(settled, cleared)) continue;
+    const KeyId key = *checker_.history().find(hash);
+    checker_.fail("Restore: a value that was replaced during the downtime is served", node,
+                  "key " + checker_.history().name(key) + " " + checker_.describe(node, key));
+  }
+  confirmations_ += serves_any ? 1 : 0;
+}
+
+void RestoreChecker::read(NodeId node, const std::string& key, const std::optional<std::string>& value) {
+  const Downtime* downtime = withheld_by(node);
+  const Write* write = downtime && value ? checker_.history().by_id(World::write_id(*value)) : nullptr;
+  if (write != nullptr && write->as_of <= downtime->closed)
+    checker_.fail("Restore: an unconfirmed value is served", node, "key " + key);
+}
+
+void RestoreChecker::sending(NodeId from, NodeId to, const Frame& frame) {
+  const Downtime* downtime = withheld_by(from);
+  const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
+  if (downtime == nullptr || !gossip::carries_registers(payload)) return;
+  const crdt::StoreOptions& options = world_.store(from).options();
+  const auto decoded = gossip::decode(payload, {options.max_ttl, options.hash_seed});
+  const auto* received = std::get_if<gossip::Received>(&decoded);
+  const auto check = [&](const auto* message) {
+    if (message == nullptr) return;
+    for (const crdt::Incoming& record : message->records) {
+      const bool vouches = record.has_value || record.is_held || record.large_bytes != 0;
+      if (vouches && record.meta.as_of <= downtime->closed)
+        checker_.fail("Restore: an unconfirmed value is sent or confirmed", from, "to " + world_.name(to));
+    }
+  };
+  check(std::get_if<gossip::ReceivedRecords>(received));
+  check(std::get_if<gossip::ReceivedFetched>(received));
+}
+
+}  // namespace geolru::sim

@@ -1,0 +1,51 @@
+// demo/sim/restore_checker.hpp – checks that a node which restarts from a snapshot brings back no value that
+// was replaced during its downtime. Not thread-safe.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "demo/sim/checker.hpp"
+#include "demo/sim/world.hpp"
+
+namespace geolru::sim {
+
+/// A write is "settled" if, at some moment while the node was down, all running nodes had it, and one of them
+/// was a member known to every snapshot. No peer can then confirm the node without knowing that write. So the
+/// node must never serve a restored value that a settled write replaced. Until it is confirmed, it must not
+/// serve, send or confirm any restored value.
+class RestoreChecker final : public Watcher {
+ public:
+  RestoreChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
+    world_.watch(*this);
+  }
+
+  void saved(NodeId node, const gossip::SavedState& state) override;
+  void crashing(NodeId node) override;
+  void started(NodeId node) override;
+  void stepped(NodeId node) override;
+  void read(NodeId node, const std::string& key, const std::optional<std::string>& value) override;
+  void sending(NodeId from, NodeId to, const Frame& frame) override;
+
+  /// Returns how often a restored node began to serve its values.
+  [[nodiscard]] std::uint64_t confirmations() const { return confirmations_; }
+
+ private:
+  /// Lasts from a node's snapshot until the restored node stops withholding its values.
+  struct Downtime {
+    Hlc closed;
+    std::set<Origin> members;            // The running members that the node knew when it closed.
+    std::map<KeyHash, Version> settled;  // The newest settled write of each key.
+  };
+
+  void note_settled(std::optional<NodeId> without);
+  void check_released(NodeId node, const Downtime& downtime);
+  [[nodiscard]] const Downtime* withheld_by(NodeId node) const;
+
+  World& world_;
+  const Checker& checker_;
+  std::map<NodeId, Downtime> downtimes_;
+  std::uint64_t confirmations_ = 0;
+};
+
+}  // namespace geolru::sim

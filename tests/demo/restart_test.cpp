@@ -1,0 +1,206 @@
+// tests/demo/restart_test.cpp – when a node that restarts from a snapshot serves its values, in virtual time.
+#include <algorithm>
+#include <string>
+
+#include "demo/sim/restore_checker.hpp"
+#include "demo/sim/swarm.hpp"
+#include "tests/support/catch.hpp"
+
+using namespace geolru;
+using namespace geolru::sim;
+
+namespace {
+
+/// Nodes with snapshots. The first `founders` run, and hold the keys "kept" and "erased".
+struct Restarts {
+  explicit Restarts(NodeId founders, std::size_t regions = 1, gossip::RestartOptions restart = {})
+      : world{options_for(regions, std::move(restart))} {
+    for (NodeId node = 0; node < founders + 2; ++node) {
+      NodeSpec spec{.name = "n" + std::to_string(node),
+                    .region = world.regions()[node % regions],
+                    .address = "10.0.0." + std::to_string(node + 1) + ":7400",
+                    .seeds = {"all:7400"},
+                    .store = tiny_store(1'000, 1'000)};
+      spec.saves_snapshots = true;
+      world.add(std::move(spec));
+    }
+    for (NodeId node = 0; node < founders; ++node) world.start(node);
+    run(3s);
+    for (const char* key : {"kept", "erased"}) world.set(0, key, std::chrono::hours{1});
+    run(3s);
+  }
+
+  static WorldOptions options_for(std::size_t regions, gossip::RestartOptions restart) {
+    WorldOptions options{.restart = std::move(restart)};
+    for (std::size_t i = 0; i < regions; ++i) options.regions.push_back("r" + std::to_string(i));
+    options.network.one_way.assign(regions, std::vector<Us>(regions, 30ms));
+    for (std::size_t i = 0; i < regions; ++i) options.network.one_way[i][i] = 1ms;
+    return options;
+  }
+
+  void run(Us time) { world.events().run_until(world.now() + time); }
+  void close(NodeId node) {
+    world.leave(node);
+    run(1500ms);
+    REQUIRE(world.has_snapshot(node));
+  }
+  void erase_on(NodeId node) {
+    world.erase(node, "erased");
+    run(500ms);
+  }
+  /// Starts nodes, and checks for some time that none of the running ones serves the erased key.
+  void start(std::initializer_list<NodeId> nodes, Us time = 10s) {
+    for (const NodeId node : nodes) world.start(node);
+    bool served_erased = false;
+    for (const Us end = world.now() + time; world.now() < end; run(10ms)) {
+      for (NodeId node = 0; node < world.size(); ++node)
+        served_erased = served_erased || (world.up(node) && world.look_up(node, "erased"));
+    }
+    REQUIRE_FALSE(served_erased);
+  }
+  bool serves(NodeId node) { return world.look_up(node, "kept").has_value(); }
+  bool reports_unconfirmed(NodeId node) {
+    const Health health = world.engine(node).health(world.now_at(node));
+    return std::ranges::count(health.problems, "snapshot_unconfirmed", &Problem::code) == 1;
+  }
+
+  World world;
+  Checker checker{world, {}};
+  RestoreChecker restores{world, checker};
+};
+
+}  // namespace
+
+TEST_CASE("restart: a running peer confirms a snapshot at once, and sends only what changed", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.erase_on(1);
+  r.world.set(1, "new", 1h);
+  r.start({0}, 200ms);
+  CHECK(r.serves(0));
+  CHECK(r.world.engine(0).stats().entries_restored == 2);
+  CHECK(r.world.engine(0).stats().values_in == 1);
+  CHECK_FALSE(r.reports_unconfirmed(0));
+}
+
+TEST_CASE("restart: a peer vouches with what it inherited from nodes that have since crashed", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.erase_on(1);
+  r.start({2});
+  r.world.crash(1);
+  r.start({0}, 1s);
+  CHECK(r.serves(0));
+}
+
+TEST_CASE("restart: empty new peers vouch for nothing, and are given nothing", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.erase_on(1);
+  r.close(1);
+  r.start({2, 3});
+  r.start({0}, 30s);
+  for (const NodeId node : {0, 2, 3}) CHECK_FALSE(r.world.get(node, "kept"));
+  r.run(1s);
+  CHECK_FALSE(r.serves(2));
+  CHECK(r.reports_unconfirmed(0));
+  r.world.set(0, "new", 1h);
+  r.start({1});
+  CHECK(r.serves(0));
+  CHECK(r.world.look_up(1, "new"));
+}
+
+TEST_CASE("restart: a whole cluster serves again once its last member is back", "[sim]") {
+  const std::size_t regions = GENERATE(1, 3);
+  Restarts r{6, regions};
+  for (NodeId node = 0; node < 5; ++node) r.close(node);
+  r.erase_on(5);
+  r.close(5);
+  r.start({0, 1, 2, 3, 4});
+  for (NodeId node = 0; node < 5; ++node) CHECK_FALSE(r.serves(node));
+  r.start({5}, 2s);
+  for (NodeId node = 0; node < 6; ++node) CHECK(r.serves(node));
+}
+
+TEST_CASE("restart: a node also awaits the members that only its peers knew", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.world.start(2);
+  r.run(3s);
+  r.close(1);
+  r.erase_on(2);
+  r.close(2);
+  r.start({0, 1});
+  CHECK_FALSE(r.serves(0));
+  r.start({2}, 2s);
+  CHECK(r.serves(0));
+}
+
+TEST_CASE("restart: the last node to close awaits those that left with a snapshot", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.close(1);
+  r.world.start(0);
+  r.erase_on(0);
+  r.close(0);
+  r.start({1});
+  r.start({0}, 2s);
+  CHECK(r.serves(0));
+  CHECK(r.serves(1));
+}
+
+TEST_CASE("restart: closing an unconfirmed node does not confirm it", "[sim]") {
+  Restarts r{2};
+  r.close(0);
+  r.erase_on(1);
+  r.close(1);
+  r.start({0, 2, 3});
+  r.close(0);
+  r.start({0});
+  CHECK_FALSE(r.serves(0));
+  r.start({1}, 2s);
+  CHECK(r.serves(0));
+}
+
+TEST_CASE("restart: values that nobody confirms are dropped, and the next restart is warm", "[sim]") {
+  Restarts r{2, 1, {.max_age = 20s}};
+  r.close(0);
+  r.erase_on(1);
+  r.world.crash(1);
+  r.start({0, 1}, 25s);
+  CHECK(r.world.store(0).stats().live == 0);
+  CHECK_FALSE(r.reports_unconfirmed(0));
+  r.world.set(0, "kept", 1h);
+  r.close(0);
+  r.close(1);
+  r.start({0, 1}, 2s);
+  CHECK(r.serves(0));
+}
+
+TEST_CASE("restart: serve_unconfirmed_snapshot serves after connect_timeout, but vouches for nobody",
+          "[sim]") {
+  Restarts r{3, 1, {.serves_unconfirmed = true}};
+  for (NodeId node = 0; node < 3; ++node) r.close(node);
+  r.world.start(0);
+  r.run(4500ms);
+  CHECK_FALSE(r.serves(0));
+  r.run(1s);
+  CHECK(r.serves(0));
+  r.world.start(1);
+  r.run(4s);
+  CHECK_FALSE(r.serves(1));
+}
+
+TEST_CASE("restart: the swarm restarts nodes from snapshots", "[sim]") {
+  Faults faults = Faults::none(1);
+  faults.nodes = faults.snapshots = 4;
+  faults.regions = 2;
+  faults.leaves = faults.shutdowns = 6;
+  faults.active_for = 40s;
+  const Outcome outcome = run(faults, {.quiet_for = 5s});
+  INFO(outcome.problem);
+  REQUIRE(outcome.ok);
+  const auto confirmed =
+      std::ranges::find(outcome.tally, "restarts that served restored values", &Tally::value_type::first);
+  CHECK(confirmed->second >= 4);
+}
