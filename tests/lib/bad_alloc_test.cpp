@@ -120,6 +120,24 @@ TEST_CASE("bad_alloc: a call throws and changes nothing, and the cache goes on",
   if (has_neighbour) REQUIRE(replicates(cache));
 }
 
+TEST_CASE("bad_alloc: an asynchronous load either throws or calls back once, and leaves no flight",
+          "[memory]") {
+  Cache cache{{.capacity_bytes = 512 << 10}};
+  for (long nth = 0, failed = 1; failed != 0; ++nth) {
+    CAPTURE(nth);
+    const std::string key = "too long to lie within a string " + std::to_string(nth);
+    int calls = 0;
+    const bool has_thrown = throws_when_failing(nth, [&] {
+      cache.get_or_load_async(
+          key, [](std::string_view wanted, LoadPromise promise) { promise.set_value(load_one(wanted)); },
+          [&](const auto&...) { ++calls; });
+    });
+    failed = allocations_failed;
+    REQUIRE(calls == (has_thrown ? 0 : 1));
+    REQUIRE(cache.get_or_load(key, load_one, {.wait_at_most = 0ms}) == key);
+  }
+}
+
 TEST_CASE("bad_alloc: a constructor throws and leaves nothing behind", "[memory]") {
   Options options = node_options();
   options.seeds = {"127.0.0.1:1"};
