@@ -19,9 +19,9 @@ namespace geolru {
 
 /// Maximum number of asynchronous calls of one cache that are under way. Further calls throw.
 inline constexpr std::size_t async_calls_max = std::size_t{1} << 20;
-/// Maximum numbers of keys for which asynchronous fetches and loads wait for other nodes at the same time. Further
-/// calls queue, because the engine reports a key as missing once it runs `fetches_max` fetches. Fetches have
-/// their own queue, since a load may wait as long as another node's loader runs.
+/// Maximum numbers of keys for which asynchronous fetches and loads wait for other nodes at the same time.
+/// Further calls queue, because the engine reports a key as missing once it runs `fetches_max` fetches.
+/// Fetches have their own queue, since a load may wait as long as another node's loader runs.
 inline constexpr std::size_t async_fetches_max = crdt::limits::fetches_max / 2;
 inline constexpr std::size_t async_claims_max = crdt::limits::fetches_max / 4;
 
@@ -39,8 +39,8 @@ class AsyncCalls {
   void load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
             SetOptions options);
 
-  /// These refresh a value in the background. Without memory or a thread for that, the value stays as it is. A
-  /// blocking `source` must outlive this object.
+  /// These refresh a value in the background. Without memory or a thread for that, the value stays as it is.
+  /// A blocking `source` must outlive this object.
   void refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept;
   void refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept;
 

@@ -1,4 +1,5 @@
-// lib/cache_async.cpp – the calls of a Cache that do not block; see geolru/cache.hpp. Misses go to AsyncCalls.
+// lib/cache_async.cpp – the calls of a Cache that do not block; see geolru/cache.hpp. Misses go to
+// AsyncCalls.
 #include <stdexcept>
 #include <utility>
 

@@ -104,8 +104,8 @@ Flights::Seat Flights::begin_unless_running(std::string_view key, const crdt::Ta
   return seat;
 }
 
-/// Returns the newest flight of a key, unless a write has overtaken it. An erase of a tag does so if the leader
-/// or the new caller names that tag.
+/// Returns the newest flight of a key, unless a write has overtaken it. An erase of a tag does so if the
+/// leader or the new caller names that tag.
 std::shared_ptr<Flight> Flights::current(Part& part, std::string_view key, const crdt::Tags& tags) {
   const auto newest = part.flights.find(key);
   if (newest == part.flights.end()) return nullptr;

@@ -60,7 +60,8 @@ class Flight {
   friend class Leading;
   friend class Waiting;
 
-  // The leader's load, and the tags that its call names. Guarded by the mutex of the flight's part of Flights.
+  // The leader's load, and the tags that its call names. Guarded by the mutex of the flight's part of
+  // Flights.
   crdt::Load::Begun load_;
   crdt::Tags tags_;
   const Flight* waits_for_ =
@@ -86,8 +87,8 @@ class Leading {
 
   /// Returns whether the calling thread runs the loader of `flight`.
   [[nodiscard]] static bool includes(const Flight& flight);
-  /// The same, but looks no further out than a Leading without flights. That marks a callback, which is no part
-  /// of the loader that happens to run it by fulfilling a promise.
+  /// The same, but looks no further out than a Leading without flights. That marks a callback, which is no
+  /// part of the loader that happens to run it by fulfilling a promise.
   [[nodiscard]] static bool is_loader_of(const Flight& flight);
 
  private:
@@ -99,8 +100,8 @@ class Leading {
 /// Records, for its lifetime, that the flights which the calling thread leads wait for another flight.
 class Waiting {
  public:
-  /// Throws std::logic_error if the wait would never end, because the leader of `flight` waits for the calling
-  /// thread, directly or through other flights.
+  /// Throws std::logic_error if the wait would never end, because the leader of `flight` waits for the
+  /// calling thread, directly or through other flights.
   explicit Waiting(const Flight& flight);
   ~Waiting();
   Waiting(const Waiting&) = delete;
@@ -139,8 +140,8 @@ class Flights {
     own_only,
   };
 
-  /// Joins the flight of the key, or begins one. If the store has a value that `miss` accepts by now, no flight
-  /// begins, and the value is filled in instead.
+  /// Joins the flight of the key, or begins one. If the store has a value that `miss` accepts by now, no
+  /// flight begins, and the value is filled in instead.
   [[nodiscard]] Seat join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now);
   /// Begins a flight whatever the store holds, for a refresh. Returns an empty seat if the key has a flight.
   [[nodiscard]] Seat begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now);

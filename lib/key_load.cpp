@@ -131,8 +131,8 @@ Poll KeyLoad::await_lease(std::optional<gossip::Claimed>& answer) {
   return finished;
 }
 
-/// Called once the deadline is over. If another node's loader runs and there is a stale value, takes that, and
-/// leaves the flight's followers to begin again.
+/// Called once the deadline is over. If another node's loader runs and there is a stale value, takes that,
+/// and leaves the flight's followers to begin again.
 bool KeyLoad::gives_way() {
   if (!is_lease_taken_ || !(*miss_.value = take_stale())) return false;
   end_lease({});
@@ -186,7 +186,8 @@ void KeyLoad::accept(std::optional<Loaded> loaded) {
 void KeyLoad::store() {
   if (!loaded_) return store_nothing();
   EntryTerms terms = loader_.cache_.policy.for_load(loaded_->options);
-  // `Options::loader` cannot name tags, and its refresh must not take an entry out of the reach of `erase_tag`.
+  // `Options::loader` cannot name tags, and its refresh must not take an entry out of the reach of
+  // `erase_tag`.
   if (refresh_ && terms.attributes.tags.empty()) terms.attributes.tags = refresh_->held().attributes().tags();
   crdt::BlockRef block = write(loaded_->value, terms);
   if (!block) {

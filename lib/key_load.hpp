@@ -2,12 +2,12 @@
 // method blocks (see wakeup.hpp), so blocking and asynchronous calls take the same steps:
 //
 //   1. `join` the key's flight.
-//   2. While the call `leads`: `ask_other_nodes`, then `begin_loader`, run the loader, `accept` its result and
-//      `store` it. After an exception in any of these, `fail`.
+//   2. While the call `leads`: `ask_other_nodes`, then `begin_loader`, run the loader, `accept` its result
+//      and `store` it. After an exception in any of these, `fail`.
 //   3. While the call `follows`: `follow`. If that leaves the call without a result, begin again at step 1.
 //
-// A refresh has a result from the start: the held value. It runs `claim_refresh` before step 1, never follows,
-// and keeps that value if it fails.
+// A refresh has a result from the start: the held value. It runs `claim_refresh` before step 1, never
+// follows, and keeps that value if it fails.
 #pragma once
 
 #include <exception>
@@ -55,7 +55,8 @@ class KeyLoad {
   void accept(std::optional<Loaded> loaded);
   /// Tries to store the accepted result, and ends the flight with it whether or not it was stored.
   void store();
-  /// Ends the flight with `error` if the call leads it. The call's own result is a stale value, or else `error`.
+  /// Ends the flight with `error` if the call leads it. The call's own result is a stale value, or else
+  /// `error`.
   void fail(const std::exception_ptr& error);
 
   /// Takes the outcome of the flight that another call leads. At the deadline, takes the held value instead.
@@ -106,7 +107,8 @@ class KeyLoad {
 /// exception, so it gets one that says so.
 [[nodiscard]] std::exception_ptr current_error() noexcept;
 
-/// Returns true, within a handler, if the calling thread exits or is cancelled. The handler must then rethrow.
+/// Returns true, within a handler, if the calling thread exits or is cancelled. The handler must then
+/// rethrow.
 [[nodiscard]] inline bool is_thread_ending() { return !std::current_exception(); }
 
 }  // namespace geolru

@@ -29,7 +29,7 @@ void wait_for_leader(KeyLoad& load, Sleeper& sleeper) {
 }
 
 /// Passes each load its part of a loader's result.
-void distribute(std::span<KeyLoad* const> loads, std::vector<std::pair<std::string, Loaded>> loaded) {
+void distribute(std::span<KeyLoad* const> loads, std::vector<std::pair<std::string, Loaded>>&& loaded) {
   std::unordered_multimap<std::string_view, KeyLoad*> by_key;
   by_key.reserve(loads.size());
   for (KeyLoad* load : loads) by_key.emplace(load->key(), load);
@@ -66,7 +66,7 @@ void Loader::refresh(DueHit hit, const LoadOne& loader, const SetOptions& option
 }
 
 /// Leads or follows one flight.
-void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) {
+void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) const {
   try {
     if (load.is_refresh()) sleeper.block_on([&] { return load.claim_refresh(); });
     if (load.must_join()) load.join(blocking_sharing(options));
@@ -113,9 +113,10 @@ void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, co
   }
 }
 
-/// Joins the flight of each key, and ends those that this call has begun with one call of the loader. Passes an
-/// exception on, unless each of these keys has a held value to return instead.
-void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) {
+/// Joins the flight of each key, and ends those that this call has begun with one call of the loader. Passes
+/// an exception on, unless each of these keys has a held value to return instead.
+void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader,
+                       const SetOptions& options) const {
   std::vector<KeyLoad*> led;
   led.reserve(group.size());
   bool has_joined_all = false;

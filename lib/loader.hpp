@@ -100,8 +100,8 @@ class Loader {
   friend class Fetching;
   friend class KeyLoad;
 
-  void run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper);
-  void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options);
+  void run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) const;
+  void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) const;
   bool take_stored(const Miss& miss);
 
   const Parts cache_;

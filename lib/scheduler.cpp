@@ -100,8 +100,8 @@ void Scheduler::add_thread() {
   threads_.emplace_back([self = shared_from_this()] { self->work(); });
 }
 
-/// Polls a parked job until it finishes or has to wait. Returns false, without the lock, if the job forked and
-/// this is the child.
+/// Polls a parked job until it finishes or has to wait. Returns false, without the lock, if the job forked
+/// and this is the child.
 bool Scheduler::run(Job& job, crdt::WaitableLock& lock) {
   Agenda::node_type node = agenda_.extract(job.place_);
   for (;;) {

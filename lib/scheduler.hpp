@@ -1,5 +1,5 @@
-// lib/scheduler.hpp – polls the operations that no caller waits for (see wakeup.hpp), on threads that it starts
-// only when they are needed. Thread-safe; no lock is held during a poll.
+// lib/scheduler.hpp – polls the operations that no caller waits for (see wakeup.hpp), on threads that it
+// starts only when they are needed. Thread-safe; no lock is held during a poll.
 #pragma once
 
 #include <condition_variable>
@@ -14,8 +14,8 @@
 
 namespace geolru {
 
-/// Must be owned by a std::shared_ptr. Jobs and threads share that ownership, because a promise may outlive its
-/// cache, and a callback may destroy the cache.
+/// Must be owned by a std::shared_ptr. Jobs and threads share that ownership, because a promise may outlive
+/// its cache, and a callback may destroy the cache.
 class Scheduler : public std::enable_shared_from_this<Scheduler> {
  public:
   class Job;
@@ -33,8 +33,8 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   /// job and its thread end later.
   void stop();
 
-  /// Returns whether jobs of some scheduler cannot go on while the calling thread blocks: it is the only thread
-  /// of its scheduler, or it is cancelling the jobs.
+  /// Returns whether jobs of some scheduler cannot go on while the calling thread blocks: it is the only
+  /// thread of its scheduler, or it is cancelling the jobs.
   [[nodiscard]] static bool depends_on_this_thread();
 
   /// Returns true in a forked child, where the scheduler's locks and threads belong to the parent.

@@ -18,8 +18,8 @@ namespace geolru {
 /// Longer timeouts are cut to this, so that no deadline overflows.
 inline constexpr crdt::Ms wait_max = std::chrono::hours{24 * 365};
 
-/// The result of a poll: the time at which to poll again unless a wake-up comes first, or `finished`. An extra
-/// poll is harmless.
+/// The result of a poll: the time at which to poll again unless a wake-up comes first, or `finished`. An
+/// extra poll is harmless.
 using Poll = std::optional<gossip::SteadyMs>;
 inline constexpr Poll finished = std::nullopt;
 inline constexpr gossip::SteadyMs no_deadline = gossip::SteadyMs::max();

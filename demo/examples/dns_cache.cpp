@@ -1,10 +1,11 @@
 // demo/examples/dns_cache.cpp – a resolver's cache, in which each answer has its own time to live.
 //
-// A resolver learns the TTL from the answer, so its loader returns the TTL together with the value. Calling `set`
-// with the answer's TTL would be wrong: a `set` after `flush` wins over the flush, and brings back an answer that
-// was looked up before it. A load does not.
+// A resolver learns the TTL from the answer, so its loader returns the TTL together with the value. Calling
+// `set` with the answer's TTL would be wrong: a `set` after `flush` wins over the flush, and brings back an
+// answer that was looked up before it. A load does not.
 //
-// A region that is cut off keeps resolving but misses a flush, so it serves the old answer until that expires.
+// A region that is cut off keeps resolving but misses a flush, so it serves the old answer until that
+// expires.
 #include <algorithm>
 #include <chrono>
 #include <functional>

@@ -36,9 +36,8 @@ struct Query {
   std::coroutine_handle<>* waiting;
 };
 
-template <typename Loader>
-Eager await_load(Cache& cache, std::string key, Loader loader) {
-  const std::optional<Value> value = co_await co_get_or_load(cache, key, std::move(loader));
+Eager await_load(Awaitable<std::optional<Value>> load) {
+  const std::optional<Value> value = co_await load;
   co_return shown(value);
 }
 
@@ -64,8 +63,8 @@ TEST_CASE("coroutine: hits do not suspend, so a long loop of them does not grow 
 TEST_CASE("coroutine: a miss suspends until the promise is fulfilled, on any thread", "[lib]") {
   Promises promises;
   Cache cache;
-  Eager leader = await_load(cache, "k", promises.loader());
-  Eager follower = await_load(cache, "k", promises.loader());
+  Eager leader = await_load(co_get_or_load(cache, "k", promises.loader()));
+  Eager follower = await_load(co_get_or_load(cache, "k", promises.loader()));
   CHECK_FALSE(leader.has_ended());
   const std::jthread database{[&] { promises.next().set_value("v"); }};
   CHECK(leader.result.get() == "v");
@@ -76,15 +75,16 @@ TEST_CASE("coroutine: a loader may return an awaitable, whose exception is throw
   Cache cache;
   std::coroutine_handle<> waiting;
   const auto query = [&](std::string_view key) { return Query{key, &waiting}; };
-  Eager good = await_load(cache, "k", query);
+  Eager good = await_load(co_get_or_load(cache, "k", query));
   waiting.resume();
   CHECK(good.result.get() == "row of k");
   CHECK(cache.ttl("k") <= 5s);
 
-  Eager bad = await_load(cache, "bad", query);
+  Eager bad = await_load(co_get_or_load(cache, "bad", query));
   waiting.resume();
   CHECK_THROWS_WITH(bad.result.get(), "down");
-  CHECK_THROWS_AS(await_load(cache, std::string(40'000, 'k'), query).result.get(), std::length_error);
+  CHECK_THROWS_AS(await_load(co_get_or_load(cache, std::string(40'000, 'k'), query)).result.get(),
+                  std::length_error);
 }
 
 }  // namespace

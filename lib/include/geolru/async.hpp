@@ -19,8 +19,8 @@
 
 namespace geolru {
 
-/// Owns a callable, like `std::function<void(Args...)>`. Unlike that, it accepts move-only callables, such as a
-/// lambda that owns a std::promise or a LoadPromise.
+/// Owns a callable, like `std::function<void(Args...)>`. Unlike that, it accepts move-only callables, such as
+/// a lambda that owns a std::promise or a LoadPromise.
 template <typename... Args>
 class Callback {
  public:
@@ -42,9 +42,9 @@ class Callback {
   void (*call_)(void* self, Args&&... args) = nullptr;
 };
 
-/// Takes the result of an asynchronous loader to the callers that wait for it. Move-only. Fulfil it once, from
-/// any thread; that call may run the `done` callback of the load. Destroying a promise that was not fulfilled
-/// fails the load with std::runtime_error.
+/// Takes the result of an asynchronous loader to the callers that wait for it. Move-only. Fulfil it once,
+/// from any thread; that call may run the `done` callback of the load. Destroying a promise that was not
+/// fulfilled fails the load with std::runtime_error.
 ///
 /// A promise may outlive its cache. Fulfilling it then has no effect, and neither has it in a forked child.
 class GEOLRU_API LoadPromise {

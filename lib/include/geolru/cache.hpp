@@ -61,7 +61,8 @@ struct WaitFor {
 /// `fetch_many`, `get_or_load`, `get_or_load_many`, `get` and `get_many` with `Options::loader`, `wait` and
 /// `close`. Any call may throw std::bad_alloc.
 ///
-/// Calls for many keys take a span of views, any other range of strings, or a braced list such as `{"a", "b"}`.
+/// Calls for many keys take a span of views, any other range of strings, or a braced list such as `{"a",
+/// "b"}`.
 ///
 /// A forked child does not inherit the caches of its parent. It closes their descriptors as it begins; there,
 /// their destructors and `close` do nothing, and every other call throws std::logic_error. If a loader forks,
@@ -73,8 +74,8 @@ class GEOLRU_API Cache {
   /// std::invalid_argument that says what is wrong with the options and what to do, and std::system_error
   /// when it cannot listen.
   explicit Cache(Options options = {});
-  /// Ends the asynchronous calls, closes the cache, and waits for callbacks that are running. No other call may be
-  /// running, except for calls that callbacks make. Must not be called from `Options::log` or from a
+  /// Ends the asynchronous calls, closes the cache, and waits for callbacks that are running. No other call
+  /// may be running, except for calls that callbacks make. Must not be called from `Options::log` or from a
   /// loader of this cache.
   ~Cache();
   Cache(const Cache&) = delete;
@@ -132,10 +133,10 @@ class GEOLRU_API Cache {
   ///     It takes nullopt, or a value that was not stored, only from a load that began after this node asked.
   ///     So it waits for two loads of other nodes at most. It runs its own loader if the other node's loader
   ///     throws, or after `Options::load_wait`.
-  ///   - nullopt is stored only with an `empty_ttl`. A result too large for this cache (see `set`) is returned
-  ///     and not stored.
-  ///   - A hit that is due for a refresh (`refresh_after`) runs the loader and returns its result, unless another
-  ///     caller in the region does so. If that loader throws, the call returns the held value.
+  ///   - nullopt is stored only with an `empty_ttl`. A result too large for this cache (see `set`) is
+  ///     returned and not stored.
+  ///   - A hit that is due for a refresh (`refresh_after`) runs the loader and returns its result, unless
+  ///     another caller in the region does so. If that loader throws, the call returns the held value.
   ///   - With `stale_if_error`, the call returns the expired value instead of an exception, and instead of
   ///     waiting past `wait_at_most` for a loader of this node or another.
   ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the call,
@@ -186,8 +187,8 @@ class GEOLRU_API Cache {
   ///     or exception, after its own loader has returned. `SetOptions::wait_at_most` limits all such waits
   ///     together.
   ///   - Other nodes of the region may load or refresh the same keys meanwhile.
-  ///   - Hits that are due for a refresh are passed to the loader with the misses. If the loader throws, the call
-  ///     returns only if each of its keys has a held or stale value (`stale_if_error`).
+  ///   - Hits that are due for a refresh are passed to the loader with the misses. If the loader throws, the
+  ///     call returns only if each of its keys has a held or stale value (`stale_if_error`).
   ///   - All keys of a loader call are its own: it must not load one of them again. So do not ask at once for
   ///     users and teams if the loader of a user loads its team.
   ///
@@ -218,16 +219,16 @@ class GEOLRU_API Cache {
   /// Like `fetch`, but returns at once, and passes the result to `done(std::optional<Value>)`.
   ///
   /// These rules hold for all asynchronous calls; <geolru/coroutine.hpp> makes them awaitable.
-  ///   - `done` is called exactly once, unless the call throws. If nothing has to be waited for, as for a hit,
-  ///     it runs before the call returns. Otherwise it runs on the thread that fulfils the promise, or on the
-  ///     cache's callback thread, which is not the network thread and starts when it is first needed.
-  ///   - Callbacks may be move-only. They may use the cache, and `done` may destroy it. Exceptions from `done`
-  ///     are dropped. A slow callback delays the others, and one that waits for another never ends.
+  ///   - `done` is called exactly once, unless the call throws. If nothing has to be waited for, as for a
+  ///     hit, it runs before the call returns. Otherwise it runs on the thread that fulfils the promise, or
+  ///     on the cache's callback thread, which is not the network thread and starts when it is first needed.
+  ///   - Callbacks may be move-only. They may use the cache, and `done` may destroy it. Exceptions from
+  ///     `done` are dropped. A slow callback delays the others, and one that waits for another never ends.
   ///   - A blocking load on the callback thread runs its own loader instead of waiting for another caller's,
   ///     unless it has a `SetOptions::wait_at_most`.
-  ///   - The calls ask other nodes for 2,048 fetches and 1,024 loads at a time. Further calls queue, and their
-  ///     timeouts begin with their turn. A node holds up to 4,096 leases; beyond that, other nodes may load the
-  ///     same keys. With 1,048,576 calls under way, the next one throws std::length_error.
+  ///   - The calls ask other nodes for 2,048 fetches and 1,024 loads at a time. Further calls queue, and
+  ///     their timeouts begin with their turn. A node holds up to 4,096 leases; beyond that, other nodes may
+  ///     load the same keys. With 1,048,576 calls under way, the next one throws std::length_error.
   ///   - `close` ends the waits for other nodes. The destructor ends all calls: fetches miss, and loads fail
   ///     with std::runtime_error. In a forked child, the parent's calls never end.
   void fetch_async(std::string_view key, FetchCallback done);
@@ -241,13 +242,13 @@ class GEOLRU_API Cache {
   }
 
   /// Like `get_or_load`, with all its guarantees, but returns at once; see `fetch_async`. Blocking and
-  /// asynchronous callers of a key share one load. `loader(std::string_view key, LoadPromise)` starts the work
-  /// and returns. It is called at most once, on the calling thread or on the callback thread. Its exceptions
-  /// count like `LoadPromise::set_exception`. `done(std::optional<Value>, std::exception_ptr)` receives the
-  /// result or the error. The call itself throws only for its arguments, and for lack of memory.
+  /// asynchronous callers of a key share one load. `loader(std::string_view key, LoadPromise)` starts the
+  /// work and returns. It is called at most once, on the calling thread or on the callback thread. Its
+  /// exceptions count like `LoadPromise::set_exception`. `done(std::optional<Value>, std::exception_ptr)`
+  /// receives the result or the error. The call itself throws only for its arguments, and for lack of memory.
   ///
-  /// A hit that is due for a refresh calls `done` at once, and the loader in the background. So the loader must
-  /// own what it uses, and may run after `done`. It also goes on after `done` has taken a stale value.
+  /// A hit that is due for a refresh calls `done` at once, and the loader in the background. So the loader
+  /// must own what it uses, and may run after `done`. It also goes on after `done` has taken a stale value.
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,
                          SetOptions options = {});
 
@@ -268,13 +269,15 @@ class GEOLRU_API Cache {
   /// Calls `callback` for each later change of an entry that this node holds or receives, until the
   /// subscription or the cache is destroyed.
   ///   - Each watch has a thread of its own. Its events come one at a time, in order for each key, and after
-  ///     reads can see the change. Of several quick writes of a key on another node, only the last may arrive.
+  ///     reads can see the change. Of several quick writes of a key on another node, only the last may
+  ///     arrive.
   ///   - Writers never wait for the callback. If 65,536 events or 32 MiB wait for it, further events are
   ///     dropped until it has caught up. It then gets one `Event::Kind::overrun`.
-  ///   - The callback may call the cache and end its own watch, but must not destroy the cache. Its exceptions
-  ///     are ignored.
+  ///   - The callback may call the cache and end its own watch, but must not destroy the cache. Its
+  ///     exceptions are ignored.
   ///
-  /// Throws std::invalid_argument if the callback is empty, and std::system_error if no thread can be started.
+  /// Throws std::invalid_argument if the callback is empty, and std::system_error if no thread can be
+  /// started.
   [[nodiscard]] Subscription watch(Watch selected, std::function<void(const Event&)> callback);
 
   /// The hash by which the nodes of this cluster know `key`. See `Event::key_hash`.
@@ -323,9 +326,9 @@ class GEOLRU_API Cache {
   }
 
   /// Replaces the value of `key` by `change(held)`, where `held` is this node's value or nullopt. If `change`
-  /// returns nullopt, the key is left alone and the call returns nullopt. `change` runs without a lock, and again
-  /// whenever the key has changed meanwhile. The write is like a `set`, but it keeps the entry's tags if
-  /// `options` has none; see also `SetOptions::keep_ttl`. Throws like `set`, and what `change` throws.
+  /// returns nullopt, the key is left alone and the call returns nullopt. `change` runs without a lock, and
+  /// again whenever the key has changed meanwhile. The write is like a `set`, but it keeps the entry's tags
+  /// if `options` has none; see also `SetOptions::keep_ttl`. Throws like `set`, and what `change` throws.
   ///
   /// **This is atomic on this node only.** If two nodes update a key at once, the later write wins and the
   /// other is lost, so it is no distributed lock or counter. It neither fetches nor loads a missing value.
@@ -354,10 +357,11 @@ class GEOLRU_API Cache {
   /// Removes every entry of the cluster that is older than this call, also entries that arrive later.
   WriteToken clear();
 
-  /// Removes every entry of the cluster that has this tag (`SetOptions::tags`) and is older than this call, also
-  /// entries that arrive later. It is one small write, whatever the number of entries. Loads with the tag that
-  /// are running are not stored. A node remembers a bounded number of erased tags exactly; beyond that, an erase
-  /// may also remove some older entries with other tags. Entries without tags are never affected.
+  /// Removes every entry of the cluster that has this tag (`SetOptions::tags`) and is older than this call,
+  /// also entries that arrive later. It is one small write, whatever the number of entries. Loads with the
+  /// tag that are running are not stored. A node remembers a bounded number of erased tags exactly; beyond
+  /// that, an erase may also remove some older entries with other tags. Entries without tags are never
+  /// affected.
   WriteToken erase_tag(std::string_view tag);
 
   /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write
@@ -403,12 +407,12 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
-  /// Hands the keys that this node owns to the neighbours that are next in rank, most recently used first, and
-  /// stops owning keys for good. Call it before `close`. The node goes on serving reads and writes. Returns
-  /// true when the neighbours have answered for every value, or if there is no neighbour. Returns false after
-  /// `timeout` (zero or less: checks once); the hand-over then continues in the background, and another call
-  /// waits for it again. A full neighbour evicts its least recently used entries for the values. Nodes of
-  /// version 0.1 are handed nothing. A local or closed cache returns true at once.
+  /// Hands the keys that this node owns to the neighbours that are next in rank, most recently used first,
+  /// and stops owning keys for good. Call it before `close`. The node goes on serving reads and writes.
+  /// Returns true when the neighbours have answered for every value, or if there is no neighbour. Returns
+  /// false after `timeout` (zero or less: checks once); the hand-over then continues in the background, and
+  /// another call waits for it again. A full neighbour evicts its least recently used entries for the values.
+  /// Nodes of version 0.1 are handed nothing. A local or closed cache returns true at once.
   bool drain(std::chrono::milliseconds timeout);
 
   /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most
@@ -420,8 +424,8 @@ class GEOLRU_API Cache {
   /// had crashed. Within the first second, it also does as much of `drain` as fits.
   ///
   /// With `Options::snapshot_dir`, it then writes the snapshot, which takes as long as the size of the cache
-  /// requires, and releases the directory. A failure is logged. A write or stored load during or after `close`
-  /// deletes the snapshot.
+  /// requires, and releases the directory. A failure is logged. A write or stored load during or after
+  /// `close` deletes the snapshot.
   void close();
 
  private:

@@ -1,8 +1,8 @@
-// geolru/coroutine.hpp – makes the asynchronous calls of a Cache awaitable from C++20 coroutines. It works with
-// any task type that accepts foreign awaitables.
+// geolru/coroutine.hpp – makes the asynchronous calls of a Cache awaitable from C++20 coroutines. It works
+// with any task type that accepts foreign awaitables.
 //
-// If the result is known at once, as for a hit, the coroutine goes on without being suspended. Otherwise it is
-// resumed where a `done` callback would run (see `Cache::fetch_async`), and should move back to its own
+// If the result is known at once, as for a hit, the coroutine goes on without being suspended. Otherwise it
+// is resumed where a `done` callback would run (see `Cache::fetch_async`), and should move back to its own
 // executor before it does slow work. It must not be destroyed while it is suspended.
 //
 // GCC 12.2 destroys the members of a lambda or an aggregate twice if it is a temporary in a `co_await`
@@ -99,6 +99,11 @@ struct DetachedLoad {
   };
 };
 
+// GCC 12 warns of the linkage of its own coroutine frame if the loader is a lambda.
+#pragma GCC diagnostic push
+#if !defined(__clang__)
+#pragma GCC diagnostic ignored "-Wsubobject-linkage"
+#endif
 /// Owns the loader and the key, so that they outlive the loader's coroutine even if the cache does not.
 template <typename Loader, typename Promise>
 DetachedLoad await_loader(Loader loader, std::string key, Promise promise) {
@@ -116,12 +121,13 @@ DetachedLoad await_loader(Loader loader, std::string key, Promise promise) {
   }
   if (promise) promise.set_exception(std::move(error));
 }
+#pragma GCC diagnostic pop
 
 }  // namespace detail
 
 /// `co_await co_get_or_load(cache, key, loader)` returns the result of `Cache::get_or_load_async`, or throws
-/// its exception. The loader is either an `AsyncLoader`, or a coroutine: `loader(std::string_view key)` returns
-/// an awaitable of what a loader of `Cache::get_or_load` returns.
+/// its exception. The loader is either an `AsyncLoader`, or a coroutine: `loader(std::string_view key)`
+/// returns an awaitable of what a loader of `Cache::get_or_load` returns.
 template <typename Loader>
 Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader loader,
                                                SetOptions options) {
@@ -177,7 +183,8 @@ Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::stri
   }};
 }
 
-/// The same with default options. A default argument would be a temporary of the kind that GCC 12.2 mishandles.
+/// The same with default options. A default argument would be a temporary of the kind that GCC 12.2
+/// mishandles.
 template <typename Loader>
 Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader loader) {
   return co_get_or_load(cache, key, std::move(loader), SetOptions{});

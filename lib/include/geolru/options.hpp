@@ -33,8 +33,8 @@ enum class Eviction : std::uint8_t {
   lru,    ///< The least recently used ones.
   sieve,  ///< SIEVE (Zhang et al. 2024): entries not read since they were last considered. A scan over many
           ///< keys does not evict the popular ones.
-  /// S3-FIFO (Yang et al. 2023): first new entries that were not used again, then those that are seldom used. It
-  /// resists scans, and usually hits more often than `lru`. Takes about 3 bytes more for each entry.
+  /// S3-FIFO (Yang et al. 2023): first new entries that were not used again, then those that are seldom used.
+  /// It resists scans, and usually hits more often than `lru`. Takes about 3 bytes more for each entry.
   s3fifo,
 };
 
@@ -83,9 +83,9 @@ struct Options {
   std::chrono::milliseconds max_ttl = std::chrono::hours{24};
 
   /// Loads a missed key in `Cache::get`, as `Cache::get_or_load` does. Empty: `get` returns nullopt. Called
-  /// on the threads that call `get`, concurrently for different keys. Refreshes (`refresh_after`) call it on up to
-  /// eight threads of the cache, until the cache is destroyed. It may call the cache, also `Cache::close`. It cannot
-  /// return `Loaded`.
+  /// on the threads that call `get`, concurrently for different keys. Refreshes (`refresh_after`) call it on
+  /// up to eight threads of the cache, until the cache is destroyed. It may call the cache, also
+  /// `Cache::close`. It cannot return `Loaded`.
   std::function<std::optional<std::string>(std::string_view key)> loader = nullptr;
 
   /// Nodes of other clusters are refused. At most 255 bytes, without control characters.
@@ -98,7 +98,8 @@ struct Options {
 
   /// Display name in `Cache::members()` and logs. At most 255 bytes, without control characters. Empty: host
   /// name and process id. A name that is set also determines the node's share of the region's keys, so that a
-  /// restarted node gets its share back. That needs the name to be unique among the running nodes of the region.
+  /// restarted node gets its share back. That needs the name to be unique among the running nodes of the
+  /// region.
   std::string name = {};
 
   /// Address to accept connections at: "host:port", "[v6]:port", or ":port" for all addresses. Port 0 picks a
@@ -184,16 +185,17 @@ struct Options {
   std::string secret_file = {};
 
   /// Age at which a value is loaded again while it is still served; positive. The next hit of a call that has
-  /// a loader starts the refresh, and one node of the region runs it. `get_or_load_async` and `loader` refresh
-  /// in the background. In `get_or_load` the first caller runs its loader, and the others are served. A failed
-  /// refresh keeps the value, and is retried with back-off. A refresh that finds nothing ends the value.
-  /// Unset, or not below the TTL: values are not refreshed. A value that was set is refreshed only if its `SetOptions` ask for that.
+  /// a loader starts the refresh, and one node of the region runs it. `get_or_load_async` and `loader`
+  /// refresh in the background. In `get_or_load` the first caller runs its loader, and the others are served.
+  /// A failed refresh keeps the value, and is retried with back-off. A refresh that finds nothing ends the
+  /// value. Unset, or not below the TTL: values are not refreshed. A value that was set is refreshed only if
+  /// its `SetOptions` ask for that.
   std::optional<std::chrono::milliseconds> refresh_after = std::nullopt;
 
   /// For this long after a value's TTL, a load of its key that fails, or that runs past
   /// `SetOptions::wait_at_most`, returns the expired value. Other reads miss it. A value that was erased,
-  /// cleared or overwritten is never returned. The TTL is shortened if both together exceed `max_ttl`, so this
-  /// must be below `max_ttl`. 0: expired values are never returned.
+  /// cleared or overwritten is never returned. The TTL is shortened if both together exceed `max_ttl`, so
+  /// this must be below `max_ttl`. 0: expired values are never returned.
   std::chrono::milliseconds stale_if_error{0};
 
   /// How long the cluster remembers that a loader returned nullopt. Meanwhile loads of the key return nullopt
@@ -215,18 +217,19 @@ struct Options {
   /// Only for a local cache. Null: real time.
   std::shared_ptr<ManualClock> clock = nullptr;
 
-  /// Directory for the snapshot that `Cache::close` writes and the next start reads (docs/snapshots.md). It is
-  /// created if it is missing, and only its owner can read it. The snapshot is not encrypted. If another open
-  /// cache has the directory, the constructor throws std::system_error with std::errc::device_or_resource_busy.
-  /// A node serves restored values only once its peers have confirmed them. Empty: a cache starts empty.
+  /// Directory for the snapshot that `Cache::close` writes and the next start reads (docs/snapshots.md). It
+  /// is created if it is missing, and only its owner can read it. The snapshot is not encrypted. If another
+  /// open cache has the directory, the constructor throws std::system_error with
+  /// std::errc::device_or_resource_busy. A node serves restored values only once its peers have confirmed
+  /// them. Empty: a cache starts empty.
   std::string snapshot_dir = {};
 
   /// An older snapshot is discarded, and restored values that stay unconfirmed for this long are dropped.
   /// Positive.
   std::chrono::milliseconds snapshot_max_age = std::chrono::minutes{10};
 
-  /// Serves restored values after `connect_timeout` even if no peer has confirmed them. Values that were erased
-  /// or overwritten during the downtime may then be served, here and on the nodes that fetch them.
+  /// Serves restored values after `connect_timeout` even if no peer has confirmed them. Values that were
+  /// erased or overwritten during the downtime may then be served, here and on the nodes that fetch them.
   bool serve_unconfirmed_snapshot = false;
 };
 
@@ -237,15 +240,16 @@ struct SetOptions {
   std::optional<std::chrono::milliseconds> ttl = std::nullopt;
 
   /// For loads: how long the call waits for other callers' loaders of the same keys. Then it returns the held
-  /// values or nullopt. Zero or less: it does not wait. Unset: no limit. Does not limit the call's own loader,
-  /// except in `get_or_load_async` while there is an expired value to return (`stale_if_error`).
+  /// values or nullopt. Zero or less: it does not wait. Unset: no limit. Does not limit the call's own
+  /// loader, except in `get_or_load_async` while there is an expired value to return (`stale_if_error`).
   std::optional<std::chrono::milliseconds> wait_at_most = std::nullopt;
 
   /// Replaces `Options::refresh_after` for this entry. Zero or less throws std::invalid_argument.
   std::optional<std::chrono::milliseconds> refresh_after = std::nullopt;
 
-  /// Replaces `Options::stale_if_error` for this entry. With zero, a load also declines the expired value that
-  /// an earlier write left. Throws std::invalid_argument if it is negative, or not below `Options::max_ttl`.
+  /// Replaces `Options::stale_if_error` for this entry. With zero, a load also declines the expired value
+  /// that an earlier write left. Throws std::invalid_argument if it is negative, or not below
+  /// `Options::max_ttl`.
   std::optional<std::chrono::milliseconds> stale_if_error = std::nullopt;
 
   /// Replaces `Options::empty_ttl` for this load. Less than zero throws std::invalid_argument.
@@ -254,8 +258,8 @@ struct SetOptions {
   /// Names by which `Cache::erase_tag` removes the entry; at most 8.
   std::vector<std::string> tags = {};
 
-  /// For `Cache::update` of a key that has an entry: the new value takes over that entry's expiry and tags, and
-  /// the other members are ignored. Use it for a count within a fixed window.
+  /// For `Cache::update` of a key that has an entry: the new value takes over that entry's expiry and tags,
+  /// and the other members are ignored. Use it for a count within a fixed window.
   bool keep_ttl = false;
 };
 
@@ -263,8 +267,8 @@ struct SetOptions {
 struct Loaded {
   std::string value = {};
 
-  /// `ttl`, `refresh_after` and `stale_if_error` replace those of the call where they are set. `tags` are added
-  /// to those of the call. The other members are ignored.
+  /// `ttl`, `refresh_after` and `stale_if_error` replace those of the call where they are set. `tags` are
+  /// added to those of the call. The other members are ignored.
   SetOptions options = {};
 };
 
