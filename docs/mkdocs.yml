@@ -35,6 +35,7 @@ nav:
       - Guarantees: guarantees.md
   - Run it:
       - Deployment: deployment.md
+      - Warm restarts: snapshots.md
       - Operations: operations.md
       - Security: security.md
       - Threat model: threats.md

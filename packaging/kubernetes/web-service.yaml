@@ -7,9 +7,8 @@
 # For another region: another name than eu-west, the same secret, and one more seed, an address in this region that its
 # pods can reach. That seed may be a load balancer, but pods of both regions have to reach each other at port 7400.
 #
-# In a StatefulSet with `serviceName: web-service-cache`, a pod's address changes when it restarts, and its DNS name does
-# not. Advertise that name, "$(POD_NAME).web-service-cache.NAMESPACE.svc.cluster.local:7400" with POD_NAME from
-# `metadata.name`, and set GEOLRU_NAME to POD_NAME. A restarted pod then replaces its predecessor at once.
+# Each pod keeps a snapshot of its cache on a volume of its own, so a restarted pod is warm. A Deployment works too, without
+# that volume and GEOLRU_SNAPSHOT_DIR: its pods start empty and get their entries from the others.
 apiVersion: v1
 kind: Service
 metadata:
@@ -47,27 +46,27 @@ spec:
       storage: 1Gi
 ---
 apiVersion: apps/v1
-kind: Deployment
+kind: StatefulSet
 metadata:
   name: web-service
 spec:
   replicas: 3
+  serviceName: web-service-cache
+  podManagementPolicy: Parallel  # after a full stop, the snapshots are served only once all pods are back
   selector:
     matchLabels:
       app: web-service
-  strategy:
-    rollingUpdate:
-      maxUnavailable: 1  # a new pod begins with an empty cache, and gets its entries from the others
   template:
     metadata:
       labels:
         app: web-service
     spec:
-      terminationGracePeriodSeconds: 10  # a node leaves the cluster within a second
+      terminationGracePeriodSeconds: 30  # the node leaves the cluster, and then writes its snapshot
       securityContext:
         runAsNonRoot: true
         runAsUser: 65534
         fsGroup: 65534
+        fsGroupChangePolicy: OnRootMismatch  # keeps the snapshot's permissions
       affinity:
         podAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -93,6 +92,13 @@ spec:
             # The address that other pods dial. With IPv6, write "[$(POD_IP)]:7400".
             - name: GEOLRU_ADVERTISE
               value: "$(POD_IP):7400"
+            - name: GEOLRU_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            # A folder inside the volume, which the cache creates and only its user can read.
+            - name: GEOLRU_SNAPSHOT_DIR
+              value: /cache/snapshot
             - name: GEOLRU_CAPACITY_BYTES
               value: 128MiB
           ports:
@@ -126,7 +132,17 @@ spec:
           volumeMounts:
             - name: database
               mountPath: /data
+            - name: cache
+              mountPath: /cache
       volumes:
         - name: database
           persistentVolumeClaim:
             claimName: web-service-database
+  volumeClaimTemplates:
+    - metadata:
+        name: cache
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 1Gi  # at least twice GEOLRU_CAPACITY_BYTES

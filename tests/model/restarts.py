@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """tests/model/restarts.py: when a node may serve the values of its snapshot, in all short histories.
 
-Nodes close with a snapshot, crash, start, and catch up from each other. At some point the one key is erased. The erase and
-the news of members reach every node that runs at that moment; other nodes learn of them only by a catch-up.
+Nodes close with a snapshot, crash, start, and catch up from each other. At some point the one key is erased.
+The erase and the news of members reach every node that runs at that moment. Other nodes learn of them only
+by a catch-up.
 
   stale  a node serves its restored value after the erase
   cold   no node has crashed, all run and have caught up from each other, and one still withholds its values
@@ -12,11 +13,11 @@ An erase does not count if only nodes that never met the cluster were running, b
 The rules, as in gossip/replication/restoration.cpp and lib/snapshot_dir.cpp. Each is taken out in turn:
 
   delete     loading a snapshot deletes it
-  spans      a peer vouches only if it, or a node that it caught up from, has been running since before the node closed
+  spans      a peer vouches only if it, or a node that it caught up from, has run since the node closed
   confirmed  a peer that withholds its own values vouches for nobody
-  they       without such a peer, the node awaits the members that it knew, and also those that the returned nodes knew
+  they       without such a peer, the node awaits the members that it knew, and those that they knew
   leavers    a member that left with a snapshot is awaited too
-  carry      a node that closes before it is confirmed passes its downtime and its awaited members to the next snapshot
+  carry      a node that closes before it is confirmed saves its earlier downtime and awaited members
   ancestors  a snapshot also stands in for the earlier runs of its node
   running    an awaited member that is still running need not come back
 
@@ -28,7 +29,7 @@ from collections import deque
 from typing import Iterator, NamedTuple, Optional
 
 RULES = ("delete", "spans", "confirmed", "they", "leavers", "carry", "ancestors", "running")
-SIZES = [(2, 4), (3, 2)] + [(3, 3)] * ("--deep" in sys.argv)  # The numbers of nodes, and of closes and crashes.
+SIZES = [(2, 4), (3, 2)] + [(3, 3)] * ("--deep" in sys.argv)  # The numbers of nodes and of stops.
 NEVER = 99  # Time is the number of closes and crashes so far.
 Runs = frozenset[tuple[int, int]]  # A run is a node's number and the time of its start.
 NONE: Runs = frozenset()
@@ -62,15 +63,16 @@ def put(nodes: tuple[Optional[Node], ...], i: int, node: Optional[Node]) -> tupl
 
 
 def settle(node: Node) -> Node:
-    return node._replace(down_since=NEVER) if node.awaited <= node.returned | node.heard | {node.run} else node
+    is_complete = node.awaited <= node.returned | node.heard | {node.run}
+    return node._replace(down_since=NEVER) if is_complete else node
 
 
 def close(world: World, i: int, node: Node, rules: set[str]) -> World:
     carries = node.down_since != NEVER and "carry" in rules
     lineage = (node.lineage if "ancestors" in rules else NONE) | {node.run}
     awaited = node.members | (node.awaited | node.returned if carries else NONE)
-    disk = node._replace(down_since=node.down_since if carries else world.time, members=NONE, awaited=awaited - lineage,
-                         returned=lineage, heard=NONE, lineage=lineage)
+    disk = node._replace(down_since=node.down_since if carries else world.time, members=NONE,
+                         awaited=awaited - lineage, returned=lineage, heard=NONE, lineage=lineage)
     up = put(world.up, i, None)
     if "leavers" not in rules:
         up = tuple(each and each._replace(members=each.members - {node.run}) for each in up)
@@ -80,16 +82,19 @@ def close(world: World, i: int, node: Node, rules: set[str]) -> World:
 def start(world: World, i: int, rules: set[str]) -> World:
     disk, run = world.disks[i], (i, world.time)
     up = put(world.up, i, settle(disk._replace(run=run)) if disk else Node(run))
-    members = frozenset(member for each in world.up if each for member in each.members if member[0] != i) | {run}
+    known = frozenset(member for each in world.up if each for member in each.members)
+    members = frozenset(member for member in known if member[0] != i) | {run}
     up = tuple(each and each._replace(members=members) for each in up)
     return world._replace(up=up, disks=put(world.disks, i, None) if "delete" in rules else world.disks)
 
 
 def catch_up(node: Node, peer: Node, time: int, rules: set[str]) -> Node:
-    node = node._replace(knows_erase=node.knows_erase or peer.knows_erase, has_met=node.has_met or peer.has_met)
+    node = node._replace(knows_erase=node.knows_erase or peer.knows_erase,
+                         has_met=node.has_met or peer.has_met)
     may_vouch = peer.down_since == NEVER or "confirmed" not in rules
     if node.down_since == NEVER:
-        return node._replace(witness_since=min(node.witness_since, peer.witness_since, time)) if may_vouch else node
+        since = min(node.witness_since, peer.witness_since, time)
+        return node._replace(witness_since=since) if may_vouch else node
     if may_vouch and (peer.witness_since <= node.down_since or "spans" not in rules):
         return node._replace(down_since=NEVER, witness_since=min(node.witness_since, peer.witness_since))
     node = node._replace(awaited=node.awaited | (peer.awaited if "they" in rules else NONE),
@@ -106,14 +111,15 @@ def catch_ups(world: World, rules: set[str]) -> Iterator[tuple[str, World]]:
 
 def other_steps(world: World, stops: int, rules: set[str]) -> Iterator[tuple[str, World]]:
     if not world.is_erased and any(each and each.has_met for each in world.up):
-        yield "erase", world._replace(up=tuple(each and each._replace(knows_erase=True) for each in world.up),
-                                      is_erased=True)
+        up = tuple(each and each._replace(knows_erase=True) for each in world.up)
+        yield "erase", world._replace(up=up, is_erased=True)
     for i, node in enumerate(world.up):
         if not node:
             yield f"{i} starts", start(world, i, rules)
         elif world.time < stops and (world.time > 0 or i != 1):  # At first, node 1 is like node 0.
             yield f"{i} closes", close(world, i, node, rules)
-            yield f"{i} crashes", world._replace(up=put(world.up, i, None), time=world.time + 1, has_crashed=True)
+            up = put(world.up, i, None)
+            yield f"{i} crashes", world._replace(up=up, time=world.time + 1, has_crashed=True)
 
 
 def search(nodes: int, stops: int, rules: set[str]) -> Optional[str]:
@@ -125,10 +131,11 @@ def search(nodes: int, stops: int, rules: set[str]) -> Optional[str]:
     while queue:
         world = queue.popleft()
         running = [each for each in world.up if each]
-        if world.is_erased and any(n.has_value and n.down_since == NEVER and not n.knows_erase for n in running):
+        serving = [each for each in running if each.down_since == NEVER]
+        if world.is_erased and any(each.has_value and not each.knows_erase for each in serving):
             return "stale:" + paths[world]
         steps = list(catch_ups(world, rules))
-        if not steps and not world.has_crashed and len(running) == nodes and any(n.down_since != NEVER for n in running):
+        if not steps and not world.has_crashed and len(serving) < len(running) == nodes:
             return "cold:" + paths[world]
         for step, after in [*steps, *other_steps(world, stops, rules)]:
             if after not in paths:
