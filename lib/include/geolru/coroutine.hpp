@@ -165,7 +165,7 @@ Awaitable<std::vector<std::optional<T>>> co_fetch_many(const TypedCache<T>& cach
 
 template <typename T, typename Loader>
 Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::string_view key, Loader loader,
-                                           SetOptions options = {}) {
+                                           SetOptions options) {
   using Call = Awaitable<std::optional<T>>;
   // A TypedCache may call its loader twice, so each coroutine shares the loader instead of taking it.
   auto source = [shared = std::make_shared<Loader>(std::move(loader))](std::string_view wanted,
@@ -187,6 +187,11 @@ Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::stri
 /// mishandles.
 template <typename Loader>
 Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view key, Loader loader) {
+  return co_get_or_load(cache, key, std::move(loader), SetOptions{});
+}
+
+template <typename T, typename Loader>
+Awaitable<std::optional<T>> co_get_or_load(const TypedCache<T>& cache, std::string_view key, Loader loader) {
   return co_get_or_load(cache, key, std::move(loader), SetOptions{});
 }
 
