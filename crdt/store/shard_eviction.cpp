@@ -86,8 +86,9 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, Wa
     const bool is_spared = oldest != nullptr && oldest != unread && goes_before(*oldest, unread, now);
     if (unread == nullptr && (is_spared || which == MayGo::any)) break;
     if (!is_spared) return policy_->choose(MayGo::unread, spare, sampling);
-    if (!shares_keys() || unread->provenance() != Provenance::written) break;
-    // A fresh write of this node must not shelter the younger copies behind it.
+    if (!shares_keys()) break;
+    // The unread entry is a fresh write of this node, or its key is owned here. Neither may shelter the copies
+    // behind it.
     static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
   }
   return policy_->choose(MayGo::any, spare, sampling);

@@ -88,8 +88,10 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
 }
 
 bool HandoverReceiver::awaits_share(Now now) const {
-  if (options_.copies == 0 || cluster_.ownership.is_draining() || !catch_up_client_.ever_caught_up())
-    return false;
+  // The neighbours give no share to a node that drains or whose clock is wrong.
+  const bool has_share =
+      options_.copies != 0 && !cluster_.ownership.is_draining() && !replica_.is_quarantined();
+  if (!has_share || !catch_up_client_.ever_caught_up()) return false;
   for (const auto& [origin, link] : links_.established()) {
     const bool is_source =
         link->speaks_handover() && links_.with(origin) == link && is_live_neighbour(now, *link);
