@@ -1,7 +1,7 @@
 // demo/examples/web_service.cpp – a web service in several regions: HTTP in front, SQLite behind the cache.
 //   GET /users/ID              reads the name by `get_or_load`: one query, however many ask
 //   PUT /users/ID?name=NAME    commits the name, then erases the key in all regions
-//   GET /ready                 answers 200 once the cache has caught up and the database answers
+//   GET /ready                 answers 200 once the cache holds its share of the keys and the database answers
 // The erase wins over any query that began before the commit. A region that is cut off may return the old
 // name for up to `stale_max`, as may all regions if a writer dies between its commit and its erase.
 // Without arguments, two regions show this and exit. With arguments, one node serves until SIGTERM.
@@ -15,6 +15,7 @@
 #include <iostream>
 #include <memory>
 #include <stdexcept>
+#include <thread>
 
 #include <geolru/cache.hpp>
 #include <geolru/config.hpp>
@@ -68,7 +69,7 @@ class Service {
  private:
   /// The status and the text of the answer.
   std::pair<int, std::string> reply(std::string_view verb, const std::string& path, const char* name) try {
-    if (path == "/ready" && !cache.health().ready) return {MHD_HTTP_SERVICE_UNAVAILABLE, "catching up"};
+    if (path == "/ready" && !cache.health().warm) return {MHD_HTTP_SERVICE_UNAVAILABLE, "catching up"};
     if (path == "/ready") return {MHD_HTTP_OK, database_.run("SELECT 'ready'").value()};
     if (!path.starts_with("/users/")) return {MHD_HTTP_NOT_FOUND, "try /users/ID"};
     if (verb == "GET") {
@@ -128,16 +129,19 @@ int main(int argc, char** argv) {
     pthread_sigmask(SIG_BLOCK, &end, nullptr);  // for all threads to come
     const geolru::Options given{.region = argv[3], .listen = ":7400", .seeds = {argv + 4, argv + argc}};
     Database database{argv[2]};
-    const Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options_from_env(given)};
+    Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options_from_env(given)};
     int received = 0;
-    return sigwait(&end, &received);  // Unlike sigwaitinfo, sigwait keeps waiting after SIGSTOP and SIGCONT.
+    sigwait(&end, &received);  // Unlike sigwaitinfo, sigwait keeps waiting after SIGSTOP and SIGCONT.
+    service.cache.drain(5s);   // The neighbours take this node's keys, so that they need not be loaded again.
+    return 0;
   }
   Database database{":memory:"};  // both regions use it, as they would one server
   database.run("INSERT INTO users VALUES ('/users/1', 'Ada'), ('/users/2', 'Grace')");
   Service europe{database, 0, {.region = "eu-west", .listen = "127.0.0.1:0"}};
   Service america{database, 0, {.region = "us-east", .seeds = {europe.cache.members().front().address}}};
 
-  show("America is ready", america.cache.wait_ready(10s) && ask(america, "GET /ready") == "200 ready");
+  for (int i = 0; i < 1'000 && !america.cache.health().warm; ++i) std::this_thread::sleep_for(10ms);
+  show("America is ready", ask(america, "GET /ready") == "200 ready");
   show("America reads a name", ask(america, "GET /users/1") == "200 Ada");
   show("Europe changes it", ask(europe, "PUT /users/1?name=Lovelace") == "200 stored");
   show("America hears of that", europe.cache.wait(europe.cache.set("hello", ""), 1, 10s));

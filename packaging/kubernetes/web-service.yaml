@@ -106,7 +106,7 @@ spec:
               containerPort: 8080
             - name: geolru
               containerPort: 7400
-          # Ready: the cache has caught up, or found no peer, and the database answers. A cut does not end readiness.
+          # Ready: the cache has its keys, or found no peer, and the database answers. A cut does not end readiness.
           readinessProbe:
             httpGet:
               path: /ready

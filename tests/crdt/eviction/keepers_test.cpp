@@ -37,7 +37,7 @@ TEST_CASE("keepers: members agree on who keeps a key, and as many keep it as the
     for (const std::size_t copies : {1, 2, 3}) {
       INFO(weight << " times the weight, " << copies << " copies");
       std::map<Origin, Owners> views;
-      for (const auto& [origin, its] : all) views.emplace(origin, Owners{all, origin, copies});
+      for (const auto& [origin, its, identity] : all) views.emplace(origin, Owners{all, origin, copies});
       for (std::uint64_t key = 0; key < 4'000; ++key) {
         const auto ranked = views.begin()->second.ranked(hash_of(key), copies);
         REQUIRE(ranked.size() == copies);
@@ -53,7 +53,7 @@ TEST_CASE("keepers: each member keeps its share, in proportion to its weight", "
   for (std::size_t i = 0; i < 5; ++i) all[i].weight = 4;
   std::map<Origin, std::uint64_t> counts;
   for (const Origin origin : first_keepers(all)) ++counts[origin];
-  for (const auto& [origin, weight] : all) {
+  for (const auto& [origin, weight, identity] : all) {
     const double share = static_cast<double>(counts[origin]) / keys;
     REQUIRE(std::abs(share - static_cast<double>(weight) / 25) < 0.008);
   }
