@@ -126,6 +126,7 @@ def test_mistakes_are_explained(cache):
     for mistake, error, text in [
             (lambda: cache.cached(function)(object()), TypeError, "__cache_key__"),
             (lambda: cache.cached(key="user:{id}")(function), ValueError, "which has: user"),
+            (lambda: cache.cached(key="user:{user}")(function)(object()), TypeError, "name an attribute"),
             (lambda: cache.cached(60), TypeError, "ttl=60"),
             (lambda: cache.cached(lambda: 1), TypeError, "key="),
             (lambda: cache.cached(generator), TypeError, "return a list")]:

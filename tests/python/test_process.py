@@ -98,11 +98,13 @@ def test_a_fork_that_python_is_not_told_of_opens_a_new_node():
     """)).split() == ["None", "child", "parent"]
 
 
-@pytest.mark.parametrize("method", ["fork", "spawn"])
+@pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_the_workers_of_multiprocessing_share_the_cache(method, tmp_path):
     (tmp_path / "main.py").write_text("""if True:
         import multiprocessing, sys, time, geolru
         cache = geolru.Cache(listen=f"127.0.0.1:{sys.argv[1]}", connect_timeout=60)
+        if __name__ == "__main__" or multiprocessing.current_process().name != "MainProcess":
+            cache.wait_ready()
 
         @cache.cached
         def loaded_by():
@@ -162,3 +164,18 @@ def test_a_node_drains_and_a_new_one_becomes_warm(node):
     assert old.drain(timeout=PATIENCE)
     old.close()
     assert len(new.fetch_many(map(str, range(100)))) == 100
+
+
+def test_greenlets_of_gevent_share_a_load_without_blocking_each_other():
+    assert output_of(python("""
+        import gevent.monkey; gevent.monkey.patch_all()
+        import gevent, geolru
+        cache, loads = geolru.Cache(stale_if_error=60), []
+        def load(key):
+            loads.append(key)
+            while cache.stats().loads_shared < 2:
+                gevent.sleep(0.01)
+            return key
+        callers = [gevent.spawn(cache.get_or_load, "key", load, wait_at_most=60) for _ in range(3)]
+        print(*(caller.get() for caller in callers), len(loads), cache.fetch("absent"))
+    """), {"PYTHONWARNINGS": "ignore"}) == "key key key 1 None"

@@ -78,12 +78,19 @@ class _Arguments:
         bound.apply_defaults()
         return tuple(bound.arguments.values())
 
+    def _filled(self, template: str, values: tuple[Any, ...]) -> str:
+        text = template.format_map(dict(zip(self._names, values)))
+        if " at 0x" in text and any(object.__repr__(value) in text for value in values):
+            raise TypeError(f"geolru: {template!r} gives {text!r}, but an address identifies no object; name "
+                            "an attribute instead, as in {user.id}")
+        return text
+
     def key(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Key:
         if callable(self._key):
             return self._key(*args, **kwargs)
         values = self._values(args, kwargs)
         if self._key is not None:
-            return self._key.format_map(dict(zip(self._names, values)))
+            return self._filled(self._key, values)
         if self.is_method:
             text = ",".join([_keys.of_receiver(values[0]), *map(_keys.canonical, values[1:])])
         else:
@@ -95,8 +102,8 @@ class _Arguments:
         if self._tags_of:
             tags = as_tags(self._tags_of(*args, **kwargs))
         elif self._tags:
-            named = dict(zip(self._names, self._values(args, kwargs)))
-            tags = tuple([tag.format_map(named) if isinstance(tag, str) else tag for tag in self._tags])
+            values = self._values(args, kwargs)
+            tags = tuple([self._filled(tag, values) if isinstance(tag, str) else tag for tag in self._tags])
         else:
             return options
         return (options or _NO_OPTIONS)._replace(tags=tags)

@@ -29,9 +29,9 @@ def name_of(thing: Any) -> str:
 
 def canonical(value: Any) -> str:
     """Raises TypeError for a value whose identity is unknown. Equal text implies equal values."""
-    kind = type(value)
-    if kind in _PLAIN:
+    if type(value) in _PLAIN:
         return ascii(value)
+    kind = value.__class__  # Proxies, such as Django's `request.user`, report the class of their target.
     if isinstance(value, type):
         return name_of(value)
     if hasattr(kind, "__cache_key__"):

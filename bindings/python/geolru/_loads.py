@@ -63,7 +63,7 @@ def as_bytes(key: Key) -> bytes:
 @contextlib.contextmanager
 def loading(replica: Replica, keys: list[bytes], is_awaited: bool) -> Iterator[None]:
     """Records that this thread loads these keys, and whether the enclosing loaders wait for that."""
-    loads, running = replica.process.loads, _Running(threading.get_native_id())
+    loads, running = replica.process.loads, _Running(threading.get_ident())
     loads.update(((replica, key), running) for key in keys)
     token = _enclosing.set((*_enclosing.get(), running) if is_awaited else (running,))
     try:
@@ -192,9 +192,9 @@ class _ThreadLoad(_Load):
             self.fulfil(promise, result)
 
     def _would_block_the_loader(self) -> bool:
-        """Returns True if a task or greenlet of this very thread loads the key."""
+        """Returns True if a task of this very thread loads the key."""
         running = self.replica.process.loads.get(self.name)
-        if running and running.thread == threading.get_native_id():
+        if running and running.thread == threading.get_ident():
             return True
         loop = asyncio._get_running_loop()
         return loop is not None and self.name in _awaited.get(loop, ())
@@ -210,12 +210,13 @@ class _ThreadLoad(_Load):
         with self.waiting():
             if self._would_block_the_loader():
                 return bare(self.compute())
+            events = self.replica.blocking(call)
             try:
-                while promise := call.wait():
+                while promise := events.wait():
                     if not (self._may_leave_early() and self._run_in_background(promise, True)):
                         self._run(promise, True)
             finally:
-                call.listen(self.replica.mailbox, self)
+                events.listen(self.replica.mailbox, self)
             return self.outcome(call)
 
 

@@ -92,9 +92,12 @@ class Process:
             return
         self._has_exit_hooks = True
         # The workers of multiprocessing and Celery end with os._exit, which skips atexit.
-        for name in ("multiprocessing.util", "billiard.util"):
-            if util := sys.modules.get(name):
-                util.Finalize(None, _close_all, exitpriority=-100)
+        for package in ("multiprocessing", "billiard"):
+            util = sys.modules.get(f"{package}.util")
+            if util and sys.modules[package].current_process().name != "MainProcess":
+                _finalize_with(util)
+                # A worker that is still importing its modules is about to forget its finalizers.
+                util.register_after_fork(util, _finalize_with)
         if signals := sys.modules.get("celery.signals"):
             signals.worker_process_shutdown.connect(_close_all, weak=False)
 
@@ -120,6 +123,10 @@ class Process:
             self._background.release()
             return False
         return True
+
+
+def _finalize_with(util: Any) -> None:
+    util.Finalize(None, _close_all, exitpriority=-100)
 
 
 def current() -> Process:

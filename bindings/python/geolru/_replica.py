@@ -2,8 +2,11 @@
 import asyncio
 import errno
 import functools
+import inspect
 import logging
 import os
+import queue
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -42,6 +45,32 @@ def _open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: by
     raise OSError(errno.EBUSY, f"geolru: {_WORKERS_MAX} running nodes already use this snapshot_dir", parent)
 
 
+class _Inbox:
+    """Holds the events of a call until it has another listener."""
+
+    def __init__(self) -> None:
+        self.events: queue.Queue[_core.Promise | None] = queue.Queue()
+        self.listener: Callable[[_core.Promise | None], object] = self.events.put
+
+    def __call__(self, promise: _core.Promise | None) -> None:
+        self.listener(promise)
+
+
+class GreenCall:
+    """A `_core.Call` for gevent. It waits in a queue, so that the other greenlets of the thread can run."""
+
+    def __init__(self, call: _core.Call, mailbox: _core.Mailbox) -> None:
+        self._inbox = _Inbox()
+        self.wait = self._inbox.events.get
+        self.result = call.result
+        call.listen(mailbox, self._inbox)
+
+    def listen(self, _: _core.Mailbox, listener: Callable[[_core.Promise | None], object]) -> None:
+        self._inbox.listener = listener
+        while not self._inbox.events.empty():
+            listener(self._inbox.events.get())
+
+
 class Replica:
     def __init__(self, options: _core.Options, codec: Codec, log: Log, local: bool) -> None:
         self.process = _process.current()
@@ -52,6 +81,7 @@ class Replica:
         self.remembers_empty = summary["empty_ttl"] > 0
         self.stores_none = not isinstance(codec, Raw)
 
+        self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.
         has_threads = not _process.is_uwsgi_master()
         log_mailbox = self.process.log.mailbox if has_threads else None
         open_node = functools.partial(options.open, log_mailbox, functools.partial(_log_line, log), local)
@@ -98,8 +128,12 @@ class Replica:
     def _fetched(self, begun: bytes | _core.Call) -> Any:
         if isinstance(begun, bytes):
             return self.decode(begun, True)
-        begun.wait()
+        self.blocking(begun).wait()
         return self.decode(begun.result(), False)
+
+    def blocking(self, call: _core.Call) -> _core.Call | GreenCall:
+        """Returns the form of `call` for which this thread may wait."""
+        return GreenCall(call, self.mailbox) if self._is_green else call
 
     async def afetch_many(self, keys: tuple[Key, ...]) -> list[Any]:
         await self.ajoin(keys)
