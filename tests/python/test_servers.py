@@ -48,6 +48,11 @@ class Server:
                                for answer in self.ask_all("/").values()))
 
 
+def kill(pid):
+    os.kill(pid, signal.SIGKILL)
+    eventually(lambda: not os.path.exists(f"/proc/{pid}"))
+
+
 @pytest.fixture
 def stack():
     with contextlib.ExitStack() as entered:
@@ -82,12 +87,12 @@ def test_gunicorn_with_four_workers_in_each_of_two_regions(stack):
     for server, address in ((eu, eu_address), (us, us_address)):
         pids = {answer["address"]: pid for pid, answer in server.ask_all("/address").items()}
         owner = pids.pop(address)
-        os.kill(owner if server is eu else pids.popitem()[1], signal.SIGKILL)
+        kill(owner if server is eu else pids.popitem()[1])
     with geolru.Cache(region="ap", seeds=eu_address, connect_timeout=PATIENCE) as newcomer:
         assert eventually(lambda: newcomer.get("web_app.page('news')")) == news
     for server in (eu, us):
         server.wait_for(8)
-    assert everywhere("/page/news") == {news}
+    eventually(lambda: everywhere("/peek/news") == {news})
     eu.ask("/invalidate/news")
     eventually(lambda: everywhere("/peek/news") == {None})
 
@@ -105,7 +110,7 @@ def test_uwsgi(stack, flags, variables):
     home = server.ask("/page/home")["page"]
     eventually(lambda: server.pages("/peek/home") == {home})
 
-    os.kill(server.ask("/")["pid"], signal.SIGKILL)
+    kill(server.ask("/")["pid"])
     eventually(lambda: server.pages("/peek/home") == {home})
     server.ask("/invalidate/home")
     eventually(lambda: server.pages("/peek/home") == {None})
