@@ -54,9 +54,9 @@ struct Incoming {
 [[nodiscard]] std::uint64_t hash_content(std::string_view content);
 
 /// The order merges decide by: version, place in the log, deletion, expiry, then, where both have a value,
-/// its hash, the key, the value and its attributes. The greater register wins, so merging is commutative, associative and
-/// idempotent, also for equal versions with different content, which a cloned node can make. A register
-/// without a value is equal to the same with a value: a stub confirms nothing and denies nothing.
+/// its hash, the key, the value and its attributes. The greater register wins, so merging is commutative,
+/// associative and idempotent, also for equal versions with different content, which a cloned node can make.
+/// A register without a value is equal to the same with a value: a stub confirms nothing and denies nothing.
 [[nodiscard]] std::weak_ordering compare(const Incoming& a, const Incoming& b);
 
 }  // namespace geolru::crdt

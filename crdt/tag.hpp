@@ -1,5 +1,5 @@
-// crdt/tag.hpp – tags, which name groups of entries, and the key hashes under which their erases travel. Plain
-// values.
+// crdt/tag.hpp – tags, which name groups of entries, and the key hashes under which their erases travel.
+// Plain values.
 #pragma once
 
 #include <algorithm>

@@ -1,6 +1,6 @@
-// fuzz/attributes_fuzz.cpp – entries with arbitrary attribute bytes and tag erases arrive at a small store, beside
-// a map that forgets nothing. Bytes that pass validation are safe to read and are kept unchanged. The store never
-// serves an entry that is erased by tag, stale or absent, however full its table of tags is.
+// fuzz/attributes_fuzz.cpp – entries with arbitrary attribute bytes and tag erases arrive at a small store,
+// beside a map that forgets nothing. Bytes that pass validation are safe to read and are kept unchanged. The
+// store never serves an entry that is erased by tag, stale or absent, however full its table of tags is.
 #include <algorithm>
 #include <cstdint>
 #include <map>

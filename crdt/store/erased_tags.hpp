@@ -17,8 +17,8 @@
 namespace geolru::crdt {
 
 /// Maps each tag to an upper bound on the numbers that were recorded for it. The bound is exact while the tag
-/// has a row. When a bucket overflows, the row with the lowest number folds into a cell, which keeps a maximum
-/// for many tags. The owner serialises changes, and `at_most` is wait-free.
+/// has a row. When a bucket overflows, the row with the lowest number folds into a cell, which keeps a
+/// maximum for many tags. The owner serialises changes, and `at_most` is wait-free.
 class TagMaxima {
  public:
   static constexpr std::size_t bucket_bytes = 256;

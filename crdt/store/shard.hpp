@@ -100,8 +100,8 @@ class Shard {
   /// entries whose version is at or below that time, and must call this before `probe_for`.
   [[nodiscard]] Hlc cleared_at() const { return Hlc{cleared_at_.load(std::memory_order_acquire)}; }
   /// Returns the entry of `key` and records the read. Returns null if no entry may be served at `now`.
-  [[nodiscard]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at, Place place,
-                                     std::string_view key, WallMs now) {
+  [[nodiscard, gnu::always_inline]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at,
+                                                         Place place, std::string_view key, WallMs now) {
     const Block* block = Index::look_up(probe, place, key);
     // A write with exactly the time of a clear counts as cleared here. The tie is broken by origin, and
     // origins can be read only under the lock.
@@ -133,8 +133,8 @@ class Shard {
   // -- One key ---------------------------------------------------------------------------------------
 
   [[nodiscard]] Known find(const LookupKey& key) const;
-  /// Like `find`, but may skip the search for a stub. Only for a `put` with a value that wins in any case. The
-  /// shard then erases the key's stub later, together with others.
+  /// Like `find`, but may skip the search for a stub. Only for a `put` with a value that wins in any case.
+  /// The shard then erases the key's stub later, together with others.
   [[nodiscard]] Known find_entry(const LookupKey& key) const;
   [[nodiscard]] Meta meta_of(const LookupKey& key, const Known& known) const;
   [[nodiscard]] Version version_of(const Block& block) const {
@@ -148,8 +148,8 @@ class Shard {
   [[nodiscard]] bool is_valid(const Block& block, WallMs now) const {
     return block.expires() > now && version_of(block) > cleared_ && !is_tag_erased(block, block.as_of());
   }
-  /// Returns whether the entry is valid and not withheld. Only such an entry may be sent to peers. It may still
-  /// be stale or known to be absent.
+  /// Returns whether the entry is valid and not withheld. Only such an entry may be sent to peers. It may
+  /// still be stale or known to be absent.
   [[nodiscard]] bool serves(const Block& block, WallMs now) const {
     return is_valid(block, now) && !withholds(block.as_of());
   }
@@ -229,7 +229,8 @@ class Shard {
   void note_given(const Block& block, KeyHash hash) {
     block.note_use({.tick = tick_after_read(block), .read = block.use().read || owns(hash)});
   }
-  /// What `evict` should free. It stops once it has freed both `bytes` and `entries`, or at any of the limits.
+  /// What `evict` should free. It stops once it has freed both `bytes` and `entries`, or at any of the
+  /// limits.
   struct Evicting {
     const Block* spare = nullptr;  ///< This entry stays.
     MayGo which = MayGo::any;
@@ -240,7 +241,8 @@ class Shard {
     std::size_t live_min = 1;  ///< A shard with fewer entries evicts nothing.
   };
   /// Evicts entries. Prefers expired and cleared entries; otherwise the policy chooses among the entries that
-  /// `wanted.which` allows. Returns the number of evictions, in which dead entries that lay together count once.
+  /// `wanted.which` allows. Returns the number of evictions, in which dead entries that lay together count
+  /// once.
   std::size_t evict(const Evicting& wanted, WallMs now);
   [[nodiscard]] std::size_t live() const { return index_.size(); }
   /// Advances a running rebuild of the index, or starts one to shrink a sparse index.
@@ -549,8 +551,8 @@ class Shard {
 
   // Invariant: a key has an entry, or a stub, or neither. Only the keys in `superseded_` may have both.
   StubTable stubs_;
-  // Keys that got an entry without a search for their stub. Those stubs are erased before any entry leaves the
-  // index, so a look-up never finds them.
+  // Keys that got an entry without a search for their stub. Those stubs are erased before any entry leaves
+  // the index, so a look-up never finds them.
   std::array<Place, StubTable::erased_at_once_max> superseded_{};
   std::size_t loan_ = 0;           // Bytes of the reserve that the stubs may use beyond their budget.
   bool is_loan_due_ = false;       // The next trim checks whether the loan can be repaid.

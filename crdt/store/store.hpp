@@ -60,7 +60,8 @@ class Store {
   /// A look-up that has begun to prefetch. See store_read.hpp.
   struct Lookup;
   [[nodiscard]] Lookup prepare(const EpochDomain::Guard& reading, std::string_view key) const;
-  /// Returns the entry of `key` and records the read, or returns null if none may be served. An entry that is stale or known to be absent is a miss. Takes no lock.
+  /// Returns the entry of `key` and records the read, or returns null if none may be served. An entry that is
+  /// stale or known to be absent is a miss. Takes no lock.
   [[nodiscard]] const Block* find(const EpochDomain::Guard& reading, std::string_view key,
                                   const Lookup& wanted, WallMs wall);
   /// Like `find`, but returns a counted reference that the caller may keep.
@@ -107,11 +108,11 @@ class Store {
   std::optional<Written> set_if(const Expected& expected, std::string_view key, std::string_view value,
                                 Ms ttl, WallMs wall, const EntryOptions& entry);
 
-  /// Returns up to `count` entries that reads would hit and whose keys begin with `prefix`, from `position` on.
-  /// If few keys match, it may return fewer before the end. Records no use.
+  /// Returns up to `count` entries that reads would hit and whose keys begin with `prefix`, from `position`
+  /// on. If few keys match, it may return fewer before the end. Records no use.
   [[nodiscard]] Listing list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall);
-  /// Sets the listener of all changes, or removes it. The old one may still be told of a clear that is under way.
-  /// Only one thread may call this at a time.
+  /// Sets the listener of all changes, or removes it. The old one may still be told of a clear that is under
+  /// way. Only one thread may call this at a time.
   void listen(ChangeListener* listener);
   /// Removes the entries that tag erases have hidden, in one pass over the store. `sweep` does so gradually.
   void remove_tag_erased(WallMs wall);
@@ -138,8 +139,8 @@ class Store {
 
   /// Returns the number of tag erases that this store has seen.
   [[nodiscard]] std::uint64_t tag_erases() const { return erased_tags_.count(); }
-  /// Returns whether an erase of one of these tags has arrived since the load began, which makes a result with
-  /// that tag void. May be called after the load has ended.
+  /// Returns whether an erase of one of these tags has arrived since the load began, which makes a result
+  /// with that tag void. May be called after the load has ended.
   [[nodiscard]] bool is_tag_erased_since(const Load::Begun& load, const Tags& tags) const {
     return erased_tags_.came_since(load.tag_erases, tags);
   }
@@ -270,8 +271,8 @@ class Store {
 
   // -- Snapshots -------------------------------------------------------------------------------------
 
-  /// Replaces `out` with the next few slots, starting at `at`, and advances `at`. Withheld values are included.
-  /// Returns true at the end of the store.
+  /// Replaces `out` with the next few slots, starting at `at`, and advances `at`. Withheld values are
+  /// included. Returns true at the end of the store.
   [[nodiscard]] bool list_to_save(ScanPoint& at, WallMs wall, std::vector<SavedSlot>& out);
   /// Like `apply`, for a record of a snapshot. Its value takes its former place in the order of use.
   Applied restore(const Incoming& record, AdmittedHlc admitted, SavedUse use, WallMs wall);
@@ -291,7 +292,8 @@ class Store {
   [[nodiscard]] std::size_t retired_bytes() const { return epochs_.retired_bytes(); }
   /// Frees the retired blocks that no reader can see.
   void free_retired() noexcept { epochs_.reclaim_all(); }
-  /// Bytes that wait to be released: retired blocks, and unused memory with which compaction is behind. Cheap.
+  /// Bytes that wait to be released: retired blocks, and unused memory with which compaction is behind.
+  /// Cheap.
   [[nodiscard]] std::size_t bytes_to_release() const { return retired_bytes() + arena_->compaction_lag(); }
   /// Releases some of those bytes. The caller must not hold a shard's lock.
   void release_memory();
@@ -440,8 +442,8 @@ class Store {
 
   std::mutex compaction_mutex_;  // Held to begin and to end a round of compaction.
 
-  // Serialises `clear` and `erase_tag` with `begin_from_nothing`, since a clear stamped by the old clock would hide the
-  // writes stamped by the new one. Taken before all other locks.
+  // Serialises `clear` and `erase_tag` with `begin_from_nothing`, since a clear stamped by the old clock
+  // would hide the writes stamped by the new one. Taken before all other locks.
   Mutex clear_mutex_;
 
   Mutex upkeep_mutex_;

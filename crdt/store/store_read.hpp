@@ -31,8 +31,10 @@ inline Store::Lookup Store::prepare(const EpochDomain::Guard&, Place place) cons
   return wanted;
 }
 
-inline const Block* Store::find(const EpochDomain::Guard& reading, std::string_view key, const Lookup& wanted,
-                                WallMs wall) {
+/// Compilers find this too large to inline by themselves, which adds about twenty instructions to each read.
+[[gnu::always_inline]] inline const Block* Store::find(const EpochDomain::Guard& reading,
+                                                       std::string_view key, const Lookup& wanted,
+                                                       WallMs wall) {
   const WallMs now = clock_.now(wall);
   const Block* block = wanted.shard->look_up(wanted.probe, wanted.cleared_at, wanted.place, key, now);
   if (block != nullptr) [[likely]] {

@@ -1,5 +1,5 @@
-// demo/sim/entry_load.hpp – simulated users of tags, refreshes, stale values and remembered empty results. They
-// use the same keys as the MixedLoad beside them. Serialised.
+// demo/sim/entry_load.hpp – simulated users of tags, refreshes, stale values and remembered empty results.
+// They use the same keys as the MixedLoad beside them. Serialised.
 #pragma once
 
 #include <cstdint>

@@ -38,8 +38,8 @@ class Outbox {
   void send(Link& link, Frame frame);
   /// Encodes a message for one link, without the values that its peer would misread.
   [[nodiscard]] Frame encode_for(const Link& link, const Message& message);
-  /// Encodes a message into a frame that can be sent on several links. If it has values with attributes, every
-  /// peer must understand them.
+  /// Encodes a message into a frame that can be sent on several links. If it has values with attributes,
+  /// every peer must understand them.
   [[nodiscard]] Frame encode_once(const Message& message);
 
   /// Returns true if the send window has space. Otherwise marks the link as blocked, to be resumed later.

@@ -1,4 +1,4 @@
-// tests/crdt/attributes_test.cpp – the encoding of attributes, and entries that are stale or known to be absent.
+// tests/crdt/attributes_test.cpp – the encoding of attributes, and stale and absent entries.
 #include "crdt/attributes.hpp"
 
 #include "tests/crdt/support.hpp"
