@@ -1,0 +1,100 @@
+"""Real clients, unchanged, against two servers in two regions.
+
+Each program in clients/ takes its client's name and the two ports. It writes to the first server and reads
+from the second: one key, many keys, a key that expires, and a pipeline. Then it prints "kill", and waits for
+a line. By then the second server has been killed and started again, and the same client object must go on.
+"""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import threading
+
+import pytest
+
+from harness import PATIENCE, clean_environment, eventually
+
+CLIENTS = pathlib.Path(__file__).parent / "clients"
+EXIT_IF_NOT_INSTALLED = 77
+
+
+def require(program, name):
+    if not shutil.which(program):
+        pytest.skip(f"{name} is skipped: {program} is not installed")
+
+
+def restart(server):
+    server.kill()
+    server.start()
+    server.wait_for_links(1)
+
+
+def drive(world, name, command):
+    require(command[0], name)
+    first, second = world.start_pair()
+    environment = {**clean_environment(), "NODE_PATH": str(world.build / "server-tests/node_modules")}
+    with subprocess.Popen([*command, name, str(first.port), str(second.port)], text=True, env=environment,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
+        watchdog = threading.Timer(2 * PATIENCE, program.kill)
+        watchdog.start()
+        try:
+            said = program.stdout.readline()
+            if not said and program.wait() == EXIT_IF_NOT_INSTALLED:
+                pytest.skip(f"{name} is not installed")
+            assert said == "kill\n"
+            restart(second)
+            assert program.communicate("restarted\n")[0] == "done\n" and program.returncode == 0
+        finally:
+            watchdog.cancel()
+            program.kill()
+
+
+@pytest.mark.parametrize("name", ["redis-py", "django-redis", "flask-caching"])
+def test_python(world, name):
+    drive(world, name, [sys.executable, CLIENTS / "python_clients.py"])
+
+
+@pytest.mark.parametrize("name", ["ioredis", "node-redis", "keyv", "connect-redis"])
+def test_node(world, name):
+    drive(world, name, ["node", CLIENTS / "node_clients.cjs"])
+
+
+def test_rails(world):
+    drive(world, "RedisCacheStore", ["ruby", CLIENTS / "rails_client.rb"])
+
+
+def test_hiredis(world):
+    require("cc", "hiredis")
+    if subprocess.run(["pkg-config", "--exists", "hiredis"], check=False).returncode != 0:
+        pytest.skip("hiredis is not installed")
+    program = world.folder / "hiredis_client"
+    subprocess.run(["cc", "-Wall", "-o", program, CLIENTS / "hiredis_client.c", "-lhiredis"], check=True)
+    drive(world, "hiredis", [os.fspath(program)])
+
+
+@pytest.mark.parametrize("protocol", [[], ["-3"]], ids=["RESP2", "RESP3"])
+def test_redis_cli(world, protocol):
+    require("redis-cli", "redis-cli")
+    first, second = world.start_pair()
+
+    def command(server, *words):
+        return ["redis-cli", "-h", "127.0.0.1", "-p", str(server.port), *protocol, *words]
+
+    def run(server, *words, lines=None):
+        return subprocess.run(command(server, *words), input=lines, text=True, capture_output=True,
+                              check=True, timeout=PATIENCE, env=clean_environment()).stdout.split()
+
+    writes = 'SET a "1"\nMSET b 2 c 3\nSET brief 1 PX 200\nWAIT 1 0\n'
+    assert run(first, lines=writes) == ["OK", "OK", "OK", "1"]
+    assert run(second, "GET", "a") == ["1"] and run(second, "MGET", "b", "c") == ["2", "3"]
+    eventually(lambda: run(second, "EXISTS", "brief") == ["0"])
+    assert run(second, "--pipe", lines="INCR n\r\n" * 500)[-4:] == ["errors:", "0,", "replies:", "500"]
+    assert sorted(run(second, "--scan")) == ["a", "b", "c", "n"]
+
+    with subprocess.Popen(command(second), text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL, env=clean_environment()) as session:
+        print("GET a", file=session.stdin, flush=True)
+        assert session.stdout.readline() == "1\n"
+        restart(second)
+        assert session.communicate("PING\nGET b\n", PATIENCE)[0].split()[-1] == "2"

@@ -1,0 +1,215 @@
+"""Two servers: replication, WAIT, fetches from a neighbour, and client-side caching."""
+import contextlib
+import random
+import signal
+
+import pytest
+
+from harness import encode, eventually
+
+
+@pytest.fixture(scope="module")
+def regions(shared_world):
+    return shared_world.start_pair()
+
+
+@pytest.fixture
+def pair(regions):
+    """A client of each region. Both speak RESP3, and the cluster is empty."""
+    eu, us = (server.connect(3) for server in regions)
+    assert eu.pipeline([["FLUSHALL"], ["WAIT", 1, 0]]) == ["OK", 1]
+    yield eu, us
+    eu.close()
+    us.close()
+
+
+@contextlib.contextmanager
+def frozen(server):
+    server.process.send_signal(signal.SIGSTOP)
+    try:
+        stat = f"/proc/{server.process.pid}/stat"
+        eventually(lambda: open(stat, encoding="utf-8").read().rpartition(")")[2].split()[0] == "T")
+        yield
+    finally:
+        server.process.send_signal(signal.SIGCONT)
+
+
+def replicated(client, *words):
+    assert client.pipeline([words, ["WAIT", 1, 0]])[1] == 1
+
+
+def test_writes_expiry_databases_and_tags_reach_the_other_region(pair):
+    eu, us = pair
+    eu.pipeline([["SET", "a", 1], ["GEOLRU.SET", "t", 1, "TAGS", "red"], ["SELECT", 4]])
+    replicated(eu, "SET", "a", 2, "EX", 1000)
+    assert us.pipeline([["GET", "a"], ["TTL", "a"], ["SELECT", 4], ["GET", "a"]]) == [b"1", -1, "OK", b"2"]
+    assert 900 < us("TTL", "a") <= 1000
+    us("GEOLRU.ERASETAG", "red")
+    replicated(us, "FLUSHDB")
+    assert eu.pipeline([["GET", "a"], ["SELECT", 0], ["MGET", "a", "t"]]) == [None, "OK", [b"1", None]]
+
+
+def test_wait_counts_regions_and_blocks_only_its_client(regions, pair):
+    eu, other = pair[0], regions[0].connect()
+    replicated(eu, "SET", "a", 1)
+    assert eu("WAIT", 2, 50) == 1
+    with frozen(regions[1]):
+        assert eu.pipeline([["SET", "a", 2], ["WAIT", 1, 50], ["MULTI"], ["WAIT", 1, 0], ["EXEC"]]) == [
+            "OK", 0, "OK", "QUEUED", [0]]
+        eu.send(encode("WAIT", 1, 0) + encode("PING"))
+        assert other("GET", "a") == b"2"
+    assert [eu.read(), eu.read()] == [1, "PONG"]
+
+
+def test_our_commands_show_the_cluster(pair):
+    eu, us = pair
+    replicated(eu, "SET", "a", 1)
+    assert b"served" in us("GEOLRU.WHY", "a") and b"(eu)" in us("GEOLRU.WHY", "a")
+    assert {each["region"]: each["self"] for each in us("GEOLRU.MEMBERS")} == {b"eu": False, b"us": True}
+    assert [each["region"] for each in us("GEOLRU.STALENESS")] == [b"eu"]
+    assert us("GEOLRU.HEALTH")["ready"] is True
+
+
+@pytest.mark.parametrize("mode", [[], ["BCAST"]], ids=["default", "BCAST"])
+@pytest.mark.parametrize("change", [
+    ["SET", "a", 2], ["DEL", "a"], ["INCR", "a"], ["EXPIRE", "a", 100], ["GEOLRU.ERASETAG", "red"],
+    ["FLUSHALL"],
+], ids=lambda words: words[0])
+@pytest.mark.parametrize("where", [0, 1], ids=["other region", "same server"])
+def test_a_change_in_any_region_invalidates(regions, pair, mode, change, where):
+    eu, us = pair
+    replicated(eu, "GEOLRU.SET", "a", 1, "TAGS", "red")
+    assert us.pipeline([["CLIENT", "TRACKING", "ON", *mode], ["GET", "a"]]) == ["OK", b"1"]
+    regions[where].connect()(*change)
+    assert us.invalidated() == (None if change == ["FLUSHALL"] else [b"a"])
+
+
+def test_misses_expiry_and_other_databases_invalidate(pair):
+    eu, us = pair
+    us.pipeline([["CLIENT", "TRACKING", "ON"], ["SELECT", 2], ["MGET", "a"]])
+    eu.pipeline([["SELECT", 2], ["SET", "a", 1]])
+    assert us.invalidated() == [b"a"]
+    us.pipeline([["SET", "brief", 1, "PX", 200], ["GET", "brief"]])
+    assert us.invalidated() == [b"brief"]
+
+
+def test_only_the_chosen_keys_invalidate(regions, pair):
+    writer = pair[1]
+    options = {"read": [], "prefix": ["BCAST", "PREFIX", "p:"], "in": ["OPTIN"], "out": ["OPTOUT"]}
+    clients = {name: regions[1].connect(3) for name in options}
+    for name, client in clients.items():
+        client.pipeline([["CLIENT", "TRACKING", "ON", "NOLOOP", *options[name]], ["GET", "p:own"],
+                         ["SET", "p:own", 1] if name == "prefix" else ["PING"]])
+    clients["read"]("GET", "a")
+    clients["in"].pipeline([["CLIENT", "CACHING", "yes"], ["GET", "b"], ["GET", "a"]])
+    clients["out"].pipeline([["CLIENT", "CACHING", "no"], ["GET", "b"], ["GET", "a"]])
+    writer.pipeline([["MSET", "a", 1, "b", 1, "p:1", 1], ["SET", "a", 2]])
+    for name, expected in {"read": [b"p:own", b"a"], "prefix": [b"p:1"], "in": [b"b"], "out": [b"a"]}.items():
+        clients[name]("PING")
+        assert [keys[0] for _, keys in clients[name].pushes] == expected, name
+
+
+def test_an_invalidation_never_lands_inside_a_reply(pair):
+    client = pair[0]
+    replies = client.pipeline([["CLIENT", "TRACKING", "ON"], ["MULTI"], ["GET", "a"], ["SET", "a", 1],
+                               ["DBSIZE"], ["EXEC"]])
+    assert replies[-1] == [None, "OK", 1] and client.invalidated() == [b"a"]
+
+
+def test_tracking_is_refused_where_it_could_not_work(regions):
+    assert "HELLO 3" in regions[0].connect()("CLIENT", "TRACKING", "ON")
+    assert "Pub/Sub" in regions[0].connect(3)("CLIENT", "TRACKING", "ON", "REDIRECT", 1)
+
+
+def test_a_full_tracking_table_invalidates_what_it_forgets(world):
+    client = world.start("--max-tracking-bytes", "64KiB").connect(3)
+    keys = [b"key:%d" % i for i in range(2000)]
+    client.pipeline([["CLIENT", "TRACKING", "ON"], *(["GET", key] for key in keys), ["PING"]])
+    assert len(client.pushes) > 1000
+    client.pipeline([["DEL", *keys], ["PING"]])
+    assert sorted(names[0] for _, names in client.pushes) == sorted(keys)
+
+
+# -- A region whose nodes are full, so that each holds only a part of the keys ----------------------------
+
+KEYS = [b"key:%d" % i for i in range(1500)]
+
+
+def value_of(key):
+    return key.ljust(1000, b".")
+
+
+def start_small_and_large(world):
+    """Returns a node that is far too small for KEYS, and a neighbour that holds them all."""
+    large = world.start("--listen", "127.0.0.1:0")
+    small = world.start("--listen", "127.0.0.1:0", "--seed", large.node_address(), "--capacity", "512KiB",
+                        "--fetch-timeout", "1m")
+    small.wait_for_links(1)
+    large.connect().pipeline([["SET", key, value_of(key)] for key in KEYS])
+    client = small.connect()
+    eventually(lambda: b"(default)" in client("GEOLRU.WHY", KEYS[-1]))
+    return small, large
+
+
+def keys_elsewhere(client):
+    held = set(client("KEYS", "*"))
+    return [key for key in KEYS if key not in held]
+
+
+def test_commands_see_the_keys_that_only_a_neighbour_holds(world):
+    client = start_small_and_large(world)[0].connect()
+    a, b, c, d, e, *others = keys_elsewhere(client)
+    assert client.pipeline([["EXISTS", a], ["SETNX", b, 1], ["TTL", c], ["EXPIRE", d, 100], ["DEL", e]]) == [
+        1, 0, -1, 1, 1]
+    assert len(others) > 500
+    assert client.pipeline([["GET", key] for key in others]) == [value_of(key) for key in others]
+
+
+def test_a_get_that_waits_for_a_neighbour_blocks_nobody_else(world):
+    small, large = start_small_and_large(world)
+    waiting, other = small.connect(), small.connect()
+    key = keys_elsewhere(other)[0]
+    with frozen(large):
+        waiting.send(encode("GET", key) + encode("PING"))
+        eventually(lambda: b"flags=b" in other("CLIENT", "LIST"))
+        assert other.pipeline([["SET", "mine", 1], ["GET", "mine"]]) == ["OK", b"1"]
+    assert [waiting.read(), waiting.read()] == [value_of(key), "PONG"]
+
+
+def test_a_tracking_client_of_a_full_node_keeps_no_stale_value(world, pytestconfig):
+    chance = random.Random(pytestconfig.getoption("seed"))
+    small, large = start_small_and_large(world)
+    reader, writer = small.connect(3), large.connect()
+    reader("CLIENT", "TRACKING", "ON")
+    cached = {}
+
+    def apply_invalidations():
+        for _, names in reader.pushes:
+            for name in list(cached) if names is None else names:
+                cached.pop(name, None)
+        reader.pushes.clear()
+
+    for step in range(1500):
+        key = chance.choice(KEYS[:100] if step % 2 else KEYS)
+        writer.send(encode(*chance.choice([["DEL", key], ["SET", key, value_of(b"%d" % step)], ["PING"]])))
+        value = reader("GET", key)
+        apply_invalidations()
+        cached[key] = value
+        writer.read()
+
+    def stale_keys():
+        reader("PING")
+        apply_invalidations()
+        # A cached miss may also stem from a fetch that failed.
+        current = zip(cached, writer("MGET", *cached))
+        return [key for key, value in current if cached[key] not in (value, None)]
+    eventually(lambda: not stale_keys(), "the last invalidations")
+    assert any(cached.values())
+
+
+def test_sigterm_waits_for_the_neighbours_to_take_the_keys_but_not_beyond_the_timeout(world):
+    leaving, staying = world.start_pair("--drain-timeout", "50ms", regions=("eu", "eu"))
+    leaving.connect().pipeline([["SET", key, 1] for key in KEYS])
+    with frozen(staying):
+        leaving.stop()
+    assert "drain_timeout" in leaving.log()

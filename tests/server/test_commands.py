@@ -1,0 +1,150 @@
+"""The commands whose replies cannot be compared with those of Redis, on one server."""
+import random
+import socket
+import time
+
+import pytest
+
+from harness import Error, encode, eventually
+
+
+def test_a_key_without_a_ttl_looks_persistent_and_a_long_ttl_is_cut(world):
+    client = world.start("--max-ttl", "1000h").connect()
+    assert client.pipeline([["SET", "a", 1], ["TTL", "a"], ["INCR", "a"], ["TTL", "a"]]) == ["OK", -1, 2, -1]
+    assert client("EXPIRE", "a", 10**9, "NX") == 1
+    assert 3_599_000 < client("TTL", "a") <= 3_600_000
+    assert client.pipeline([["PERSIST", "a"], ["TTL", "a"], ["PERSIST", "a"]]) == [1, -1, 0]
+
+
+def test_no_key_outlives_max_ttl(world):
+    client = world.start("--max-ttl", "300ms").connect()
+    assert client.pipeline([["SET", "a", 1], ["SET", "b", 1, "EX", 1000]]) == ["OK", "OK"]
+    eventually(lambda: client("MGET", "a", "b") == [None, None])
+
+
+def test_the_default_ttl_applies_to_keys_without_one(world):
+    client = world.start("--ttl", "1h").connect()
+    client("SET", "a", 1)
+    assert 3500 < client("TTL", "a") <= 3600
+
+
+def test_incr_and_keepttl_keep_the_exact_expiry(client):
+    client("SET", "n", 0, "EX", 1000)
+    expires = client("PEXPIRETIME", "n")
+    assert abs(expires / 1000 - time.time() - 1000) < 60
+    assert client.pipeline([["INCR", "n"]] * 2000)[-1] == 2000
+    client("SET", "n", 0, "KEEPTTL")
+    assert client("PEXPIRETIME", "n") == expires
+
+
+def test_incr_is_atomic_among_the_clients_of_one_server(server):
+    clients = [server.connect() for _ in range(4)]
+    for client in clients:
+        client.send(encode("INCR", "n") * 300)
+    assert sorted(client.read() for client in clients for _ in range(300)) == list(range(1, 1201))
+
+
+def test_flushdb_empties_one_database_except_in_database_zero(client):
+    def sizes():
+        return client.pipeline([each for n in range(3) for each in (["SELECT", n], ["DBSIZE"])])[1::2]
+    client.pipeline([each for n in range(3) for each in (["SELECT", n], ["MSET", "a", n, "b", n])])
+    client.pipeline([["SELECT", 1], ["EXPIRE", "a", 100], ["INCR", "b"], ["FLUSHDB"]])
+    assert sizes() == [2, 0, 2]
+    client.pipeline([["SELECT", 0], ["FLUSHDB"]])
+    assert sizes() == [0, 0, 0]
+
+
+def test_database_zero_cannot_reach_the_keys_of_others(client):
+    assert "reserved" in client("SET", b"\xffgeolru:db1:a", 1)
+    assert "reserved" in client("GET", b"\xffgeolru:db1:a")
+
+
+def test_scan_returns_every_key_in_bounded_steps(client):
+    keys = {b"key:%d" % i for i in range(3000)}
+    client.pipeline([["SET", key, 1] for key in keys] + [["SET", "other", 1]])
+    found, cursor = set(), 0
+    while cursor != b"0":
+        cursor, some = client("SCAN", cursor, "MATCH", "k?y:*", "COUNT", 100)
+        assert len(some) <= 100 and int(cursor) < 2**53
+        found.update(some)
+    assert found == keys
+
+
+def test_a_pattern_of_many_stars_takes_no_exponential_time(client):
+    client("SET", "a" * 200, 1)
+    assert client("KEYS", "a*" * 100 + "b") == []
+
+
+def test_tags_survive_expire_and_incr(client):
+    assert client("GEOLRU.SET", "a", 1, "EX", 100, "TAGS", "red", "blue") == "OK"
+    assert client("GEOLRU.SET", "b", 1, "NX", "TAGS", "green") == "OK"
+    assert client.pipeline([["EXPIRE", "a", 500], ["INCR", "a"], ["GEOLRU.ERASETAG", "blue"]]) == [1, 2, "OK"]
+    assert client("MGET", "a", "b") == [None, b"1"]
+    assert "8 tags" in client("GEOLRU.SET", "a", 1, "TAGS", *range(9))
+    assert "at least one" in client("GEOLRU.SET", "a", 1, "TAGS")
+
+
+@pytest.mark.parametrize("words, reason", [
+    (["EVAL", "return 1", 0], "no scripts"), (["WATCH", "a"], "cannot guard"),
+    (["HSET", "a", 1, 2], "no hashes"), (["lpush", "a", 1], "no lists"), (["SADD", "a", 1], "no sets"),
+    (["CLUSTER", "SLOTS"], "serves every key"),
+], ids=str)
+def test_a_command_that_is_missing_by_design_says_why(client, words, reason):
+    reply = client(*words)
+    assert isinstance(reply, Error) and reason in reply
+
+
+def test_switches_refuse_flushes_and_conditional_writes(world):
+    client = world.start("--allow-flush=false", "--allow-conditional", "no").connect()
+    assert client("SET", "a", 1, "EX", 100) == "OK"
+    for words in (["FLUSHDB"], ["FLUSHALL"]):
+        assert "allow_flush" in client(*words)
+    for words in (["SET", "b", 1, "NX"], ["SET", "a", 2, "XX"], ["SET", "a", 2, "GET"], ["SETNX", "b", 1],
+                  ["GETSET", "a", 2], ["GETDEL", "a"], ["INCR", "a"], ["DECRBY", "a", 1]):
+        assert "allow_conditional" in client(*words)
+    assert client("MGET", "a", "b") == [b"1", None]
+
+
+def test_the_server_describes_itself_and_its_clients(server):
+    client, other = server.connect(3), server.connect()
+    client.pipeline([["CLIENT", "SETNAME", "web"], ["CLIENT", "SETINFO", "lib-name", "mine"], ["SELECT", 3],
+                     ["SET", "a", 1], ["GET", "a"], ["GET", "b"]])
+    fields = dict(each.split("=") for each in client("CLIENT", "INFO").decode().split())
+    assert fields["addr"] == "%s:%d" % client.socket.getsockname()
+    assert [fields[name] for name in ("id", "name", "lib-name", "db", "resp")] == [
+        str(client("CLIENT", "ID")), "web", "mine", "3", "3"]
+    assert len(other("CLIENT", "LIST").splitlines()) == 2
+    assert {b"connected_clients:2", b"keyspace_hits:1", b"keyspace_misses:1"} <= set(other("INFO").split())
+    assert other("INFO", "cluster") == b"# Cluster\r\ncluster_enabled:0\r\n"
+    assert abs(int(other("TIME")[0]) - time.time()) < 60
+    assert len(other("COMMAND")) == other("COMMAND", "COUNT")
+    assert other("COMMAND", "INFO", "mset")[0][:6] == [b"mset", -3, ["write"], 1, -1, 2]
+
+
+def test_reset_and_quit(server):
+    client = server.connect(3)
+    client.pipeline([["SET", "a", 1], ["SELECT", 1], ["CLIENT", "SETNAME", "x"], ["MULTI"]])
+    assert client.pipeline([["RESET"], ["GET", "a"]]) == ["RESET", b"1"]
+    client.send(encode("CLIENT", "GETNAME") + encode("QUIT") + encode("DEL", "a"))
+    assert [client.read_typed(), client.read()] == [("$", None), "OK"] and client.is_closed()
+    assert server.connect()("GET", "a") == b"1"
+
+
+def test_requests_may_be_split_anywhere(client, pytestconfig):
+    chance = random.Random(pytestconfig.getoption("seed"))
+    client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    data = b"".join(encode("SET", "k", i) + b"GET k\r\n" + encode("GET", "k") for i in range(30))
+    while data:
+        size = chance.randint(1, 20)
+        client.send(data[:size])
+        data = data[size:]
+        time.sleep(0.001)
+    for i in range(30):
+        assert [client.read() for _ in range(3)] == ["OK", b"%d" % i, b"%d" % i]
+
+
+def test_a_client_that_has_shut_down_its_side_gets_all_replies(client):
+    client.send(encode("SET", "a", "x" * 100_000) + encode("DBSIZE") + encode("GET", "a") * 100)
+    client.socket.shutdown(socket.SHUT_WR)
+    assert [client.read() for _ in range(102)] == ["OK", 1] + [b"x" * 100_000] * 100
+    assert client.is_closed()

@@ -1,0 +1,169 @@
+"""Sends the same random commands to geolru-server and to Redis, and compares the replies and their types."""
+import random
+import subprocess
+import time
+
+import pytest
+
+from harness import Client, encode, eventually, find_redis
+
+KEYS = [b"a", b"b", b"n", b"user:1", b"user:22", b"x*y", b"with space", b"\xff\x00\r\n", "ключ".encode()]
+VALUES = [b"", b"v", b"0", b"7", b"-12", b"007", b" 1", b"1.5", b"+3", b"-0", b"9223372036854775806",
+          b"-9223372036854775808", b"9223372036854775808", b"\x00\r\n$5", b"large" * 20_000]
+NUMBERS = [1, 2, -5, 0, 1000, 2**63 - 1, -2**63, 2**63, "x", "", "1e3", "01"]
+BAD_TIMES = [0, -1, -2**63, 2**63, "soon", "", "1.5"]
+PATTERNS = ["*", "?", "user:*", "user:?", "*:2?", "[a-b]", "[^a]", "[b-a]", "x\\*y", "*e*r*", "[", "[ab",
+            "\\", "[\\]a]", "user:1", "none"]
+# These replies depend on the moment of the call. Other tests check their exact values.
+TOLERANCES = {b"TTL": 20, b"EXPIRETIME": 20, b"PTTL": 20_000, b"PEXPIRETIME": 20_000}
+
+
+class Generator:
+    def __init__(self, seed, protocol):
+        self.random = random.Random(f"{seed} {protocol}")
+        self.protocol = protocol
+        self.began = int(time.time())
+        self.lifetimes = []
+
+    def pick(self, *choices):
+        return self.random.choice(choices)
+
+    def some(self, make, most):
+        return [word for _ in range(self.random.randint(0, most)) for word in make()]
+
+    def time(self, unit):
+        """Returns an argument for EX, PX, EXAT or PXAT. Lifetimes are far apart, so GT and LT are certain."""
+        if self.random.random() < 0.15:
+            # The greatest number overflows, except as PXAT, where only max_ttl would limit it.
+            return self.pick(*BAD_TIMES, 2**63 - 1 if unit != "PXAT" else 0, 1000 if "AT" in unit else 0)
+        if not self.lifetimes:
+            self.lifetimes = self.random.sample(range(10_000, 4_000_000, 400), 9000)
+        seconds = self.lifetimes.pop() + (self.began if "AT" in unit else 0)
+        return seconds * 1000 if unit.startswith("P") else seconds
+
+    def string_option(self):
+        word = self.pick("NX", "XX", "GET", "KEEPTTL", "PERSIST", "EX", "PX", "EXAT", "PXAT", "EX", "other")
+        return [self.pick(word, word.lower()), *([self.time(word)] if word[:2] in ("EX", "PX") else [])]
+
+    def data_command(self):
+        pick, key, value = self.pick, self.pick(*KEYS), self.pick(*VALUES)
+        keys = [key, *self.some(lambda: [pick(*KEYS)], 3)]
+        expire, unit = pick(("EXPIRE", "EX"), ("PEXPIRE", "PX"), ("EXPIREAT", "EXAT"), ("PEXPIREAT", "PXAT"))
+        return pick(
+            lambda: ["GET", key],
+            lambda: ["SET", key, value],
+            lambda: ["SET", key, value, *self.some(self.string_option, 3)],
+            lambda: ["GETEX", key, *self.some(self.string_option, 2)],
+            lambda: pick(["SETEX", key, self.time("EX"), value], ["PSETEX", key, self.time("PX"), value]),
+            lambda: [pick("SETNX", "GETSET"), key, value],
+            lambda: ["MSET", *(word for each in keys for word in (each, pick(*VALUES)))],
+            lambda: [pick("MGET", "EXISTS", "TOUCH", "DEL", "UNLINK"), *keys],
+            lambda: [pick("INCR", "DECR", "STRLEN", "TYPE", "GETDEL", "PERSIST"), key],
+            lambda: [pick("INCRBY", "DECRBY"), key, pick(*NUMBERS)],
+            lambda: [pick("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"), key],
+            lambda: [expire, key, self.time(unit),
+                     *self.some(lambda: [pick("NX", "XX", "gt", "LT", "?")], 2)],
+        )()
+
+    def other_command(self):
+        pick = self.pick
+        return pick(
+            ["KEYS", pick(*PATTERNS)], ["DBSIZE"], ["SELECT", pick(0, 0, 1, 15, 16, -1, "one")],
+            ["SCAN", pick(0, 0, "x"), "MATCH", pick(*PATTERNS), "COUNT", pick(1000, 1000, 0, "x"),
+             *pick([], [], ["TYPE", "string"], ["TYPE", "hash"], ["MATCH"])],
+            [pick("FLUSHDB", "FLUSHALL"), *pick([], ["ASYNC"], ["sync"], ["now"], ["sync", "sync"])],
+            ["MULTI"], ["EXEC"], ["EXEC"], ["DISCARD"], ["PING", *pick([], ["hi"], [1, 2])],
+            ["ECHO", pick(*VALUES)], ["ROLE"], ["WAIT", *pick([0, 0], ["x", 0], [0, -1], [0, "x"])],
+            # No wrong password: Redis 7.4 does not answer one within a pipeline.
+            ["AUTH", *pick(["secret"], ["default", "any"], [1, 2, 3])],
+            ["HELLO", *pick([4], ["x"], [self.protocol, "what"], [self.protocol, "AUTH", "short"])],
+            ["CLIENT", *pick(["SETNAME", pick("app", "", "two words")], ["GETNAME"], ["nothing"], [],
+                             ["TRACKING", "maybe"], ["CACHING", "yes"], ["LIST", "TYPE", "pubsub"])],
+            ["CONFIG", *pick(["GET", pick("databases", "appendonly", "nothing", "datab*")], ["GET"], [])],
+            ["COMMAND", "GETKEYS", *pick(["MSET", "a", 1, "b", 2], ["GET", "a"], ["nothing", "a"])],
+            ["NOTHING", pick(*KEYS), *self.some(lambda: [pick(*VALUES)], 3)],
+        )
+
+    def command(self):
+        words = self.data_command() if self.random.random() < 0.8 else self.other_command()
+        if self.random.random() < 0.02 and words[0] not in ("HELLO", "SCAN", "COMMAND", "NOTHING"):
+            words = words[:-1] or words + ["extra"]
+        words[0] = self.pick(words[0], words[0].lower())
+        return [word if isinstance(word, bytes) else str(word).encode() for word in words]
+
+
+def agree(words, ours, theirs):
+    name = words[0].upper()
+    if name in TOLERANCES and ours[0] == theirs[0] == ":" and min(ours[1], theirs[1]) > 0:
+        return abs(ours[1] - theirs[1]) <= TOLERANCES[name]
+    if name == b"KEYS" and ours[0] == theirs[0] == "*":
+        return sorted(ours[1]) == sorted(theirs[1])
+    if name == b"SCAN" and ours[0] == theirs[0] == "*":
+        return ours[1][0] == theirs[1][0] and agree([b"KEYS"], ours[1][1], theirs[1][1])
+    return ours == theirs
+
+
+@pytest.fixture
+def redis(world):
+    program = find_redis(world.folder)
+    if not program:
+        pytest.skip("redis-server is not installed")
+    path = world.folder / "redis.sock"
+    with subprocess.Popen([program, "--port", "0", "--unixsocket", path, "--save", "", "--dir", world.folder],
+                          stdout=subprocess.DEVNULL) as process:
+        def connect():
+            try:
+                return Client(path)
+            except OSError:
+                assert process.poll() is None
+        try:
+            yield eventually(connect, "Redis")
+        finally:
+            process.kill()
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_replies_equal_those_of_redis(world, redis, protocol, pytestconfig):
+    generator = Generator(pytestconfig.getoption("seed"), protocol)
+    geolru = world.start("--max-ttl", "49d").connect(protocol)
+    redis("HELLO", protocol)
+    history, queued, differences = [], [], []
+    while len(history) < pytestconfig.getoption("commands") and not differences:
+        commands = [generator.command() for _ in range(generator.pick(1, 3, 40))]
+        # A listed difference: FLUSHDB in database 0 empties all databases.
+        commands = [each for words in commands
+                    for each in ([[b"SELECT", b"1"], words] if words[0].upper() == b"FLUSHDB" else [words])]
+        for each in (geolru, redis):
+            each.send(b"".join(encode(*words) for words in commands))
+        for words in commands:
+            history.append([word[:40] for word in words])
+            ours, theirs = geolru.read_typed(), redis.read_typed()
+            compared = [(words, ours, theirs)]
+            if theirs == ("+", b"QUEUED"):
+                queued.append(words)
+            elif words[0].upper() == b"MULTI" and theirs[0] == "+":
+                queued = []
+            elif words[0].upper() == b"EXEC" and ours[0] == theirs[0] == "*":
+                assert len(ours[1]) == len(theirs[1]) == len(queued)
+                compared = zip(queued, ours[1], theirs[1])
+            differences += [f"{each[0]!s:.200}\n  geolru: {each[1]!s:.300}\n  redis:  {each[2]!s:.300}"
+                            f"\n  after {history[-6:-1]}" for each in compared if not agree(*each)]
+    assert not differences, "\n".join(differences[:5])
+
+
+@pytest.mark.parametrize("request_bytes", [
+    b"PING\r\n", b"\r\n\n  ECHO \t a  \n", b"*0\r\n*-1\r\nPING\r\n", b'ECHO "a b\\x41\\n\\"\\xZ"\r\n',
+    b"ECHO 'it\\'s \\n'\r\n", b'ECHO a"b c"\r\n', b'ECHO ""\r\n', b'ECHO "open\r\n', b"ECHO 'a'b\r\n",
+    b"*x\r\n", b"*01\r\n", b"*1\r\n*1\r\n$1\r\na\r\n", b"*1\r\n:1\r\n", b"*1\r\n$-1\r\n", b"*1\r\n$x\r\n",
+    b"*99999999999999999999\r\n", b"a" * 70_000,
+], ids=lambda data: repr(data[:24]))
+def test_inline_and_malformed_requests_get_the_reply_of_redis(shared_server, redis, request_bytes):
+    geolru = shared_server.connect()
+    for each in (geolru, redis):
+        each.send(request_bytes)
+    assert geolru.read_typed() == redis.read_typed()
+
+
+@pytest.fixture(scope="module")
+def shared_server(shared_world):
+    return shared_world.start()
