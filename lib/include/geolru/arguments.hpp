@@ -60,9 +60,8 @@ auto call_loader(Loader& loader, View wanted, Convert convert) {
 /// `{{"a", "b"}}` still means a span of two keys.
 class ListedText {
  public:
-  template <typename Text>
-  requires std::convertible_to<const Text&, std::string_view> ListedText(const Text& text)
-      : view_{text} {}                                 // NOLINT(google-explicit-constructor)
+  template <std::convertible_to<std::string_view> Text>
+  ListedText(const Text& text) : view_{text} {}        // NOLINT(google-explicit-constructor)
   operator std::string_view() const { return view_; }  // NOLINT(google-explicit-constructor)
 
  private:
@@ -181,6 +180,7 @@ class KeyViews {
     views_.assign(copies_.begin(), copies_.end());
   }
   KeyViews(const KeyViews&) = delete;
+  KeyViews(KeyViews&&) = delete;
   KeyViews& operator=(const KeyViews&) = delete;
   [[nodiscard]] std::span<const std::string_view> all() const { return views_; }
 
