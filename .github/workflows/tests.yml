@@ -20,7 +20,7 @@ jobs:
         steps:
           - conventions lint clang-tidy site
           - gcc models swarm
-          - page compat install
+          - server page compat install
           - asan
           - tsan
     runs-on: ubuntu-latest
@@ -43,6 +43,7 @@ jobs:
       matrix:
         steps:
           - separate asan-long tsan-e2e arm64
+          - server-long packages
           - swarm-long
           - fuzz
           - mutants
