@@ -36,6 +36,7 @@ class Results {
       }
       const std::lock_guard lock{mutex_};
       all_.push_back(std::move(text));
+      errors_.push_back(error);
     };
   }
   std::vector<std::string> now() {
@@ -51,6 +52,8 @@ class Results {
  private:
   std::mutex mutex_;
   std::vector<std::string> all_;
+  // ThreadSanitizer cannot see the reference count of an exception, so the thread of the test frees them all.
+  std::vector<std::exception_ptr> errors_;
 };
 
 /// An asynchronous loader that leaves its promises to the test.
