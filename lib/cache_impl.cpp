@@ -64,6 +64,8 @@ gossip::LoopOptions Cache::Impl::with_restore(gossip::LoopOptions options) {
 /// is in the snapshot. Every other write calls `keep_up`, which removes the snapshot.
 void Cache::Impl::save_snapshot() {
   if (!snapshot_dir.is_open()) return;
+  // The loads under way return their results without storing them, which would remove the snapshot.
+  store.void_loads({.hash = crdt::clear_hash});
   snapshot_dir.save(store, clock.now(), [this] {
     std::optional<gossip::SavedState> state;
     loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
