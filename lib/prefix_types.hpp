@@ -11,6 +11,18 @@
 
 namespace geolru {
 
+class Cache;
+
+/// The addresses of the live caches that have a log. A TypedCache may be constructed before its Cache, as an
+/// earlier member of the same struct, so it must not touch a cache that is not listed here. The table is
+/// bounded: with hundreds of such caches in a process, some are not listed, and get no warning.
+class LoggingCaches {
+ public:
+  static void add(const Cache* cache);
+  static void remove(const Cache* cache);
+  [[nodiscard]] static bool contains(const Cache* cache);
+};
+
 class PrefixTypes {
  public:
   /// Maximum number of prefixes that are remembered. Later ones are not checked.

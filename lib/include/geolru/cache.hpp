@@ -472,8 +472,8 @@ class GEOLRU_API Cache {
   void load_async(std::string_view key, AsyncLoader loader, LoadCallback done, SetOptions options,
                   const Value* rejected, bool* hit);
   void note_decode_miss(bool was_hit);
-  /// Logs a warning if `prefix` has been used for another type.
-  void note_type(std::string_view prefix, std::string_view type);
+  /// Logs a warning if `prefix` has been used for another type. Does nothing if `cache` has yet to be constructed.
+  static void note_type(const Cache* cache, std::string_view prefix, std::string_view type);
 
   std::optional<WriteToken> update_with(
       std::string_view key,

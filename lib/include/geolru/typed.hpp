@@ -55,7 +55,7 @@ class TypedCache {
   /// Puts `prefix` before every key, to keep types apart: "user:". Logs a warning if a TypedCache of another
   /// type has used the same prefix on this cache.
   explicit TypedCache(Cache& cache, std::string prefix = {}) : cache_{&cache}, prefix_{std::move(prefix)} {
-    cache.note_type(prefix_, detail::type_name<T>());
+    Cache::note_type(cache_, prefix_, detail::type_name<T>());
   }
 
   /// For the calls that concern no key, such as `wait`, `health` and `drain`.

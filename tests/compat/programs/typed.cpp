@@ -4,7 +4,9 @@
 
 #include <capnp/schema.capnp.h>
 
+#include <cstring>
 #include <map>
+#include <new>
 
 #include "expect.hpp"
 
@@ -87,6 +89,17 @@ void capnp_messages(Cache& cache) {
   EXPECT(messages.get("node")->reader().getId() == 42);
 }
 
+// The memory is filled first, so that a use of the unconstructed cache would crash.
+void constructed_before_its_cache() {
+  alignas(Cache) std::byte memory[sizeof(Cache)];
+  std::memset(memory, 0xab, sizeof memory);
+  TypedCache<int> numbers{*reinterpret_cast<Cache*>(memory), "number:"};
+  Cache* const cache = new (memory) Cache{{.log = log_to_stderr}};
+  numbers.set("one", 1);
+  EXPECT(numbers.get("one") == 1);
+  cache->~Cache();
+}
+
 }  // namespace
 
 int main() {
@@ -94,4 +107,5 @@ int main() {
   own_codec(cache);
   built_in_codecs(cache);
   capnp_messages(cache);
+  constructed_before_its_cache();
 }
