@@ -31,7 +31,8 @@ geolru_event_kind kind_of(Event::Kind kind) {
 }
 
 void report_event(geolru_listener listener, void* context, const Event& event) {
-  const geolru_value value{event.value.value_or(Value{})};
+  geolru_value value;
+  if (event.value) value = {*event.value};
   const geolru_event view{.kind = kind_of(event.kind),
                           .key = event.has_key ? event.key.c_str() : nullptr,
                           .key_size = event.key.size(),

@@ -31,7 +31,7 @@ TEST_CASE("memory: no stub is lost where a bucket cannot be made, grown, split o
   for (std::uint64_t i = 0; i < 600; ++i) {
     for (long nth = 0; throws_when_failing(nth, [&] { table.put(table.prepare(stub_at(i)), stub_at(i)); });
          ++nth) {
-      table.sift(Place{}, stays, stays);
+      table.sift(Place{}, Hlc{~std::uint64_t{0}}, stays);
       REQUIRE(table.size() == i);
       REQUIRE(table.is_sound());
     }

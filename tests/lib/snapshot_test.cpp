@@ -128,6 +128,17 @@ TEST_CASE("snapshot_dir: each kind of write after close deletes the snapshot", "
   CHECK(fs::is_empty(disk.dir()));
 }
 
+TEST_CASE("snapshot_dir: a load that began before close does not cost the snapshot", "[lib]") {
+  Disk disk;
+  Cache cache{disk.options()};
+  const auto loaded = cache.get_or_load("key", [&](std::string_view) {
+    cache.close();
+    return std::optional<std::string>{"row"};
+  });
+  CHECK(loaded->view() == "row");
+  CHECK(fs::exists(disk.file()));
+}
+
 TEST_CASE("snapshot_dir: an erase that races with close never comes back", "[lib]") {
   for (int round = 0; round < 20; ++round) {
     Disk disk;

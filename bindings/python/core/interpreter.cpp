@@ -12,12 +12,14 @@
 #include "bindings/python/core/convert.hpp"
 
 namespace geolru::python {
-namespace {
 
+/// A reference that was given up without the GIL, and waits for a thread that holds it.
 struct Dropped {
   PyObject* object = nullptr;
   Dropped* next = nullptr;
 };
+
+namespace {
 
 // A lock-free stack, so that a fork cannot leave it locked.
 std::atomic<Dropped*> dropped{nullptr};
