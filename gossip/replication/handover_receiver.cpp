@@ -71,7 +71,7 @@ void HandoverReceiver::send_answer(Link& link) {
 }
 
 void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& values) {
-  std::vector<crdt::KeyHash> large;
+  std::vector<crdt::KeyHash>& large = sources_[link].large;
   for (std::size_t i = 0; i < values.records.size(); ++i) {
     const crdt::Incoming& record = values.records[i];
     const crdt::KeyHash hash = record.meta.hash;
@@ -82,9 +82,8 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
     if (is_stored) store_.own(hash, values.band);
     if (record.large_bytes == 0) continue;
     transfers_.await_value(now, link, record, {.is_missed = true});
-    large.push_back(hash);
+    if (large.size() < limits::transfers_max) large.push_back(hash);
   }
-  sources_[link].large = std::move(large);
 }
 
 bool HandoverReceiver::awaits_share(Now now) const {

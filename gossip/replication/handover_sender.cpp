@@ -187,7 +187,6 @@ void HandoverSender::send_offer(Now now, Link& link) {
   for (std::size_t bytes = 0; !recipient.queued.empty(); recipient.queued.pop_front()) {
     const Item& item = recipient.queued.front();
     if (items.size() == offer_values_max || bytes >= offer_bytes_max) break;
-    if (!items.empty() && item.band != items.front().band) break;
     bytes += item.bytes;
     items.push_back(item);
     offer.records.push_back({.meta = item.meta});
@@ -218,6 +217,7 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
     // The value is looked up again, because the key may have been written or erased since the offer.
     auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
     if (held && held->meta.version() == item.meta.version() && store_.serves(*held, now.wall)) {
+      if (item.band != message.band) send_values(link, message);
       message.band = item.band;
       message.records.push_back(*std::move(held));
       message.marks.push_back(item.is_given_up);
@@ -225,9 +225,14 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
     // A draining node needs no room, and goes on serving its entries until it stops.
     if (item.is_given_up && !ownership_.is_draining()) store_.disown(item.meta.hash);
   }
+  send_values(link, message);
+}
+
+/// Sends the values in `message`, if there are any, and removes them from it.
+void HandoverSender::send_values(Link& link, Handover& message) {
   if (message.records.empty()) return;
   stats_.entries_handed_over += message.records.size();
-  outbox_.send(link, message);
+  outbox_.send(link, std::exchange(message, {.kind = HandoverKind::values}));
 }
 
 void HandoverSender::end_walk() {

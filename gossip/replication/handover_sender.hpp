@@ -78,6 +78,7 @@ class HandoverSender : Component {
   void advance_walk(Now now);
   void distribute(const crdt::Outgoing& value);
   void send_offer(Now now, Link& link);
+  void send_values(Link& link, Handover& message);
   void end_walk();
 
   const Replica& replica_;
