@@ -87,8 +87,9 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, Wa
     if (unread == nullptr && (is_spared || which == MayGo::any)) break;
     if (!is_spared) return policy_->choose(MayGo::unread, spare, sampling);
     if (!shares_keys()) break;
-    // The unread entry is a fresh write of this node, or its key is owned here. Neither may shelter the copies
-    // behind it.
+    // The unread entry is a fresh write of this node, or its key is owned here. Neither should shelter the
+    // copies behind it. But the other policies lose `oldest` as a candidate with each entry that they pass over.
+    if (unread->provenance() != Provenance::written && options_.eviction != Eviction::lru) break;
     static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
   }
   return policy_->choose(MayGo::any, spare, sampling);
