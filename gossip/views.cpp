@@ -69,7 +69,7 @@ std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
 Health Engine::health(Now now) const {
   Health health = state_->sessions.health().report(now);
   health.warm = state_->sessions.is_warm(now);
-  state_->replication.restoration.add_to(health);
+  state_->replication.restoration.add_to(health, now);
   return health;
 }
 

@@ -2,8 +2,7 @@
 //   GET /users/ID              reads the name by `get_or_load`: one query, however many ask
 //   PUT /users/ID?name=NAME    commits the name, then erases the key in all regions
 //   GET /ready                 answers 200 once the cache holds its share of the keys and the database answers
-// The erase wins over any query that began before the commit. A region that is cut off may return the old
-// name for up to `stale_max`, as may all regions if a writer dies between its commit and its erase.
+// The erase wins over any earlier query. After a cut or a crash, an old name lasts `stale_max` at most.
 // Without arguments, two regions show this and exit. With arguments, one node serves until SIGTERM.
 #include <arpa/inet.h>
 #include <microhttpd.h>
@@ -15,7 +14,6 @@
 #include <iostream>
 #include <memory>
 #include <stdexcept>
-#include <thread>
 
 #include <geolru/cache.hpp>
 #include <geolru/config.hpp>
@@ -106,8 +104,7 @@ class Service {
 std::string ask(const Service& service, const std::string& request) {
   const sockaddr_in to{AF_INET, htons(service.port()), {}, {}};
   const int link = socket(AF_INET, SOCK_STREAM, 0);
-  if (connect(link, reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0)
-    throw std::runtime_error{"no service"};
+  if (connect(link, reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0) return "no service";
   const std::string line = request + " HTTP/1.0\r\n\r\n";
   std::string answer(4096, '\0');
   if (send(link, line.data(), line.size(), 0) > 0) recv(link, answer.data(), answer.size(), MSG_WAITALL);
@@ -130,9 +127,8 @@ int main(int argc, char** argv) {
     const geolru::Options given{.region = argv[3], .listen = ":7400", .seeds = {argv + 4, argv + argc}};
     Database database{argv[2]};
     Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options_from_env(given)};
-    int received = 0;
-    sigwait(&end, &received);  // Unlike sigwaitinfo, sigwait keeps waiting after SIGSTOP and SIGCONT.
-    service.cache.drain(5s);   // The neighbours take this node's keys, so that they need not be loaded again.
+    while (sigwaitinfo(&end, nullptr) < 0) continue;  // SIGSTOP and SIGCONT interrupt the wait.
+    service.cache.drain(5s);  // The neighbours take this node's keys, so that they need not be loaded again.
     return 0;
   }
   Database database{":memory:"};  // both regions use it, as they would one server
@@ -140,7 +136,7 @@ int main(int argc, char** argv) {
   Service europe{database, 0, {.region = "eu-west", .listen = "127.0.0.1:0"}};
   Service america{database, 0, {.region = "us-east", .seeds = {europe.cache.members().front().address}}};
 
-  for (int i = 0; i < 1'000 && !america.cache.health().warm; ++i) std::this_thread::sleep_for(10ms);
+  for (int i = 0; i < 1'000 && !america.cache.health().warm; ++i) usleep(10'000);
   show("America is ready", ask(america, "GET /ready") == "200 ready");
   show("America reads a name", ask(america, "GET /users/1") == "200 Ada");
   show("Europe changes it", ask(europe, "PUT /users/1?name=Lovelace") == "200 stored");

@@ -57,9 +57,10 @@ SavedState Restoration::save(Now now) {
   return saved;
 }
 
-void Restoration::add_to(Health& health) const {
+void Restoration::add_to(Health& health, Now now) const {
   if (!withholds()) return;
-  health.warm = false;
+  // Readiness probes ask for `warm`. A member that never returns must not keep all others out of service.
+  if (now.steady - started_.steady < options_.connect_timeout) health.warm = false;
   const Words text{
       "the values of the snapshot are not served until this node has caught up from a peer that "
       "ran during its downtime, or ",

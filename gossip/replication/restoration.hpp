@@ -36,7 +36,7 @@ class Restoration : Component {
 
   /// Returns true while the store withholds restored values.
   [[nodiscard]] bool withholds() const { return unconfirmed_ && unconfirmed_->withholds; }
-  void add_to(Health& health) const;
+  void add_to(Health& health, Now now) const;
   /// Returns true once after the restored values have been released.
   [[nodiscard]] bool take_released() { return std::exchange(was_released_, false); }
   /// Returns the state for a snapshot. Must be called after the last write of this run.

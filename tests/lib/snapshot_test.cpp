@@ -258,6 +258,8 @@ TEST_CASE("snapshot_dir: a node serves its snapshot only after a peer has confir
   CHECK(a.why("kept").state == Why::State::doubtful);
   CHECK(a.health().problems.at(0).code == "snapshot_unconfirmed");
   CHECK_FALSE(a.health().warm);
+  CHECK(eventually([&] { return a.health().warm; }));  // The missing member does not keep it out of service.
+  CHECK_FALSE(a.get("kept"));
   a.set("new", "value");
   CHECK(holds(a, "new", "value"));
 

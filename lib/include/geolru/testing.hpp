@@ -11,7 +11,7 @@
 #include <stdexcept>
 #include <string>
 
-#include <geolru/options.hpp>
+#include <geolru/cache.hpp>
 
 namespace geolru {
 
