@@ -74,7 +74,7 @@ DEFENCES = [
      [("gossip/session/sessions.cpp", "now.steady - link.activity.taken_at() >= timing::unread_max",
        "false")],
      ["gossip stream: a peer that speaks but reads nothing"]),
-    ("attack: messages that make no sense", [(DECODE, "  if (!holds) throw Malformed{otherwise};\n", "  if (!holds && otherwise == nullptr) throw Malformed{otherwise};\n")],
+    ("attack: messages that make no sense", [("gossip/wire/decoding.hpp", "  if (!holds) throw Malformed{otherwise};\n", "  if (!holds && otherwise == nullptr) throw Malformed{otherwise};\n")],
      ["wire hostile: a record breaks no rule", "wire hostile: columns of other lengths", "wire hostile: texts"]),
     ("attack: breaking the protocol again and again",
      [("gossip/session/sessions.cpp",
