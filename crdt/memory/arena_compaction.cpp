@@ -14,12 +14,12 @@ constexpr std::size_t excess_part = 12;
 constexpr std::size_t excess_part_of_capacity = 32;
 /// Each size class has a slab that is partly used, which no compaction fills. A small cache tolerates up to this
 /// much more unused memory for them. The allowance falls by 1/16 of the capacity, so large caches have none.
-constexpr std::size_t partial_slabs_bytes = 2 * 1024 * 1024;
+constexpr std::size_t partial_slabs_bytes = 1'536 * 1024;
 constexpr std::size_t partial_slabs_part = 16;
-/// A round lags by the unused memory beyond this part of the capacity, less the margin. The margin is for the
-/// values that threads are writing meanwhile.
-constexpr std::size_t lagging_part = 9;
-constexpr std::size_t lagging_margin = 1024 * 1024;
+/// A round lags by the unused memory beyond this part of the capacity. The margin counts as unused, too. It stands
+/// for the values that threads are writing meanwhile.
+constexpr std::size_t lagging_part = 10;
+constexpr std::size_t lagging_margin = 1'792 * 1024;
 constexpr unsigned futile_rounds_max = 8;
 
 std::size_t allowance_for_partial_slabs(std::size_t capacity) {
@@ -72,9 +72,8 @@ std::size_t Arena::excess_max() const {
 }
 
 std::size_t Arena::lag_of_round() const {
-  const std::size_t excess = excess_bytes();
-  const std::size_t tolerated = std::max(capacity_ / lagging_part, lagging_margin) - lagging_margin;
-  return excess - std::min(excess, tolerated + pinned_bytes());
+  const std::size_t excess = excess_bytes() + lagging_margin;
+  return excess - std::min(excess, capacity_ / lagging_part + pinned_bytes());
 }
 
 bool Arena::should_compact(std::size_t held_beside) {
