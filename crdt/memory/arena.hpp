@@ -82,7 +82,7 @@ class Arena {
   [[nodiscard]] bool is_tight() const {
     return held_bytes() > held_to_move_max_.load(std::memory_order_relaxed) / 20 * 19;
   }
-  /// Returns by how much the unused memory exceeds about a ninth of the capacity, while a round is under way that may
+  /// Returns by how much the unused memory exceeds about a tenth of the capacity, while a round is under way that may
   /// release it. Otherwise returns 0.
   [[nodiscard]] std::size_t compaction_lag() const { return is_compacting() ? lag_of_round() : 0; }
   [[nodiscard]] bool is_compacting() const { return is_compacting_.load(std::memory_order_acquire); }
