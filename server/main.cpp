@@ -1,6 +1,7 @@
 // server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/server.md is its manual.
 #include <csignal>
 #include <cstdio>
+#include <initializer_list>
 #include <stdexcept>
 #include <vector>
 
@@ -24,11 +25,22 @@ void check_credential_files(const Options& options) {
   const Cache trial{{.listen = "127.0.0.1:0", .tls = options.tls, .secret_file = options.secret_file}};
 }
 
+/// Blocks exactly these signals in the calling thread, and in the threads that it starts afterwards.
+void block_only(std::initializer_list<int> numbers) {
+  sigset_t blocked;
+  sigemptyset(&blocked);
+  for (const int number : numbers) sigaddset(&blocked, number);
+  pthread_sigmask(SIG_SETMASK, &blocked, nullptr);
+}
+
 void serve_until_signal(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls) {
   Server server{node, sockets, probes, std::move(tls)};
   log(LogLevel::info,
       "version " GEOLRU_VERSION " is serving in region " + in_quotes(node.settings.cache.region));
+  block_only({});
   server.run();
+  // A request to reload must not end the process while it drains or writes its snapshot.
+  block_only({SIGHUP});
 }
 
 void run_server(Settings settings, std::optional<TlsContext> tls) {
@@ -37,6 +49,8 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   settings.cache.log = [](LogLevel level, std::string_view text) { log(level, text); };
   fit_clients_to_open_files(settings);
   Sockets sockets{settings};
+  // Loading deletes the snapshot, so a signal waits until the server can handle it and write a new one.
+  block_only({SIGTERM, SIGINT, SIGHUP});
   Node node{std::move(settings)};
   Probes probes{node};
   std::vector<HttpServer> http;
@@ -45,7 +59,7 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
 
   serve_until_signal(node, sockets, probes, std::move(tls));
 
-  // The signals have their default actions again, so another one ends the process at once.
+  // SIGTERM and SIGINT have their default actions again, so another one ends the process at once.
   if (!node.cache.drain(node.settings.drain_timeout))
     log(LogLevel::warning, "not all keys were handed to the neighbours within drain_timeout");
   node.cache.close();

@@ -43,8 +43,9 @@ Sockets::Sockets(Settings& settings) {
   local_path = settings.unix_socket;
 }
 
-Sockets::~Sockets() {
+void Sockets::remove_local_path() {
   if (!local_path.empty()) unlink(local_path.c_str());
+  local_path.clear();
 }
 
 void fit_clients_to_open_files(Settings& settings) {
@@ -57,7 +58,7 @@ void fit_clients_to_open_files(Settings& settings) {
 }
 
 Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsContext> tls)
-    : node_{node}, probes_{probes}, tls_{std::move(tls)}, read_buffer_(read_buffer_bytes) {
+    : node_{node}, sockets_{sockets}, probes_{probes}, tls_{std::move(tls)}, read_buffer_(read_buffer_bytes) {
   require_uv(uv_loop_init(&loop_), "cannot start the event loop");
   loop_.data = this;
   require_uv(
@@ -185,6 +186,8 @@ void Server::stop() {
   log(LogLevel::info, "stopping");
   stop_deadline_ = node_.now + stop_timeout;
   probes_.note_stopping();
+  // Once the listener is closed, a successor may bind the path, and the file is then no longer this server's.
+  sockets_.remove_local_path();
   for (Listener& listener : listeners_) uv_close(&listener.socket.handle, nullptr);
   for (auto& [id, connection] : connections_) connection.finish();
   if (connections_.empty()) uv_stop(&loop_);

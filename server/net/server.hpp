@@ -24,14 +24,17 @@ namespace geolru::server {
 struct Sockets {
   /// Replaces each port 0 in `settings` by the port that was picked. Throws std::system_error.
   explicit Sockets(Settings& settings);
-  ~Sockets();
+  ~Sockets() { remove_local_path(); }
   Sockets(const Sockets&) = delete;
   Sockets& operator=(const Sockets&) = delete;
+
+  /// Removes the file of the Unix socket. Later calls do nothing.
+  void remove_local_path();
 
   std::vector<Socket> plain;
   std::vector<Socket> tls;
   std::vector<Socket> http;
-  std::vector<Socket> local;  ///< The Unix socket, whose file the destructor removes.
+  std::vector<Socket> local;  ///< The Unix socket.
   std::string local_path;
 };
 
@@ -78,6 +81,7 @@ class Server {
   void stop();
 
   Node& node_;
+  Sockets& sockets_;
   Probes& probes_;
   std::optional<TlsContext> tls_;
 

@@ -65,6 +65,26 @@ def test_a_unix_socket_is_replaced_after_a_crash_and_removed_at_the_end(world):
     assert not path.exists()
 
 
+def test_a_draining_server_survives_sighup_and_leaves_the_socket_to_its_successor(world):
+    path = world.folder / "socket"
+    neighbour = world.start("--listen", "127.0.0.1:0")
+    old = world.start("--listen", "127.0.0.1:0", "--seed", neighbour.node_address(), "--unix-socket", path)
+    old.wait_for_links(1)
+    client = old.connect()
+    neighbour.process.send_signal(signal.SIGSTOP)  # Makes the drain last.
+    try:
+        assert client("SET", "a", 1) == "OK"
+        old.process.terminate()
+        assert client.is_closed()
+        client.close()
+        new = world.start("--unix-socket", path)
+        old.process.send_signal(signal.SIGHUP)
+    finally:
+        neighbour.process.send_signal(signal.SIGCONT)
+    assert old.process.wait(60) == 0
+    assert new.connect(address=path)("PING") == "PONG"
+
+
 def test_a_password_guards_every_command(world):
     (world.folder / "password").write_bytes(b"\xef\xbb\xbfopen sesame\r\n")
     server = world.start("--password-file", world.folder / "password")
