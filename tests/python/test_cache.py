@@ -132,6 +132,7 @@ def test_bad_arguments_are_refused(cache):
             (lambda: cache.set("k", bytes(9 << 20)), ValueError, "value has"),
             (lambda: cache.set("k", 1, ttl=-1), ValueError, "ttl"),
             (lambda: cache.wait("forged"), ValueError, "not a token"),
+            (lambda: cache.watch(cache.afetch), TypeError, "call_soon_threadsafe"),
             (lambda: pickle.dumps(cache), TypeError, "global of a module")]:
         with pytest.raises(error, match=text):
             call()
@@ -222,3 +223,36 @@ def test_default_values_are_plain_msgpack(node):
     raw, cache = node(codec="raw"), node()
     assert raw.wait_applied(cache.set("key", {"id": 1}), 60)
     assert raw["key"] == msgpack.packb({"id": 1})
+
+
+def test_numbers_may_be_text_or_computed(clock):
+    cache = geolru.Cache(clock=clock, ttl=" 600\n", capacity_bytes=0.1 * 2**30)
+    cache.set("default", 1)
+    cache.set("own", 1, ttl="1.5")
+    assert (cache.ttl("default"), cache.ttl("own"), cache.stats().capacity_bytes) == (600, 1.5, 107_374_182)
+
+
+def test_addresses_may_be_lists_as_from_json():
+    with reserved_port() as port, geolru.Cache(listen=["127.0.0.1", str(port)]) as first:
+        token = first.set("key", 1)
+        with geolru.Cache(seeds=[["127.0.0.1", port]]) as second:
+            assert second.wait_applied(token, 60) and second["key"] == 1
+
+
+@pytest.mark.parametrize("listen, shown", [
+    (7400, ":7400"), (" 7400", ":7400"), ((None, 7400), ":7400"), (("::", 7400, 0, 0), "[::]:7400"),
+    (("127.0.0.1", "http"), "127.0.0.1:http")])
+def test_the_forms_of_an_address(listen, shown):
+    with pytest.raises(ValueError, match=re.escape(f'listen holds "{shown}"')):  # No secret, or a bad port.
+        geolru.Cache(listen=listen)
+
+
+@pytest.mark.parametrize("eviction, kept", [("s3fifo", 10), ("lru", 0)])
+def test_s3fifo_keeps_hot_keys_through_a_scan(eviction, kept):
+    cache = geolru.Cache(eviction=eviction, capacity_entries=100)
+    hot = [f"hot:{i}" for i in range(10)]
+    for key in hot * 4:
+        cache.get_or_load(key, str)
+    for i in range(1000):
+        cache.get_or_load(f"scan:{i}", str)
+    assert sum(key in cache for key in hot) == kept and cache.stats().entries == 100

@@ -127,8 +127,46 @@ def test_mistakes_are_explained(cache):
             (lambda: cache.cached(function)(object()), TypeError, "__cache_key__"),
             (lambda: cache.cached(key="user:{id}")(function), ValueError, "which has: user"),
             (lambda: cache.cached(key="user:{user}")(function)(object()), TypeError, "name an attribute"),
+            (lambda: cache.cached(key="user:%s")(function), ValueError, "in braces"),
+            (lambda: cache.cached(key=b"user")(function), TypeError, "a template or a function"),
             (lambda: cache.cached(60), TypeError, "ttl=60"),
             (lambda: cache.cached(lambda: 1), TypeError, "key="),
             (lambda: cache.cached(generator), TypeError, "return a list")]:
         with pytest.raises(error, match=text):
             mistake()
+
+
+def test_a_row_that_an_instance_holds_counts_by_its_id(cache):
+    class Row:
+        def __init__(self, id):
+            self.id = id
+
+    class Profile:
+        def __init__(self, user):
+            self.user = user
+
+        @cache.cached
+        def owner(self):
+            return self.user.id
+
+    assert [Profile(Row(id)).owner() for id in (1, 2)] == [1, 2]
+    assert Profile(Row(1)).owner.cache_key() in cache
+
+
+def test_a_template_gives_the_same_key_in_every_process(cache):
+    key = cache.cached(key="k:{value}", tags=None)(lambda value: None).cache_key
+    assert key({8, 0}) == key({0, 8}) != key({0})
+    assert key(["error at 0x10"]) == "k:['error at 0x10']"
+    for value in ([object()], lambda: 1, (each for each in "a")):
+        with pytest.raises(TypeError, match="an address identifies no object"):
+            key(value)
+    with pytest.raises(TypeError, match="an address identifies no object"):
+        cache.cached(key="{value!r}")(lambda value: None)(object())
+
+
+def test_an_object_with_an_asynchronous_call_is_awaited(cache):
+    class Double:
+        async def __call__(self, number):
+            return 2 * number
+
+    assert asyncio.run(cache.cached(key="double:{number}")(Double())(2)) == cache["double:2"] == 4

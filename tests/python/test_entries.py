@@ -97,6 +97,17 @@ def test_none_is_remembered_for_empty_ttl(clock, codec):
     assert cache.get_or_load("key", str.encode) == b"key"
 
 
+def test_empty_ttl_covers_the_none_of_a_batch_and_of_loaded(clock):
+    cache = geolru.Cache(clock=clock, ttl=600, empty_ttl=5)
+    rows = {"bare": None, "tagged": geolru.Loaded(None, tags="t"), "chosen": geolru.Loaded(None, ttl=60)}
+    assert cache.get_or_load_many(rows, lambda keys: rows) == {"tagged": None, "chosen": None}
+    assert cache.get_or_load_many(rows, never) == {"tagged": None, "chosen": None}
+    assert cache.get_or_load("single", lambda key: rows["tagged"], empty_ttl=2) is None
+    assert [cache.ttl(key) for key in ("tagged", "chosen", "single")] == [5, 60, 2]
+    clock.advance(5)
+    assert cache.get_or_load("bare", str) == "bare"
+
+
 def test_jitter_spreads_the_ttls(clock):
     cache = geolru.Cache(clock=clock, ttl=100, ttl_jitter=0.5)
     cache.set_many({str(i): i for i in range(100)})

@@ -52,6 +52,8 @@ def test_django_low_level_api(clock):
         assert cache.set_many({"none": None, 2: (1, 2), "large": bytes(9 << 20)}, None) == ["large"]
         assert cache.get_many(["none", 2, "large"]) == {"none": None, 2: (1, 2)} and "none" in cache
         assert cache.get_or_set("lazy", lambda: "made", 10) == cache.get_or_set("lazy", never) == "made"
+        assert len(cache.get_or_set("large", bytes(9 << 20))) == 9 << 20
+        assert not cache.add("large", bytes(9 << 20))
         assert cache.touch("lazy", 20) and not cache.touch("absent")
         clock.advance(10)
         assert (cache.get("n", "expired"), cache.get("lazy")) == ("expired", "made")

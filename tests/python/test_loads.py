@@ -200,3 +200,23 @@ def test_a_blocking_call_does_not_wait_for_a_task_of_its_own_loop(cache):
 def test_a_coroutine_is_refused_as_a_blocking_loader(cache):
     with pytest.raises(TypeError, match="aget_or_load"):
         cache.get_or_load("key", asyncio.sleep)
+
+
+def test_the_load_of_a_closed_event_loop_is_taken_over(cache):
+    async def leave_a_load():
+        started = asyncio.Event()
+
+        async def load(key):
+            started.set()
+            await asyncio.sleep(3600)
+
+        caller = asyncio.create_task(cache.aget_or_load("key", load))
+        await started.wait()
+        caller.cancel()
+        await asyncio.wait([caller])
+
+    loop = asyncio.new_event_loop()
+    loop.set_exception_handler(lambda loop, context: None)  # It would report the task that never ended.
+    loop.run_until_complete(leave_a_load())
+    loop.close()
+    assert cache.get_or_load("key", str.upper, wait_at_most=PATIENCE) == cache.get("key") == "KEY"

@@ -58,6 +58,17 @@ def test_expiration():
     eventually(lambda: cache.get("brief") is None)
 
 
+def test_times_may_be_text_timedeltas_or_none():
+    cache = LRUCache(maximum_capacity=None, expiration_time=None)
+    assert (cache.maximum_capacity, cache.expiration_time) == (50_000, 49 * 86_400)
+    assert [LRUCache(expiration_time=text).expiration_time for text in ("5555", "10m")] == [5555, 600]
+    assert LRUCacheDistributed(connection_timeout=datetime.timedelta(seconds=1)).set("key", 1) == 1
+    with pytest.raises(ValueError, match="expiration_time"):
+        cache.set("key", 1, expiration_time="soon")
+    with pytest.raises(ValueError, match="GEOLRU_SECRET"):
+        LRUCacheDistributed(local_address=5555)
+
+
 def test_a_first_get_finds_the_value_of_the_cluster(monkeypatch):
     monkeypatch.setenv("GEOLRU_SECRET", "a secret of the tests")
     with reserved_port() as port, LRUCacheDistributed(local_address=("127.0.0.1", str(port))) as server:

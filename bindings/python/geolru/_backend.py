@@ -37,8 +37,30 @@ def add(cache: Cache, key: str, value: Any, ttl: float) -> bool:
     """Stores the value unless the key has one. Atomic on this node only."""
     if cache.fetch(key, MISSING) is not MISSING:
         return False
-    return ttl <= 0 or cache.update(key, lambda old: value if old is MISSING else KEEP, ttl,
-                                    default=MISSING) is not None
+    try:
+        return ttl <= 0 or cache.update(key, lambda old: value if old is MISSING else KEEP, ttl,
+                                        default=MISSING) is not None
+    except ValueError as error:
+        logger.warning("%r is not cached: %s", key, error)
+        return False
+
+
+def get_or_set(cache: Cache, key: str, default: Any, ttl: float) -> Any:
+    """Loads `default`, or its result if it is callable. A value that is too large is returned unstored."""
+    value = MISSING
+
+    def load(_: str) -> Any:
+        nonlocal value
+        value = default() if callable(default) else default
+        return value
+
+    try:
+        return cache.get_or_load(key, load, ttl)
+    except ValueError as error:
+        if not str(error).startswith("geolru:"):  # The error is that of `default`.
+            raise
+        logger.warning("%r is not cached: %s", key, error)
+        return load(key) if value is MISSING else value
 
 
 def touch(cache: Cache, key: str, ttl: float) -> bool:

@@ -38,8 +38,8 @@ def get_or_load_many(replica: Replica, keys: tuple[Any, ...], load: BatchLoader,
         except BaseException as interruption:  # It concerns this caller only.
             interruptions.append(interruption)
             raise _core.Abandoned from None
-        return tuple((key, replica.codec.encode(_loads.bare(result)), _loads.chosen_options(result))
-                     for key, result in found.items() if replica.stores_none or result is not None)
+        return tuple((key, *row) for key, result in found.items()
+                     if (row := _loads.encoded(replica, result, options)))
 
     replica.join(keys)
     try:

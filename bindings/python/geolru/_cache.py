@@ -1,6 +1,7 @@
 """The class Cache."""
 import enum
 import functools
+import inspect
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import Any, ParamSpec, TypeVar, overload
 
@@ -206,8 +207,9 @@ class Cache(_core.Reader):
                          empty_ttl: Duration | None = None) -> dict[K, Any]:
         """Like `get_or_load`, with one call `load(missed keys)` for up to 1,024 misses.
 
-        `load` returns a mapping. The keys that it leaves out are missing from the result, too. Other nodes
-        may load the same keys meanwhile, and a refresh runs in the call that finds it due.
+        `load` returns a mapping. The keys that it leaves out are missing from the result, too, and with
+        `empty_ttl` so are those that it maps to None. Other nodes may load the same keys meanwhile, and a
+        refresh runs in the call that finds it due.
         """
         options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl)
         return _batches.get_or_load_many(self._own(), _as_keys(keys), load, options)
@@ -314,6 +316,9 @@ class Cache(_core.Reader):
         """
         if not callable(callback):
             raise TypeError(f"geolru: watch() takes a function, not {callback!r}; pass a prefix as prefix=")
+        if inspect.iscoroutinefunction(callback):
+            raise TypeError("geolru: watch() calls its function on a thread and cannot await it; pass a "
+                            "plain function that hands the event to loop.call_soon_threadsafe")
         subscription, replica = Subscription(prefix, callback, self._subscriptions), self._own()
         with replica.process.lock:
             subscription._start(replica)

@@ -45,6 +45,19 @@ class CachedFunction(Protocol[P, R_co]):
                 /) -> "CachedFunction[Q, R]": ...
 
 
+class _Formatter(string.Formatter):
+    """Fills a template with text that is the same in every process."""
+
+    def convert_field(self, value: Any, conversion: Any) -> Any:
+        if isinstance(value, (set, frozenset)):
+            value = sorted(value, key=repr)
+        converted = super().convert_field(value, conversion)
+        if " at 0x" in (text := str(converted)) and not _keys.is_known(value):
+            raise TypeError(f"geolru: a template would contain {text!r}, but an address identifies no "
+                            "object; name an attribute instead, as in {user.id}")
+        return converted
+
+
 class _Arguments:
     """Derives keys and tags from the arguments of a function's calls."""
 
@@ -54,6 +67,8 @@ class _Arguments:
         self._are_positional = all(each.kind in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD)
                                    for each in self._signature.parameters.values())
         self.is_method = bool(self._names) and self._names[0] in _RECEIVERS
+        if not (key is None or isinstance(key, str) or callable(key)):
+            raise TypeError(f"geolru: key is {key!r}; pass a template or a function, as in key='user:{{id}}'")
         self._key = key
         self._tags_of = tags if callable(tags) else None
         self._tags = () if callable(tags) else as_tags(tags)
@@ -65,6 +80,9 @@ class _Arguments:
                 self._check(template)
 
     def _check(self, template: str) -> None:
+        if re.search(r"%[sd(]", template) and "{" not in template:
+            raise ValueError(f"geolru: {template!r} would be the same for all arguments; name the parameters "
+                             "in braces, as in 'user:{user_id}'")
         for _, field, _, _ in string.Formatter().parse(template):
             if field is not None and re.split(r"[.\[]", field)[0] not in self._names:
                 raise ValueError(f"geolru: {{{field}}} in {template!r} is not a parameter of the function, "
@@ -79,11 +97,10 @@ class _Arguments:
         return tuple(bound.arguments.values())
 
     def _filled(self, template: str, values: tuple[Any, ...]) -> str:
-        text = template.format_map(dict(zip(self._names, values)))
-        if " at 0x" in text and any(object.__repr__(value) in text for value in values):
-            raise TypeError(f"geolru: {template!r} gives {text!r}, but an address identifies no object; name "
-                            "an attribute instead, as in {user.id}")
-        return text
+        named = dict(zip(self._names, values))
+        text = template.format_map(named)
+        # The formatter is slow, and changes only text that shows a set or an address.
+        return _Formatter().vformat(template, (), named) if "{" in text or " at 0x" in text else text
 
     def key(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Key:
         if callable(self._key):
@@ -164,7 +181,8 @@ def decorate(cache: "Cache", target: Any, key: KeyRule, tags: TagRule, options: 
                                          functools.partial(function, *args, **kwargs),
                                          arguments.with_tags(options, args, kwargs))
 
-    wrapper: Any = functools.wraps(function)(acall if inspect.iscoroutinefunction(function) else call)
+    is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
+    wrapper: Any = functools.wraps(function)(acall if is_async else call)
     wrapper.cache_key = lambda *args, **kwargs: arguments.key(args, kwargs)
     wrapper.invalidate = lambda *args, **kwargs: cache.erase(arguments.key(args, kwargs))
     if isinstance(target, staticmethod):

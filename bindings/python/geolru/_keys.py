@@ -2,6 +2,7 @@
 
 repr() would not do: it shows addresses, and the order of a set depends on the process's hash seed.
 """
+import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -66,11 +67,30 @@ def _forget(identity: int, _: object) -> None:
     _receivers.pop(identity, None)
 
 
+def _of_attribute(value: Any) -> str:
+    try:
+        return canonical(value)
+    except TypeError:
+        with contextlib.suppress(Exception):  # Proxies raise many kinds of errors for a missing attribute.
+            return f"{name_of(value.__class__)}<{canonical(value.id)}>"
+        raise
+
+
+def is_known(value: Any) -> bool:
+    """Returns True if `canonical` accepts the value."""
+    try:
+        canonical(value)
+    except TypeError:
+        return False
+    return True
+
+
 def of_receiver(receiver: Any) -> str:
     """Returns the key of a method's `self`.
 
-    An ordinary object is known by its class and by those attributes that have a key, such as an id. Others,
-    such as connections, are left out. The attributes are read once, so that counters do not change the key.
+    An ordinary object is known by its class and by those attributes that have a key, such as an id. Another
+    attribute, such as a row of an ORM, counts by its own `id`. The rest, such as connections, are left out.
+    The attributes are read once, so that counters do not change the key.
     """
     if known := _receivers.get(id(receiver)):
         return known[1]
@@ -84,7 +104,7 @@ def of_receiver(receiver: Any) -> str:
     parts = []
     for name in sorted(attributes):
         try:
-            parts.append(f"{name}={canonical(attributes[name])}")
+            parts.append(f"{name}={_of_attribute(attributes[name])}")
         except (TypeError, RecursionError):
             continue
     text = shortened(f"{name_of(type(receiver))}<{','.join(parts)}>")

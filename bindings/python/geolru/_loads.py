@@ -20,7 +20,7 @@ from typing import Any
 
 from . import _core, _records
 from ._options import EntryOptions, Key, Loaded, entry_options
-from ._process import logger
+from ._process import Process, logger
 from ._replica import MISSING, Replica, call_in_loop, resolve
 
 _Name = tuple[Replica, bytes]
@@ -42,18 +42,28 @@ _enclosing: contextvars.ContextVar[tuple[_Running, ...]] = contextvars.ContextVa
 # For each event loop, how many of its calls wait for each key.
 _awaited: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, collections.Counter[_Name]]
 _awaited = weakref.WeakKeyDictionary()
-# An event loop holds its tasks only weakly.
-_tasks: set[asyncio.Task[None]] = set()
 
 
 def bare(result: Any) -> Any:
     return result.value if isinstance(result, Loaded) else result
 
 
-def chosen_options(result: Any) -> EntryOptions | None:
-    if not isinstance(result, Loaded):
+def encoded(replica: Replica, result: Any,
+            options: EntryOptions | None) -> tuple[bytes, EntryOptions | None] | None:
+    """Returns the bytes of a loader's result and the options that it chose, or None if it has no value."""
+    value, chosen = bare(result), None
+    if isinstance(result, Loaded):
+        chosen = entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error)
+    if value is NO_ROW or value is None and not replica.stores_none:
         return None
-    return entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error)
+    empty_ttl = options.empty_ttl if options and options.empty_ttl is not None else replica.empty_ttl
+    if value is None and empty_ttl:
+        if chosen is None:
+            return None
+        # A load without a value cannot choose options, so this None is stored as a value.
+        if chosen.ttl is None:
+            chosen = chosen._replace(ttl=empty_ttl)
+    return replica.codec.encode(value), chosen
 
 
 def as_bytes(key: Key) -> bytes:
@@ -74,6 +84,15 @@ def loading(replica: Replica, keys: list[bytes], is_awaited: bool) -> Iterator[N
                 loads.pop((replica, key), None)
         with contextlib.suppress(ValueError):  # A coroutine that is collected has left its context.
             _enclosing.reset(token)
+
+
+def _abandon_loads_of_closed_loops(process: Process) -> None:
+    """The tasks of an event loop that was closed never end, so other callers must load their keys."""
+    for loop in list(process.tasks):
+        if loop.is_closed():
+            for name, promise in process.tasks.pop(loop, {}).values():
+                process.loads.pop(name, None)
+                promise.abandon()
 
 
 class _Load:
@@ -103,6 +122,7 @@ class _Load:
     def waiting(self) -> Iterator[None]:
         """Records that the enclosing loaders wait for this key. Raises if that would never end."""
         self.began = time.monotonic()
+        _abandon_loads_of_closed_loops(self.replica.process)
         enclosing = _enclosing.get() if self.wait_at_most is None else ()
         for running in enclosing:
             running.waits_for.append(self.name)
@@ -145,15 +165,9 @@ class _Load:
             promise.abandon()
 
     def fulfil(self, promise: _core.Promise, result: Any) -> None:
-        replica, options = self.replica, self.options
         self.has_led = True
-        value, chosen = bare(result), chosen_options(result)
-        has_empty_ttl = bool(options.empty_ttl) if options and options.empty_ttl is not None \
-            else replica.remembers_empty
-        if value is NO_ROW or value is None and (not replica.stores_none or has_empty_ttl and chosen is None):
-            promise.fulfil(None, None)
-        else:
-            promise.fulfil(replica.codec.encode(value), chosen)
+        data, chosen = encoded(self.replica, result, self.options) or (None, None)
+        promise.fulfil(data, chosen)
 
     def outcome(self, call: _core.Call) -> Any:
         """Returns the value, NO_ROW, or MISSING if decoding fails. Raises the loader's exception."""
@@ -238,11 +252,15 @@ class _TaskLoad(_Load):
         if promise is None:
             return
         task = self.loop.create_task(self._run(promise, is_awaited), context=self.context.copy())
-        _tasks.add(task)
-        task.add_done_callback(_tasks.discard)
+        # An event loop holds its tasks only weakly.
+        self.replica.process.tasks.setdefault(self.loop, {})[task] = self.name, promise
         task.add_done_callback(functools.partial(self._on_task_done, promise))
 
     def _on_task_done(self, promise: _core.Promise, task: asyncio.Task[None]) -> None:
+        tasks = self.replica.process.tasks
+        del tasks[self.loop][task]
+        if not tasks[self.loop]:
+            del tasks[self.loop]
         self.was_cancelled = task.cancelled() or task.exception() is not None
         promise.abandon()
 

@@ -5,6 +5,7 @@ import difflib
 import math
 import numbers
 import os
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, NewType
 
@@ -14,7 +15,7 @@ Key = str | bytes
 """A str stands for its UTF-8 bytes, so "a" and b"a" name the same entry."""
 
 Duration = float | datetime.timedelta | str
-"""Seconds, a timedelta, or text with a unit such as "10 min"."""
+"""Seconds, a timedelta, or text such as "10 min" or "600"."""
 
 WriteToken = NewType("WriteToken", str)
 """Names one write. It is plain text, so it can travel to another node in a cookie."""
@@ -26,6 +27,7 @@ _DURATIONS = frozenset({
     "ttl", "max_ttl", "connect_timeout", "gossip_interval", "max_drift", "fetch_timeout", "load_wait",
     "refresh_after", "stale_if_error", "empty_ttl", "snapshot_max_age",
 })
+_NUMBER = re.compile(r"\s*[-+]?[0-9]+(\.[0-9]+)?\s*")
 
 
 def milliseconds(name: str, duration: Duration) -> int:
@@ -34,6 +36,8 @@ def milliseconds(name: str, duration: Duration) -> int:
         seconds = duration
     elif isinstance(duration, datetime.timedelta):
         seconds = duration.total_seconds()
+    elif isinstance(duration, str) and _NUMBER.fullmatch(duration):
+        seconds = float(duration)
     elif isinstance(duration, str):
         try:
             return min(_core.parse_duration(duration), LONGEST_MS)
@@ -60,9 +64,9 @@ class EntryOptions(NamedTuple):
     tags: tuple[Key, ...]
 
 
-def as_tags(tags: Key | Iterable[Key]) -> tuple[Key, ...]:
+def as_tags(tags: Key | Iterable[Key] | None) -> tuple[Key, ...]:
     """A single string is one tag, not a sequence of letters."""
-    return (tags,) if isinstance(tags, (str, bytes)) else tuple(tags)
+    return (tags,) if isinstance(tags, (str, bytes)) else tuple(tags or ())
 
 
 def entry_options(ttl: Duration | None, tags: Key | Iterable[Key] = (), refresh_after: Duration | None = None,
@@ -119,21 +123,25 @@ def _flattened(given: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
 
 
 def _address(value: Any) -> Any:
-    """Turns a pair of host and port, as the socket module has them, into text."""
-    if not (isinstance(value, tuple) and len(value) == 2 and str(value[1]).strip().isdigit()):
+    """Turns a host and a port, as the socket module or JSON has them, into text. Other values stay."""
+    if not (isinstance(value, (tuple, list)) and len(value) in (2, 4) and isinstance(value[1], (int, str))):
         return value
-    host, port = (str(part).strip() for part in value)
+    host, port = str(value[0] or "").strip(), str(value[1]).strip()
+    if not (port.isdigit() or isinstance(value, tuple) and port.isalnum()):  # These are several addresses.
+        return value
     return f"[{host}]:{port}" if ":" in host and not host.startswith("[") else f"{host}:{port}"
 
 
 def _text(name: str, value: Any) -> str | bytes:
     if name in _DURATIONS:
         return f"{milliseconds(name, value)}ms"
+    if name == "listen" and str(value).strip().isdigit():
+        value = ("", value)
     if name in ("listen", "advertise", "seeds"):
         value = _address(value)
     if isinstance(value, (str, bytes, os.PathLike)):
         return os.fsencode(value)
-    if isinstance(value, float) and value.is_integer():
+    if isinstance(value, float) and (value.is_integer() or name == "capacity_bytes" and 1 < value < math.inf):
         return str(int(value))
     if isinstance(value, numbers.Number):
         return str(value)

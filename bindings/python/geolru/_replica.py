@@ -78,7 +78,7 @@ class Replica:
         self.mailbox = self.process.calls.mailbox
         summary = options.summary()
         self.serves_stale: bool = summary["stale_if_error"] > 0
-        self.remembers_empty = summary["empty_ttl"] > 0
+        self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
         self.stores_none = not isinstance(codec, Raw)
 
         self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.

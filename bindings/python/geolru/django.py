@@ -69,8 +69,7 @@ class GeolruCache(BaseCache):  # type: ignore
         ttl = self._ttl(timeout)
         if ttl <= 0:
             return super().get_or_set(key, default, timeout, version)
-        return self.cache.get_or_load(self._key(key, version),
-                                      lambda _: default() if callable(default) else default, ttl)
+        return _backend.get_or_set(self.cache, self._key(key, version), default, ttl)
 
     def has_key(self, key: Any, version: int | None = None) -> bool:
         return self.get(key, MISSING, version) is not MISSING

@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable
 from typing import Any, TypeVar
 
 import geolru
-from geolru import _keys
+from geolru import _keys, _options
 
 C = TypeVar("C", bound="LRUCache")
 
@@ -17,8 +17,8 @@ DEFAULT_EXPIRATION = datetime.timedelta(days=60).total_seconds()
 _MAX_TTL = datetime.timedelta(days=49).total_seconds()
 
 
-def _seconds(duration: float | datetime.timedelta) -> float:
-    return duration.total_seconds() if isinstance(duration, datetime.timedelta) else float(duration)
+def _seconds(expiration_time: geolru.Duration) -> float:
+    return _options.milliseconds("expiration_time", expiration_time) / 1000
 
 
 def _normalised(key: Any) -> Any:
@@ -48,12 +48,14 @@ class LRUCache:
     """
 
     def __init__(self, load_callback: Callable[[Any], Any] | None = None,
-                 maximum_capacity: int = DEFAULT_CAPACITY,
-                 expiration_time: float | datetime.timedelta = DEFAULT_EXPIRATION) -> None:
+                 maximum_capacity: int | None = DEFAULT_CAPACITY,
+                 expiration_time: geolru.Duration | None = DEFAULT_EXPIRATION) -> None:
         self._open(load_callback, maximum_capacity, expiration_time, {"codec": "pickle"})
 
-    def _open(self, load_callback: Callable[[Any], Any] | None, maximum_capacity: int,
-              expiration_time: float | datetime.timedelta, options: dict[str, Any]) -> None:
+    def _open(self, load_callback: Callable[[Any], Any] | None, maximum_capacity: int | None,
+              expiration_time: geolru.Duration | None, options: dict[str, Any]) -> None:
+        maximum_capacity = DEFAULT_CAPACITY if maximum_capacity is None else maximum_capacity
+        expiration_time = DEFAULT_EXPIRATION if expiration_time is None else expiration_time
         if load_callback is not None and not callable(load_callback):
             raise TypeError(f"load_callback is {load_callback!r}; pass a function that takes a key")
         if not int(maximum_capacity) > 0:
@@ -77,7 +79,7 @@ class LRUCache:
         return self.cache.get_or_load(_key_of(key), lambda _: load())
 
     def set(self, key: Hashable, value: Any = None, expire_at: float | datetime.datetime | None = None,
-            expiration_time: float | datetime.timedelta | None = None) -> Any:
+            expiration_time: geolru.Duration | None = None) -> Any:
         """Stores and returns the value. Without a value, it calls `load_callback` for one.
 
         The entry expires at `expire_at`, a datetime or a time as from time.time(), or after `expiration_time`

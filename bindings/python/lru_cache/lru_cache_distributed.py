@@ -4,15 +4,13 @@ import os
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from geolru import Duration
+
 from .lru_cache import DEFAULT_CAPACITY, DEFAULT_EXPIRATION, LRUCache
 
-Address = Sequence[str | int] | str
+Address = Sequence[str | int] | str | int
 
 _CREDENTIALS = ("secrets", "secret_file", "tls", "tls_certificate")
-
-
-def _address(address: Address | None) -> Any:
-    return address if address is None or isinstance(address, str) else tuple(address)
 
 
 class LRUCacheDistributed(LRUCache):
@@ -29,17 +27,19 @@ class LRUCacheDistributed(LRUCache):
     """
 
     def __init__(self, load_callback: Callable[[Any], Any] | None = None,
-                 maximum_capacity: int = DEFAULT_CAPACITY,
-                 expiration_time: float | datetime.timedelta = DEFAULT_EXPIRATION,
-                 connection_timeout: float = 3600, remote_address: Address | None = None,
+                 maximum_capacity: int | None = DEFAULT_CAPACITY,
+                 expiration_time: Duration | None = DEFAULT_EXPIRATION,
+                 connection_timeout: float | datetime.timedelta = 3600, remote_address: Address | None = None,
                  local_address: Address | None = None, **options: Any) -> None:
+        if isinstance(connection_timeout, datetime.timedelta):
+            connection_timeout = connection_timeout.total_seconds() * 1000
         if not float(connection_timeout) > 0:
             raise ValueError(f"connection_timeout is {connection_timeout}; make it positive, in milliseconds")
         secret = os.environ.get("GEOLRU_SECRET", "")
         if secret.strip() and not any(name in options for name in _CREDENTIALS):
             options["secrets"] = [secret]
-        network = {"connect_timeout": float(connection_timeout) / 1000, "listen": _address(local_address),
-                   "seeds": [_address(remote_address)] if remote_address else None}
+        network = {"connect_timeout": float(connection_timeout) / 1000, "listen": local_address,
+                   "seeds": [remote_address] if remote_address else None}
         try:
             self._open(load_callback, maximum_capacity, expiration_time, {**network, **options})
         except ValueError as error:
