@@ -273,7 +273,7 @@ void Engine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult
 
 void Engine::request_watermark(const Stamp& write) { state_->replication.watermark_requests.request(write); }
 
-void Engine::drain(Now now) { state_->replication.handover_sender.drain(now, true); }
+void Engine::drain(Now now) { state_->replication.handover_sender.drain(now); }
 
 bool Engine::is_drained() const { return state_->replication.handover_sender.is_drained(); }
 

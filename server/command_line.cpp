@@ -60,11 +60,18 @@ class ConfigFile {
     return text;
   }
 
+  /// Returns whether the number is spelled as it would be printed, unlike 0x10 or 1_000.
+  static bool is_plain(const toml::value<std::int64_t>& number) {
+    const std::size_t spelled = number.source().end.column - number.source().begin.column;
+    return number.flags() == toml::value_flags::none && spelled == std::to_string(number.get()).size();
+  }
+
   static std::string text_of(const toml::node& node, const std::string& name) {
     if (const auto* text = node.as_string()) return text->get();
     if (const auto* flag = node.as_boolean()) return flag->get() ? "true" : "false";
     std::ostringstream text;
-    if (const auto* number = node.as_integer()) {
+    if (const auto* number = node.as_integer();
+        number != nullptr && (name != "password" || is_plain(*number))) {
       text << (number->flags() == toml::value_flags::format_as_octal ? std::oct : std::dec) << number->get();
     } else if (node.is_floating_point() && name == "ttl_jitter") {
       text << node.as_floating_point()->get();

@@ -109,7 +109,10 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
        s.password = t;
      }},
     {{"password_file", "PATH", "File whose first line is the password of clients"},
-     [](Settings& s, Text t) { s.password_file = t; }},
+     [](Settings& s, Text t) {
+       if (t.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
+       s.password_file = t;
+     }},
     {{"client_tls_certificate", "PATH", "Certificate chain that the TLS port presents; SIGHUP reloads it"},
      [](Settings& s, Text t) { s.client_tls.certificate = t; }},
     {{"client_tls_key", "PATH", "Key of that certificate"},

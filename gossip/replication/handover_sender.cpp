@@ -28,9 +28,8 @@ bool includes_value(const Range& range, const Value& value) {
 HandoverSender::HandoverSender(Context& context, const Replica& replica, Ownership& ownership)
     : Component{context}, replica_{replica}, ownership_{ownership}, settled_{{.origin = store_.self()}} {}
 
-void HandoverSender::drain(Now now, bool displaces) {
+void HandoverSender::drain(Now now) {
   if (ownership_.is_draining()) return;
-  displaces_ = displaces;
   ownership_.drain(now);
   timers_.now(Timer::handover);
 }
@@ -153,6 +152,8 @@ void HandoverSender::advance_walk(Now now) {
 
 /// Queues a value for each of its owners that may lack it.
 void HandoverSender::distribute(const crdt::Outgoing& value) {
+  // A node that saves its store brings its values back, so they must not displace those of its neighbours.
+  const bool is_returning = options_.saves_store && ownership_.is_draining();
   const crdt::KeyHash hash = value.meta.hash;
   const bool is_own = walk_->after.owns(hash);
   if (is_own && store_.shares_keys() && !value.block->use().read) store_.own(hash);
@@ -162,7 +163,7 @@ void HandoverSender::distribute(const crdt::Outgoing& value) {
   const Item item{.meta = value.meta,
                   .bytes = value.block->footprint(),
                   .band = static_cast<std::uint8_t>(walk_->order.band),
-                  .is_given_up = displaces_ && !is_own && includes_value(before, store_.self())};
+                  .is_given_up = !is_returning && !is_own && includes_value(before, store_.self())};
   for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
     const Link* const link = links_.with(owner);
     if (link == nullptr) continue;

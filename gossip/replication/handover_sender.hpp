@@ -21,9 +21,8 @@ class HandoverSender : Component {
  public:
   HandoverSender(Context& context, const Replica& replica, Ownership& ownership);
 
-  /// Gives up this node's share for good. `displaces` says whether its values may displace entries that the
-  /// new owners own or read. A second call changes nothing.
-  void drain(Now now, bool displaces);
+  /// Gives up this node's share for good. A second call changes nothing.
+  void drain(Now now);
   /// Returns true if this node drains, and every new owner has answered the last offer.
   [[nodiscard]] bool is_drained() const;
   /// Returns a counter that rises whenever a walk ends.
@@ -91,7 +90,6 @@ class HandoverSender : Component {
   bool is_due_ = false;
   bool must_restart_ =
       false;  // A neighbour has asked for its share, or lost a link, since the last walk began.
-  bool displaces_ = true;
   PerLink<Recipient> recipients_{links_};
 };
 

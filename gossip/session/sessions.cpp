@@ -156,7 +156,7 @@ void Sessions::leave(Now now, Ms timeout) {
   replication_.auditor.stop();
   leases_.stop_claiming();
   replication_.sender.leave();
-  replication_.handover_sender.drain(now, !options_.saves_store);
+  replication_.handover_sender.drain(now);
   cluster_.roster.write_self(now, true);
   replication_.sender.begin_round(now, false);
 }

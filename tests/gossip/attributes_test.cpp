@@ -71,9 +71,11 @@ std::string rejection_of(const std::string& attributes, std::size_t value_bytes)
   const Chunk last{{record.meta.hash, record.meta.version()}, limits::whole_value_bytes_max, 0, record.block};
   const Frame frame = crdt::is_large(*record.block) ? encode(last) : encode(Records{.records = {record}});
   std::vector<std::byte> payload{payload_of(frame).begin(), payload_of(frame).end()};
-  const auto place = std::ranges::search(payload, std::as_bytes(std::span{valid}));
-  REQUIRE(place.size() == attributes.size());
-  std::ranges::copy(std::as_bytes(std::span{attributes}), place.begin());
+  const auto wanted = std::as_bytes(std::span{valid});
+  const auto place = std::search(payload.begin(), payload.end(), wanted.begin(), wanted.end());
+  REQUIRE(place != payload.end());
+  REQUIRE(wanted.size() == attributes.size());
+  std::ranges::copy(std::as_bytes(std::span{attributes}), place);
   const Decoded result = decode(payload, {.max_ttl = hour});
   return std::holds_alternative<Rejected>(result) ? std::get<Rejected>(result).reason : "";
 }

@@ -156,6 +156,29 @@ def keys_elsewhere(client):
     return [key for key in KEYS if key not in held]
 
 
+def test_a_full_region_that_stops_keeps_its_keys_in_its_snapshots(world):
+    def start_both():
+        flags = ["--listen", "127.0.0.1:0", "--capacity-entries", 1000]
+        first = world.start(*flags, "--snapshot-dir", world.folder / "first")
+        second = world.start(*flags, "--snapshot-dir", world.folder / "second",
+                             "--seed", first.node_address())
+        first.wait_for_links(1)
+        second.wait_for_links(1)
+        return first, second
+
+    def keys_held():
+        return len({key for client in clients for key in client("KEYS", "*")})
+
+    servers = start_both()
+    clients = [server.connect() for server in servers]
+    eventually(lambda: clients[0].pipeline([["SET", key, 1] for key in KEYS]) and keys_held() > 1400)
+    for server in servers:
+        server.stop()
+    clients = [server.connect() for server in start_both()]
+    eventually(lambda: all(client("DBSIZE") > 900 for client in clients))
+    assert keys_held() > 1300
+
+
 def test_commands_see_the_keys_that_only_a_neighbour_holds(world):
     client = start_small_and_large(world)[0].connect()
     a, b, c, d, e, *others = keys_elsewhere(client)

@@ -31,6 +31,8 @@ def test_flags_override_the_environment_which_overrides_the_file(world):
     (b'ttl = "2h"\nmax_ttl = "1h"', "max_ttl"), (b'password = ""', "empty"), (b'port = "off"', "no client"),
     (b'bind = "0.0.0.0"', "set password"), (b'bind = ["::1", "*"]', "set password"),
     (b'bind = "127.0.0.1:6379"', "without a port"), (b"tls_port = 1", "client_tls_certificate"),
+    (b"password = 0x10", "in quotes"), (b"password = 1_000", "in quotes"), (b'password_file = ""', "empty"),
+    (b"password = 1234\nport = 70000", "not a port"),
     (b'password_file = "missing"', "No such file"), (b'secret_file = "missing"', "missing"),
     (b'tls_port = 1\n[client_tls]\ncertificate = "missing"\nkey = "missing"', "No such file"),
 ], ids=lambda each: str(each)[:30])

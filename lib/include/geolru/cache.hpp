@@ -411,8 +411,9 @@ class GEOLRU_API Cache {
   /// and stops owning keys for good. Call it before `close`. The node goes on serving reads and writes.
   /// Returns true when the neighbours have answered for every value, or if there is no neighbour. Returns
   /// false after `timeout` (zero or less: checks once); the hand-over then continues in the background, and
-  /// another call waits for it again. A full neighbour evicts its least recently used entries for the values.
-  /// Nodes of version 0.1 are handed nothing. A local or closed cache returns true at once.
+  /// another call waits for it again. A full neighbour evicts its least recently used entries for the values,
+  /// unless this node has a `snapshot_dir` and so brings them back itself. Nodes of version 0.1 are handed
+  /// nothing. A local or closed cache returns true at once.
   bool drain(std::chrono::milliseconds timeout);
 
   /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most
