@@ -16,6 +16,8 @@ constexpr std::size_t record_overhead_bytes = 32;
 constexpr std::size_t slots_per_step = 64;
 /// Number of events by which a drain prefetches blocks ahead. Index groups are prefetched twice as far ahead.
 constexpr std::size_t events_ahead = 4;
+/// A search for a key's next event examines one event for each so many bytes of the entry.
+constexpr std::size_t bytes_per_event_searched = 256;
 
 void append(Outgoing&& record, std::size_t& bytes, std::vector<Outgoing>& out) {
   const BlockRef& block = record.block;
@@ -57,14 +59,24 @@ bool may_have_gone_back(const ChangeRing::Event& event, const Origins& origins, 
 
 }  // namespace
 
-/// Returns false if the entry has a later event before `end` for which `streams(event)` holds.
+/// Returns false if the entry is known to have a later event before `end` for which `streams(event)` holds. An
+/// entry names only its last event. Where that is not such an event, a search of the ring is worth its time for
+/// a big value, which a slow link would otherwise carry again for each of the key's changes.
 template <typename Filter>
 bool Shard::is_last_before(const Known& known, std::uint64_t event, std::uint64_t end, Filter streams) const {
   if (!known.cell) return true;
+  const auto repeats = [&](std::uint64_t later) {
+    return ring_.at(later).where() == ring_.at(event).where() && streams(ring_.at(later));
+  };
   const std::uint32_t back = static_cast<std::uint32_t>(ring_.head()) - known.block()->last_event();
   const std::uint64_t last = ring_.head() - back;
-  if (back == 0 || back > ring_.head() || last <= event || last >= end) return true;
-  return ring_.at(last).where() != ring_.at(event).where() || !streams(ring_.at(last));
+  if (back == 0 || back > ring_.head() || last <= event) return true;
+  if (last < end && repeats(last)) return false;
+  const std::uint64_t searched = known.block()->content().size() / bytes_per_event_searched;
+  for (std::uint64_t later = event + 1; later < std::min({end, last, event + 1 + searched}); ++later) {
+    if (repeats(later)) return false;
+  }
+  return true;
 }
 
 Drained Shard::drain(std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes, WallMs now,

@@ -120,8 +120,7 @@ bool Cluster::agrees_within(Us time) {
 }
 
 void Cluster::falls_quiet_for(Us time) {
-  // Where one value takes seconds to cross a link, catch-ups and pushes delay each other for minutes.
-  constexpr std::uint64_t windows_max = 24;
+  constexpr std::uint64_t windows_max = 12;
   const auto count = [&] {
     const gossip::EngineStats stats = world_->total_stats();
     return stats.values_out_by_anti_entropy + stats.resyncs;

@@ -26,6 +26,22 @@ TEST_CASE("drain: each key once, at its last place, in its newest version", "[st
   REQUIRE(keys_of(drained(store, cursor, Changes::own)) == Strings{"a"});
 }
 
+TEST_CASE("drain: a big value is sent once in a pass, also if its key changes again meanwhile", "[store]") {
+  Store store{one_shard(), self};
+  RingCursor cursor = cursor_now(store);
+  const std::string big(10'000, 'v');
+  for (int i = 0; i < 20; ++i) store.set(i % 2 == 0 ? "a" : "b", big, ttl, at(1));
+  store.read_heads(cursor.end);
+  store.set("a", big, ttl, at(2));
+  store.set("b", big, ttl, at(2));
+  std::vector<Outgoing> sent;
+  for (Drained result = Drained::more; result == Drained::more;) {
+    std::size_t bytes = 1;  // A slow link takes one record at a time.
+    result = store.drain(0, cursor, Changes::own, bytes, sent);
+  }
+  REQUIRE(keys_of(sent) == Strings{"a", "b"});
+}
+
 TEST_CASE("drain: a link of own writes gets those alone, in whatever version they are now", "[store]") {
   Store store{one_shard(), self};
   RingCursor own = cursor_now(store);

@@ -55,7 +55,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "if (filter.is_resync() || options_.ring_events == 0) return false;",
      "if (options_.ring_events == 0) return false;"),
     ("ring: each entry once, where it changed last", "crdt/store/shard_scan.cpp",
-     "if (back == 0 || back > ring_.head() || last <= event || last >= end) return true;",
+     "if (back == 0 || back > ring_.head() || last <= event) return true;",
      "if (back != ring_.head()) return true;"),
     ("live: a link whose key was dropped goes back to catching up", "crdt/store/shard_scan.cpp",
      "      return Drained::lost;\n    }", "      continue;\n    }"),
