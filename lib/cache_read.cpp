@@ -150,8 +150,11 @@ std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const S
   std::optional<Refreshes::Attempt> due;
   std::optional<Value> value = rejected ? std::nullopt : cache.find(key, &due);
   if (hit != nullptr) *hit = value.has_value();
-  if (due) cache.loader.refresh({{key, &value}, *std::move(due)}, loader, options);
-  if (value || due) return value;
+  if (due) {
+    cache.loader.refresh({{key, &value}, *std::move(due)}, loader, options);
+    return value;
+  }
+  if (value) return value;
   check_key(key);
   cache.loader.load({key, &value, rejected}, loader, options);
   return value;

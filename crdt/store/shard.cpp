@@ -423,81 +423,10 @@ void Shard::forget_at_once(const Stub& stub) {
   ++stubs_dropped;
 }
 
-bool Shard::lose(const LookupKey& key) {
-  const Known known = find(key);
-  if (key.hash == clear_hash && clear_) {
-    --origins_[clear_->origin].held;
-    clear_.reset();
-  } else if (known.cell) {
-    drop_entry(known.cell, key.place);
-  } else if (known.stub) {
-    erase_stub(known.spot, *known.stub);
-  }
-  return static_cast<bool>(known);
-}
-
-std::unique_ptr<Index::Table> Shard::prepare_forgetting() {
-  dropped_.reserve(dropped_.size() + 1);
-  return Index::make_empty();
-}
-
-void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
-  std::unique_ptr<Index::Table> entries = index_.clear(std::move(prepared));
-  loads.all_keys_came();
-  leave_table();
-  superseded_count_ = 0;
-  dropped_bytes_ += entries->bytes() + stubs_.bytes();
-  const std::size_t groups = entries->count;
-  dropped_.push_back({std::move(entries), groups, std::exchange(stubs_, StubTable{arena_})});
-  forget_confirmed();
-  watermarks_.reset();
-  acknowledged_.reset();
-  repay_loan();
-  unsent_.clear();
-  tick_history_.clear();
-  has_stubs_.store(false, std::memory_order_relaxed);
-  threshold_ = dropped_gc_horizon_ = risen_ = {};
-  counter_max_ = 0;
-  is_sifted_ = true;
-  clear_.reset();
-  due_ = met_due_ = WallMs::max();
-  for (std::size_t i = 0; i < origins_.rows().size(); ++i) origins_.retire(static_cast<std::uint16_t>(i));
-  origins_.forget_dropped();
-  cleared_ = {};
-  withheld_up_to_ = {};
-  cleared_at_.store(0, std::memory_order_release);
-}
-
-std::size_t Shard::free_dropped(std::size_t slots) noexcept {
-  std::size_t looked = 0;
-  while (looked < slots && !dropped_.empty()) {
-    Dropped& each = dropped_.back();
-    const std::size_t stub_bytes = each.stubs.bytes();
-    if (each.groups != 0) {
-      Index::visit_blocks(*each.entries, --each.groups, [&](Block& block) { retire(&block); });
-      looked += Index::cells_of(1);
-    } else if (each.stubs.size() != 0) {
-      looked += each.stubs.pop_bucket();
-      dropped_bytes_ -= stub_bytes - each.stubs.bytes();
-    } else {
-      dropped_bytes_ -= each.entries->bytes() + stub_bytes;
-      retire_table(std::move(each.entries));
-      dropped_.pop_back();
-    }
-  }
-  return looked;
-}
-
 std::size_t Shard::bytes_in_arena() const {
   std::size_t bytes = block_bytes_ + unsent_.block_bytes() + stubs_.bytes_in_arena();
   for (const Dropped& each : dropped_) bytes += each.stubs.bytes_in_arena();
   return bytes;
-}
-
-std::size_t Shard::slots_dropped() const {
-  std::size_t slots = index_.is_sparse() || index_.is_rebuilding() ? index_.cells() : 0;
-  for (const Dropped& each : dropped_) slots += Index::cells_of(each.groups) + each.stubs.size();
-  return slots;
 }
 
 bool Shard::clear(Version version) {
@@ -513,44 +442,6 @@ bool Shard::clear(Version version) {
 void Shard::withhold_up_to(Hlc as_of) {
   withheld_up_to_ = as_of;
   cleared_at_.store(std::max(cleared_.as_of, as_of).raw, std::memory_order_release);
-}
-
-std::string_view Shard::check() const {
-  if (!index_.is_sound([&](const Block& block) { return place_of(block); })) return "the index";
-  if (index_.is_clustered()) return "the spread of the index";
-  std::vector<std::size_t> held(origins_.rows().size());
-  std::size_t bytes = 0;
-  bool is_sound = true;
-  for (std::size_t group = 0; group < index_.groups(); ++group) {
-    index_.visit_group(group, [&](const Index::Cell& cell) {
-      const Block& block = *cell.block();
-      ++held[block.origin()];
-      bytes += block.footprint();
-      const Place place = place_of(block);
-      is_sound = is_sound && (!stubs_.locate(place).is_taken || is_superseded(place)) &&
-                 block.stamp() <= origins_[block.origin()].newest;
-    });
-  }
-  if (!is_sound) return "an entry that is a stub, too, or later than its origin's newest";
-  std::size_t dropped = 0;
-  for (const Dropped& each : dropped_) {
-    dropped += each.entries->bytes() + each.stubs.bytes();
-    for (std::size_t group = 0; group < each.groups; ++group)
-      Index::visit_blocks(*each.entries, group, [&](const Block& block) { bytes += block.footprint(); });
-  }
-  if (bytes != block_bytes_) return "the bytes of blocks";
-  if (dropped != dropped_bytes_) return "the bytes of tables that were dropped";
-  if (!stubs_.is_sound()) return "the table of stubs";
-  stubs_.visit({}, [&](const Stub& stub) {
-    is_sound = is_sound && stub.stamp >= oldest_ && stub.stamp <= origins_[stub.origin].newest_stub;
-    ++held[stub.origin];
-  });
-  if (!is_sound) return "a stub that is earlier than the oldest, or later than its origin's newest";
-  if (clear_) ++held[clear_->origin];
-  for (std::size_t i = 0; i < held.size(); ++i) {
-    if (held[i] != origins_.rows()[i].held) return "what is held of an origin";
-  }
-  return {};
 }
 
 }  // namespace geolru::crdt
