@@ -149,6 +149,7 @@ gossip_tests = files(
 
 transport_tests = files(
   'gossip/failing_system_test.cpp',
+  'gossip/node_clock_test.cpp',
   'gossip/secrets_test.cpp',
   'gossip/tls_files_test.cpp',
   'gossip/tls_test.cpp',

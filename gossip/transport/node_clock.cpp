@@ -5,10 +5,25 @@
 namespace geolru::gossip {
 namespace {
 
+std::chrono::nanoseconds read_exactly(clockid_t clock) {
+  timespec time{};
+  clock_gettime(clock, &time);
+  return std::chrono::seconds{time.tv_sec} + std::chrono::nanoseconds{time.tv_nsec};
+}
+
 Ms read_clock(clockid_t clock) {
   timespec time{};
   clock_gettime(clock, &time);
   return Ms{std::int64_t{time.tv_sec} * 1'000 + time.tv_nsec / 1'000'000};
+}
+
+Ms lead_over(clockid_t other, clockid_t steady) {
+  return measure_lead([=] { return read_exactly(other); }, [=] { return read_exactly(steady); });
+}
+
+/// Returns the system's wall time at a recent moment, however long the thread has been paused since.
+WallMs system_time_at(SteadyMs moment) {
+  return WallMs{moment.time_since_epoch() + lead_over(CLOCK_REALTIME, CLOCK_BOOTTIME)};
 }
 
 }  // namespace
@@ -18,15 +33,16 @@ SteadyMs steady_now() { return SteadyMs{read_clock(CLOCK_BOOTTIME)}; }
 WallMs system_now() { return WallMs{read_clock(CLOCK_REALTIME)}; }
 
 NodeClock::NodeClock(WallTime::Follows follows, Ms drift_max, std::function<Ms()> elapsed)
-    : elapsed_{std::move(elapsed)},
-      manual_start_{system_now()},
-      wall_{follows, drift_max, steady_now(), system_now()} {}
+    : NodeClock{follows, drift_max, std::move(elapsed), steady_now()} {}
+
+NodeClock::NodeClock(WallTime::Follows follows, Ms drift_max, std::function<Ms()> elapsed, SteadyMs start)
+    : elapsed_{std::move(elapsed)}, start_{system_time_at(start)}, wall_{follows, drift_max, start, start_} {}
 
 std::optional<ClockStep> NodeClock::on_tick(SteadyMs now, const PeerMedian& peers) {
   next_review_ = now + WallTime::tick_interval;
   if (elapsed_) return std::nullopt;  // coarse_now() stays exact.
-  const auto step = wall_.on_tick(now, system_now(), peers);
-  const Ms suspended = read_clock(CLOCK_BOOTTIME) - read_clock(CLOCK_MONOTONIC);
+  const auto step = wall_.on_tick(now, system_time_at(now), peers);
+  const Ms suspended = lead_over(CLOCK_BOOTTIME, CLOCK_MONOTONIC);
   coarse_offset_.store((wall_.offset() + suspended).count(), std::memory_order_relaxed);
   return step;
 }

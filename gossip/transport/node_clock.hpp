@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <limits>
@@ -19,6 +20,19 @@ namespace geolru::gossip {
 [[nodiscard]] SteadyMs steady_now();
 /// Returns the system's wall clock, which may jump. Nodes use NodeClock instead.
 [[nodiscard]] WallMs system_now();
+
+/// Returns how far one clock is ahead of a steady one. Both arguments return std::chrono::nanoseconds. A pause
+/// of the thread between the readings would count as a difference, so the measurement is then repeated.
+template <typename ReadOther, typename ReadSteady>
+[[nodiscard]] Ms measure_lead(ReadOther read_other, ReadSteady read_steady) {
+  constexpr std::chrono::microseconds pause_max{200};
+  for (int tries_left = 8;;) {
+    const auto before = read_steady();
+    const auto other = read_other();
+    if (read_steady() - before <= pause_max || --tries_left == 0)
+      return std::chrono::round<Ms>(other - before);
+  }
+}
 
 class NodeClock {
  public:
@@ -51,16 +65,18 @@ class NodeClock {
   void end_reviews() { coarse_offset_.store(exact, std::memory_order_relaxed); }
 
  private:
+  NodeClock(WallTime::Follows follows, Ms drift_max, std::function<Ms()> elapsed, SteadyMs start);
+
   static constexpr std::int64_t exact = std::numeric_limits<std::int64_t>::min();
 
   [[nodiscard]] WallMs wall_at(SteadyMs steady) const {
     if (elapsed_) [[unlikely]]
-      return manual_start_ + elapsed_();
+      return start_ + elapsed_();
     return wall_.at(steady);
   }
 
   const std::function<Ms()> elapsed_;
-  const WallMs manual_start_;
+  const WallMs start_;
   WallTime wall_;
   // Milliseconds that coarse_now() adds to CLOCK_MONOTONIC_COARSE to get the wall time. They include the time
   // spent suspended, which that clock omits. The special value `exact` makes coarse_now() call now() instead.
