@@ -55,14 +55,20 @@ struct Cache::Impl {
   /// which is set if that caller should refresh the value.
   [[nodiscard]] std::optional<Value> find(std::string_view key,
                                           std::optional<Refreshes::Attempt>* due = nullptr);
-  /// The same for many keys. If `hits` is not null, it receives which keys were found.
+  /// Receives a hit that has attributes, and so may be due for a refresh, with the place of its result.
+  using OnAttributes = std::function<void(const Miss& place, const crdt::Block& hit)>;
+  /// Like `find`, for many keys. If `hits` is not null, it receives which keys were found.
   [[nodiscard]] std::vector<std::optional<Value>> find_many(std::span<const std::string_view> keys,
                                                             std::vector<bool>* hits,
-                                                            std::vector<DueHit>* due = nullptr);
+                                                            const OnAttributes& on_attributes = nullptr);
   /// Called when `get` hits an entry with attributes. Starts a refresh with `Options::loader` if one is due.
   void refresh_if_due(const crdt::Block& hit);
-  /// Returns the result of `get` or `fetch` for a key that this node does not hold.
-  [[nodiscard]] std::optional<Value> miss(std::string_view key, Reading reading);
+  /// Returns the result of `get` for a key that this node does not hold.
+  [[nodiscard]] std::optional<Value> get_missed(std::string_view key);
+  // These two are defined in cache_read.cpp, which alone uses them.
+  [[nodiscard]] const crdt::Block* find_block(const crdt::EpochDomain::Guard& reading, std::string_view key);
+  template <typename OnHit, typename OnMiss>
+  [[nodiscard]] auto get(std::string_view key, OnHit on_hit, OnMiss on_miss);
 
   /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep,
   /// and they outdate the snapshot.

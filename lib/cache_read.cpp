@@ -10,9 +10,31 @@
 
 namespace geolru {
 
+/// Returns the entry, which stays valid as long as `reading`, or null. Counts a hit or a miss.
+[[gnu::always_inline]] inline const crdt::Block* Cache::Impl::find_block(
+    const crdt::EpochDomain::Guard& reading, std::string_view key) {
+  const crdt::Store::Lookup prepared = store.prepare(reading, key);
+  return store.find(reading, key, prepared, clock.coarse_now());
+}
+
+/// The steps of `get` and `read`. Returns `on_hit(entry)`, or else `on_miss()`. The latter may block, so it runs
+/// outside the read section.
+template <typename OnHit, typename OnMiss>
+[[gnu::always_inline]] inline auto Cache::Impl::get(std::string_view key, OnHit on_hit, OnMiss on_miss) {
+  {
+    const auto reading = store.begin_reading();
+    if (const crdt::Block* block = find_block(reading, key)) [[likely]] {
+      if (block->has_attributes()) [[unlikely]]
+        refresh_if_due(*block);
+      return on_hit(*block);
+    }
+  }
+  return on_miss();
+}
+
 std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refreshes::Attempt>* due) {
   const auto reading = store.begin_reading();
-  const crdt::Block* block = store.find(reading, key, store.prepare(reading, key), clock.coarse_now());
+  const crdt::Block* block = find_block(reading, key);
   if (block == nullptr) return std::nullopt;
   if (block->has_attributes() && due != nullptr) [[unlikely]] {
     if (auto attempt = loader.try_refresh(*block)) due->emplace(*std::move(attempt));
@@ -21,7 +43,8 @@ std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refre
 }
 
 std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::string_view> keys,
-                                                         std::vector<bool>* hits, std::vector<DueHit>* due) {
+                                                         std::vector<bool>* hits,
+                                                         const OnAttributes& on_attributes) {
   std::vector<std::optional<Value>> values;
   values.reserve(keys.size());
   std::array<crdt::Store::Lookup, batch_keys_max> prepared;
@@ -34,9 +57,7 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
     for (std::size_t i = 0; i < batch.size(); ++i) {
       if (const crdt::Block* block = store.find(reading, batch[i], prepared[i], wall)) {
         values.emplace_back(std::in_place, *block, block->value());
-        if (!block->has_attributes() || due == nullptr) continue;
-        if (auto attempt = loader.try_refresh(*block))
-          due->push_back({{batch[i], &values.back()}, *std::move(attempt)});
+        if (block->has_attributes() && on_attributes) on_attributes({batch[i], &values.back()}, *block);
       } else {
         values.emplace_back();
       }
@@ -54,14 +75,11 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
   if (auto attempt = loader.try_refresh(hit)) async.refresh(*std::move(attempt), default_loader);
 }
 
-[[gnu::noinline]] std::optional<Value> Cache::Impl::miss(std::string_view key, Reading reading) {
+[[gnu::noinline]] std::optional<Value> Cache::Impl::get_missed(std::string_view key) {
   std::optional<Value> value;
-  const Miss missed{key, &value};
-  if (reading == Reading::fetch) {
-    loader.fetch({&missed, 1});
-  } else if (default_loader) {
+  if (default_loader) {
     check_key(key);
-    loader.load(missed, default_loader, {});
+    loader.load({key, &value}, default_loader, {});
   } else {
     loader.fetch_in_background(key);
   }
@@ -69,42 +87,35 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
 }
 
 std::optional<Value> Cache::get(std::string_view key) {
-  {
-    crdt::Store& store = impl().store;
-    const auto reading = store.begin_reading();
-    const auto prepared = store.prepare(reading, key);
-    const crdt::Block* block = store.find(reading, key, prepared, impl_->clock.coarse_now());
-    if (block != nullptr) [[likely]] {
-      if (block->has_attributes()) [[unlikely]]
-        impl_->refresh_if_due(*block);
-      return std::optional<Value>{std::in_place, *block, block->value()};
-    }
-  }
-  return impl().miss(key, Reading::get);
+  Impl& cache = impl();
+  return cache.get(
+      key,
+      [](const crdt::Block& block) {
+        return std::optional<Value>{std::in_place, block, block.value()};
+      },
+      [&] { return cache.get_missed(key); });
 }
 
-bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool* hit) {
-  {
-    crdt::Store& store = impl().store;
-    const auto reading = store.begin_reading();
-    const auto prepared = store.prepare(reading, key);
-    const crdt::Block* block = store.find(reading, key, prepared, impl_->clock.coarse_now());
-    if (hit != nullptr) *hit = block != nullptr;
-    if (block != nullptr) [[likely]] {
-      if (block->has_attributes()) [[unlikely]]
-        impl_->refresh_if_due(*block);
-      reader(block->value());
-      return true;
-    }
-  }
-  const std::optional<Value> loaded = impl().miss(key, Reading::get);
-  if (loaded) reader(loaded->view());
-  return loaded.has_value();
+bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit) {
+  Impl& cache = impl();
+  return cache.get(
+      key,
+      [&](const crdt::Block& block) {
+        hit = true;
+        reader(block.value());
+        return true;
+      },
+      [&] {
+        hit = false;
+        const std::optional<Value> loaded = cache.get_missed(key);
+        if (loaded) reader(loaded->view());
+        return loaded.has_value();
+      });
 }
 
 std::optional<Value> Cache::fetch(std::string_view key) {
   bool hit = false;
-  return look_up(key, Reading::fetch, hit);
+  return look_up(key, hit);
 }
 
 std::vector<std::optional<Value>> Cache::get_many(std::span<const std::string_view> keys) {
@@ -115,30 +126,27 @@ std::vector<std::optional<Value>> Cache::fetch_many(std::span<const std::string_
   return look_up_many(keys, Reading::fetch, nullptr);
 }
 
-std::optional<Value> Cache::look_up(std::string_view key, Reading reading, bool& hit) {
+std::optional<Value> Cache::look_up(std::string_view key, bool& hit) {
   Impl& cache = impl();
-  const bool has_loader = reading == Reading::get && cache.default_loader;
-  std::optional<Refreshes::Attempt> due;
-  std::optional<Value> value = cache.find(key, has_loader ? &due : nullptr);
+  std::optional<Value> value = cache.find(key);
   hit = value.has_value();
-  if (!hit) value = cache.miss(key, reading);
-  if (due) cache.async.refresh(*std::move(due), cache.default_loader);
+  const Miss miss{key, &value};
+  if (!hit) cache.loader.fetch({&miss, 1});
   return value;
 }
 
 std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::string_view> keys, Reading reading,
                                                       std::vector<bool>* hits) {
   Impl& cache = impl();
-  const bool has_loader = reading == Reading::get && cache.default_loader;
-  std::vector<DueHit> due;
-  std::vector<std::optional<Value>> values = cache.find_many(keys, hits, has_loader ? &due : nullptr);
-  for (DueHit& hit : due) cache.async.refresh(std::move(hit.attempt), cache.default_loader);
   if (reading == Reading::fetch) {
+    std::vector<std::optional<Value>> values = cache.find_many(keys, hits);
     cache.loader.fetch(misses_among(keys, values));
     return values;
   }
+  std::vector<std::optional<Value>> values =
+      cache.find_many(keys, hits, [&](const Miss&, const crdt::Block& hit) { cache.refresh_if_due(hit); });
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (!values[i]) values[i] = cache.miss(keys[i], reading);
+    if (!values[i]) values[i] = cache.get_missed(keys[i]);
   }
   return values;
 }
@@ -167,8 +175,11 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   for (const std::string_view key : keys) check_key(key);
   cache.policy.check(options);
   std::vector<DueHit> due;
-  auto values =
-      rejected.empty() ? cache.find_many(keys, hits, &due) : std::vector<std::optional<Value>>(keys.size());
+  const auto note_if_due = [&](const Miss& place, const crdt::Block& hit) {
+    if (auto attempt = cache.loader.try_refresh(hit)) due.push_back({place, *std::move(attempt)});
+  };
+  auto values = rejected.empty() ? cache.find_many(keys, hits, note_if_due)
+                                 : std::vector<std::optional<Value>>(keys.size());
   cache.loader.load_many(misses_among(keys, values, rejected), std::move(due), loader, options);
   return values;
 }

@@ -57,12 +57,11 @@ struct WaitFor {
   std::size_t neighbours = 0;  ///< Number of other members of the own region.
 };
 
-/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. No call blocks but `fetch`,
-/// `fetch_many`, `get_or_load`, `get_or_load_many`, `get` and `get_many` with `Options::loader`, `wait` and
-/// `close`. Any call may throw std::bad_alloc.
+/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. Only these calls block: `fetch`,
+/// `get_or_load` and their `_many` forms; `get`, `read` and `get_many` with `Options::loader`; the `wait` calls,
+/// `drain` and `close`. Any call may throw std::bad_alloc.
 ///
-/// Calls for many keys take a span of views, any other range of strings, or a braced list such as `{"a",
-/// "b"}`.
+/// Calls for many keys take a span of views, any other range of strings, or a braced list: `{"a", "b"}`.
 ///
 /// A forked child does not inherit the caches of its parent. It closes their descriptors as it begins; there,
 /// their destructors and `close` do nothing, and every other call throws std::logic_error. If a loader forks,
@@ -97,7 +96,8 @@ class GEOLRU_API Cache {
   template <std::invocable<std::string_view> Reader>
   bool read(std::string_view key, Reader&& reader) {
     auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
-    return read_in_place(key, ReaderRef::to(call), nullptr);
+    bool hit = false;
+    return read_in_place(key, ReaderRef::to(call), hit);
   }
 
   /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not
@@ -455,8 +455,9 @@ class GEOLRU_API Cache {
   // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit.
   // Pointers may be null.
   enum class Reading : std::uint8_t { get, fetch };
-  bool read_in_place(std::string_view key, ReaderRef reader, bool* hit);
-  std::optional<Value> look_up(std::string_view key, Reading reading, bool& hit);
+  bool read_in_place(std::string_view key, ReaderRef reader, bool& hit);
+  /// Like `fetch`.
+  std::optional<Value> look_up(std::string_view key, bool& hit);
   std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,
                                                  std::vector<bool>* hits);
   /// Like `get_or_load`, but a stored value that equals `rejected` counts as absent.

@@ -69,14 +69,14 @@ class TypedCache {
     std::optional<T> decoded;
     auto reader = [&decoded](std::string_view bytes) { decoded = detail::decode_from<T>(bytes); };
     bool hit = false;
-    if (cache_->read_in_place(full(key), Cache::ReaderRef::to(reader), &hit) && !decoded)
+    if (cache_->read_in_place(full(key), Cache::ReaderRef::to(reader), hit) && !decoded)
       cache_->note_decode_miss(hit);
     return decoded;
   }
 
   [[nodiscard]] std::optional<T> fetch(std::string_view key) {
     bool hit = false;
-    const std::optional<Value> found = cache_->look_up(full(key), Cache::Reading::fetch, hit);
+    const std::optional<Value> found = cache_->look_up(full(key), hit);
     return decode(*cache_, found, hit);
   }
 
