@@ -7,7 +7,6 @@
 #include "crdt/limits.hpp"
 #include "lib/cache_impl.hpp"
 #include "lib/inspect.hpp"
-#include "lib/prefix_types.hpp"
 #include "lib/setup.hpp"
 
 namespace geolru {
@@ -29,7 +28,6 @@ void refuse_size(const char* what, std::size_t bytes, std::size_t most) {
 Cache::Cache(Options options) {
   Setup setup = prepare(options);
   ForkRegistration::require_handlers();
-  const bool has_log = options.log != nullptr;
   impl_ = std::make_unique<Impl>(std::move(setup), std::move(options));
   // In a forked child this object becomes empty, and the state that it shares with the parent is never
   // destroyed.
@@ -39,11 +37,9 @@ Cache::Cache(Options options) {
         impl->inherited = true;
       },
       this);
-  if (has_log) LoggingCaches::add(this);
 }
 
 Cache::~Cache() {
-  LoggingCaches::remove(this);
   if (!impl_) return;
   impl_->watchers.stop_all();
   impl_->async.stop();

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include <atomic>
 #include <new>
 #include <stdexcept>
 #include <utility>
@@ -24,6 +25,7 @@ constinit ForkRegistration* first GUARDED_BY(mutex) = nullptr;
 // The registrations of this process's ancestors. They stay reachable, so that leak checkers do not report
 // them.
 constinit ForkRegistration* inherited GUARDED_BY(mutex) = nullptr;
+constinit std::atomic<std::uint64_t> registrations_made{0};
 
 }  // namespace
 
@@ -36,11 +38,21 @@ void ForkRegistration::require_handlers() {
   if (install_error_ != 0) throw std::bad_alloc{};
 }
 
+bool ForkRegistration::exists_for(const void* object) {
+  const crdt::Lock lock{mutex};
+  const ForkRegistration* each = first;
+  while (each != nullptr && each->object_ != object) each = each->next_;
+  return each != nullptr;
+}
+
+std::uint64_t ForkRegistration::count() { return registrations_made.load(std::memory_order_relaxed); }
+
 ForkRegistration::ForkRegistration(void (*disown)(void* object), void* object)
     : disown_{disown}, object_{object} {
   const crdt::Lock lock{mutex};
   next_ = std::exchange(first, this);
   place_ = &first;
+  ++registrations_made;
   if (next_ != nullptr) next_->place_ = &next_;
 }
 

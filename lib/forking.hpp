@@ -5,6 +5,8 @@
 // otherwise leaves them untouched.
 #pragma once
 
+#include <cstdint>
+
 namespace geolru {
 
 /// Registers an object that a forked child must not use.
@@ -12,6 +14,11 @@ class ForkRegistration {
  public:
   /// Throws std::bad_alloc if the library's fork handlers could not be installed.
   static void require_handlers();
+
+  /// Returns whether `object` is registered in this process, without touching it. Takes a process-wide lock.
+  [[nodiscard]] static bool exists_for(const void* object);
+  /// Returns the number of registrations that have been made, including those that have ended. Takes no lock.
+  [[nodiscard]] static std::uint64_t count();
 
   /// A child calls `disown(object)` once, before fork() returns there. The child must not destroy the
   /// registration.

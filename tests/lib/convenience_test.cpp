@@ -1,4 +1,5 @@
 // tests/lib/convenience_test.cpp – the short forms of calls: TTLs, lists, ranges, and other shapes of loaders.
+#include <list>
 #include <map>
 #include <mutex>
 #include <set>
@@ -127,6 +128,25 @@ TEST_CASE("convenience: two types with one prefix are logged once", "[lib]") {
   REQUIRE(warnings.size() == 1);
   CHECK_THAT(warnings[0], Catch::Matchers::StartsWith(
                               R"(TypedCache<int> and TypedCache<float> have the same prefix "a\)"));
+}
+
+TEST_CASE("convenience: each cache warns, among hundreds and at the address of an earlier one", "[lib]") {
+  std::atomic<std::size_t> warnings = 0;
+  const Options options{.capacity_bytes = 4'096, .log = [&](LogLevel level, std::string_view) {
+                          warnings += level == LogLevel::warning ? 1 : 0;
+                        }};
+  const auto misuse = [](Cache& cache) {
+    const TypedCache<int> counts{cache};
+    const TypedCache<float> prices{cache};
+  };
+  std::list<Cache> caches;
+  for (int i = 0; i < 600; ++i) misuse(caches.emplace_back(options));
+  CHECK(eventually([&] { return warnings == 600; }));
+  std::optional<Cache> reused;
+  for (const std::size_t expected : {601U, 602U}) {
+    misuse(reused.emplace(options));
+    CHECK(eventually([&] { return warnings == expected; }));
+  }
 }
 
 TEST_CASE("convenience: threads agree on the type of a prefix, and the table is bounded", "[lib]") {
