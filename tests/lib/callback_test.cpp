@@ -35,8 +35,8 @@ TEST_CASE("log: it may make every call there is, while others do the same", "[li
   std::atomic<int> calls{0};
   std::atomic<Cache*> cache{nullptr};
   const auto use = [&](LogLevel, std::string_view) {
+    while (cache == nullptr) std::this_thread::yield();
     Cache* const self = cache.load();
-    if (self == nullptr) return;
     const auto token = self->set("from log", "v");
     self->wait(token, 1, 50ms);
     static_cast<void>(self->get("from log"));
@@ -109,22 +109,24 @@ TEST_CASE("log: however long it takes, the cache goes on, and what is told is wh
     CHECK(west.wait(west.set("k", "v"), 1, 10s));
     CHECK(lines == 0);
     release.set_value();
+    CHECK(eventually([&] { return lines >= 3; }));  // started, connected, joined
   }
-  CHECK(lines >= 3);  // started, connected, joined
 }
 
 TEST_CASE("log: closing waits a second for a log that takes longer, and destroying until it is done",
           "[lib][log]") {
-  std::atomic<bool> entered{false}, left{false};
+  std::atomic<bool> entered{false}, closed{false}, left{false};
   {
     Cache cache{{.log = [&](LogLevel, std::string_view) {
       entered = true;
-      std::this_thread::sleep_for(2s);
+      eventually([&] { return closed.load(); });
+      std::this_thread::sleep_for(1'200ms);
       left = true;
     }}};
     CHECK(eventually([&] { return entered.load(); }));
     cache.close();
     CHECK_FALSE(left);
+    closed = true;
   }
   CHECK(left);
 }
@@ -163,8 +165,11 @@ TEST_CASE("log: it is told that the cache started, with its name, region, cluste
                    const std::lock_guard lock{mutex};
                    if (level >= LogLevel::info) lines.emplace_back(line);
                  }}};
+    REQUIRE(eventually([&] {
+      const std::lock_guard lock{mutex};
+      return !lines.empty();
+    }));
   }
-  REQUIRE_FALSE(lines.empty());
   for (const char* part : {"started \"one \\\"two\\\"\"", "\"east\"", "\"red\"",
                            "127.0.0.1:", "127.0.0.1:1, localhost:2", "origin "}) {
     INFO(lines[0]);

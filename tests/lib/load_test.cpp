@@ -1,4 +1,5 @@
 #include <geolru/cache.hpp>
+#include <geolru/testing.hpp>
 #include <geolru/typed.hpp>
 
 #include <pthread.h>
@@ -361,16 +362,17 @@ TEST_CASE("load: a loader that loads its own key with a limit gets nothing after
 }
 
 TEST_CASE("load: the TTL counts from its end", "[lib]") {
-  Cache cache;
+  const auto clock = std::make_shared<ManualClock>();
+  Cache cache{{.clock = clock}};
   int calls = 0;
   const auto slow = [&](auto) -> Reply {
     ++calls;
-    std::this_thread::sleep_for(60ms);
+    clock->advance(10s);
     return "v";
   };
   for (int i = 0; i < 3; ++i) CHECK(text(cache.get_or_load("k", slow, {.ttl = 50s})) == "v");
   CHECK(calls == 1);
-  CHECK(*cache.ttl("k") > 50s - 60ms);
+  CHECK(cache.ttl("k") == 50s);
 }
 
 TEST_CASE("load: one that fails or finds nothing is over", "[lib]") {

@@ -12,6 +12,7 @@
 #include <thread>
 #include <vector>
 
+#include "gossip/core/timing.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 
@@ -279,7 +280,7 @@ TEST_CASE("region: a loader slower than load_wait holds nobody up longer than th
 
 TEST_CASE("region: a caller waits for others no longer than load_wait in total, also where one is silent",
           "[lib][net]") {
-  Region region{2, {.fetch_timeout = 3s, .load_wait = 200ms}};
+  Region region{2, {.fetch_timeout = 20s, .load_wait = 200ms}};
   std::atomic<bool> is_stalled{false}, may_go_on{false};
   std::thread silent{[&] {
     Inspector::loop(*region.nodes()[0]).with_engine([&](gossip::Engine&, gossip::Now) {
@@ -300,11 +301,13 @@ TEST_CASE("region: a caller waits for others no longer than load_wait in total, 
   may_go_on = true;
   silent.join();
   REQUIRE(falls_silent);
-  for (const auto each : waited) CHECK(each < 1s);
+  for (const auto each : waited) CHECK(each < gossip::timing::suspect_after);
 }
 
 TEST_CASE("region: a load begins once the right is given, not when it was asked for", "[lib][net]") {
-  Region region{2};
+  Options options = patient();
+  options.max_drift = 60s;  // A load that follows an erase this closely expires after `max_drift`.
+  Region region{2, options};
   Cache& first = *region.nodes()[0];
   Cache& second = *region.nodes()[1];
   std::atomic<int> loaders{0};
@@ -334,17 +337,21 @@ TEST_CASE("region: a load begins once the right is given, not when it was asked 
 
 TEST_CASE("region: without load_wait each node loads for itself", "[lib][net]") {
   Region region{2, {.load_wait = 0ms}};
-  Loader loader;
+  std::atomic<int> calls{0}, side_by_side{0};
   on_all(region, 1, [&](Cache& cache) {
     static_cast<void>(cache.get_or_load("k", [&](std::string_view) {
-      return loader.call([](int) { return std::optional<std::string>{"v"}; });
+      ++calls;
+      if (eventually([&] { return calls == 2; })) ++side_by_side;
+      return "v";
     }));
   });
-  CHECK(loader.calls == 2);
+  CHECK(side_by_side == 2);
 }
 
 TEST_CASE("region: two full nodes hold more than each of them", "[lib][net]") {
-  Region region{2, {.capacity_entries = 100}};
+  Options options = patient();
+  options.capacity_entries = 100;
+  Region region{2, options};
   Cache& a = *region.nodes()[0];
   Cache& b = *region.nodes()[1];
   for (int i = 0; i < 180; ++i) {
