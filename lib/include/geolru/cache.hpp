@@ -407,6 +407,10 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
+  /// For callers that decode values themselves, as TypedCache does. Counts a value that did not decode in
+  /// `Stats::decode_misses`. If the read was counted as a hit, it becomes a miss.
+  void note_decode_miss(bool was_hit);
+
   /// Hands the keys that this node owns to the neighbours that are next in rank, most recently used first,
   /// and stops owning keys for good. Call it before `close`. The node goes on serving reads and writes.
   /// Returns true when the neighbours have answered for every value, or if there is no neighbour. Returns
@@ -473,7 +477,6 @@ class GEOLRU_API Cache {
   /// Like `get_or_load_async`; see `load`. `hit` is set before any callback runs.
   void load_async(std::string_view key, AsyncLoader loader, LoadCallback done, SetOptions options,
                   const Value* rejected, bool* hit);
-  void note_decode_miss(bool was_hit);
   /// Logs a warning if `prefix` has been used for another type. Does nothing if `cache` has yet to be constructed.
   static void note_type(const Cache* cache, std::string_view prefix, std::string_view type);
 
