@@ -8,9 +8,13 @@ import pytest
 from harness import World
 
 
+def read_seed(text):
+    return random.SystemRandom().randrange(1_000_000) if text == "random" else int(text)
+
+
 def pytest_addoption(parser):
     parser.addoption("--build", type=pathlib.Path, help="a Meson build folder")
-    parser.addoption("--seed", type=int, default=random.SystemRandom().randrange(1_000_000))
+    parser.addoption("--seed", type=read_seed, default=1, help="a number, or random")
     parser.addoption("--commands", type=int, default=10_000, help="length of each comparison with Redis")
 
 

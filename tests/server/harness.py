@@ -1,8 +1,10 @@
 """Starts servers on free loopback ports, and talks to them in plain RESP."""
+import contextlib
 import os
 import pathlib
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import time
@@ -116,12 +118,17 @@ class Server:
     def __init__(self, program, log, flags=(), environment=None):
         self.program, self.log_path, self.flags = program, log, [str(flag) for flag in flags]
         self.environment = {**clean_environment(), **(environment or {})}
-        self.port = "any"
+        # A bound socket that does not listen keeps other programs from taking the port during a restart.
+        self.reservation = socket.socket()
+        self.reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self.reservation.bind(("127.0.0.1", 0))
+        self.port = self.reservation.getsockname()[1]
         self.clients = []
         self.start()
 
     def start(self):
-        with open(self.log_path, "wb") as log:
+        self.earlier_log_bytes = self.log_path.stat().st_size if self.log_path.exists() else 0
+        with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen([self.program, "--bind", "127.0.0.1", "--port", str(self.port),
                                              *self.flags], stderr=log, env=self.environment)
         try:
@@ -130,10 +137,10 @@ class Server:
         except BaseException:
             self.kill()
             raise
-        self.port = self.port_for("clients") or "off"
 
     def log(self):
-        return self.log_path.read_text("utf-8")
+        """Returns what the server has logged since its last start."""
+        return self.log_path.read_bytes()[self.earlier_log_bytes:].decode()
 
     def port_for(self, whom):
         found = re.search(rf"listening for {whom} on [\d.]+:(\d+)", self.log())
@@ -173,14 +180,27 @@ class Server:
         with answer:
             return answer.status, answer.read().decode()
 
+    @contextlib.contextmanager
+    def frozen(self):
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            stat = pathlib.Path(f"/proc/{self.process.pid}/stat")
+            eventually(lambda: stat.read_text("utf-8").rpartition(")")[2].split()[0] == "T")
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
+
     def kill(self):
         self.process.kill()
         self.process.wait()
 
+    def close_clients(self):
+        while self.clients:
+            self.clients.pop().close()
+
     def stop(self):
         """Ends the server gracefully. A crash or a sanitizer's report fails the test."""
-        for client in self.clients:
-            client.close()
+        self.close_clients()
         try:
             self.process.terminate()
             assert self.process.wait(PATIENCE) == 0, self.log()
@@ -197,6 +217,8 @@ class World:
         self.servers = []
 
     def start(self, *flags, environment=None):
+        # Nodes keep dialling the port of a dead peer, which a node of another test may have by then.
+        environment = {"GEOLRU_CLUSTER": self.folder.name, **(environment or {})}
         server = Server(self.program, self.folder / f"server-{len(self.servers)}.log", flags, environment)
         self.servers.append(server)
         return server
@@ -224,6 +246,10 @@ class World:
         finally:
             for server in self.servers:
                 server.kill()
+                server.reservation.close()
+        for server in self.servers:
+            log = server.log_path.read_text("utf-8")
+            assert "Sanitizer" not in log, log
 
 
 def find_redis(folder):

@@ -1,7 +1,5 @@
 """Two servers: replication, WAIT, fetches from a neighbour, and client-side caching."""
-import contextlib
 import random
-import signal
 
 import pytest
 
@@ -17,21 +15,12 @@ def regions(shared_world):
 def pair(regions):
     """A client of each region. Both speak RESP3, and the cluster is empty."""
     eu, us = (server.connect(3) for server in regions)
-    assert eu.pipeline([["FLUSHALL"], ["WAIT", 1, 0]]) == ["OK", 1]
+    # One flush could lose against a write that the other region made in the same millisecond.
+    for client in (us, eu):
+        replicated(client, "FLUSHALL")
     yield eu, us
-    eu.close()
-    us.close()
-
-
-@contextlib.contextmanager
-def frozen(server):
-    server.process.send_signal(signal.SIGSTOP)
-    try:
-        stat = f"/proc/{server.process.pid}/stat"
-        eventually(lambda: open(stat, encoding="utf-8").read().rpartition(")")[2].split()[0] == "T")
-        yield
-    finally:
-        server.process.send_signal(signal.SIGCONT)
+    for server in regions:
+        server.close_clients()
 
 
 def replicated(client, *words):
@@ -53,7 +42,7 @@ def test_wait_counts_regions_and_blocks_only_its_client(regions, pair):
     eu, other = pair[0], regions[0].connect()
     replicated(eu, "SET", "a", 1)
     assert eu("WAIT", 2, 50) == 1
-    with frozen(regions[1]):
+    with regions[1].frozen():
         assert eu.pipeline([["SET", "a", 2], ["WAIT", 1, 50], ["MULTI"], ["WAIT", 1, 0], ["EXEC"]]) == [
             "OK", 0, "OK", "QUEUED", [0]]
         eu.send(encode("WAIT", 1, 0) + encode("PING"))
@@ -147,7 +136,9 @@ def start_small_and_large(world):
     small.wait_for_links(1)
     large.connect().pipeline([["SET", key, value_of(key)] for key in KEYS])
     client = small.connect()
-    eventually(lambda: b"(default)" in client("GEOLRU.WHY", KEYS[-1]))
+    for first in range(0, len(KEYS), 100):  # Writes of different keys may arrive in any order.
+        questions = [["GEOLRU.WHY", key] for key in KEYS[first:first + 100]]
+        eventually(lambda: all(b"(default)" in why for why in client.pipeline(questions)), "the writes")
     return small, large
 
 
@@ -191,12 +182,12 @@ def test_commands_see_the_keys_that_only_a_neighbour_holds(world):
 def test_a_get_that_waits_for_a_neighbour_blocks_nobody_else(world):
     small, large = start_small_and_large(world)
     waiting, other = small.connect(), small.connect()
-    key = keys_elsewhere(other)[0]
-    with frozen(large):
-        waiting.send(encode("GET", key) + encode("PING"))
+    keys = keys_elsewhere(other)[:10]  # A hand-over may still bring one of them.
+    with large.frozen():
+        waiting.send(b"".join(encode("GET", key) for key in keys) + encode("PING"))
         eventually(lambda: b"flags=b" in other("CLIENT", "LIST"))
         assert other.pipeline([["SET", "mine", 1], ["GET", "mine"]]) == ["OK", b"1"]
-    assert [waiting.read(), waiting.read()] == [value_of(key), "PONG"]
+    assert [waiting.read() for _ in range(11)] == [*map(value_of, keys), "PONG"]
 
 
 def test_a_tracking_client_of_a_full_node_keeps_no_stale_value(world, pytestconfig):
@@ -233,6 +224,6 @@ def test_a_tracking_client_of_a_full_node_keeps_no_stale_value(world, pytestconf
 def test_sigterm_waits_for_the_neighbours_to_take_the_keys_but_not_beyond_the_timeout(world):
     leaving, staying = world.start_pair("--drain-timeout", "50ms", regions=("eu", "eu"))
     leaving.connect().pipeline([["SET", key, 1] for key in KEYS])
-    with frozen(staying):
+    with staying.frozen():
         leaving.stop()
     assert "drain_timeout" in leaving.log()

@@ -92,6 +92,16 @@ class Generator:
         return [word if isinstance(word, bytes) else str(word).encode() for word in words]
 
 
+def with_preparation(words):
+    """Returns the command behind those that keep it clear of known differences."""
+    name = words[0].upper()
+    if name == b"FLUSHDB":  # In database 0, geolru-server empties all databases.
+        return [[b"SELECT", b"1"], words]
+    if name == b"DBSIZE":  # Redis counts an expired key until a command or its timer meets the key.
+        return [[b"EXISTS", *KEYS], words]
+    return [words]
+
+
 def agree(words, ours, theirs):
     name = words[0].upper()
     if name in TOLERANCES and ours[0] == theirs[0] == ":" and min(ours[1], theirs[1]) > 0:
@@ -130,9 +140,7 @@ def test_replies_equal_those_of_redis(world, redis, protocol, pytestconfig):
     history, queued, differences = [], [], []
     while len(history) < pytestconfig.getoption("commands") and not differences:
         commands = [generator.command() for _ in range(generator.pick(1, 3, 40))]
-        # A listed difference: FLUSHDB in database 0 empties all databases.
-        commands = [each for words in commands
-                    for each in ([[b"SELECT", b"1"], words] if words[0].upper() == b"FLUSHDB" else [words])]
+        commands = [each for words in commands for each in with_preparation(words)]
         for each in (geolru, redis):
             each.send(b"".join(encode(*words) for words in commands))
         for words in commands:

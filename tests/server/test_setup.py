@@ -73,16 +73,13 @@ def test_a_draining_server_survives_sighup_and_leaves_the_socket_to_its_successo
     old = world.start("--listen", "127.0.0.1:0", "--seed", neighbour.node_address(), "--unix-socket", path)
     old.wait_for_links(1)
     client = old.connect()
-    neighbour.process.send_signal(signal.SIGSTOP)  # Makes the drain last.
-    try:
+    with neighbour.frozen():  # Makes the drain last.
         assert client("SET", "a", 1) == "OK"
         old.process.terminate()
         assert client.is_closed()
         client.close()
         new = world.start("--unix-socket", path)
         old.process.send_signal(signal.SIGHUP)
-    finally:
-        neighbour.process.send_signal(signal.SIGCONT)
     assert old.process.wait(60) == 0
     assert new.connect(address=path)("PING") == "PONG"
 
@@ -169,12 +166,9 @@ def test_http_serves_metrics_and_probes(world):
 def test_a_node_that_has_not_joined_is_healthy_but_not_ready(world):
     seed = world.start("--listen", "127.0.0.1:0")
     address = seed.node_address()
-    seed.process.send_signal(signal.SIGSTOP)
-    try:
+    with seed.frozen():
         server = world.start("--http", "any", "--seed", address, "--connect-timeout", "1m")
         assert [server.http(path)[0] for path in ("/healthz", "/readyz")] == [200, 503]
-    finally:
-        seed.process.send_signal(signal.SIGCONT)
     eventually(lambda: server.http("/readyz")[0] == 200)
 
 

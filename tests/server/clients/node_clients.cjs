@@ -47,11 +47,12 @@ const drivers = {
     assert.deepEqual(await there.multi().set('n', '1').incr('n').exec(), ['OK', 2]);
     assert.deepEqual(await there.multi().set('n', '1').incr('n').execAsPipeline(), ['OK', 2]);
 
-    // The second read is served by the client's own cache, until the other region writes.
-    assert.equal(await there.get('a'), '1');
-    const hits = there.clientSideCache.stats().hitCount;
-    assert.equal(await there.get('a'), '1');
-    assert.equal(there.clientSideCache.stats().hitCount, hits + 1);
+    // Repeated reads are served by the client's own cache, until the other region writes. The invalidation for the
+    // first write may arrive after the first read.
+    await eventually(async () => {
+      const hits = there.clientSideCache.stats().hitCount;
+      return [await there.get('a'), there.clientSideCache.stats().hitCount - hits];
+    }, ['1', 1]);
     await here.set('a', 'new');
     await eventually(() => there.get('a'), 'new');
     await killSecondServer();
