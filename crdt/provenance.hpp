@@ -20,6 +20,11 @@ enum class Provenance : std::uint8_t {
   restored,   ///< From the snapshot of this node's previous run.
 };
 
+/// Returns true if this node made the record, by a write or a load.
+[[nodiscard]] constexpr bool is_own_write(Provenance provenance) {
+  return provenance == Provenance::written || provenance == Provenance::loaded;
+}
+
 /// Why a stub has no value, apart from deletion and expiry.
 enum class Absence : std::uint8_t {
   never_came,   ///< The sender of the record had no value either.

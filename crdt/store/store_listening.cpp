@@ -4,13 +4,6 @@
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
-namespace {
-
-bool is_own_write(Provenance provenance) {
-  return provenance == Provenance::written || provenance == Provenance::loaded;
-}
-
-}  // namespace
 
 // -- Shard -------------------------------------------------------------------------------------------
 

@@ -26,8 +26,7 @@ struct Streamed {
   bool has_neighbours = true;             ///< The writes of other nodes are relayed to neighbours only.
 
   [[nodiscard]] bool covers(std::uint64_t event, const Block& block) const {
-    const bool is_own = block.provenance() == Provenance::written || block.provenance() == Provenance::loaded;
-    if (!is_own && !has_neighbours) return true;
+    if (!is_own_write(block.provenance()) && !has_neighbours) return true;
     return event < (is_large(block) ? next_large : next);
   }
 };
