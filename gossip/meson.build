@@ -40,6 +40,7 @@ engine_sources = files(
   'replication/transfers.cpp',
   'replication/watermark_requests.cpp',
   'fetch/fetcher.cpp',
+  'fetch/fetcher_answers.cpp',
   'fetch/leases_claimed.cpp',
   'fetch/leases_granted.cpp',
   'session/connector.cpp',

@@ -29,7 +29,6 @@ class Fetching {
   };
 
   void begin_round(std::span<const Miss> misses);
-  [[nodiscard]] bool may_have_filled_a_window() const;
 
   Loader& loader_;
   Waker& waker_;
@@ -38,9 +37,6 @@ class Fetching {
   // The current round.
   std::list<Request> requests_;
   std::vector<Miss> not_asked_;  // The loop's queue had no room for these.
-  std::vector<Miss> not_found_;
-  std::size_t bytes_ = 0;               // Of the values that this round has received.
-  std::size_t all_bytes_at_begin_ = 0;  // Loader::bytes_fetched_ when the round began.
 };
 
 }  // namespace geolru

@@ -112,7 +112,6 @@ class Loader {
   Waits<crdt::KeyHash, bool> fetches_;  // The answer says whether the value was found.
   Waits<gossip::ClaimId, gossip::Claimed> claims_;
   std::atomic<std::uint64_t> last_claim_{0};
-  std::atomic<std::size_t> bytes_fetched_{0};  // By all calls. Wraps around.
   std::atomic<bool> closed_{false};
 
   std::atomic<std::uint64_t> loads_{0}, loads_empty_{0}, loads_failed_{0}, loads_shared_{0},

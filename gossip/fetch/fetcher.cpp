@@ -33,18 +33,20 @@ bool Fetcher::begin(Now now, crdt::KeyHash hash, Fetching::Reach reach) {
     fetching.version = *version;
   }
   fetching.reach = reach;
-  fetching.order = rank_sources(hash, fetching.version, reach);
+  fetching.order = rank_sources(now, hash, fetching.version, reach);
   fetching.next = 0;
   fetching.give_up_at = now.steady + options_.fetch_timeout;
   if (!fetching.is_awaited()) request_next(now, hash, fetching);
   return true;
 }
 
-/// Returns the peers to ask, in order: a draining owner of the key, its owners in this region, the member next in line to own it,
-/// the node that wrote `version`, and the nearest node of another region, which asks that region's owners.
-std::vector<LinkId> Fetcher::rank_sources(crdt::KeyHash hash, crdt::Version version, Fetching::Reach reach) {
+/// Returns the peers to ask, in order: a draining owner of the key, its owners in this region, the member next
+/// in line to own it, the node that wrote `version`, and the nearest node of another region, which asks that
+/// region's owners.
+std::vector<LinkId> Fetcher::rank_sources(Now now, crdt::KeyHash hash, crdt::Version version,
+                                          Fetching::Reach reach) {
   const crdt::Owners* const owners = ownership_.owners();
-  if (!owners) return rank_by_distance(version);
+  if (!owners) return rank_by_distance(now, version);
   std::vector<LinkId> order;
   const auto add = [&](const Link* link) {
     if (link == nullptr || std::ranges::find(order, link->id) != order.end()) return;
@@ -76,13 +78,16 @@ std::vector<LinkId> Fetcher::rank_sources(crdt::KeyHash hash, crdt::Version vers
 }
 
 /// Returns all peers by round trip, except that neighbours come first, led by the writer of the version.
-std::vector<LinkId> Fetcher::rank_by_distance(crdt::Version version) const {
+/// Peers that are late with an answer come last.
+std::vector<LinkId> Fetcher::rank_by_distance(Now now, crdt::Version version) const {
   std::vector<const Link*> by_cost;
   by_cost.reserve(links_.established().size());
   for (const auto& [origin, link] : links_.established()) by_cost.push_back(link);
   const auto cost = [&](const Link* link) {
     const bool is_writer = link->peer().origin == version.origin;
-    return std::tuple{!link->is_near(), link->is_near() && !is_writer, link->clock.round_trip(), link->id};
+    const bool is_late = link->activity.is_unresponsive(now.steady, hedge_delay(*link));
+    return std::tuple{is_late, !link->is_near(), link->is_near() && !is_writer, link->clock.round_trip(),
+                      link->id};
   };
   std::ranges::sort(by_cost, {}, cost);
   std::vector<LinkId> order;
@@ -95,9 +100,9 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
   while (fetching.next < fetching.order.size() && fetching.attempts.size() < limits::fetch_asks_max) {
     Link* const link = links_.find(fetching.order[fetching.next++]);
     if (link == nullptr || link->window.unsent() >= limits::link_window_bytes) continue;
-    // If only some nodes store each key, this peer may have the only copy, so tolerate a longer silence.
-    const Ms timeout = ownership_.owners() ? options_.fetch_timeout : hedge_delay(*link);
-    if (link->activity.is_unresponsive(now.steady, timeout) || link->progress.is_quarantined()) continue;
+    // A peer that is merely late is still asked, because it may have the only copy.
+    if (link->activity.is_unresponsive(now.steady, options_.fetch_timeout)) continue;
+    if (link->progress.is_quarantined()) continue;
     // Skip the owner that was asked for the key's lease: it would have offered the value if it had one.
     if (leases_.last_owner(hash) == link->id || fetching.find(link->id) != fetching.attempts.end()) continue;
     // Skip a peer that may have missed an overwrite which this node no longer remembers. This node could not
@@ -141,16 +146,8 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   if (fetching_.empty()) timers_.stop(Timer::fetches);
   outbox_.add(FetchEnded{.hash = hash, .found = found});
   for (const Fetching::Requester& requester : ended.mapped().requesters) {
-    Link* const link = links_.find(requester.link);
-    if (link == nullptr || !outbox_.can_send(*link, Priority::data)) continue;
-    Fetched answer;
-    if (auto held = value_for(now, requester.wanted, true)) {
-      answer.records.push_back(*std::move(held));
-    } else {
-      answer.missing.push_back(hash);
-    }
-    stats_.values_out_by_fetch += values_in(answer.records);
-    outbox_.send(*link, answer);
+    if (Link* const link = links_.find(requester.link))
+      accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});
   }
 }
 
@@ -169,8 +166,19 @@ void Fetcher::on_tick(Now now) {
   send_requests();
 }
 
+std::string_view Fetcher::check() const {
+  if (fetching_.size() > limits::fetches_max) return "fetches are bounded";
+  if (!fetching_.empty() && !timers_.runs(Timer::fetches)) return "fetches end";
+  for (const auto& [id, waiting] : waiting_) {
+    const Link* const link = links_.find(id);
+    if (link == nullptr || !link->window.is_blocked()) return "a request waits only for a full send window";
+  }
+  return {};
+}
+
 void Fetcher::forget(LinkId gone) {
   unsent_.erase(gone);
+  waiting_.erase(gone);
   for (auto& [hash, fetching] : fetching_) {
     const auto attempt = fetching.find(gone);
     if (attempt == fetching.attempts.end() || std::exchange(attempt->answered, true)) continue;
@@ -216,76 +224,6 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
     transfers_.await_value(now, link, record, {.is_missed = true});
   if (is_stored) return end(now, hash, true);
   request_next(now, hash, fetching);
-}
-
-// -- Answering the fetches of peers ------------------------------------------------------------------------
-
-std::optional<crdt::Outgoing> Fetcher::value_for(Now now, const KeyVersion& wanted, bool or_newer) {
-  auto held = replica_.give(now, wanted.hash);
-  if (!held) return std::nullopt;
-  const crdt::Version version = held->meta.version();
-  if (version != wanted.version && (!or_newer || version < wanted.version)) return std::nullopt;
-  return held;
-}
-
-/// Returns the record of exactly the wanted version, to repair a peer. Omits a value that reads may not see.
-std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersion& wanted) {
-  auto held = replica_.show(wanted.hash);
-  if (!held || held->meta.version() != wanted.version) return std::nullopt;
-  if (!store_.serves(*held, now.wall)) held->block = {};
-  return held;
-}
-
-/// Called when a peer asks for a value that this node lacks. If the peer is in another region, fetches the
-/// value from this region, and returns true if the peer will be answered when that fetch ends. A peer in this
-/// region can ask the other nodes itself, so the result is false. If this node owns the key, it then still
-/// fetches the value, to have it for later requests.
-bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
-  const crdt::Owners* const owners = ownership_.owners();
-  if (!owners || replica_.is_quarantined()) return false;
-  if (link.is_near()) {
-    const auto known = store_.wanted(wanted.hash, now.wall);
-    if (known && *known != crdt::Version{} && owners->owns(wanted.hash))
-      static_cast<void>(begin(now, wanted.hash, Fetching::Reach::region));
-    return false;
-  }
-  if (!begin(now, wanted.hash, Fetching::Reach::region)) return false;
-  const auto begun = fetching_.find(wanted.hash);
-  if (begun == fetching_.end()) return false;  // The fetch ended at once, for lack of peers.
-  auto& waiting = begun->second.requesters;
-  if (std::ranges::find(waiting, link.id, &Fetching::Requester::link) != waiting.end()) return false;
-  waiting.push_back({.link = link.id, .wanted = wanted});
-  return true;
-}
-
-void Fetcher::on_fetch(Now now, Link& link, const Fetch& fetch) {
-  if (!outbox_.can_send(link, Priority::data)) return;  // A peer with a full send window gets no answer.
-  Fetched answer{.whole = fetch.whole};
-  std::size_t bytes = 0;
-  const auto flush = [&] {
-    auto& counter = fetch.whole ? stats_.values_out_by_anti_entropy : stats_.values_out_by_fetch;
-    counter += values_in(answer.records);
-    outbox_.send(link, answer);
-    answer = {.whole = fetch.whole};
-    bytes = 0;
-  };
-  for (const KeyVersion& wanted : fetch.wanted) {
-    std::optional<crdt::Outgoing> held;
-    // Values that do not fit into the send window are reported as missing.
-    const bool has_space = bytes < limits::link_window_bytes && outbox_.can_send(link, Priority::data);
-    if (has_space)
-      held = fetch.whole ? record_for_audit(now, wanted) : value_for(now, wanted, fetch.or_newer);
-    if (!held) {
-      if (has_space && fetch.or_newer && fetch_for_peer(now, link, wanted)) continue;
-      answer.missing.push_back(wanted.hash);
-      continue;
-    }
-    if (held->block && !crdt::is_large(*held->block)) bytes += held->block->content().size();
-    answer.records.push_back(std::move(*held));
-    if (bytes >= limits::records_frame_bytes_target) flush();
-  }
-  if (!answer.missing.empty() || !answer.records.empty()) flush();
-  send_requests();
 }
 
 }  // namespace geolru::gossip

@@ -2,6 +2,7 @@
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <span>
@@ -30,14 +31,15 @@ class Fetcher : Component {
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
   /// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
   void end(Now now, crdt::KeyHash hash, bool found);
-  [[nodiscard]] std::string_view check() const {
-    const bool can_end = fetching_.empty() || timers_.runs(Timer::fetches);
-    return fetching_.size() <= limits::fetches_max && can_end ? "" : "fetches are bounded, and end";
-  }
+  [[nodiscard]] std::string_view check() const;
   void on_tick(Now now);
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
   void forget(LinkId gone);
+
+  /// Answers a peer's request. The keys for which the link's send window has no space wait for resume().
   void on_fetch(Now now, Link& link, const Fetch& fetch);
+  /// Called when a link's send window has space again.
+  void resume(Now now, Link& link);
 
  private:
   struct Fetching {
@@ -65,15 +67,39 @@ class Fetcher : Component {
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
   };
 
+  /// A request of a peer.
+  struct PeerRequest {
+    Fetch fetch;
+    bool may_forward = true;  // False once this region has been asked for the value.
+    std::size_t next = 0;     // Index of the first key that has no answer yet.
+    SteadyMs expires_at{};
+
+    [[nodiscard]] bool is_answered() const { return next == fetch.wanted.size(); }
+  };
+
+  /// The requests that wait for space in one link's send window, oldest first.
+  struct Waiting {
+    std::deque<PeerRequest> requests;
+    std::size_t keys = 0;  // Of all requests.
+
+    void pop() {
+      keys -= requests.front().fetch.wanted.size();
+      requests.pop_front();
+    }
+  };
+
   [[nodiscard]] bool begin(Now now, crdt::KeyHash hash, Fetching::Reach reach);
-  [[nodiscard]] std::vector<LinkId> rank_sources(crdt::KeyHash hash, crdt::Version version,
+  [[nodiscard]] std::vector<LinkId> rank_sources(Now now, crdt::KeyHash hash, crdt::Version version,
                                                  Fetching::Reach reach);
-  [[nodiscard]] std::vector<LinkId> rank_by_distance(crdt::Version version) const;
+  [[nodiscard]] std::vector<LinkId> rank_by_distance(Now now, crdt::Version version) const;
   [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching);
   void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
   void send_requests();
   [[nodiscard]] Fetching* mark_answered(LinkId link, crdt::KeyHash hash);
   void take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching);
+
+  void accept(Now now, Link& link, PeerRequest request);
+  void answer(Now now, Link& link, PeerRequest& request);
   [[nodiscard]] std::optional<crdt::Outgoing> value_for(Now now, const KeyVersion& wanted, bool or_newer);
   [[nodiscard]] std::optional<crdt::Outgoing> record_for_audit(Now now, const KeyVersion& wanted);
   [[nodiscard]] bool fetch_for_peer(Now now, Link& link, const KeyVersion& wanted);
@@ -84,6 +110,7 @@ class Fetcher : Component {
   Transfers& transfers_;
   std::map<crdt::KeyHash, Fetching> fetching_;        // Invariant: at most limits::fetches_max.
   std::map<LinkId, std::vector<KeyVersion>> unsent_;  // Requests that send_requests() will send together.
+  std::map<LinkId, Waiting> waiting_;                 // Invariant: no queue is empty.
 };
 
 }  // namespace geolru::gossip

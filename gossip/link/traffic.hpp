@@ -33,8 +33,7 @@ class LinkActivity {
   /// Called when the peer is told of a large value or requests a chunk of one. It will likely request more.
   void on_chunks_expected(SteadyMs now) { serves_chunks_until_ = now + timing::chunk_request_wait; }
 
-  /// Returns true if the peer has sent nothing for `timeout` since a request for a value. Fetches skip such a
-  /// peer until it is heard from, because every fetch would wait for it.
+  /// Returns true if the peer has sent nothing for `timeout` since a request for a value or a lease.
   [[nodiscard]] bool is_unresponsive(SteadyMs now, Ms timeout) const {
     return value_requested_at_ && now - *value_requested_at_ >= timeout;
   }

@@ -88,6 +88,7 @@ void Sessions::resume(Now now, Link& link) {
   replication_.transfers.send_chunks(now, link);
   replication_.transfers.resume(now, link);
   replication_.sender.pump(now, link);
+  fetcher_.resume(now, link);  // After the stream, so that a burst of fetches cannot hold up invalidations.
 }
 
 void Sessions::check_timeouts(Now now) {

@@ -226,6 +226,70 @@ TEST_CASE("fetch: a peer that does not read is given no more than its window", "
   CHECK(links.front().unsent < geolru::crdt::limits::link_window_bytes + 200'000);
 }
 
+namespace {
+
+/// A peer that has asked for three send windows of values and has read nothing yet.
+struct GreedyPeer {
+  static constexpr std::size_t keys = 30;
+  Wires wires;
+  Wires::Node& a = wires.add(roomy());
+  Wires::Stranger& stranger = idle_peer(wires, a);
+  Fetch all;
+
+  GreedyPeer() {
+    stranger.reads = false;
+    for (std::size_t i = 0; i < keys; ++i) {
+      const std::string key = "big" + std::to_string(i);
+      const Stamp written = wires.set(a, key, std::string(100'000, 'x'));
+      all.wanted.push_back({a.store->hash(key), {written.hlc, written.origin}});
+    }
+  }
+
+  /// Reads until nothing more comes. Returns the number of keys that were reported as missing.
+  std::size_t read_all() {
+    while (const std::size_t bytes = a.engine->links().front().unsent)
+      wires.act(a, [&](Engine& engine, Now at) { engine.sent(at, stranger.link, bytes); });
+    std::size_t missing = 0;
+    for (const Frame& frame : stranger.heard) {
+      const Received message = decoded(frame);
+      if (const auto* fetched = std::get_if<ReceivedFetched>(&message)) missing += fetched->missing.size();
+    }
+    return missing;
+  }
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(GreedyPeer, "fetch: values that do not fit into the send window follow when the peer reads",
+                 "[gossip]") {
+  SECTION("one request") { wires.say(stranger, all); }
+  SECTION("a request for each key") {
+    for (const KeyVersion& wanted : all.wanted) wires.say(stranger, Fetch{.wanted = {wanted}});
+  }
+  REQUIRE(given(a) < keys);
+  CHECK(read_all() == 0);
+  CHECK(given(a) == keys);
+}
+
+TEST_CASE_METHOD(GreedyPeer, "fetch: a request that has waited for longer than fetch_timeout gets no values",
+                 "[gossip]") {
+  wires.say(stranger, all);
+  const std::uint64_t at_once = given(a);
+  wires.run(300ms);
+  CHECK(read_all() == keys - at_once);
+  CHECK(given(a) == at_once);
+}
+
+TEST_CASE_METHOD(GreedyPeer, "fetch: the oldest waiting requests are dropped beyond what a peer can wait for",
+                 "[gossip]") {
+  wires.say(stranger, all);
+  const std::uint64_t at_once = given(a);
+  const KeyVersion unknown{a.store->hash("unknown"), {Hlc{1}, Origin{1}}};
+  for (std::size_t i = 0; i < 2 * limits::fetches_max; ++i) wires.say(stranger, Fetch{.wanted = {unknown}});
+  CHECK(read_all() == limits::fetches_max);
+  CHECK(given(a) == at_once);
+}
+
 TEST_CASE("fetch: not from a peer that may hold what was overwritten and forgotten here", "[gossip]") {
   Wires wires;
   Setup setup = tiny();
@@ -279,32 +343,45 @@ TEST_CASE_METHOD(Pair, "fetch: a peer that did not answer is asked again only on
   CHECK(wires.get(b, "k28") == "v");
 }
 
-TEST_CASE("fetch: nor is one whose answer was not awaited, since another's came first", "[gossip]") {
+TEST_CASE_METHOD(Pair, "fetch: the only source is still asked during a stall shorter than fetch_timeout",
+                 "[gossip]") {
+  constexpr std::size_t keys = 10;
+  for (std::size_t i = 0; i <= keys; ++i) wires.set(a, "k" + std::to_string(i), "v");
+  wires.run(1s);
+  wires.stall(a, b);
+  for (std::size_t i = 0; i < keys; ++i) {
+    wires.fetch(b, "k" + std::to_string(i));
+    wires.run(20ms);
+  }
+  CHECK(b.fetched.empty());
+  wires.stall(a, b, false);
+  wires.run(10ms);
+  CHECK(b.stats().fetches_found == keys);
+}
+
+TEST_CASE("fetch: a peer that is late with an answer is asked last until it is heard from", "[gossip]") {
   Wires wires;
   Wires::Node& b = wires.add(tiny());
-  Wires::Stranger& slow = idle_peer(wires, b);
-  Wires::Stranger& mute = wires.stranger(b);
-  wires.say(mute, hello_of(wires, b, Origin{78}));
+  Wires::Stranger& mute = idle_peer(wires, b);
+  Wires::Stranger& prompt = wires.stranger(b);
+  wires.say(prompt, hello_of(wires, b, Origin{78}));
   const std::array keys{"k0", "k1", "k2"};
   std::array<Stamp, keys.size()> written;
   for (std::size_t i = 0; i < keys.size(); ++i) written[i] = wires.set(b, keys[i], "v");
   wires.set(b, "later", "w");
   for (std::size_t i = 0; i < keys.size(); ++i) {
     wires.fetch(b, keys[i]);
-    wires.run(11ms);  // The slow one takes longer than the other is left alone.
+    REQUIRE(wires.run_until([&] { return wishes(prompt).size() == i + 1; }, 20ms));
     const geolru::crdt::Meta meta{
         .hash = b.store->hash(keys[i]), .stamp = written[i], .as_of = written[i].hlc, .ttl_ms = 3'600'000};
-    wires.say(slow,
+    wires.say(prompt,
               Fetched{.records = {{meta, geolru::crdt::BlockRef{geolru::crdt::Block::make(keys[i], "v")}}}});
-    CHECK(b.fetched.size() == i + 1);
     CHECK(wires.get(b, keys[i]) == "v");
     wires.run(20ms);
   }
-  CHECK(wishes(slow).size() == keys.size());
   CHECK(wishes(mute).size() == 1);
-  // Any byte shows that it is there.
+  // Any byte shows that the peer is there.
   wires.act(b, [&](Engine& engine, Now at) { engine.heard(at, mute.link); });
   wires.fetch(b, "later");
-  wires.run(11ms);
   CHECK(wishes(mute).size() == 2);
 }

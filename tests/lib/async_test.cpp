@@ -363,7 +363,7 @@ TEST_CASE("async: more fetches than the engine runs at once, and than a window h
           "[lib][net]") {
   constexpr std::size_t keys = 6'000;
   Results results;
-  Cache east{{.region = "east", .listen = "127.0.0.1:0"}};
+  Cache east{{.region = "east", .listen = "127.0.0.1:0", .fetch_timeout = 20s}};
   // This node has room for the stubs of all keys, but not for their values.
   Cache west{{.capacity_entries = 5'000,
               .region = "west",

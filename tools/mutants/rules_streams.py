@@ -223,8 +223,10 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "turns_.push_back(link.id);", "static_cast<void>(turns_);"),
     ("encoding: one message goes to all links that are alike", "gossip/replication/sender.cpp",
      "if (batch.which == which && batch.from == streams_[link].cursor) return &batches_[next++];", ""),
-    ("window: whoever does not read is not answered", "gossip/fetch/fetcher.cpp",
-     "if (!outbox_.can_send(link, Priority::data)) return;", ""),
+    ("window: whoever does not read is not answered", "gossip/fetch/fetcher_answers.cpp",
+     " && outbox_.can_send(link, Priority::data)", ""),
+    ("window: a fetch is answered when there is space", "gossip/session/sessions.cpp",
+     "fetcher_.resume(now, link);", ""),
     ("window: nor given chunks", "gossip/replication/transfers.cpp",
      " && (is_scanning || link.window.unsent() < backlog_bytes_max) &&\n"
      "         outbox_.can_send(link, Priority::data)) {",

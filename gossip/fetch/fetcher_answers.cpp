@@ -1,0 +1,101 @@
+// gossip/fetch/fetcher_answers.cpp – the half of Fetcher that answers the fetches of peers.
+#include <algorithm>
+#include <utility>
+
+#include "gossip/fetch/fetcher.hpp"
+
+namespace geolru::gossip {
+
+void Fetcher::on_fetch(Now now, Link& link, const Fetch& fetch) {
+  accept(now, link, {.fetch = fetch});
+  send_requests();
+}
+
+/// Answers a request as far as the send window allows, and queues the rest. A correct peer waits for at most
+/// `fetches_max` keys, so it has given up the oldest requests of a longer queue, and these are dropped.
+void Fetcher::accept(Now now, Link& link, PeerRequest request) {
+  request.expires_at = now.steady + options_.fetch_timeout;
+  if (!waiting_.contains(link.id)) answer(now, link, request);
+  if (request.is_answered()) return;
+  Waiting& waiting = waiting_[link.id];
+  waiting.keys += request.fetch.wanted.size();
+  waiting.requests.push_back(std::move(request));
+  while (waiting.keys > limits::fetches_max && waiting.requests.size() > 1) waiting.pop();
+}
+
+void Fetcher::resume(Now now, Link& link) {
+  const auto found = waiting_.find(link.id);
+  if (found == waiting_.end()) return;
+  Waiting& waiting = found->second;
+  for (; !waiting.requests.empty(); waiting.pop()) {
+    answer(now, link, waiting.requests.front());
+    if (!waiting.requests.front().is_answered()) break;
+  }
+  if (waiting.requests.empty()) waiting_.erase(found);
+  send_requests();
+}
+
+/// Answers the keys of a request until the send window is full. An expired request gets no values, since its
+/// reader has probably stopped waiting and the link is congested.
+void Fetcher::answer(Now now, Link& link, PeerRequest& request) {
+  const Fetch& fetch = request.fetch;
+  const bool is_expired = now.steady > request.expires_at;
+  while (!request.is_answered() && outbox_.can_send(link, Priority::data)) {
+    Fetched frame{.whole = fetch.whole};
+    for (std::size_t bytes = 0; !request.is_answered() && bytes < limits::records_frame_bytes_target;) {
+      const KeyVersion& wanted = fetch.wanted[request.next++];
+      if (is_expired) {
+        frame.missing.push_back(wanted.hash);
+      } else if (auto held =
+                     fetch.whole ? record_for_audit(now, wanted) : value_for(now, wanted, fetch.or_newer)) {
+        if (held->block && !crdt::is_large(*held->block)) bytes += held->block->content().size();
+        frame.records.push_back(*std::move(held));
+      } else if (!fetch.or_newer || !request.may_forward || !fetch_for_peer(now, link, wanted)) {
+        frame.missing.push_back(wanted.hash);
+      }
+    }
+    auto& counter = fetch.whole ? stats_.values_out_by_anti_entropy : stats_.values_out_by_fetch;
+    counter += values_in(frame.records);
+    if (!frame.missing.empty() || !frame.records.empty()) outbox_.send(link, frame);
+  }
+}
+
+std::optional<crdt::Outgoing> Fetcher::value_for(Now now, const KeyVersion& wanted, bool or_newer) {
+  auto held = replica_.give(now, wanted.hash);
+  if (!held) return std::nullopt;
+  const crdt::Version version = held->meta.version();
+  if (version != wanted.version && (!or_newer || version < wanted.version)) return std::nullopt;
+  return held;
+}
+
+/// Returns the record of exactly the wanted version, to repair a peer. Omits a value that reads may not see.
+std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersion& wanted) {
+  auto held = replica_.show(wanted.hash);
+  if (!held || held->meta.version() != wanted.version) return std::nullopt;
+  if (!store_.serves(*held, now.wall)) held->block = {};
+  return held;
+}
+
+/// Called when a peer asks for a value that this node lacks. If the peer is in another region, fetches the
+/// value from this region, and returns true if the peer will be answered when that fetch ends. A peer in this
+/// region can ask the other nodes itself, so the result is false. If this node owns the key, it then still
+/// fetches the value, to have it for later requests.
+bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
+  const crdt::Owners* const owners = ownership_.owners();
+  if (!owners || replica_.is_quarantined()) return false;
+  if (link.is_near()) {
+    const auto known = store_.wanted(wanted.hash, now.wall);
+    if (known && *known != crdt::Version{} && owners->owns(wanted.hash))
+      static_cast<void>(begin(now, wanted.hash, Fetching::Reach::region));
+    return false;
+  }
+  if (!begin(now, wanted.hash, Fetching::Reach::region)) return false;
+  const auto begun = fetching_.find(wanted.hash);
+  if (begun == fetching_.end()) return false;  // The fetch ended at once, for lack of peers.
+  auto& waiting = begun->second.requesters;
+  if (std::ranges::find(waiting, link.id, &Fetching::Requester::link) != waiting.end()) return false;
+  waiting.push_back({.link = link.id, .wanted = wanted});
+  return true;
+}
+
+}  // namespace geolru::gossip
