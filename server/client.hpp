@@ -22,6 +22,8 @@ class CommandError : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+inline constexpr std::string_view invalidation_channel = "__redis__:invalidate";
+
 enum class TrackingMode : std::uint8_t { off, reads, opt_in, opt_out, broadcast };
 
 struct Client {
@@ -34,6 +36,8 @@ struct Client {
   TrackingMode tracking = TrackingMode::off;
   bool skips_own_writes = false;   ///< NOLOOP: the client's own writes do not invalidate its cache.
   bool overrides_caching = false;  ///< CLIENT CACHING applies to the next command or transaction.
+  bool is_subscribed = false;      ///< To `invalidation_channel`.
+  ClientId redirect = 0;           ///< The client that receives this client's invalidations; 0: itself.
 
   // For CLIENT INFO.
   std::string name;
@@ -42,6 +46,9 @@ struct Client {
   std::string_view last_command = "NULL";
   std::chrono::milliseconds connected_at{};  ///< By the event loop's clock.
   std::chrono::milliseconds active_at{};
+
+  /// Whether the client expects only messages of its channel, and so may send only a few commands.
+  [[nodiscard]] bool only_listens() const { return is_subscribed && protocol == Protocol::resp2; }
 
   /// Whether the keys that the current command reads enter the tracking table.
   [[nodiscard]] bool tracks_reads() const {

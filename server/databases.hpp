@@ -14,12 +14,14 @@ inline constexpr unsigned database_count = 16;
 /// The first byte is not valid in UTF-8, so no text key begins like this.
 inline constexpr std::string_view reserved_prefix = "\xffgeolru:db";
 
+inline constexpr std::string_view reserved_tag_prefix = "geolru:db";
+
 [[nodiscard]] inline std::string database_prefix(unsigned database) {
   return database == 0 ? "" : std::string{reserved_prefix} + std::to_string(database) + ':';
 }
 
 [[nodiscard]] inline std::string database_tag(unsigned database) {
-  return "geolru:db" + std::to_string(database);
+  return std::string{reserved_tag_prefix} + std::to_string(database);
 }
 
 [[nodiscard]] inline bool is_reserved(std::string_view key) { return key.starts_with(reserved_prefix); }

@@ -39,17 +39,36 @@ void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime
   for (const Entry& entry : entries) tracking_.on_write(entry.first, writer);
 }
 
+bool Keyspace::update(Client& writer, std::string_view key, Lifetime lifetime, const Change& change) {
+  if (lifetime.kind == Lifetime::Kind::kept && expiry(key).value_or(Expiry{}).is_persistent)
+    lifetime.kind = Lifetime::Kind::persistent;
+  // An existing key keeps its tags only if the options have none, but a new key needs the tag of its database.
+  // So an attempt is made for one of the two cases, and is repeated for the other if the guess was wrong.
+  SetOptions options = options_for(writer, lifetime, {});
+  std::vector<std::string> other_tags = std::exchange(options.tags, {});
+  for (bool expects_value = true;; expects_value = !expects_value) {
+    bool is_expected = true;
+    const auto change_if_expected = [&](std::optional<std::string_view> held) {
+      is_expected = held.has_value() == expects_value;
+      return is_expected ? change(held) : std::nullopt;
+    };
+    const std::optional<WriteToken> token = cache_.update(key, change_if_expected, options);
+    if (token) note_write(writer, *token, key);
+    if (is_expected) return token.has_value();
+    options.tags.swap(other_tags);
+  }
+}
+
 bool Keyspace::change_lifetime(Client& writer, std::string_view key, Lifetime lifetime) {
-  if (lifetime.is_over()) return erase(writer, key);
+  if (lifetime.is_over()) {
+    erase(writer, key);
+    return true;
+  }
   return update(writer, key, lifetime,
                 [](std::optional<std::string_view> value) { return std::optional<std::string>{value}; });
 }
 
-bool Keyspace::erase(Client& writer, std::string_view key) {
-  const bool was_held = cache_.contains(key);
-  note_write(writer, cache_.erase(key), key);
-  return was_held;
-}
+void Keyspace::erase(Client& writer, std::string_view key) { note_write(writer, cache_.erase(key), key); }
 
 void Keyspace::erase_tag(Client& writer, std::string_view tag) { writer.last_write = cache_.erase_tag(tag); }
 

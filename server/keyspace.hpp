@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -62,22 +63,17 @@ class Keyspace {
   /// `lifetime` must be neither over nor kept.
   void set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime);
 
-  /// Replaces the value by the result of `change(std::optional<std::string_view>)`, unless that is nullopt.
-  /// The key keeps its tags. Returns whether it was written.
-  template <typename Change>
-  bool update(Client& writer, std::string_view key, Lifetime lifetime, Change change) {
-    if (lifetime.kind == Lifetime::Kind::kept && expiry(key).value_or(Expiry{}).is_persistent)
-      lifetime.kind = Lifetime::Kind::persistent;
-    const std::optional<WriteToken> token = cache_.update(key, change, options_for(writer, lifetime, {}));
-    if (token) note_write(writer, *token, key);
-    return token.has_value();
-  }
+  /// Replaces the value by the result of `change`, unless that is nullopt. The key keeps its tags. Returns
+  /// whether it was written.
+  using Change = std::function<std::optional<std::string>(std::optional<std::string_view> held)>;
+  bool update(Client& writer, std::string_view key, Lifetime lifetime, const Change& change);
 
-  /// Writes the value again with another lifetime. Returns false if this node does not hold the key.
+  /// Writes the value again with another lifetime, or erases the key if that lifetime is over. Returns false if
+  /// there was no value to write again.
   bool change_lifetime(Client& writer, std::string_view key, Lifetime lifetime);
 
-  /// Erases the key in the whole cluster. Returns whether this node held it.
-  bool erase(Client& writer, std::string_view key);
+  /// Erases the key in the whole cluster.
+  void erase(Client& writer, std::string_view key);
 
   void erase_tag(Client& writer, std::string_view tag);
 

@@ -17,6 +17,7 @@ server_sources = files(
   'commands/info.cpp',
   'commands/keys.cpp',
   'commands/strings.cpp',
+  'commands/subscription.cpp',
   'commands/table.cpp',
   'keyspace.cpp',
   'log.cpp',

@@ -77,7 +77,7 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
 
   node_.workspace.keys.clear();
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
-  if (client.is_authenticated && !transaction && !client.overrides_caching) {
+  if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed) {
     if (is_plain_get(request)) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
   }
@@ -112,6 +112,12 @@ void Session::dispatch(std::span<const std::string_view> arguments, Buffer& out)
   if (!command->accepts(arguments.size())) return reject(command, wrong_arity(*command), reply);
   if (!client.is_authenticated && !command->has(Command::before_auth))
     return reject(command, "NOAUTH Authentication required.", reply);
+  if (client.only_listens() && !command->has(Command::while_subscribed))
+    return reject(
+        command,
+        "ERR Can't execute '" + std::string{command->name} +
+            "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
+        reply);
   if (transaction && !command->has(Command::never_queued)) {
     Reply{transaction->requests, client.protocol}.bulks(arguments);
     ++transaction->count;
@@ -218,15 +224,37 @@ void Session::stop_tracking() {
   node_.tracking.disable(client.id);
   client.tracking = TrackingMode::off;
   client.skips_own_writes = false;
+  client.redirect = 0;
   invalidations_ = {};
 }
 
 void Session::invalidate(std::optional<std::string_view> key) {
-  if (invalidations_.size() > node_.settings.max_buffer_bytes)
-    return;  // The connection is about to be closed.
-  Reply push{invalidations_, Protocol::resp3};
+  Session* const receiver = client.redirect == 0 ? this : node_.find_session(client.redirect);
+  if (receiver != nullptr) return receiver->queue_invalidation(key);
+  if (client.protocol != Protocol::resp3 || !invalidations_.empty()) return;
+  Reply push{invalidations_, client.protocol};
   push.push(2);
-  push.bulk("invalidate");
+  push.bulk("tracking-redir-broken");
+  push.integer(client.redirect);
+  transport_.wake();
+}
+
+void Session::queue_invalidation(std::optional<std::string_view> key) {
+  if (client.protocol == Protocol::resp2 && !client.is_subscribed) return;
+  // One invalidation of all keys replaces a queue that has grown too long.
+  if (invalidations_.size() > node_.settings.max_buffer_bytes / 4) {
+    invalidations_ = {};
+    key.reset();
+  }
+  Reply push{invalidations_, client.protocol};
+  if (client.protocol == Protocol::resp3) {
+    push.push(2);
+    push.bulk("invalidate");
+  } else {
+    push.push(3);
+    push.bulk("message");
+    push.bulk(invalidation_channel);
+  }
   key ? push.bulks(std::span{&*key, 1}) : push.null();
   node_.metrics.invalidations.add();
   transport_.wake();

@@ -83,6 +83,8 @@ class Session {
   /// Returns the values of `keys`, from other nodes if necessary. Null means that the session must wait. The
   /// command then has to return without any effect, and is run again.
   [[nodiscard]] const Values* fetch(std::span<const std::string_view> keys);
+  /// Makes the next call of `fetch` ask again.
+  void forget_fetched() { fetched_.reset(); }
 
   /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
   using Job = std::function<void(const std::stop_token&, Reply&)>;
@@ -93,7 +95,7 @@ class Session {
   void stop_tracking();
   void end() { has_ended_ = true; }
 
-  /// Queues an invalidation of `key`, or of all keys.
+  /// Queues an invalidation of `key`, or of all keys, here or in the session that REDIRECT has named.
   void invalidate(std::optional<std::string_view> key);
 
  private:
@@ -109,6 +111,7 @@ class Session {
   [[nodiscard]] std::string_view stored_key(std::string_view key);
   [[nodiscard]] RequestLimits limits() const;
   [[nodiscard]] bool peek(std::string_view input);
+  void queue_invalidation(std::optional<std::string_view> key);
   void resume();
 
   Node& node_;

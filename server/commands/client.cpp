@@ -10,6 +10,7 @@ namespace {
 
 std::string client_flags(const Session& session) {
   std::string flags;
+  if (session.client.is_subscribed) flags += 'P';
   if (session.transaction) flags += 'x';
   if (session.is_waiting()) flags += 'b';
   if (session.client.tracking != TrackingMode::off) flags += 't';
@@ -26,13 +27,14 @@ std::string describe_client(const Node& node, const Session& session) {
   line << "id=" << client.id << " addr=" << link.peer << " laddr=" << link.local << " fd=" << link.descriptor
        << " name=" << client.name << " age=" << seconds_since(client.connected_at)
        << " idle=" << seconds_since(client.active_at) << " flags=" << client_flags(session)
-       << " db=" << client.database << " sub=0 psub=0 ssub=0"
+       << " db=" << client.database << " sub=" << client.is_subscribed << " psub=0 ssub=0"
        << " multi=" << (session.transaction ? std::to_string(session.transaction->count) : "-1")
        << " qbuf=" << link.input_bytes << " qbuf-free=0 argv-mem=0"
        << " multi-mem=" << (session.transaction ? session.transaction->requests.size() : 0) << " obl=0 oll=0"
        << " omem=" << link.output_bytes
        << " tot-mem=" << link.input_bytes + link.output_bytes + session.held_bytes()
-       << " events=r cmd=" << client.last_command << " user=default redir=-1"
+       << " events=r cmd=" << client.last_command << " user=default"
+       << " redir=" << (client.tracking == TrackingMode::off ? "-1" : std::to_string(client.redirect))
        << " resp=" << static_cast<int>(client.protocol) << " lib-name=" << client.library_name
        << " lib-ver=" << client.library_version << '\n';
   return line.str();
@@ -56,10 +58,12 @@ void client_list(Call& call) {
   }
   if (words.size() != 2 && !(words.size() == 4 && is_word(words[2], "type")))
     throw CommandError{syntax_error};
-  const std::string kind = words.size() == 4 ? to_lower(words[3]) : "normal";
-  if (kind == "normal") {
-    for (const auto& [id, session] : call.node.sessions) lines += describe_client(call.node, *session);
-  } else if (kind != "master" && kind != "replica" && kind != "slave" && kind != "pubsub") {
+  const std::string kind = words.size() == 4 ? to_lower(words[3]) : "";
+  if (words.size() == 2 || kind == "normal" || kind == "pubsub") {
+    for (const auto& [id, session] : call.node.sessions)
+      if (kind.empty() || session->client.is_subscribed == (kind == "pubsub"))
+        lines += describe_client(call.node, *session);
+  } else if (kind != "master" && kind != "replica" && kind != "slave") {
     throw CommandError{"ERR Unknown client type '" + excerpt(words[3]) + "'"};
   }
   call.reply.text(lines);
@@ -92,12 +96,14 @@ struct TrackingRequest {
   bool opt_in = false;
   bool opt_out = false;
   bool no_loop = false;
+  ClientId redirect = 0;
   std::vector<std::string> prefixes;
 };
 
-TrackingRequest parse_tracking(Arguments words) {
+TrackingRequest parse_tracking(const Call& call) {
+  const Arguments words = call.arguments;
   TrackingRequest request;
-  for (std::size_t i = 0; i < words.size(); ++i) {
+  for (std::size_t i = 3; i < words.size(); ++i) {
     const bool has_value = i + 1 < words.size();
     if (is_word(words[i], "bcast")) {
       request.broadcast = true;
@@ -110,8 +116,11 @@ TrackingRequest parse_tracking(Arguments words) {
     } else if (is_word(words[i], "prefix") && has_value) {
       request.prefixes.emplace_back(words[++i]);
     } else if (is_word(words[i], "redirect") && has_value) {
-      throw CommandError{
-          "ERR geolru-server has no Pub/Sub to REDIRECT to; use HELLO 3 and its push messages"};
+      if (request.redirect != 0)
+        throw CommandError{"ERR A client can only redirect to a single other client"};
+      request.redirect = static_cast<ClientId>(call.integer(++i));
+      if (call.node.find_session(request.redirect) == nullptr)
+        throw CommandError{"ERR The client ID you want redirect to does not exist"};
     } else {
       throw CommandError{syntax_error};
     }
@@ -160,19 +169,22 @@ void check_prefixes(const std::vector<std::string>& added, const std::vector<std
 
 void client_tracking(Call& call) {
   Client& client = call.client;
-  TrackingRequest request = parse_tracking(call.arguments.subspan(3));
+  TrackingRequest request = parse_tracking(call);
   if (is_word(call.arguments[2], "off")) {
     call.session.stop_tracking();
     return call.reply.ok();
   }
   if (!is_word(call.arguments[2], "on")) throw CommandError{syntax_error};
-  if (client.protocol != Protocol::resp3)
-    throw CommandError{"ERR tracking needs the push messages of RESP3; send HELLO 3 first"};
+  if (client.protocol != Protocol::resp3 && request.redirect == 0)
+    throw CommandError{
+        "ERR RESP2 has no push messages; send HELLO 3 first, or REDIRECT to a client that subscribes to " +
+        std::string{invalidation_channel}};
   const TrackingMode mode = mode_of(request, client.tracking);
   check_prefixes(request.prefixes, call.node.tracking.prefixes_of(client.id));
   if (request.broadcast && request.prefixes.empty()) request.prefixes.emplace_back();
   call.node.tracking.enable(client.id, std::move(request.prefixes));
   client.tracking = mode;
+  client.redirect = request.redirect;
   client.skips_own_writes = request.no_loop;
   call.reply.ok();
 }

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "server/commands/table.hpp"
+#include "server/databases.hpp"
 
 namespace geolru::server {
 namespace {
@@ -41,7 +42,7 @@ void wait_for_regions(Call& call) {
         while (!stop.stop_requested() && Steady::now() < deadline) {
           const auto slice_end = std::min(Steady::now() + slice, deadline);
           cache.wait(write, wanted, std::chrono::ceil<Ms>(slice_end - Steady::now()));
-          if (count() >= wanted) break;
+          if (const std::size_t reached = count(); reached >= wanted) return reply.integer(reached);
           // `wait` returns at once in a cache without peers, and if the client has not written.
           std::this_thread::sleep_until(slice_end);
         }
@@ -100,6 +101,8 @@ void report_health(Call& call) {
 }
 
 void erase_tag(Call& call) {
+  if (call.arguments[1].starts_with(reserved_tag_prefix))
+    throw CommandError{R"(ERR tags that begin with "geolru:db" mark the keys of a database; use FLUSHDB)"};
   call.node.keyspace.erase_tag(call.client, call.arguments[1]);
   call.reply.ok();
 }

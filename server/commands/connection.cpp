@@ -73,7 +73,7 @@ void hello(Call& call) {
         "<user> <pass> option can be used to authenticate the client and select the RESP protocol version at "
         "the same time"};
   if (name) client.name = *name;
-  if (protocol == Protocol::resp2) call.session.stop_tracking();
+  if (protocol == Protocol::resp2 && client.redirect == 0) call.session.stop_tracking();
   client.protocol = protocol;
 
   Reply reply{call.out, protocol};
@@ -89,7 +89,10 @@ void hello(Call& call) {
 
 void ping(Call& call) {
   if (call.arguments.size() > 2) throw CommandError{wrong_arity(call.command)};
-  call.arguments.size() == 2 ? call.reply.bulk(call.arguments[1]) : call.reply.status("PONG");
+  const bool has_text = call.arguments.size() == 2;
+  const std::string_view text = has_text ? call.arguments[1] : "";
+  if (call.client.only_listens()) return call.reply.bulks(std::array<std::string_view, 2>{"pong", text});
+  has_text ? call.reply.bulk(text) : call.reply.status("PONG");
 }
 
 void quit(Call& call) {
@@ -101,6 +104,7 @@ void reset(Call& call) {
   call.session.transaction.reset();
   call.session.stop_tracking();
   call.client.protocol = Protocol::resp2;
+  call.client.is_subscribed = false;
   call.client.database = 0;
   call.client.name.clear();
   call.client.is_authenticated = call.node.settings.password.empty();
@@ -143,10 +147,10 @@ std::span<const Command> connection_commands() {
   static constexpr auto commands = std::to_array<Command>({
       {"auth", -2, auth, Command::before_auth},
       {"hello", -1, hello, Command::before_auth},
-      {"ping", -1, ping},
+      {"ping", -1, ping, Command::while_subscribed},
       {"echo", 2, [](Call& call) { call.reply.bulk(call.arguments[1]); }},
-      {"quit", -1, quit, Command::before_auth | Command::never_queued},
-      {"reset", 1, reset, Command::before_auth | Command::never_queued},
+      {"quit", -1, quit, Command::before_auth | Command::never_queued | Command::while_subscribed},
+      {"reset", 1, reset, Command::before_auth | Command::never_queued | Command::while_subscribed},
       {"select", 2, select_database},
       {"multi", 1, multi, Command::never_queued},
       {"exec", 1, exec, Command::never_queued},

@@ -13,18 +13,36 @@ constexpr std::int64_t seconds_unit = 1000;
 constexpr std::int64_t milliseconds_unit = 1;
 enum class Base { now, epoch };
 
-/// Replies with the number of keys for which `is_counted` returns true.
-template <typename Predicate>
-void count_keys(Call& call, Predicate is_counted) {
-  if (call.gather_keys()) call.reply.integer(std::ranges::count_if(call.keys, is_counted));
+/// Returns whether this node lacks the key's value although no write has removed it.
+bool is_dropped(const Cache& cache, std::string_view key) {
+  const Why::State state = cache.why(key).state;
+  return state == Why::State::evicted || state == Why::State::turned_away || state == Why::State::without;
+}
+
+/// Replies with the number of keys that exist on any node, and calls `then(key)` after counting each key.
+template <typename Action>
+void count_existing(Call& call, Action then) {
+  const Cache& cache = call.node.cache;
+  const bool holds_all =
+      std::ranges::all_of(call.keys, [&](std::string_view key) { return cache.contains(key); });
+  const Values* const fetched = holds_all ? nullptr : call.session.fetch(call.keys);
+  if (!holds_all && fetched == nullptr) return;
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < call.keys.size(); ++i) {
+    // On a full node, the later values of a fetch may have evicted the earlier ones.
+    const bool was_found = holds_all || (*fetched)[i];
+    count += cache.contains(call.keys[i]) || (was_found && is_dropped(cache, call.keys[i]));
+    then(call.keys[i]);
+  }
+  call.reply.integer(count);
 }
 
 void del(Call& call) {
-  count_keys(call, [&](std::string_view key) { return call.node.keyspace.erase(call.client, key); });
+  count_existing(call, [&](std::string_view key) { call.node.keyspace.erase(call.client, key); });
 }
 
 void exists(Call& call) {
-  count_keys(call, [&](std::string_view key) { return call.node.cache.contains(key); });
+  count_existing(call, [](std::string_view) {});
 }
 
 void touch(Call& call) {
@@ -33,14 +51,14 @@ void touch(Call& call) {
 }
 
 void type(Call& call) {
-  if (call.gather_keys()) call.reply.status(call.node.cache.contains(call.keys[0]) ? "string" : "none");
+  if (call.gather_key()) call.reply.status(call.node.cache.contains(call.keys[0]) ? "string" : "none");
 }
 
 // -- Expiry --------------------------------------------------------------------------------------------
 
 template <std::int64_t Unit, Base From>
 void report_expiry(Call& call) {
-  if (!call.gather_keys()) return;
+  if (!call.gather_key()) return;
   const std::optional<Expiry> expiry = call.node.keyspace.expiry(call.keys[0]);
   if (!expiry) return call.reply.integer(-2);
   if (expiry->is_persistent) return call.reply.integer(-1);
@@ -86,7 +104,7 @@ void expire(Call& call) {
   if (__builtin_mul_overflow(call.integer(2), Unit, &at) ||
       __builtin_add_overflow(at, From == Base::now ? now.count() : 0, &at))
     throw CommandError{"ERR invalid expire time in '" + std::string{call.command.name} + "' command"};
-  if (!call.gather_keys()) return;
+  if (!call.gather_key()) return;
   Keyspace& keyspace = call.node.keyspace;
   const std::optional<Expiry> old = keyspace.expiry(call.keys[0]);
   const Lifetime lifetime{Lifetime::Kind::limited, std::max(Ms{at}, now) - now};
@@ -95,7 +113,7 @@ void expire(Call& call) {
 }
 
 void persist(Call& call) {
-  if (!call.gather_keys()) return;
+  if (!call.gather_key()) return;
   Keyspace& keyspace = call.node.keyspace;
   const std::optional<Expiry> old = keyspace.expiry(call.keys[0]);
   call.reply.integer(old && !old->is_persistent &&

@@ -83,8 +83,7 @@ void require_conditional_writes(const Call& call) {
   if (!call.node.settings.allow_conditional)
     throw CommandError{
         "ERR conditional writes and counters are disabled (allow_conditional), because they are atomic on "
-        "one "
-        "server only"};
+        "one server only"};
 }
 
 void reply_value(Call& call, const std::optional<Value>& value) {
@@ -92,7 +91,7 @@ void reply_value(Call& call, const std::optional<Value>& value) {
   (value ? call.node.metrics.hits : call.node.metrics.misses).add();
 }
 
-/// Returns the current value after `gather_keys`, without asking other nodes again.
+/// Returns the current value after `gather_key`, without asking other nodes again.
 std::optional<Value> held_value(Call& call) {
   return call.node.cache.contains(call.keys[0]) ? call.node.cache.get(call.keys[0]) : std::nullopt;
 }
@@ -119,7 +118,7 @@ void string_length(Call& call) {
 
 void getex(Call& call) {
   const StringOptions options = parse_options(call, OptionsOf::getex, 2, call.arguments.size());
-  if (!call.gather_keys()) return;
+  if (!call.gather_key()) return;
   const std::optional<Value> value = held_value(call);
   if (value && options.lifetime != Lifetime::Kind::standard)
     call.node.keyspace.change_lifetime(call.client, call.keys[0], lifetime_of(call, options));
@@ -128,7 +127,7 @@ void getex(Call& call) {
 
 void getdel(Call& call) {
   require_conditional_writes(call);
-  if (!call.gather_keys()) return;
+  if (!call.gather_key()) return;
   reply_value(call, held_value(call));
   call.node.keyspace.erase(call.client, call.keys[0]);
 }
@@ -138,7 +137,7 @@ void store(Call& call, std::string_view value, const StringOptions& options,
   const Lifetime lifetime = lifetime_of(call, options);
   const bool is_conditional = options.only_if_absent || options.only_if_present || options.returns_old;
   if (is_conditional) require_conditional_writes(call);
-  if ((is_conditional || lifetime.kind == Lifetime::Kind::kept) && !call.gather_keys()) return;
+  if ((is_conditional || lifetime.kind == Lifetime::Kind::kept) && !call.gather_key()) return;
   const std::optional<Value> old = is_conditional ? held_value(call) : std::nullopt;
   const bool is_refused = old ? options.only_if_absent : options.only_if_present;
   if (!is_refused) call.node.keyspace.set(call.client, {call.keys[0], value}, lifetime, std::move(tags));
@@ -171,7 +170,7 @@ void getset(Call& call) { store(call, call.arguments[2], {.returns_old = true});
 
 void setnx(Call& call) {
   require_conditional_writes(call);
-  if (!call.gather_keys()) return;
+  if (!call.gather_key()) return;
   const bool is_absent = !call.node.cache.contains(call.keys[0]);
   if (is_absent) call.node.keyspace.set(call.client, {call.keys[0], call.arguments[2]}, {});
   call.reply.integer(is_absent);
@@ -189,7 +188,7 @@ void mset(Call& call) {
 
 void add(Call& call, std::int64_t amount) {
   require_conditional_writes(call);
-  if (!call.gather_keys()) return;
+  if (!call.gather_key()) return;
   std::int64_t sum = 0;
   call.node.keyspace.update(call.client, call.keys[0], {Lifetime::Kind::kept},
                             [&](std::optional<std::string_view> old) {

@@ -25,9 +25,9 @@ constexpr auto missing_commands = std::to_array<Missing>({
      "blmove lmpop blmpop rpoplpush brpoplpush ",
      "has no lists, because regions replicate whole values, and concurrent changes would be lost"},
     {" sadd srem smembers sismember smismember scard spop srandmember smove sscan sinter sintercard "
-     "sinterstore "
-     "sunion sunionstore sdiff sdiffstore zadd zrem zrange zrangebyscore zrevrange zrevrangebyscore zscore "
-     "zcard zcount zincrby zrank zrevrank zremrangebyscore zremrangebyrank zpopmin zpopmax zscan ",
+     "sinterstore sunion sunionstore sdiff sdiffstore zadd zrem zrange zrangebyscore zrevrange "
+     "zrevrangebyscore zscore zcard zcount zincrby zrank zrevrank zremrangebyscore zremrangebyrank zpopmin "
+     "zpopmax zscan ",
      "has no sets, because regions replicate whole values; to group keys, use GEOLRU.SET with TAGS"},
 });
 
@@ -37,11 +37,15 @@ bool has_subcommands(std::string_view name) {
 
 }  // namespace
 
-bool Call::gather_keys() {
-  std::vector<std::string_view> absent;
-  for (const std::string_view key : keys)
-    if (!node.cache.contains(key)) absent.push_back(key);
-  return absent.empty() || session.fetch(absent) != nullptr;
+bool Call::gather_key() {
+  while (!node.cache.contains(keys[0])) {
+    const Values* const values = session.fetch(keys);
+    if (values == nullptr) return false;
+    if (!values->front()) break;
+    // The fetched value was evicted or erased before the command could run again.
+    session.forget_fetched();
+  }
+  return true;
 }
 
 std::int64_t Call::integer(std::size_t index) const {
@@ -54,7 +58,7 @@ const std::vector<Command>& all_commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> commands;
     for (const auto group : {client_commands(), cluster_commands(), connection_commands(), info_commands(),
-                             key_commands(), string_commands()})
+                             key_commands(), string_commands(), subscription_commands()})
       commands.insert(commands.end(), group.begin(), group.end());
     std::ranges::sort(commands, {}, &Command::name);
     return commands;

@@ -27,9 +27,9 @@ struct Call {
   Buffer& out;
   Reply reply;
 
-  /// Brings the values of `keys` to this node if only other nodes hold them. Returns false if the handler must
-  /// return and wait.
-  [[nodiscard]] bool gather_keys();
+  /// Brings the value of the command's only key to this node, if only other nodes hold it. Returns false if the
+  /// handler must return and wait.
+  [[nodiscard]] bool gather_key();
 
   /// Parses an argument. Throws Redis' error for a bad number.
   [[nodiscard]] std::int64_t integer(std::size_t index) const;
@@ -37,11 +37,12 @@ struct Call {
 
 struct Command {
   enum Flag : std::uint8_t {
-    reads = 1,         ///< Only reads, so that a tracking client may cache the reply.
-    writes = 2,        ///< May write.
-    many_keys = 4,     ///< The keys go on to the last argument.
-    before_auth = 8,   ///< Allowed before the client has authenticated.
-    never_queued = 16  ///< Runs at once between MULTI and EXEC.
+    reads = 1,             ///< Only reads, so that a tracking client may cache the reply.
+    writes = 2,            ///< May write.
+    many_keys = 4,         ///< The keys go on to the last argument.
+    before_auth = 8,       ///< Allowed before the client has authenticated.
+    never_queued = 16,     ///< Runs at once between MULTI and EXEC.
+    while_subscribed = 32  ///< Allowed for a RESP2 client that has subscribed.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
@@ -65,6 +66,7 @@ struct Command {
 [[nodiscard]] std::span<const Command> info_commands();
 [[nodiscard]] std::span<const Command> key_commands();
 [[nodiscard]] std::span<const Command> string_commands();
+[[nodiscard]] std::span<const Command> subscription_commands();
 
 /// Returns all commands and subcommands, ordered by name.
 [[nodiscard]] const std::vector<Command>& all_commands();

@@ -68,10 +68,15 @@ void Connection::turn_away(uv_stream_t& listener, std::string_view error) {
   });
 }
 
+int Connection::descriptor() const {
+  uv_os_fd_t number = -1;
+  uv_fileno(&socket_.handle, &number);
+  return number;
+}
+
 Transport::Info Connection::info() const {
-  uv_os_fd_t descriptor = -1;
-  uv_fileno(&socket_.handle, &descriptor);
-  return {peer_address(descriptor), local_address(descriptor), descriptor, input_.size(), unsent_bytes()};
+  return {peer_address(descriptor()), local_address(descriptor()), descriptor(), input_.size(),
+          unsent_bytes()};
 }
 
 void Connection::wake() {
@@ -211,10 +216,12 @@ void Connection::end_session() {
 void Connection::shut_down_if_sent() {
   if (unsent_bytes() != 0) return;
   if (has_peer_finished_) return close();
-  if (!std::exchange(is_shut_down_, true)) shutdown(info().descriptor, SHUT_WR);
+  if (!std::exchange(is_shut_down_, true)) shutdown(descriptor(), SHUT_WR);
 }
 
 void Connection::on_tick() {
+  // Reading pauses while the session waits, which may be for ever. Only a read shows that the client has left.
+  if (!is_reading_ && has_peer_hung_up(descriptor())) set_reading(true);
   if (!deadline_) return;
   const std::size_t queued = uv_stream_get_write_queue_size(&socket_.stream);
   if (queued != std::exchange(queued_at_last_tick_, queued)) restart_deadline();

@@ -74,6 +74,7 @@ class Connection final : private Transport {
   void set_reading(bool wanted);
   void restart_deadline();
   void warn(const std::string& why);
+  [[nodiscard]] int descriptor() const;
   [[nodiscard]] std::size_t unsent_bytes() const { return writing_.size() + output_.size(); }
 
   Server& server_;

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -155,6 +156,11 @@ std::string peer_address(int descriptor) {
   const Address peer = address_by(getpeername, descriptor);
   if (peer.any.sa_family == AF_UNSPEC) return "?:0";
   return peer.any.sa_family == AF_UNIX ? local_address(descriptor) : address_text(peer);
+}
+
+bool has_peer_hung_up(int descriptor) {
+  pollfd watched{.fd = descriptor, .events = POLLRDHUP};
+  return poll(&watched, 1, 0) > 0;
 }
 
 std::size_t raise_open_files_limit(std::size_t wanted) {

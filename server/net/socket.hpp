@@ -39,6 +39,9 @@ void check_socket_path(const std::string& path);
 [[nodiscard]] std::string local_address(int descriptor);
 [[nodiscard]] std::string peer_address(int descriptor);
 
+/// Returns whether the peer has closed its direction of the connection, also if unread bytes precede that.
+[[nodiscard]] bool has_peer_hung_up(int descriptor);
+
 /// Raises the limit of open files to `wanted`, as far as that is allowed. Returns the new limit.
 std::size_t raise_open_files_limit(std::size_t wanted);
 

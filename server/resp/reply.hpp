@@ -44,7 +44,7 @@ class Reply {
   void array(std::size_t size) { header('*', size); }
   void set(std::size_t size) { header(is_resp3_ ? '~' : '*', size); }
   void map(std::size_t pairs) { is_resp3_ ? header('%', pairs) : array(2 * pairs); }
-  void push(std::size_t size) { header('>', size); }
+  void push(std::size_t size) { header(is_resp3_ ? '>' : '*', size); }
 
   /// Writes the key of a map's pair. The caller writes the value to the result.
   Reply& field(std::string_view name) {

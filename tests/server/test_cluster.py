@@ -107,7 +107,34 @@ def test_an_invalidation_never_lands_inside_a_reply(pair):
 
 def test_tracking_is_refused_where_it_could_not_work(regions):
     assert "HELLO 3" in regions[0].connect()("CLIENT", "TRACKING", "ON")
-    assert "Pub/Sub" in regions[0].connect(3)("CLIENT", "TRACKING", "ON", "REDIRECT", 1)
+    assert "no Pub/Sub" in regions[0].connect()("SUBSCRIBE", "__redis__:invalidate", "news")
+
+
+def test_a_resp2_client_gets_its_invalidations_through_a_second_connection(regions, pair):
+    reader, listener = regions[1].connect(), regions[1].connect()
+    target = listener.pipeline([["CLIENT", "ID"], ["SUBSCRIBE", "__redis__:invalidate"]])[0]
+    assert reader.pipeline([["CLIENT", "TRACKING", "ON", "REDIRECT", target], ["GET", "a"]]) == ["OK", None]
+    for change, keys in ((["SET", "a", 1], [b"a"]), (["FLUSHALL"], None)):
+        pair[0](*change)
+        assert listener.read() == [b"message", b"__redis__:invalidate", keys]
+
+
+def test_a_client_learns_that_the_receiver_of_its_invalidations_has_gone(server):
+    reader, listener = server.connect(3), server.connect()
+    target = listener("CLIENT", "ID")
+    reader.pipeline([["CLIENT", "TRACKING", "ON", "REDIRECT", target], ["GET", "a"]])
+    assert listener("QUIT") == "OK" and listener.is_closed()
+    reader.pipeline([["SET", "a", 1], ["PING"]])
+    assert reader.pushes == [[b"tracking-redir-broken", target]]
+
+
+def test_too_many_invalidations_at_once_become_one_of_all_keys(world):
+    server = world.start("--max-buffer-bytes", "64KiB")
+    client = server.connect(3)
+    client("CLIENT", "TRACKING", "ON", "BCAST")
+    server.connect()("MSET", *(word for i in range(5000) for word in (i, 1)))
+    assert client("PING") == "PONG"
+    assert client.pushes[0] == [b"invalidate", None] and client.pushes[-1] == [b"invalidate", [b"4999"]]
 
 
 def test_a_full_tracking_table_invalidates_what_it_forgets(world):
@@ -177,6 +204,14 @@ def test_commands_see_the_keys_that_only_a_neighbour_holds(world):
         1, 0, -1, 1, 1]
     assert len(others) > 500
     assert client.pipeline([["GET", key] for key in others]) == [value_of(key) for key in others]
+
+
+def test_exists_and_del_count_keys_that_their_own_fetch_evicts(world):
+    client = start_small_and_large(world)[0].connect()
+    for command in ("EXISTS", "DEL"):
+        keys = list(set(KEYS) - set(keys_elsewhere(client)[10:]))  # Those that are here, and ten more.
+        assert client(command, "missing", *keys) == len(keys)
+    assert client("EXISTS", *keys) == 0
 
 
 def test_a_get_that_waits_for_a_neighbour_blocks_nobody_else(world):

@@ -48,7 +48,7 @@ def test_flushdb_empties_one_database_except_in_database_zero(client):
     def sizes():
         return client.pipeline([each for n in range(3) for each in (["SELECT", n], ["DBSIZE"])])[1::2]
     client.pipeline([each for n in range(3) for each in (["SELECT", n], ["MSET", "a", n, "b", n])])
-    client.pipeline([["SELECT", 1], ["EXPIRE", "a", 100], ["INCR", "b"], ["FLUSHDB"]])
+    client.pipeline([["SELECT", 1], ["EXPIRE", "a", 100], ["INCR", "b"], ["INCR", "new"], ["FLUSHDB"]])
     assert sizes() == [2, 0, 2]
     client.pipeline([["SELECT", 0], ["FLUSHDB"]])
     assert sizes() == [0, 0, 0]
@@ -75,11 +75,14 @@ def test_a_pattern_of_many_stars_takes_no_exponential_time(client):
     assert client("KEYS", "a*" * 100 + "b") == []
 
 
-def test_tags_survive_expire_and_incr(client):
+@pytest.mark.parametrize("database", [0, 1])
+def test_tags_survive_expire_and_incr(client, database):
+    client("SELECT", database)
+    assert client("GEOLRU.SET", "persistent", 1, "TAGS", "blue") == "OK" and client("INCR", "persistent") == 2
     assert client("GEOLRU.SET", "a", 1, "EX", 100, "TAGS", "red", "blue") == "OK"
     assert client("GEOLRU.SET", "b", 1, "NX", "TAGS", "green") == "OK"
     assert client.pipeline([["EXPIRE", "a", 500], ["INCR", "a"], ["GEOLRU.ERASETAG", "blue"]]) == [1, 2, "OK"]
-    assert client("MGET", "a", "b") == [None, b"1"]
+    assert client("MGET", "a", "persistent", "b") == [None, None, b"1"]
     assert "8 tags" in client("GEOLRU.SET", "a", 1, "TAGS", *range(9))
     assert "at least one" in client("GEOLRU.SET", "a", 1, "TAGS")
 
@@ -99,6 +102,7 @@ def test_switches_refuse_flushes_and_conditional_writes(world):
     assert client("SET", "a", 1, "EX", 100) == "OK"
     for words in (["FLUSHDB"], ["FLUSHALL"]):
         assert "allow_flush" in client(*words)
+    assert "use FLUSHDB" in client("GEOLRU.ERASETAG", "geolru:db1")
     for words in (["SET", "b", 1, "NX"], ["SET", "a", 2, "XX"], ["SET", "a", 2, "GET"], ["SETNX", "b", 1],
                   ["GETSET", "a", 2], ["GETDEL", "a"], ["INCR", "a"], ["DECRBY", "a", 1]):
         assert "allow_conditional" in client(*words)

@@ -172,6 +172,34 @@ def test_inline_and_malformed_requests_get_the_reply_of_redis(shared_server, red
     assert geolru.read_typed() == redis.read_typed()
 
 
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_redirected_invalidations_equal_those_of_redis(world, redis, protocol):
+    def conversation(reader, listener):
+        def say(client, *words, replies=1):
+            client.send(encode(*words))
+            heard.extend((words[0], client.read_typed()) for _ in range(replies))
+        heard, channel = [], "__redis__:invalidate"
+        for client in (reader, listener):
+            client("HELLO", protocol)
+        target = listener("CLIENT", "ID")
+        for redirect in ([0], ["x"], [target, "REDIRECT", target], [target]):
+            say(reader, "CLIENT", "TRACKING", "ON", "REDIRECT", *redirect)
+        say(listener, "UNSUBSCRIBE")
+        say(listener, "SUBSCRIBE", channel, channel, replies=2)
+        for words in (["PING"], ["PING", "hi"], ["GET", "a"], ["UNSUBSCRIBE", "other"]):
+            say(listener, *words)
+        for words in (["GET", "a"], ["SET", "a", 1], ["FLUSHALL"]):
+            say(reader, *words)
+        heard.extend(listener.read_typed() for _ in range(2))
+        for words in (["UNSUBSCRIBE"], ["PING"], ["SUBSCRIBE", channel], ["RESET"], ["PING"]):
+            say(listener, *words)
+        return heard
+
+    server = world.start()
+    assert conversation(server.connect(), server.connect()) == conversation(
+        redis, Client(world.folder / "redis.sock"))
+
+
 @pytest.fixture(scope="module")
 def shared_server(shared_world):
     return shared_world.start()

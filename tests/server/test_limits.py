@@ -3,6 +3,8 @@ import contextlib
 import socket
 import struct
 
+import pytest
+
 from harness import encode, eventually
 
 
@@ -98,9 +100,10 @@ def test_text_of_clients_is_escaped_in_the_log(server):
     assert "\x1b" not in server.log() and '"a\\"b"' in server.log()
 
 
-def test_a_waiting_client_that_leaves_is_forgotten(server):
+@pytest.mark.parametrize("queued", [0, 2000])
+def test_a_waiting_client_that_leaves_is_forgotten(server, queued):
     other, waiting = server.connect(), server.connect()
-    waiting.send(encode("WAIT", 1, 0))
+    waiting.send(encode("WAIT", 1, 0) + encode("PING") * queued)
     eventually(lambda: statistic(other, "blocked_clients") == 1)
     waiting.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     waiting.close()

@@ -24,6 +24,13 @@ def redis_py(ports):
     assert sorted(there.scan_iter()) == [b"a", b"b", b"c"]
     assert there.client_info()["name"] == "test" and there.info()["role"] == "master"
     assert there.command()["get"]["arity"] == 2
+
+    listener = redis.Redis("127.0.0.1", ports[1], client_name="listener").pubsub()
+    listener.subscribe("__redis__:invalidate")
+    assert listener.get_message(timeout=60)["type"] == "subscribe"
+    assert there.client_tracking_on(there.client_list("pubsub")[0]["id"]) and there.get("b") == b"2"
+    here.delete("b")
+    assert listener.get_message(timeout=60)["data"] == [b"b"]
     yield
     assert there.get("a") == b"1"
 
