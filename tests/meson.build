@@ -21,6 +21,10 @@ else
   catch_main = static_library('catch_main', 'support/catch_main.cpp', dependencies : [catch, unoptimized])
   catch_dep = declare_dependency(link_whole : catch_main, dependencies : catch)
 endif
+if for_threads
+  tsan_exceptions = static_library('tsan_exceptions', 'support/tsan_exceptions.cpp')
+  catch_dep = declare_dependency(link_whole : tsan_exceptions, dependencies : catch_dep)
+endif
 
 flags = sanitized ? ['-DGEOLRU_SANITIZED'] : []
 
