@@ -21,6 +21,10 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+
+from harness import free_port  # noqa: E402
+
 VALUE_BYTES = 100
 IDLE_CLIENTS = 900
 
@@ -47,12 +51,6 @@ class Subject:
         """Waits until the second process has all writes."""
         if not self.cli(data=b"SET settled 1\nWAIT 1 120000\n").endswith("1"):
             sys.exit(f"The server on port {self.port} does not replicate.")
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 @contextlib.contextmanager
