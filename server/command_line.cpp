@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -22,6 +23,13 @@
 
 namespace geolru::server {
 namespace {
+
+/// A second name for a flag or a key of the file.
+struct Alias {
+  std::string_view name;
+  std::string_view setting;
+};
+constexpr auto aliases = std::to_array<Alias>({{"seed", "seeds"}, {"capacity", "capacity_bytes"}});
 
 std::string with_separator(std::string name, char separator) {
   std::ranges::replace_if(
@@ -70,8 +78,8 @@ class ConfigFile {
     if (const auto* text = node.as_string()) return text->get();
     if (const auto* flag = node.as_boolean()) return flag->get() ? "true" : "false";
     std::ostringstream text;
-    if (const auto* number = node.as_integer();
-        number != nullptr && (name != "password" || is_plain(*number))) {
+    const bool is_secret = name == "password" || name == "secrets";
+    if (const auto* number = node.as_integer(); number != nullptr && (!is_secret || is_plain(*number))) {
       text << (number->flags() == toml::value_flags::format_as_octal ? std::oct : std::dec) << number->get();
     } else if (node.is_floating_point() && name == "ttl_jitter") {
       text << node.as_floating_point()->get();
@@ -83,11 +91,13 @@ class ConfigFile {
 
   void apply(const toml::table& table, const std::string& prefix) {
     for (const auto& [key, node] : table) {
-      const std::string name = prefix + with_separator(to_lower(key.str()), '_');
+      std::string name = prefix + with_separator(to_lower(key.str()), '_');
       if (const toml::table* inner = node.as_table()) {
         apply(*inner, name + "_");
         continue;
       }
+      for (const Alias& alias : aliases)
+        if (name == alias.name) name = alias.setting;
       if (!seen_.insert(name).second) refuse(node.source(), in_quotes(name) + " is set twice");
       try {
         std::vector<std::string> values;
@@ -110,8 +120,8 @@ class ConfigFile {
 
 CLI::Option* add_flag_for(CLI::App& app, const SettingInfo& setting) {
   std::string names = "--" + with_separator(std::string{setting.name}, '-');
-  if (setting.name == "seeds") names += ",--seed";
-  if (setting.name == "capacity_bytes") names += ",--capacity";
+  for (const Alias& alias : aliases)
+    if (setting.name == alias.setting) names.append(",--").append(alias.name);
   CLI::Option* const flag = app.add_option(names)->description(std::string{setting.help});
   flag->type_name(std::string{setting.type})->group(setting.is_of_cache ? "Cache and cluster" : "Server");
   if (setting.type == "BOOL") flag->expected(0, 1);

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <initializer_list>
 #include <stdexcept>
+#include <string>
 #include <vector>
 
 #include <geolru/version.hpp>
@@ -66,6 +67,13 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   log(LogLevel::info, "stopped");
 }
 
+/// The library's errors name its options as C++ does, such as "geolru: Options::listen". Here they are settings.
+std::string in_terms_of_settings(std::string text) {
+  for (const std::string_view word : {"geolru: ", "Options::"})
+    for (std::size_t at = 0; (at = text.find(word, at)) != std::string::npos;) text.erase(at, word.size());
+  return text;
+}
+
 int run_program(int argc, char** argv) {
   try {
     std::optional<Invocation> invocation = read_invocation(argc, argv);
@@ -80,10 +88,10 @@ int run_program(int argc, char** argv) {
     }
     return 0;
   } catch (const std::invalid_argument& problem) {
-    log(LogLevel::error, problem.what());
+    log(LogLevel::error, in_terms_of_settings(problem.what()));
     return exit_bad_settings;
   } catch (const std::exception& problem) {
-    log(LogLevel::error, problem.what());
+    log(LogLevel::error, in_terms_of_settings(problem.what()));
     return exit_failure;
   }
 }

@@ -58,6 +58,7 @@ std::optional<HostPort> read_http(Text text) {
   const Port port = read_port(text.substr(colon + 1));
   if (!port) return std::nullopt;
   const Text host = colon == Text::npos ? "127.0.0.1" : colon == 0 ? "0.0.0.0" : text.substr(0, colon);
+  check_host(std::string{host});
   return HostPort{std::string{host}, *port};
 }
 
@@ -69,6 +70,7 @@ std::vector<std::string> read_hosts(Text text) {
     text.remove_prefix(std::min(end + 1, text.size()));
   }
   if (hosts.empty()) refuse_value(text, "a list of addresses");
+  for (const std::string& host : hosts) check_host(host);
   return hosts;
 }
 
@@ -79,6 +81,7 @@ std::size_t read_limit(Text text) {
 }
 
 LogLevel read_level(Text text) {
+  if (is_word(text, "warn")) return LogLevel::warning;
   constexpr std::array names{"debug", "info", "warning", "error"};
   for (std::size_t i = 0; i < names.size(); ++i)
     if (is_word(text, names.at(i))) return static_cast<LogLevel>(i);
@@ -276,7 +279,6 @@ void complete(Settings& settings) {
     throw std::invalid_argument{"no client could connect; set port, tls_port or unix_socket"};
   check_tls(settings);
   check_exposure(settings);
-  if (settings.http) check_host(settings.http->host);
   if (!settings.unix_socket.empty()) check_socket_path(settings.unix_socket);
   check_options(settings.cache);
 }

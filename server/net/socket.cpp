@@ -13,10 +13,12 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <set>
 #include <stdexcept>
 #include <system_error>
 
 #include "server/log.hpp"
+#include "server/resp/words.hpp"
 
 namespace geolru::server {
 namespace {
@@ -46,7 +48,7 @@ Address parse_ip(std::string host, std::uint16_t port) {
 }
 
 std::vector<std::string> addresses_of(const std::string& host) {
-  if (host == "localhost") return {"127.0.0.1", "::1"};
+  if (is_word(host, "localhost")) return {"127.0.0.1", "::1"};
   if (host == "*") return {"0.0.0.0", "::"};
   return {host};
 }
@@ -122,9 +124,11 @@ bool is_loopback(const std::string& host) {
 
 std::vector<Socket> listen_on_tcp(const std::vector<std::string>& hosts, std::uint16_t& port) {
   std::vector<Socket> sockets;
+  std::set<std::string> seen;
   for (const std::string& host : hosts) {
     const std::vector<std::string> addresses = addresses_of(host);
     for (const std::string& address : addresses) {
+      if (!seen.insert(address).second) continue;
       try {
         sockets.push_back(listen_on(parse_ip(address, port)));
         port = port_of(address_by(getsockname, sockets.back().get()));

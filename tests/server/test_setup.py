@@ -32,6 +32,8 @@ def test_flags_override_the_environment_which_overrides_the_file(world):
     (b'bind = "0.0.0.0"', "set password"), (b'bind = ["::1", "*"]', "set password"),
     (b'bind = "127.0.0.1:6379"', "without a port"), (b"tls_port = 1", "client_tls_certificate"),
     (b"password = 0x10", "in quotes"), (b"password = 1_000", "in quotes"), (b'password_file = ""', "empty"),
+    (b"secrets = [0x1234567890abcdef]", "in quotes"), (b'capacity = 1\ncapacity_bytes = 2', "twice"),
+    (b'\nhttp = "http://127.0.0.1:1"', ":2: http: "), (b'listen = ":7400"', "error: listen "),
     (b"password = 1234\nport = 70000", "not a port"),
     (b'password_file = "missing"', "No such file"), (b'secret_file = "missing"', "missing"),
     (b'tls_port = 1\n[client_tls]\ncertificate = "missing"\nkey = "missing"', "No such file"),
@@ -47,6 +49,10 @@ def test_check_config_accepts_valid_settings_and_names_a_bad_variable(world):
     assert world.check("--bind", "*", "--password", "x", "--insecure", "--seed=a:1", "--seed=b:1")[0] == 0
     assert "GEOLRU_MAX_CLIENTS" in world.check(environment={"GEOLRU_MAX_CLIENTS": "many"})[1]
     assert "--nothing" in world.check("--nothing")[1]
+
+
+def test_an_address_may_be_named_twice(world):
+    assert world.start("--bind", "LocalHost").connect()("PING") == "PONG"
 
 
 def test_a_taken_port_is_an_error(world, server):
