@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "demo/sim/workload.hpp"
+
 namespace geolru::sim {
 
 EntryLoad::EntryLoad(World& world, const EntryChecker& checker, Faults faults, std::uint64_t seed)
@@ -63,13 +65,7 @@ void EntryLoad::read_through(NodeId node, const std::string& key) {
     return checker_.check_returned(node, key, *held);
   }
   refreshes_ += is_hit ? 1 : 0;
-  const bool asks = world_.claim(node, key, [this, node, key](const gossip::Claimed& claimed) {
-    using Answer = gossip::Claimed::Answer;
-    if (claimed.answer == Answer::granted) return begin_load(node, key, claimed.id);
-    if (claimed.answer == Answer::alone) return begin_load(node, key, std::nullopt);
-    static_cast<void>(world_.get(node, key));
-  });
-  if (!asks) begin_load(node, key, std::nullopt);
+  claim_and_load(world_, node, key, [this, node, key](auto lease) { begin_load(node, key, lease); });
 }
 
 void EntryLoad::begin_load(NodeId node, const std::string& key, std::optional<gossip::ClaimId> lease) {

@@ -21,6 +21,17 @@ std::size_t Zipf::draw(Random& random) const {
   return std::min<std::size_t>(static_cast<std::size_t>(it - cumulative_.begin()), cumulative_.size() - 1);
 }
 
+void claim_and_load(World& world, NodeId node, const std::string& key,
+                    const std::function<void(std::optional<gossip::ClaimId> lease)>& begin_load) {
+  const bool asks = world.claim(node, key, [&world, node, key, begin_load](const gossip::Claimed& claimed) {
+    using Answer = gossip::Claimed::Answer;
+    if (claimed.answer == Answer::granted) return begin_load(claimed.id);
+    if (claimed.answer == Answer::alone) return begin_load(std::nullopt);
+    static_cast<void>(world.get(node, key));
+  });
+  if (!asks) begin_load(std::nullopt);
+}
+
 MixedLoad::MixedLoad(World& world, const Faults& faults, std::uint64_t seed)
     : world_{world}, faults_{faults}, random_{seed}, zipf_{faults.keys, 1.0} {}
 
@@ -74,13 +85,7 @@ void MixedLoad::herd(NodeId first, const std::string& key) {
 }
 
 void MixedLoad::load(NodeId node, const std::string& key) {
-  const bool asks = world_.claim(node, key, [this, node, key](const gossip::Claimed& claimed) {
-    using Answer = gossip::Claimed::Answer;
-    if (claimed.answer == Answer::granted) return begin_load(node, key, claimed.id);
-    if (claimed.answer == Answer::alone) return begin_load(node, key, std::nullopt);
-    static_cast<void>(world_.get(node, key));
-  });
-  if (!asks) begin_load(node, key, std::nullopt);
+  claim_and_load(world_, node, key, [this, node, key](auto lease) { begin_load(node, key, lease); });
 }
 
 /// One loader in five finds nothing, and one in ten throws. Writes overtake some of the others.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,11 @@ class Zipf {
  private:
   std::vector<double> cumulative_;
 };
+
+/// Handles a miss as `get_or_load` does. Claims the key's lease, and then either reads the value that another
+/// node has loaded, or calls `begin_load`, with the lease if this node got it.
+void claim_and_load(World& world, NodeId node, const std::string& key,
+                    const std::function<void(std::optional<gossip::ClaimId> lease)>& begin_load);
 
 /// The mixed operations that a Faults asks for.
 class MixedLoad {
