@@ -67,7 +67,7 @@ struct Engine::State::Dispatch {
     if (!link.speaks_handover()) return;
     switch (message.kind) {
       case HandoverKind::ask:
-        return r.handover_sender.on_ask(link);
+        return r.handover_sender.on_ask(link, message.held);
       case HandoverKind::want:
         return r.handover_sender.on_want(now, link, message.marks);
       case HandoverKind::draining:
@@ -152,8 +152,10 @@ void Engine::wake(Now now) {
   if (now.steady >= s.outbox.log_due()) s.outbox.flush_log_if_due(now, false);
   if (is_due(Timer::resync)) r.catch_up_client.drop_some_unconfirmed(now);
   if (is_due(Timer::restoration)) r.restoration.on_tick(now);
+  if (r.restoration.take_dropped()) r.handover_receiver.start_over();
   if (is_due(Timer::audits)) r.auditor.resume(now);
   if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
+  if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
   r.sender.pump_all(now);
   r.backlog.release_streamed(now);
   s.sessions.finish_leaving(now);
@@ -283,7 +285,11 @@ void Engine::leave(Now now, Ms timeout) {
   wake(now);
 }
 
-SavedState Engine::save(Now now) { return state_->replication.restoration.save(now); }
+SavedState Engine::save(Now now) {
+  SavedState saved = state_->replication.restoration.save(now);
+  saved.share = state_->replication.handover_receiver.held_share();
+  return saved;
+}
 
 bool Engine::gone() const { return state_->sessions.departure().is_closing() && state_->links.empty(); }
 

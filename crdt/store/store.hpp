@@ -175,6 +175,9 @@ class Store {
   /// Protects a key's entry like an entry that was read, because this node has become an owner of the key. A
   /// `band` above 0 (see UseOrder) moves the entry back in the order of use, to about that band.
   void own(KeyHash hash, unsigned band = 0);
+  /// Protects, like `own`, the entries that this node owns among about `slots` slots, starting at `at`, and
+  /// advances `at`. Returns true at the end of the store.
+  [[nodiscard]] bool protect_owned(ScanPoint& at, std::size_t slots);
   /// Puts a key's entry on probation until its next read, because another node has become its owner.
   void disown(KeyHash hash);
 

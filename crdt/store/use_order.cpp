@@ -117,8 +117,9 @@ bool Shard::has_entries_to_spare(Place near) const {
 }
 
 void Shard::backdate(const Block& block, unsigned band) const {
-  // The last uses of a shard's entries span at least one step of ticks per entry. Half a step more makes up for the ticks that
-  // the arriving values themselves count, so that a later band stays older than an earlier one.
+  // The last uses of a shard's entries span at least one step of ticks per entry. Half a step more makes up
+  // for the ticks that the arriving values themselves count, so that a later band stays older than an earlier
+  // one.
   const auto age = static_cast<std::uint32_t>(3 * live() * band / UseOrder::bands / 2 * tick_step_);
   block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = true});
 }
@@ -136,6 +137,16 @@ bool Store::has_spare_room(KeyHash hash) {
 void Store::own(KeyHash hash, unsigned band) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (locked.known.cell) locked.shard.backdate(*locked.known.block(), band);
+}
+
+bool Store::protect_owned(ScanPoint& at, std::size_t slots) {
+  if (!shares_keys()) return true;
+  return scan_some(at, slots, [](const Shard& shard, const std::vector<Shard::Slot>& some) {
+    for (const Shard::Slot& slot : some) {
+      if (slot.cell && !slot.cell.block()->use().read && shard.owns(slot.meta.hash))
+        shard.backdate(*slot.cell.block(), 0);
+    }
+  });
 }
 
 void Store::disown(KeyHash hash) {

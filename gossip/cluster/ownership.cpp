@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "crdt/mix.hpp"
+
 namespace geolru::gossip {
 namespace {
 
@@ -70,11 +72,25 @@ void Ownership::update(Now now) {
     ++revision_;
   }
   owners_with_draining_.reset();
-  const auto is_draining = [](const auto& entry) { return entry.second->roles.is_draining(); };
-  if (owners_ && std::ranges::any_of(links_.established(), is_draining))
+  if (owners_ && has_draining_neighbour())
     owners_with_draining_.emplace(live_members(now, true), store_.self(), options_.copies);
   for (const auto& [origin, link] : links_.established())
     link->roles.set_full(link->is_near() && !may_have_space(origin));
+}
+
+bool Ownership::has_draining_neighbour() const {
+  return std::ranges::any_of(links_.established(),
+                             [](const auto& entry) { return entry.second->roles.is_draining(); });
+}
+
+std::uint64_t Ownership::fingerprint() const {
+  std::uint64_t sum = crdt::mix(options_.copies);  // A sum, because a restart changes the order of members.
+  for (const crdt::Owners::Member& member : members_) {
+    const std::uint64_t id =
+        member.identity != 0 ? member.identity : static_cast<std::uint64_t>(member.origin);
+    sum += crdt::mix(crdt::mix(id) + member.weight);
+  }
+  return sum;
 }
 
 /// Returns true if the neighbour may have free space while this node is full. All nodes of a region hold the

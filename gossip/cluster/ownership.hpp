@@ -30,6 +30,7 @@ class Ownership : Component {
     update(now);
   }
   [[nodiscard]] bool is_draining() const { return is_draining_; }
+  [[nodiscard]] bool has_draining_neighbour() const;
 
   /// Returns the members that own keys, sorted by origin. They are listed even if each owns every key, except
   /// with `copies` set to 0.
@@ -37,6 +38,9 @@ class Ownership : Component {
   [[nodiscard]] bool is_member(Origin origin) const {
     return std::ranges::binary_search(members_, origin, {}, &crdt::Owners::Member::origin);
   }
+  /// Returns a hash of members() that is equal on nodes which assign all keys alike. A member that restarts
+  /// with its identity and capacity leaves the hash as it was.
+  [[nodiscard]] std::uint64_t fingerprint() const;
   /// Returns a counter that rises whenever members() changes.
   [[nodiscard]] std::uint64_t revision() const { return revision_; }
 

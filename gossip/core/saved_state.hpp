@@ -12,6 +12,7 @@ namespace geolru::gossip {
 /// A "run" is one incarnation of a node, named by its origin.
 struct SavedState {
   std::uint64_t identity = 0;  ///< The node's identity, by which it owns its share of the keys.
+  HeldShare share = {};        ///< The share that the node held before it began to leave.
   Hlc closed;                  ///< A hybrid time after every stamp in the snapshot.
   Stamps watermarks;           ///< Includes the saving run's own watermark, which is `closed`.
   /// Start of the period whose writes the node may have missed. That is the time of saving, unless the saving

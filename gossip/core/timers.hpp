@@ -18,6 +18,7 @@ enum class Timer : std::uint8_t {
   hedge,      ///< Considers a second relay in a region when the first is late in confirming what it was sent.
   departure,  ///< A leaving node gives up delivering its last writes.
   handover,   ///< Resumes the walk that offers values to their new owners.
+  protection,   ///< Resumes the pass that protects the entries which this node has come to own.
   restoration,  ///< Checks whether the values of a snapshot may be served, or must be dropped.
   fetches,
   claims,

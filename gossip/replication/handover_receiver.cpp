@@ -5,26 +5,48 @@
 
 namespace geolru::gossip {
 
+void HandoverReceiver::start_over() {
+  held_ = {};
+  for (Link& link : links_) sources_[link].is_asked = sources_[link].has_given_share = false;
+  is_due_ = true;
+}
+
 void HandoverReceiver::pump_if_due(Now now) {
+  if (protected_revision_ != cluster_.ownership.revision()) {
+    protected_revision_ = cluster_.ownership.revision();
+    protected_up_to_ = {};
+    if (store_.shares_keys()) timers_.now(Timer::protection);
+  }
   // Offers are judged by the versions that a catch-up brings. A resync drops the values that one peer lacks,
   // so this node asks again afterwards: the other neighbours may still hold those values.
   const bool may_ask = catch_up_client_.ever_caught_up() && !catch_up_client_.is_resyncing();
+  if (!may_ask && (asking_since_ || catch_up_client_.is_resyncing())) start_over();
   const bool has_changed = may_ask != asking_since_.has_value();
   if (!std::exchange(is_due_, false) && !has_changed) return;
   if (has_changed) asking_since_ = may_ask ? std::optional{now.steady} : std::nullopt;
   for (const auto& [origin, link] : links_.established()) {
     if (!link->speaks_handover()) continue;
     Source& source = sources_[*link];
-    if (!may_ask) source.is_asked = source.has_given_share = false;
     // A node that divides no keys needs no share, but a draining neighbour waits for its request.
     const bool takes_keys =
         (options_.copies != 0 || link->roles.is_draining()) && !cluster_.ownership.is_draining();
     if (may_ask && takes_keys && !source.is_asked && outbox_.can_send(*link, Priority::control)) {
-      outbox_.send(*link, Handover{.kind = HandoverKind::ask});
+      outbox_.send(*link, Handover{.kind = HandoverKind::ask, .held = held_});
       source.is_asked = true;
     }
     send_answer(*link);
   }
+  if (may_ask && takes_share() && !cluster_.ownership.has_draining_neighbour() && !awaits_share(now))
+    held_ = {.owners = cluster_.ownership.fingerprint(), .up_to = store_.clock().last()};
+}
+
+/// An entry is on probation if this node did not own its key when it arrived, or if it came from another
+/// region. So after each change of the owners, one pass protects the entries that this node now owns.
+void HandoverReceiver::protect_some(Now now) {
+  if (!store_.protect_owned(protected_up_to_, limits::slots_per_turn_max)) return;
+  timers_.stop(Timer::protection);
+  is_due_ = true;
+  pump_if_due(now);
 }
 
 void HandoverReceiver::on_draining(Link& link) {
@@ -35,12 +57,15 @@ void HandoverReceiver::on_draining(Link& link) {
 
 void HandoverReceiver::on_offer(Now now, Link& link, const ReceivedHandover& offer) {
   Handover answer{.kind = HandoverKind::want};
+  bool wants_copies = false;
   const Hlc unsafe = replica_.unsafe_for(link);
   for (std::size_t i = 0; i < offer.records.size(); ++i) {
     const crdt::Meta& meta = offer.records[i].meta;
     answer.marks.push_back(meta.as_of > unsafe && wants(now, meta, offer.marks[i]));
+    wants_copies = wants_copies || (answer.marks.back() && !offer.marks[i]);
   }
   sources_[link].answer = std::move(answer);
+  sources_[link].wants_copies = wants_copies;
   sources_[link].answers_last = offer.kind == HandoverKind::last;
   send_answer(link);
 }
@@ -65,6 +90,8 @@ void HandoverReceiver::send_answer(Link& link) {
   std::erase_if(source.large,
                 [&](crdt::KeyHash hash) { return transfers_.note_miss(hash) == Transfers::Turn::none; });
   if (!source.answer || !source.large.empty() || !outbox_.can_send(link, Priority::control)) return;
+  // Until the owned entries are protected, they would be mistaken for spare room.
+  if (source.wants_copies && timers_.runs(Timer::protection)) return;
   outbox_.send(link, *source.answer);
   source.answer.reset();
   if (source.answers_last && source.is_asked) source.has_given_share = true;
@@ -86,11 +113,13 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
   }
 }
 
+/// The neighbours give no share to a node that drains or whose clock is wrong.
+bool HandoverReceiver::takes_share() const {
+  return options_.copies != 0 && !cluster_.ownership.is_draining() && !replica_.is_quarantined();
+}
+
 bool HandoverReceiver::awaits_share(Now now) const {
-  // The neighbours give no share to a node that drains or whose clock is wrong.
-  const bool has_share =
-      options_.copies != 0 && !cluster_.ownership.is_draining() && !replica_.is_quarantined();
-  if (!has_share || !catch_up_client_.ever_caught_up()) return false;
+  if (!takes_share() || !catch_up_client_.ever_caught_up()) return false;
   for (const auto& [origin, link] : links_.established()) {
     const bool is_source =
         link->speaks_handover() && links_.with(origin) == link && is_live_neighbour(now, *link);

@@ -20,17 +20,24 @@ class HandoverReceiver : Component {
         cluster_{cluster},
         replica_{replica},
         catch_up_client_{catch_up_client},
-        transfers_{transfers} {}
+        transfers_{transfers},
+        held_{options_.restart.restored ? options_.restart.restored->share : HeldShare{}} {}
 
   void on_draining(Link& link);
   void on_offer(Now now, Link& link, const ReceivedHandover& offer);
   void on_values(Now now, Link& link, const ReceivedHandover& values);
   void schedule() { is_due_ = true; }
+  /// Asks every neighbour for the whole share again. Called when this node has dropped values.
+  void start_over();
   /// Sends the requests and answers that are due, if schedule() was called or a catch-up has changed that.
   void pump_if_due(Now now);
+  /// Called at Timer::protection.
+  void protect_some(Now now);
 
   /// Returns true if this node has caught up, and a live neighbour has yet to hand over this node's share.
   [[nodiscard]] bool awaits_share(Now now) const;
+  /// Returns the last share that this node was given completely.
+  [[nodiscard]] HeldShare held_share() const { return held_; }
 
  private:
   struct Source {
@@ -38,17 +45,22 @@ class HandoverReceiver : Component {
     bool has_given_share = false;
     std::optional<Handover> answer;    // The answer to the peer's offer, while it cannot be sent.
     bool answers_last = false;         // That offer was the last of a walk.
+    bool wants_copies = false;         // The answer asks for values that the peer keeps, too.
     std::vector<crdt::KeyHash> large;  // The large values of the previous offer that are still arriving.
   };
 
   [[nodiscard]] bool wants(Now now, const crdt::Meta& offered, bool is_given_up);
   [[nodiscard]] bool awaits_link(Now now, const Member& member) const;
+  [[nodiscard]] bool takes_share() const;
   void send_answer(Link& link);
 
   ClusterState& cluster_;
   Replica& replica_;
   const CatchUpClient& catch_up_client_;
   Transfers& transfers_;
+  HeldShare held_;
+  std::uint64_t protected_revision_ = 0;  // The revision of the owners for which the last pass began.
+  crdt::ScanPoint protected_up_to_;       // The progress of that pass. Timer::protection runs until its end.
   bool is_due_ = false;
   std::optional<SteadyMs> asking_since_;  // Unset before the first catch-up has ended, and during a resync.
   PerLink<Source> sources_{links_};

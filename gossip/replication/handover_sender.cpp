@@ -41,16 +41,17 @@ bool HandoverSender::is_drained() const {
 
 void HandoverSender::start_over() {
   for (Link& link : links_) {
-    if (recipients_[link].needs != Recipient::Needs::nothing_yet) on_ask(link);
+    if (recipients_[link].needs != Recipient::Needs::nothing_yet) on_ask(link, recipients_[link].held);
   }
 }
 
-void HandoverSender::on_ask(Link& link) {
+void HandoverSender::on_ask(Link& link, HeldShare held) {
   if (options_.copies == 0) {  // This node divides no keys, so it has no share to offer.
     if (outbox_.can_send(link, Priority::control)) outbox_.send(link, Handover{.kind = HandoverKind::last});
     return;
   }
   recipients_[link].needs = Recipient::Needs::share;
+  recipients_[link].held = held;
   must_restart_ = true;
 }
 
@@ -113,12 +114,15 @@ void HandoverSender::begin_walk() {
     recipient.expects_last = recipient.expects_last || recipient.needs == Recipient::Needs::share;
     if (recipient.needs == Recipient::Needs::share && is_recipient(*link)) needy.push_back(origin);
   }
+  // A node without neighbours has nobody to hand its values to.
+  if (members.size() == 1 && ownership_.is_member(store_.self())) settled_ = members;
   Members gone = settled_;
   std::erase_if(gone, [&](const auto& member) { return includes_value(members, member); });
   // A member that joins only takes keys from the others, so nothing moves until it asks for its share.
   if (!members.empty() && (!needy.empty() || !gone.empty())) {
     Walk walk{.before = {settled_, store_.self(), options_.copies},
-              .after = {members, store_.self(), options_.copies}};
+              .after = {members, store_.self(), options_.copies},
+              .fingerprint = ownership_.fingerprint()};
     Members gaining = members;
     std::erase_if(gaining, [&](const auto& member) {
       return includes_value(settled_, member) && !includes_value(needy, member.origin);
@@ -155,24 +159,33 @@ void HandoverSender::distribute(const crdt::Outgoing& value) {
   // A node that saves its store brings its values back, so they must not displace those of its neighbours.
   const bool is_returning = options_.saves_store && ownership_.is_draining();
   const crdt::KeyHash hash = value.meta.hash;
-  const bool is_own = walk_->after.owns(hash);
-  if (is_own && store_.shares_keys() && !value.block->use().read) store_.own(hash);
   const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
   if (!walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
   const std::vector<Origin> before = walk_->before.ranked(hash, options_.copies);
+  const bool was_own = includes_value(before, store_.self());
   const Item item{.meta = value.meta,
                   .bytes = value.block->footprint(),
                   .band = static_cast<std::uint8_t>(walk_->order.band),
-                  .is_given_up = !is_returning && !is_own && includes_value(before, store_.self())};
+                  .is_given_up = !is_returning && was_own && !walk_->after.owns(hash)};
   for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
     const Link* const link = links_.with(owner);
     if (link == nullptr) continue;
     Recipient& recipient = recipients_[*link];
     if (recipient.needs == Recipient::Needs::nothing_yet) continue;
     if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner)) continue;
+    if (recipient.held.owners == walk_->fingerprint && value.meta.stamp.hlc <= recipient.held.up_to) {
+      release(item);
+      continue;
+    }
     recipient.queued.push_back(item);
     recipient.expects_last = true;
   }
+}
+
+/// Called when a new owner has the value, or has declined it. Lets eviction take this node's copy first.
+void HandoverSender::release(const Item& item) {
+  // A draining node needs no room, and goes on serving its entries until it stops.
+  if (item.is_given_up && !ownership_.is_draining()) store_.disown(item.meta.hash);
 }
 
 void HandoverSender::send_offer(Now now, Link& link) {
@@ -223,8 +236,7 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
       message.records.push_back(*std::move(held));
       message.marks.push_back(item.is_given_up);
     }
-    // A draining node needs no room, and goes on serving its entries until it stops.
-    if (item.is_given_up && !ownership_.is_draining()) store_.disown(item.meta.hash);
+    release(item);
   }
   send_values(link, message);
 }
@@ -243,6 +255,7 @@ void HandoverSender::end_walk() {
     Recipient& recipient = recipients_[*link];
     if (recipient.needs == Recipient::Needs::share && is_recipient(*link))
       recipient.needs = Recipient::Needs::changes;
+    recipient.held = {};
   }
   walk_.reset();
   ++walks_;

@@ -30,7 +30,7 @@ class HandoverSender : Component {
   /// Offers every neighbour its whole share again. Called when values that were withheld may be given.
   void start_over();
 
-  void on_ask(Link& link);
+  void on_ask(Link& link, HeldShare held);
   void on_want(Now now, Link& link, const std::vector<bool>& wanted);
   void schedule() { is_due_ = true; }
   /// Called when a link closes. A second link to the same neighbour may now have to be served.
@@ -56,6 +56,7 @@ class HandoverSender : Component {
       share,        // Every value that the peer owns.
       changes,      // The values that the peer has come to own since `settled_`.
     } needs = Needs::nothing_yet;
+    HeldShare held;  // The part of its share that the peer already has. Valid until the walk ends.
     bool knows_of_drain = false;
     bool expects_last = false;  // The walk must end with an offer that is marked as the last.
     std::deque<Item> queued;    // Invariant: at most one offer's worth, plus one step of the walk.
@@ -63,6 +64,7 @@ class HandoverSender : Component {
   };
   struct Walk {
     crdt::Owners before, after;
+    std::uint64_t fingerprint = 0;  // Of `after`.
     /// The owners as seen by each member that joined, left or needs its share. A key that none of those
     /// members owns needs no offer. Empty if there are too many members for this test to save time.
     std::vector<crdt::Owners> affected = {};
@@ -76,6 +78,7 @@ class HandoverSender : Component {
   void begin_walk();
   void advance_walk(Now now);
   void distribute(const crdt::Outgoing& value);
+  void release(const Item& item);
   void send_offer(Now now, Link& link);
   void send_values(Link& link, Handover& message);
   void end_walk();
@@ -88,8 +91,8 @@ class HandoverSender : Component {
   SteadyMs next_step_at_{};
   std::uint64_t walks_ = 0;
   bool is_due_ = false;
-  bool must_restart_ =
-      false;  // A neighbour has asked for its share, or lost a link, since the last walk began.
+  // A neighbour has asked for its share, or lost a link, since the last walk began.
+  bool must_restart_ = false;
   PerLink<Recipient> recipients_{links_};
 };
 

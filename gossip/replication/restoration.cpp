@@ -100,6 +100,7 @@ void Restoration::give_up_some(Now now) {
   if (withholds()) {
     if (!store_.drop_withheld(unconfirmed_->dropped_up_to, limits::slots_per_turn_max))
       return timers_.now(Timer::restoration);
+    were_dropped_ = true;
     outbox_.log(now, Severity::warning, Topic::snapshot, "dropped",
                 "dropped the values of the snapshot, which nobody confirmed within snapshot_max_age: no peer "
                 "was running during this node's downtime, and ",
@@ -124,7 +125,7 @@ void Restoration::start_from_nothing() {
 
 void Restoration::release() {
   store_.withhold_up_to({});
-  was_released_ = std::exchange(unconfirmed_->withholds, false);
+  if (std::exchange(unconfirmed_->withholds, false)) was_released_ = true;
 }
 
 void Restoration::confirm(Now now, const Words& how) {

@@ -39,6 +39,8 @@ class Restoration : Component {
   void add_to(Health& health, Now now) const;
   /// Returns true once after the restored values have been released.
   [[nodiscard]] bool take_released() { return std::exchange(was_released_, false); }
+  /// Returns true once after the restored values have been dropped.
+  [[nodiscard]] bool take_dropped() { return std::exchange(were_dropped_, false); }
   /// Returns the state for a snapshot. Must be called after the last write of this run.
   [[nodiscard]] SavedState save(Now now);
 
@@ -97,7 +99,7 @@ class Restoration : Component {
   std::set<Origin> awaited_, included_;  // Both only grow. Each has at most Testimony::runs_max runs.
   std::vector<Origin> inherited_;        // The runs that this node's own snapshot included, newest first.
   std::uint32_t revision_ = 0;           // Rises when the testimony changes.
-  bool was_released_ = false;
+  bool was_released_ = false, were_dropped_ = false;
   PerLink<Peer> peers_{links_};
 };
 

@@ -71,6 +71,7 @@ void check_settings(BlockReader& in, std::string_view cluster, const crdt::Store
 SavedState take_state(BlockReader& in) {
   SavedState state;
   state.identity = in.take<std::uint64_t>();
+  state.share = {.owners = in.take<std::uint64_t>(), .up_to = Hlc{in.take<std::uint64_t>()}};
   state.closed = Hlc{in.take<std::uint64_t>()};
   state.down_since = take_time(in);
   if (const WallMs since = take_time(in); since != WallMs{}) state.witness_since = since;

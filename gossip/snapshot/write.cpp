@@ -68,6 +68,8 @@ void put_settings(BlockWriter& out, std::string_view cluster, const crdt::StoreO
 
 void put_state(BlockWriter& out, const SavedState& state) {
   out.put(state.identity);
+  out.put(state.share.owners);
+  out.put(state.share.up_to.raw);
   out.put(state.closed.raw);
   put_time(out, state.down_since);
   put_time(out, state.witness_since.value_or(WallMs{}));

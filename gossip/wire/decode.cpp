@@ -288,6 +288,7 @@ ReceivedHandover decode_one(schema::Handover::Reader from, Reading& reading) {
   require(from.getKind() <= schema::HandoverKind::VALUES, "an unknown kind of hand-over");
   require(from.getBand() < crdt::UseOrder::bands, "a band out of bounds");
   ReceivedHandover to{.kind = static_cast<HandoverKind>(from.getKind()), .band = from.getBand()};
+  to.held = {.owners = from.getHeldOwners(), .up_to = Hlc{from.getHeldUpTo()}};
   to.records = decode_records(reading.inspect(from.getRecords()), reading.rules).records;
   const auto marks = from.getMarks();
   require(marks.size() <= limits::records_per_frame_max, "too many marks");

@@ -402,6 +402,8 @@ Frame encode_one(const Handover& handover) {
     auto to = root.initHandover();
     to.setKind(static_cast<schema::HandoverKind>(handover.kind));
     to.setBand(handover.band);
+    to.setHeldOwners(handover.held.owners);
+    to.setHeldUpTo(handover.held.up_to.raw);
     auto marks = to.initMarks(count);
     for (unsigned i = 0; i < count; ++i) marks.set(i, handover.marks[i]);
     fill(handover.records, sizes, to.initRecords());

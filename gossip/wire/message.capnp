@@ -315,7 +315,7 @@ struct Claim {
 }
 
 enum HandoverKind {
-  ask @0;               # The sender wants to be offered all the values that it owns.
+  ask @0;               # The sender wants to be offered the values that it owns and may lack.
   draining @1;          # The sender owns no keys from now on.
   offer @2;             # `records` lists versions that the receiver owns, without values.
   last @3;              # An empty offer. The receiver has been offered all that it owns.
@@ -333,6 +333,11 @@ struct Handover {
   marks @3 :List(Bool);
   # In `want`: for each offered record, whether its value is wanted. Otherwise, for each of `records`, whether
   # the sender has given up the key, so that the value may displace entries that the receiver owns.
+
+  heldOwners @4 :UInt64;
+  heldUpTo @5 :UInt64;
+  # In `ask`: the sender already has the values with stamps up to `heldUpTo` that it owns among the owners with
+  # the fingerprint `heldOwners`. A receiver whose owners have that fingerprint does not offer those values.
 }
 
 struct CatchUpNotice {

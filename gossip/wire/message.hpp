@@ -362,12 +362,21 @@ struct ReceivedClaim {
 };
 
 enum class HandoverKind : std::uint8_t {
-  ask,       ///< The sender has caught up, and wants to be offered all the values that it owns.
+  ask,       ///< The sender has caught up, and wants to be offered the values that it owns and may lack.
   draining,  ///< The sender owns no keys from now on.
   offer,     ///< Lists, as records without values, versions that the receiver owns. It answers with `want`.
   last,      ///< An empty offer, which says that the receiver has been offered all that it owns.
   want,      ///< Marks the records of the last offer whose values the sender wants.
   values,    ///< Carries the wanted values that the sender still serves.
+};
+
+/// The share of the keys that a node has already been given, for example before it restarted from a snapshot.
+/// While the region has the same owners, the node needs no offers of those values.
+struct HeldShare {
+  std::uint64_t owners = 0;  ///< The fingerprint of the owners that determined the share.
+  Hlc up_to;                 ///< The share includes the values with stamps up to here. Zero: it has none.
+
+  friend bool operator==(const HeldShare&, const HeldShare&) = default;
 };
 
 /// A step in handing values over to a neighbour that has become an owner of their keys.
@@ -379,6 +388,7 @@ struct BasicHandover {
   /// the sender has given up the key. Only such a value may displace entries that the receiver owns or reads.
   std::vector<bool> marks = {};
   std::vector<Record> records = {};
+  HeldShare held = {};  ///< In `ask`.
 };
 using Handover = BasicHandover<crdt::Outgoing>;
 using ReceivedHandover = BasicHandover<crdt::Incoming>;  ///< Keys and values point into the frame.

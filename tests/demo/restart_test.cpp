@@ -13,8 +13,9 @@ namespace {
 
 /// Nodes with snapshots. The first `founders` run, and hold the keys "kept" and "erased".
 struct Restarts {
-  explicit Restarts(NodeId founders, std::size_t regions = 1, gossip::RestartOptions restart = {})
-      : world{options_for(regions, std::move(restart))} {
+  explicit Restarts(NodeId founders, std::size_t regions = 1, gossip::RestartOptions restart = {},
+                    std::size_t copies = 0)
+      : world{options_for(regions, std::move(restart), copies)} {
     for (NodeId node = 0; node < founders + 2; ++node) {
       NodeSpec spec{.name = "n" + std::to_string(node),
                     .region = world.regions()[node % regions],
@@ -30,8 +31,9 @@ struct Restarts {
     run(3s);
   }
 
-  static WorldOptions options_for(std::size_t regions, gossip::RestartOptions restart) {
+  static WorldOptions options_for(std::size_t regions, gossip::RestartOptions restart, std::size_t copies) {
     WorldOptions options{.restart = std::move(restart)};
+    options.copies = copies;
     for (std::size_t i = 0; i < regions; ++i) options.regions.push_back("r" + std::to_string(i));
     options.network.one_way.assign(regions, std::vector<Us>(regions, 30ms));
     for (std::size_t i = 0; i < regions; ++i) options.network.one_way[i][i] = 1ms;
@@ -69,6 +71,17 @@ struct Restarts {
   RestoreChecker restores{world, checker};
 };
 
+/// Counts the versions that hand-overs offer to node 0.
+struct Offers final : Watcher {
+  explicit Offers(World& world) { world.watch(*this); }
+  void delivering(NodeId to, NodeId, const gossip::Received* received, const Frame&) override {
+    const auto* message = std::get_if<gossip::ReceivedHandover>(received);
+    if (to == 0 && message != nullptr && message->kind == gossip::HandoverKind::offer)
+      count += message->records.size();
+  }
+  std::size_t count = 0;
+};
+
 }  // namespace
 
 TEST_CASE("restart: a running peer confirms a snapshot at once, and sends only what changed", "[sim]") {
@@ -81,6 +94,33 @@ TEST_CASE("restart: a running peer confirms a snapshot at once, and sends only w
   CHECK(r.world.engine(0).stats().entries_restored == 2);
   CHECK(r.world.engine(0).stats().values_in == 1);
   CHECK_FALSE(r.reports_unconfirmed(0));
+}
+
+TEST_CASE("restart: a node is offered its older values only if its share has changed", "[sim]") {
+  Restarts r{3, 1, {}, 1};
+  for (int i = 0; i < 300; ++i) r.world.set(1, "old" + std::to_string(i), 1h);
+  r.run(1s);
+  r.close(0);
+  r.erase_on(1);
+  for (int i = 0; i < 15; ++i) r.world.set(1, "new" + std::to_string(i), 1h);
+  const bool has_changed = GENERATE(false, true);
+  if (has_changed) r.close(2);
+  Offers offers{r.world};
+  r.start({0}, 1s);
+  CHECK(r.world.engine(0).health(r.world.now_at(0)).warm);
+  CHECK(offers.count > (has_changed ? 100 : 0));
+  CHECK(offers.count <= (has_changed ? 317 : 2 * 15));
+}
+
+TEST_CASE("restart: a node that has dropped its values is handed its whole share", "[sim]") {
+  Restarts r{2, 1, {.max_age = 20s}, 2};
+  r.close(0);
+  r.erase_on(1);
+  r.world.pause(1, r.world.now() + 25s);
+  r.start({0}, 22s);
+  REQUIRE(r.world.store(0).stats().live == 0);
+  r.run(15s);
+  CHECK(r.serves(0));
 }
 
 TEST_CASE("restart: a peer vouches with what it inherited from nodes that have since crashed", "[sim]") {

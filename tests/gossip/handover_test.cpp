@@ -11,8 +11,8 @@ namespace {
 struct FullRegion {
   using Node = Wires::Node;
 
-  FullRegion(std::size_t size, std::size_t its_room, std::size_t its_copies)
-      : room{its_room}, copies{its_copies} {
+  FullRegion(std::size_t size, std::size_t its_room, std::size_t its_copies, bool has_snapshots = false)
+      : room{its_room}, copies{its_copies}, saves_store{has_snapshots} {
     for (std::size_t i = 0; i < size; ++i) join();
     wires.run(2s);
   }
@@ -21,7 +21,9 @@ struct FullRegion {
     Setup setup = joining({nodes.begin(), nodes.end()}, roomy());
     setup.engine.copies = copies;
     setup.engine.identity = identity;
+    setup.engine.saves_store = saves_store;
     setup.store.capacity_entries = room;
+    setup.store.reserve_bytes = std::size_t{1} << 20;  // A relay also forwards the values that it turns away.
     nodes.push_back(&wires.add(setup));
     return *nodes.back();
   }
@@ -92,6 +94,7 @@ struct FullRegion {
   }
 
   std::size_t room, copies, keys = 0;
+  bool saves_store;
   Wires wires;
   std::vector<Node*> nodes;
   std::vector<const Node*> dead;
@@ -177,6 +180,30 @@ TEST_CASE("handover: restoring a copy displaces no key of which the region would
     lost += std::ranges::any_of(region.owners_of(FullRegion::key(i)), holds) ? 0 : 1;
   }
   CHECK(lost <= 3);
+}
+
+TEST_CASE("handover: a node that will return displaces no owned entry that another region wrote") {
+  FullRegion region{3, 200, 1, true};
+  Wires::Node& writer = region.wires.add(joining({region.nodes[0]}, in_region("far", roomy())));
+  region.wires.run(2s);
+  for (region.keys = 0; region.keys < 330; ++region.keys) {
+    region.wires.set(writer, FullRegion::key(region.keys), "value");
+    region.wires.run(1ms);
+  }
+  region.wires.run(1s);
+  Wires::Node& old = *region.nodes[0];
+  const auto held_by_other_owners = [&] {
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < region.keys; ++i) {
+      const Wires::Node* const owner = region.owners_of(FullRegion::key(i))[0];
+      count += owner != &old && FullRegion::holds(*owner, FullRegion::key(i)) ? 1 : 0;
+    }
+    return count;
+  };
+  const std::size_t before = held_by_other_owners();
+  REQUIRE(region.drains(old));
+  CHECK(old.stats().entries_handed_over > 20);
+  CHECK(held_by_other_owners() == before);
 }
 
 TEST_CASE("handover: the most recently used values go first, large ones too") {

@@ -27,6 +27,7 @@ crdt::StoreOptions snapshot_store(std::size_t entries = 0, std::size_t bytes = s
 SavedState state_of(crdt::Store& store) {
   const Hlc closed = store.clock().tick(saved_at);
   return {.identity = 42,
+          .share = {.owners = 43, .up_to = Hlc::at(saved_at - 2s)},
           .closed = closed,
           .watermarks = {{saver, closed}, {other_writer, Hlc::at(saved_at - 1s)}},
           .down_since = saved_at,
@@ -89,6 +90,7 @@ void write_every_kind(crdt::Store& store) {
 
 void check_every_kind(crdt::Store& store, const snapshot::Restored& restored) {
   CHECK(restored.state.identity == 42);
+  CHECK(restored.state.share == HeldShare{.owners = 43, .up_to = Hlc::at(saved_at - 2s)});
   CHECK(restored.state.closed.ms() == saved_at);
   CHECK(restored.state.watermarks ==
         Stamps{{saver, restored.state.closed}, {other_writer, Hlc::at(saved_at - 1s)}});

@@ -204,7 +204,7 @@ inline std::vector<Message> all() {
       Records{.stream = 2, .wants_receipt = true, .records = plain_records(1).records},
       Receipt{.bytes = 123'456'789'012},
       WatermarkRequest{.write = {hlc(78), origin(6)}},
-      Handover{},
+      Handover{.held = {.owners = 0x0123456789abcdef, .up_to = hlc(7)}},
       Handover{.kind = HandoverKind::offer, .marks = {true}, .records = {stub({hlc(7), origin(7)}, 7)}},
       Handover{.kind = HandoverKind::want, .marks = {false, true, true}},
       Handover{.kind = HandoverKind::values,
@@ -277,7 +277,7 @@ inline Message resend(const Received& received) {
                           .answer = message.answer,
                           .records = resend(message.records)};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedHandover>) {
-          return Handover{message.kind, message.band, message.marks, resend(message.records)};
+          return Handover{message.kind, message.band, message.marks, resend(message.records), message.held};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedClaim>) {
           return Claim{.hash = message.hash,
                        .kind = message.kind,
@@ -427,7 +427,7 @@ class Text {
     add(m.records);
   }
   void add(const Handover& m) {
-    line("handover", static_cast<int>(m.kind), int{m.band});
+    line("handover", static_cast<int>(m.kind), int{m.band}, m.held.owners, m.held.up_to.raw);
     for (const bool mark : m.marks) line(mark);
     add(m.records);
   }
