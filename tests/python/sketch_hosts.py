@@ -3,8 +3,10 @@
 No cache is made before the process is in a namespace that the script has created. Exits with status 77 if
 namespaces cannot be made.
 """
+import errno
 import os
 import shutil
+import socket
 import subprocess
 import sys
 
@@ -27,6 +29,13 @@ def become_host(device, address):
     subprocess.run([IP, "link", "set", device, "up"], check=True)
 
 
+def server_answers():
+    """A new device drops packets for a while, which must not use up the sketch's `connection_timeout`."""
+    with socket.socket() as probe:
+        probe.settimeout(1)
+        return probe.connect_ex(("192.168.1.1", 5556)) == errno.ECONNREFUSED
+
+
 def sketch(load_callback):
     return LRUCacheDistributed(load_callback=load_callback, maximum_capacity=5555, expiration_time=5555,
                                connection_timeout=5555,
@@ -39,6 +48,7 @@ def client():
     print(flush=True)
     sys.stdin.readline()
     become_host("client", "192.168.1.2")
+    eventually(server_answers)
     local_cache = sketch(lambda key: "loaded by the client")
     print("client:", local_cache.get('test_key'))
     print("client:", local_cache.set('test_key', 'test_value'))

@@ -154,12 +154,12 @@ def test_two_regions_replicate_and_report(node):
     assert us["key"] == us.get_or_load("key", never) == {"a": 1}
     why = us.why("key")
     assert (why.state, why.writer, why.region) == ("served", "first", "eu") and str(why).startswith("served")
-    assert sorted((member.region, member.self, member.state) for member in us.members()) == [
-        ("eu", False, "alive"), ("us", True, "alive")]
+    eventually(lambda: sorted((member.region, member.self, member.state) for member in us.members()) == [
+        ("eu", False, "alive"), ("us", True, "alive")])
     assert eventually(us.staleness)[0].region == "eu"
-    assert us.health().ready and us.stats().tls_handshakes > 0
+    health = us.health()
+    assert health.ready and json.loads(json.dumps(health)) == health and us.stats().tls_handshakes > 0
     assert "geolru_hits_total 2" in us.prometheus_text()
-    assert json.loads(json.dumps(us.health())) == us.health()
 
 
 def test_reports_have_every_field_and_name_of_the_headers(cache):
@@ -179,10 +179,9 @@ def test_reports_have_every_field_and_name_of_the_headers(cache):
 
 def test_the_log_goes_to_logging(caplog):
     with reserved_port() as port, geolru.Cache(seeds=[("127.0.0.1", port)]) as cache:
-        eventually(lambda: any(problem.code == "seed_unreachable" for problem in cache.health().problems))
-        cache["key"] = 1
-    assert any((name, level) == ("geolru", logging.WARNING) and "acknowledged" in text
-               for name, level, text in caplog.record_tuples), caplog.text
+        eventually(lambda: any((name, level) == ("geolru", logging.WARNING) and f":{port} cannot be" in text
+                               for name, level, text in caplog.record_tuples))
+        eventually(lambda: "seed_unreachable" in [problem.code for problem in cache.health().problems])
 
 
 def test_the_node_opens_at_the_first_call_and_closes_with_the_object():

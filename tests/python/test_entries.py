@@ -20,9 +20,9 @@ def test_an_erase_by_tag_reaches_another_region(node):
 
     @eu.cached(tags=["user:{user_id}"])
     def orders(user_id):
-        return geolru.Loaded([user_id], ttl=30, tags="orders")
+        return geolru.Loaded([user_id], ttl=300, tags="orders")
 
-    assert (orders(1), orders(2)) == ([1], [2]) and eu.ttl(orders.cache_key(1)) <= 30
+    assert (orders(1), orders(2)) == ([1], [2]) and eu.ttl(orders.cache_key(1)) <= 300
     eu.set("profile", 1, tags="user:1")
     assert us.wait_applied(eu.set("other", 1, tags=["u"]), PATIENCE)
     assert eu.wait_applied(us.erase_tag("user:1"), PATIENCE)
@@ -37,7 +37,7 @@ def test_nobody_waits_for_a_refresh(clock, caplog):
     cache, gate = geolru.Cache(clock=clock), Gate("new")
     results = iter([lambda key: "old", fail])
 
-    @cache.cached(ttl=3600, refresh_after=10)
+    @cache.cached(ttl=7200, refresh_after=10)
     def page():
         return next(results, gate)("key")
 
@@ -45,8 +45,9 @@ def test_nobody_waits_for_a_refresh(clock, caplog):
     clock.advance(11)
     assert page() == "old"
     eventually(lambda: "the database is down" in caplog.text and cache.stats().loads_failed)
-    clock.advance(600)
-    assert page() == "old" and gate.entered.wait(PATIENCE) and page() == "old"
+    # The back-off begins a moment after the failure is counted, so no single advance is sure to pass it.
+    eventually(lambda: clock.advance(1) or page() == "old" and gate.entered.is_set())
+    assert page() == "old"
     gate.opened.set()
     eventually(lambda: page() == "new")
     assert gate.calls == 1

@@ -40,9 +40,9 @@ def share(cache, gate, follow=never):
 def test_the_loader_runs_on_the_calling_thread_and_none_is_a_value(node):
     node()
     cache, threads = node(), []
-    assert cache.get_or_load("key", lambda key: threads.append(threading.get_ident()), ttl=30) is None
+    assert cache.get_or_load("key", lambda key: threads.append(threading.get_ident()), ttl=300) is None
     assert cache.get_or_load("key", never) is None and cache.get("key", "miss") is None
-    assert threads == [threading.get_ident()] and cache.ttl("key") <= 30
+    assert threads == [threading.get_ident()] and cache.ttl("key") <= 300
 
 
 def test_callers_share_one_load(cache):

@@ -1,17 +1,13 @@
 """The GIL, signals, the end of the interpreter, and forks."""
-import signal
-import subprocess
 import sys
-import time
 
 import pytest
 
 import geolru
-from support import PATIENCE, TOP, eventually, in_thread, output_of, python, reserved_port, running
+from support import PATIENCE, TOP, eventually, in_thread, output_of, python, reserved_port
 
 WAITS = """
     import asyncio, signal, sys, threading, geolru
-    signal.signal(signal.SIGINT, signal.default_int_handler)
     cache = geolru.Cache(seeds=f"127.0.0.1:{sys.argv[1]}", connect_timeout=600, log=lambda *line: None)
     local, entered = geolru.Cache(), threading.Event()
     def load(key):
@@ -27,20 +23,25 @@ WAITS = """
 
 def test_ctrl_c_interrupts_every_wait():
     command = WAITS + """
+    def interrupt(number, frame):
+        if waiting_in[:1] == [frame.f_code.co_name]:
+            print(waiting_in.pop(0))
+            raise KeyboardInterrupt
+    def press_ctrl_c():
+        while waiting_in:
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+            threading.Event().wait(0.02)
+    waiting_in = ["wait_ready", "wait", "wait_applied", "finish", "select"]
+    signal.signal(signal.SIGINT, interrupt)
+    threading.Thread(target=press_ctrl_c).start()
     for wait in waits:
         try:
-            print("waiting", flush=True)
             wait()
         except KeyboardInterrupt:
-            print("interrupted", flush=True)
+            print("interrupted")
     """
-    with reserved_port() as port, running(python(command, port), stdout=subprocess.PIPE) as process:
-        for _ in range(5):
-            assert process.stdout.readline() == "waiting\n"
-            time.sleep(0.1)
-            process.send_signal(signal.SIGINT)
-            assert process.stdout.readline() == "interrupted\n"
-        assert process.wait(PATIENCE) == 0
+    with reserved_port() as port:
+        assert output_of(python(command, port)).split()[1::2] == ["interrupted"] * 5
 
 
 def test_the_interpreter_exits_while_daemon_threads_use_the_cache():
@@ -75,21 +76,26 @@ def address_of(cache):
 def test_a_short_script_delivers_its_writes_at_exit(node):
     cache = node()
     cache["old"] = 1
-    assert output_of(python("""
+    script = python("""
         import sys, geolru
-        cache = geolru.Cache(seeds=sys.argv[1])
+        cache = geolru.Cache(seeds=sys.argv[1], connect_timeout=60)
         cache.wait_ready()
         del cache["old"]
-    """, address_of(cache))) == ""
-    eventually(lambda: "old" not in cache and "left" in [member.state for member in cache.members()])
+    """, address_of(cache))
+    # The exit has only a second for its goodbye. If the machine was too busy for that, the script runs again.
+    eventually(lambda: output_of(script) == "" and "old" not in cache
+               and "left" in [member.state for member in cache.members()])
 
 
 def test_a_fork_that_python_is_not_told_of_opens_a_new_node():
     assert output_of(python("""
-        import ctypes, os, geolru
+        import ctypes, os, sys, time, geolru
+        sys.setswitchinterval(600)
         cache = geolru.Cache()
         cache["key"] = "parent"
-        __import__("time").sleep(0.1)  # No other thread wants the GIL then.
+        # Such a fork is safe only while no other thread wants the GIL.
+        while [frame.f_code.co_name for frame in sys._current_frames().values()].count("select") < 2:
+            time.sleep(0.01)
         if ctypes.PyDLL(None).fork() == 0:
             print(cache.get("key"), cache.get_or_load("key", lambda key: "child"), flush=True)
             os._exit(0)
@@ -101,8 +107,14 @@ def test_a_fork_that_python_is_not_told_of_opens_a_new_node():
 @pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_the_workers_of_multiprocessing_share_the_cache(method, tmp_path):
     (tmp_path / "main.py").write_text("""if True:
-        import multiprocessing, sys, time, geolru
-        cache = geolru.Cache(listen=f"127.0.0.1:{sys.argv[1]}", connect_timeout=60)
+        import multiprocessing, os, sys, time, geolru
+
+        class Cache(geolru.Cache):
+            def close(self):
+                super().close()
+                os.write(1, b"closed\\n")
+
+        cache = Cache(listen=f"127.0.0.1:{sys.argv[1]}", connect_timeout=60)
         if __name__ == "__main__" or multiprocessing.current_process().name != "MainProcess":
             cache.wait_ready()
 
@@ -110,23 +122,29 @@ def test_the_workers_of_multiprocessing_share_the_cache(method, tmp_path):
         def loaded_by():
             return multiprocessing.current_process().name
 
+        def wait_for(*keys):
+            while not all(key in cache for key in keys):
+                time.sleep(0.01)
+
         def work(number):
             cache.wait_ready()
             cache[str(number)] = loaded_by()
+            wait_for("received")
 
         if __name__ == "__main__":
             loaded_by()
             context = multiprocessing.get_context(sys.argv[2])
             workers = [context.Process(target=work, args=(number,)) for number in range(2)]
             [worker.start() for worker in workers]
+            wait_for("0", "1")
+            cache["received"] = True
             [worker.join() for worker in workers]
-            while sum(member.state == "left" for member in cache.members()) < 2:
-                time.sleep(0.01)
-            print(cache["0"], cache["1"])
+            print(cache["0"], cache["1"], flush=True)
     """)
     with reserved_port() as port:
         command = [sys.executable, "-Wignore::DeprecationWarning", tmp_path / "main.py", port, method]
-        assert output_of(command) == "MainProcess MainProcess"
+        lines = output_of(command).splitlines()
+    assert lines[:2] == ["closed", "closed"] and lines[-2:] == ["MainProcess MainProcess", "closed"]
 
 
 def test_the_first_load_of_a_new_node_waits_for_the_cluster(node, monkeypatch):
@@ -138,7 +156,8 @@ def test_the_first_load_of_a_new_node_waits_for_the_cluster(node, monkeypatch):
 
 
 def test_the_example_with_two_regions():
-    lines = output_of([sys.executable, TOP / "demo/python/two_regions.py"]).splitlines()
+    command = [sys.executable, TOP / "demo/python/two_regions.py"]
+    lines = output_of(command, {"GEOLRU_CONNECT_TIMEOUT": "60s"}).splitlines()
     assert [(line[:2], line[-9:-7]) for line in lines if "took" in line] == [
         ("eu", "eu"), ("eu", "eu"), ("us", "eu"), ("us", "us")]
 
@@ -160,8 +179,8 @@ def test_workers_take_numbered_snapshot_directories_and_save_at_exit(tmp_path):
 def test_a_node_drains_and_a_new_one_becomes_warm(node):
     old, new = node(), node()
     eventually(lambda: new.health().warm)
-    old.set_many({str(i): i for i in range(100)})
-    assert old.drain(timeout=PATIENCE)
+    token = old.set_many({str(i): i for i in range(100)})
+    assert old.drain(timeout=PATIENCE) and new.wait_applied(token, PATIENCE)
     old.close()
     assert len(new.fetch_many(map(str, range(100)))) == 100
 

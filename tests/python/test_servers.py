@@ -125,11 +125,12 @@ def test_celery(stack, tmp_path, monkeypatch):
     import celery_app
     cache = stack.enter_context(celery_app.cache)
     cache["source"] = "value"
+    for target in "ab":  # A worker that already ran could read a message that is half written.
+        celery_app.copy.delay("source", target)
     stack.enter_context(running(
         [sys.executable, "-m", "celery", "-A", "celery_app", "worker", "--pool=prefork", "--concurrency=2",
-         "--max-tasks-per-child=1", "--without-mingle", "--without-gossip", "--without-heartbeat"], cwd=HERE))
-    for target in "ab":
-        celery_app.copy.delay("source", target)
+         "--max-tasks-per-child=1", "--without-mingle", "--without-gossip", "--without-heartbeat"],
+        {"GEOLRU_REGION": "workers"}, cwd=HERE))
     (first, first_pid), (second, second_pid) = (eventually(lambda: cache.get(target)) for target in "ab")
     assert first == second == "value" and first_pid != second_pid
-    eventually(lambda: sum(member.state == "left" for member in cache.members()) == 2)
+    eventually(lambda: all((tmp_path / f"closed-{pid}").exists() for pid in (first_pid, second_pid)))

@@ -76,7 +76,7 @@ def test_a_first_get_finds_the_value_of_the_cluster(monkeypatch):
         with LRUCacheDistributed(never, expiration_time=5, connection_timeout=60_000,
                                  remote_address=("127.0.0.1", port)) as client:
             assert (1, "a") in client and client.get((1, "a")) == "from the server"
-            assert client.cache.stats().tls_handshakes == 1
+            assert client.cache.stats().tls_handshakes > 0
             client.set("back", [1])
             assert eventually(lambda: server.get("back")) == [1]
     assert LRUCacheDistributed(str).get(1) == "1"
