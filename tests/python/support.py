@@ -62,7 +62,8 @@ def output_of(command, env=None, **arguments):
     with running(command, env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **arguments) as process:
         output, errors = process.communicate(timeout=PATIENCE)
     # A closing node waits only a second for acknowledgements, which a busy machine can exceed.
-    assert (process.returncode, re.sub(r"(?m)^closing with \d+ writes .*\n", "", errors)) == (0, "")
+    errors = re.sub(r"(?m)^closing with \d+ writes .*\n", "", errors)
+    assert (process.returncode, errors) == (0, ""), f"status {process.returncode}\n{output}\n{errors}"
     return output.strip()
 
 

@@ -90,6 +90,7 @@ def test_a_value_that_does_not_decode_is_a_miss_and_is_loaded_again(node, data):
     assert cache.get("key", "miss") == cache.fetch("key", "miss") == "miss" and cache.get_many(["key"]) == {}
     stats = cache.stats()
     assert (stats.hits, stats.misses, stats.decode_misses) == (0, 3, 3)
+    assert "geolru_decode_misses_total 3" in cache.prometheus_text()
     assert cache.get_or_load("key", lambda key: "loaded") == "loaded"
     eventually(lambda: raw.get("key") != data)
 

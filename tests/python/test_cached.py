@@ -23,6 +23,18 @@ def test_a_function_is_cached_by_its_arguments(cache):
     assert list(inspect.signature(price).parameters) == ["item", "currency"]
 
 
+def test_every_kind_of_parameter_is_part_of_the_key(cache):
+    def function(a, /, b: int = 2, *rest, c, d=4, **more) -> None:
+        pass
+
+    key = cache.cached(function).cache_key
+    assert key(1, c=3).endswith("function(1,2,(),3,4,{})") and key(1, c=3) == key(1, d=4, b=2, c=3)
+    assert key(1, 5, 6, c=3, a=7).endswith("function(1,5,(6),3,4,{'a':7})")
+    assert cache.cached(key="{d}:{b:03}:{more[e]}")(function).cache_key(1, c=3, e=5) == "4:002:5"
+    with pytest.raises(TypeError, match=r"function\(\) missing .* 'c'"):
+        key(1)
+
+
 def test_a_key_is_a_template_or_a_function(cache):
     @cache.cached(key="user:{user_id}")
     def user(connection, user_id):
@@ -162,6 +174,14 @@ def test_a_template_gives_the_same_key_in_every_process(cache):
             key(value)
     with pytest.raises(TypeError, match="an address identifies no object"):
         cache.cached(key="{value!r}")(lambda value: None)(object())
+
+
+@pytest.mark.parametrize("template", ["", "'\"{a}\\{é}\n", "{{{a}}}\\N{é}", "{a!r:>5}{é.real}", "#{a}=\0"])
+def test_a_template_means_what_it_does_for_format(cache, template):
+    cached = cache.cached(key=template, tags=[b"bytes", "{a}", template or "tag"])(lambda a, é: a)
+    assert cached("x", 1) == cache[template.format(a="x", é=1)] == "x"
+    cache.erase_tag("x")
+    assert list(cache) == []
 
 
 def test_an_object_with_an_asynchronous_call_is_awaited(cache):

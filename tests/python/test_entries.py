@@ -2,6 +2,7 @@
 import asyncio
 import itertools
 import queue
+import sys
 import threading
 
 import pytest
@@ -89,6 +90,15 @@ def test_an_expired_value_stands_in_for_a_failed_or_slow_load(clock, caplog):
         cache.get_or_load("later", fail)
 
 
+def test_a_load_that_fails_after_its_caller_has_left_is_logged(clock, caplog):
+    cache, gate = geolru.Cache(clock=clock, ttl=10, stale_if_error=60), Gate(LookupError("too late"))
+    cache["key"] = "old"
+    clock.advance(11)
+    assert cache.get_or_load("key", gate, wait_at_most=0.01) == "old"
+    gate.opened.set()
+    eventually(lambda: "LookupError: too late" in caplog.text)
+
+
 @pytest.mark.parametrize("codec", ["msgpack", "raw"])
 def test_none_is_remembered_for_empty_ttl(clock, codec):
     cache = geolru.Cache(clock=clock, codec=codec, ttl=600)
@@ -132,9 +142,24 @@ def test_a_batch_loads_its_misses_in_one_call(cache):
     with pytest.raises(ConnectionError):
         cache.get_or_load_many(["b"], fail)
     with pytest.raises(SystemExit):
-        cache.get_or_load_many(["b"], exit)
+        cache.get_or_load_many(["b"], sys.exit)
     with pytest.raises(RuntimeError, match="its own key"):
         cache.get_or_load_many(["b"], lambda keys: cache.get_or_load("b", never))
+
+
+def test_a_batch_takes_an_expired_value_only_if_the_load_fails(clock, caplog):
+    cache, gate = geolru.Cache(clock=clock, ttl=10, stale_if_error=60), Gate("new")
+    cache.set_many({"busy": "old", "other": "old"})
+    clock.advance(11)
+    in_thread(cache.get_or_load, "busy", gate)
+    assert gate.entered.wait(PATIENCE)
+    batch = in_thread(cache.get_or_load_many, ["busy"], never)
+    eventually(lambda: batch.done() or cache.stats().loads_shared == 2)
+    gate.opened.set()
+    assert batch.result(PATIENCE) == {"busy": "new"}
+    assert cache.get_or_load_many(["other"], fail) == {"other": "old"} and "database is down" in caplog.text
+    with pytest.raises(SystemExit):
+        cache.get_or_load_many(["other"], sys.exit)
 
 
 def test_updates_of_several_threads_lose_nothing(clock):

@@ -2,6 +2,7 @@ import asyncio
 import contextvars
 import gc
 import threading
+import time
 import traceback
 import weakref
 
@@ -96,6 +97,26 @@ def test_wait_at_most_raises_a_timeout(cache):
     assert leader.result(PATIENCE) == 1
 
 
+def test_a_caller_that_is_held_up_still_gets_its_timeout(cache, monkeypatch):
+    gate, waiting = Gate(1), geolru._loads._Load.waiting
+    in_thread(cache.get_or_load, "key", gate)
+    assert gate.entered.wait(PATIENCE)
+    monkeypatch.setattr(geolru._loads._Load, "waiting", lambda load: time.sleep(0.05) or waiting(load))
+    with pytest.raises(TimeoutError):
+        cache.get_or_load("key", never, wait_at_most=0.02)
+    gate.opened.set()
+
+
+def test_a_refused_call_does_not_block_its_key(cache):
+    def load(key):
+        cache.erase(key)  # The inner call cannot share this load now, and begins one of its own.
+        return cache.get_or_load(key, never)
+
+    with pytest.raises(RuntimeError, match="its own key") as refusal:
+        cache.get_or_load("key", load)
+    assert cache.get_or_load("key", str, wait_at_most=0) == "key" and refusal.value
+
+
 def test_a_loader_that_waits_for_itself_is_refused(cache):
     with pytest.raises(RuntimeError, match="its own key"):
         cache.get_or_load("key", lambda key: cache.get_or_load(b"key", never))
@@ -116,6 +137,20 @@ def test_a_cache_with_a_loader_loads_in_get():
     cache = geolru.Cache(loader=str.upper)
     assert cache.fetch("a") is None
     assert (cache.get("a"), cache["b"], cache.get_many(["c"])) == ("A", "B", {"c": "C"})
+
+
+@pytest.mark.parametrize("options", [{"codec": "raw"}, {"empty_ttl": 600}])
+def test_a_key_for_which_the_loader_has_no_value_is_a_miss(options):
+    cache = geolru.Cache(loader={"held": b"value"}.get, **options)
+    assert cache.get("absent", "default") == cache.get("absent", default="default") == "default"
+    assert cache.get_many(["absent", "held"]) == {"held": b"value"}
+    with pytest.raises(KeyError, match="absent"):
+        cache["absent"]
+
+
+def test_without_empty_ttl_the_none_of_the_loader_is_a_value():
+    cache = geolru.Cache(loader={}.get)
+    assert (cache.get("a", "default"), cache["b"], cache.get_many(["c"])) == (None, None, {"c": None})
 
 
 def test_one_node_of_a_region_loads(node):
@@ -188,13 +223,32 @@ def test_a_load_does_not_outlive_its_event_loop(cache, delay):
     assert cache.get_or_load("key", str, wait_at_most=PATIENCE) == "key"
 
 
+def test_a_loop_that_closes_while_it_is_asked_to_load_does_not_keep_the_key(cache):
+    class Loop(asyncio.SelectorEventLoop):
+        def _call_soon(self, *arguments):  # Runs after the check that the loop is open.
+            if threading.current_thread() is not threading.main_thread():
+                asked.set()
+                eventually(lambda: closed)
+            return super()._call_soon(*arguments)
+
+    asked, closed, loop = threading.Event(), False, Loop()
+    caller = loop.create_task(cache.aget_or_load("key", never))
+    loop.run_until_complete(asyncio.sleep(0))
+    caller.cancel()
+    loop.run_until_complete(asyncio.wait([caller]))
+    assert asked.wait(PATIENCE)
+    loop.close()
+    closed = True
+    assert cache.get_or_load("key", str, wait_at_most=PATIENCE) == "key"
+
+
 def test_a_blocking_call_does_not_wait_for_a_task_of_its_own_loop(cache):
     async def main():
         task = asyncio.create_task(cache.aget_or_load("key", lambda key: asyncio.sleep(0, "task")))
         await asyncio.sleep(0)
-        return cache.get_or_load("key", lambda key: "blocking"), await task
+        return cache.get_or_load("key", lambda key: ("blocking",)), await task
 
-    assert asyncio.run(main()) == ("blocking", "task")
+    assert asyncio.run(main()) == (["blocking"], "task")
 
 
 def test_a_coroutine_is_refused_as_a_blocking_loader(cache):

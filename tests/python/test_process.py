@@ -62,6 +62,30 @@ def test_the_interpreter_exits_while_daemon_threads_use_the_cache():
         assert output_of(python(command, port)) == "end"
 
 
+def test_the_interpreter_exits_while_daemon_threads_are_in_callbacks():
+    assert output_of(python("""
+        import sys, threading, time, types, geolru
+        def work(*arguments, sleep=time.sleep):
+            everyone.wait()
+            while True:
+                sleep(0.01)
+        cache = geolru.Cache(codec=types.SimpleNamespace(encode=str.encode, decode=work))
+        cache["held"], plain = "value", geolru.Cache()
+        plain["held"] = "value"
+        calls = [lambda: plain.get_or_load_many(["key"], work), lambda: plain.update("held", work),
+                 lambda: cache.get("held"), lambda: geolru.Cache(loader=work).get("key")]
+        everyone = threading.Barrier(len(calls) + 1)
+        for call in calls:
+            threading.Thread(target=call, daemon=True).start()
+        everyone.wait()
+        class Slow:
+            def __del__(self, sleep=time.sleep):
+                sleep(0.1)
+        sys.slow = Slow()
+        print("end")
+    """), {"PYTHONMALLOC": "debug"}) == "end"
+
+
 def test_other_threads_run_during_a_wait(node):
     first = node()
     waiter = in_thread(first.wait, first.set("key", 1), neighbours=1, timeout=PATIENCE)
@@ -198,3 +222,21 @@ def test_greenlets_of_gevent_share_a_load_without_blocking_each_other():
         callers = [gevent.spawn(cache.get_or_load, "key", load, wait_at_most=60) for _ in range(3)]
         print(*(caller.get() for caller in callers), len(loads), cache.fetch("absent"))
     """), {"PYTHONWARNINGS": "ignore"}) == "key key key 1 None"
+
+
+def test_the_greenlets_that_a_forked_worker_inherits_leave_its_parent_alone():
+    assert output_of(python("""
+        import gevent.monkey; gevent.monkey.patch_all()
+        import gevent, os, geolru
+        cache, (from_parent, to_child) = geolru.Cache(), os.pipe()
+        subscription = cache.watch(lambda event: None)
+        gevent.sleep(0.01)
+        if os.fork() == 0:
+            os.read(from_parent, 1)
+            gevent.sleep(0.01)
+            print(cache.get_or_load("key", str), flush=True)
+            os._exit(0)
+        subscription.close()  # This makes the descriptor of its mailbox readable, in both processes.
+        os.write(to_child, b"x")
+        os.wait()
+    """), {"PYTHONWARNINGS": "ignore"}) == "key"

@@ -3,10 +3,12 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "bindings/python/core/box.hpp"
 #include "bindings/python/core/convert.hpp"
+#include "bindings/python/core/mailbox.hpp"
 
 namespace geolru::python {
 namespace {
@@ -39,10 +41,18 @@ Ref wrap_promise(SharedPromise promise) {
 }
 
 /// The meeting point of the library's callbacks and the Python caller. Thread-safe. A call has two events: the
-/// library may ask for the loader, and it reports the outcome. They come in either order, because a refresh or
-/// a timeout ends the call before the load. Python collects the events with wait(), or has them posted.
+/// library may ask for the loader, and it then reports the outcome. Only a refresh asks after the outcome. Python
+/// collects the events with wait(), or has them posted.
 class CallState {
  public:
+  using Steady = std::chrono::steady_clock;
+
+  /// Must be made before the library's call begins, so that the deadline here is not later than the library's.
+  explicit CallState(std::optional<Ms> wait_at_most = std::nullopt) {
+    constexpr Ms rounding{2};  // The library reads its clock in whole milliseconds.
+    if (wait_at_most) deadline_ = Steady::now() + *wait_at_most - rounding;
+  }
+
   void on_promise(LoadPromise promise) {
     auto shared = std::make_shared<Promise>(std::move(promise));
     std::unique_lock lock{mutex_};
@@ -55,25 +65,37 @@ class CallState {
     value_ = std::move(value);
     error_ = std::move(error);
     is_done_ = is_outcome_new_ = true;
+    is_overdue_ = deadline_ && Steady::now() >= *deadline_;
+    is_hit_ = value_ && std::this_thread::get_id() == caller_;
     announce(std::move(lock));
   }
 
-  /// Returns the value if the call has already found one. Its outcome is then not posted.
+  /// Returns the value if the library's call has delivered one before it returned. The outcome is then not posted.
   [[nodiscard]] std::optional<Value> take_hit() {
     const std::lock_guard lock{mutex_};
-    if (value_) is_outcome_new_ = false;
+    if (!is_hit_) return std::nullopt;
+    is_outcome_new_ = false;
     return std::exchange(value_, std::nullopt);
   }
 
-  /// Waits for an event. Returns null once the outcome is there, else the promise, or nullopt on a timeout.
+  [[nodiscard]] bool has_promise() {
+    const std::lock_guard lock{mutex_};
+    return promise_ != nullptr;
+  }
+
+  /// Returns true if the outcome came after `wait_at_most`.
+  [[nodiscard]] bool is_overdue() {
+    const std::lock_guard lock{mutex_};
+    return is_overdue_;
+  }
+
+  /// Waits for an event. Returns the promise, null for the outcome, or nullopt on a timeout.
   [[nodiscard]] std::optional<SharedPromise> wait(Ms timeout) {
     std::unique_lock lock{mutex_};
     const auto has_event = [this] { return is_done_ || promise_; };
     if (!has_event() && (timeout == Ms::zero() || !changed_.wait_for(lock, timeout, has_event)))
       return std::nullopt;
-    if (!is_done_) return std::exchange(promise_, nullptr);
-    is_outcome_new_ = false;
-    return nullptr;
+    return std::exchange(promise_, nullptr);
   }
 
   /// Returns the value or throws the error, once. The error's traceback refers to the Python object of this
@@ -113,12 +135,18 @@ class CallState {
         [listener = listener_, promise] { return tuple_of(listener.get(), wrap_promise(promise)); });
   }
 
-  std::mutex mutex_;  // Guards all members. `mailbox_` and `listener_` are constant after the hand-over.
+  const std::thread::id caller_ = std::this_thread::get_id();
+  std::optional<Steady::time_point> deadline_;
+
+  std::mutex
+      mutex_;  // Guards the members below. `mailbox_` and `listener_` are constant after the hand-over.
   std::condition_variable changed_;
   SharedPromise promise_;
   std::optional<Value> value_;
   std::exception_ptr error_;
   bool is_done_ = false;
+  bool is_hit_ = false;
+  bool is_overdue_ = false;
   bool is_outcome_new_ = false;
   bool is_handed_over_ = false;
   SharedMailbox mailbox_;
@@ -127,8 +155,17 @@ class CallState {
 
 /// The content of a `_core.Call`. If Python forgets the call, a promise that nobody would fulfil is dropped.
 struct Call {
-  const std::shared_ptr<CallState> state = std::make_shared<CallState>();
-  ~Call() { state->hand_over(nullptr, {}); }
+  explicit Call(std::shared_ptr<CallState> shared, std::optional<Value> found = std::nullopt)
+      : state{std::move(shared)}, hit{std::move(found)} {}
+  Call(const Call&) = delete;
+  Call& operator=(const Call&) = delete;
+  ~Call() { close(); }
+
+  /// Drops the events that are left, unless they have a listener.
+  void close() const { state->hand_over(nullptr, {}); }
+
+  const std::shared_ptr<CallState> state;
+  const std::optional<Value> hit;  ///< The value that is served during a refresh.
 };
 
 Ref call_wait(Call& call, Arguments) {
@@ -144,6 +181,15 @@ Ref call_listen(Call& call, Arguments arguments) {
   call.state->hand_over(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
   return Ref::none();
 }
+
+Ref call_close(Call& call, Arguments) {
+  call.close();
+  return Ref::none();
+}
+
+Ref call_hit(Call& call, Arguments) { return to_python(call.hit); }
+
+Ref call_is_overdue(Call& call, Arguments) { return to_python(call.state->is_overdue()); }
 
 Ref call_result(Call& call, Arguments) { return to_python(call.state->take_outcome()); }
 
@@ -172,33 +218,37 @@ Ref promise_abandon(SharedPromise& promise, Arguments) {
 }  // namespace
 
 Ref begin_fetch(Cache& cache, std::string_view key) {
-  auto call = std::make_unique<Call>();
-  cache.fetch_async(key, [state = call->state](std::optional<Value> value) {
-    state->on_outcome(std::move(value), nullptr);
-  });
-  if (const std::optional<Value> hit = call->state->take_hit()) return to_python(*hit);
-  return Box<Call>::wrap(std::move(call));
+  auto state = std::make_shared<CallState>();
+  cache.fetch_async(key,
+                    [state](std::optional<Value> value) { state->on_outcome(std::move(value), nullptr); });
+  if (const std::optional<Value> hit = state->take_hit()) return to_python(*hit);
+  return Box<Call>::wrap(std::make_unique<Call>(std::move(state)));
 }
 
-Ref begin_load(Cache& cache, std::string_view key, SetOptions options, const SharedMailbox& mailbox,
-               PyObject* refresh) {
-  auto call = std::make_unique<Call>();
+std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options) {
+  auto state = std::make_shared<CallState>(options.wait_at_most);
   cache.get_or_load_async(
-      key,
-      [state = call->state](std::string_view, LoadPromise promise) { state->on_promise(std::move(promise)); },
-      [state = call->state](std::optional<Value> value, std::exception_ptr error) {
+      key, [state](std::string_view, LoadPromise promise) { state->on_promise(std::move(promise)); },
+      [state](std::optional<Value> value, std::exception_ptr error) {
         state->on_outcome(std::move(value), std::move(error));
       },
       std::move(options));
-  const std::optional<Value> hit = call->state->take_hit();
-  if (!hit) return Box<Call>::wrap(std::move(call));
-  call->state->hand_over(mailbox, Kept{refresh});
-  return to_python(*hit);
+  std::optional<Value> hit = state->take_hit();
+  // For a refresh, the library has kept the loader or has already called it.
+  if (hit && state.use_count() == 1 && !state->has_promise()) return *std::move(hit);
+  return Box<Call>::wrap(std::make_unique<Call>(std::move(state), std::move(hit)));
 }
 
 void define_call(PyObject* module) {
   static PyMethodDef of_call[] = {
-      entry<call_wait>("wait"), entry<call_listen>("listen"), entry<call_result>("result"), {}};
+      entry<call_hit>("hit"),
+      entry<call_wait>("wait"),
+      entry<call_listen>("listen"),
+      entry<call_close>("close"),
+      entry<call_result>("result"),
+      entry<call_is_overdue>("is_overdue"),
+      {},
+  };
   static PyMethodDef of_promise[] = {
       entry<promise_fulfil>("fulfil"), entry<promise_fail>("fail"), entry<promise_abandon>("abandon"), {}};
   Box<Call>::define(module, "geolru._core.Call", of_call);

@@ -4,21 +4,20 @@
 
 #include "bindings/python/core/interpreter.hpp"
 
+#include <chrono>
+#include <cstddef>
 #include <string_view>
+#include <variant>
 
 #include <geolru/cache.hpp>
-
-#include "bindings/python/core/mailbox.hpp"
 
 namespace geolru::python {
 
 /// Returns the value as bytes if it is here, and otherwise a `_core.Call`.
 [[nodiscard]] Ref begin_fetch(Cache& cache, std::string_view key);
 
-/// Returns the value as bytes if it is here, and otherwise a `_core.Call`. If a hit starts a refresh,
-/// `refresh(promise)` is posted to the mailbox.
-[[nodiscard]] Ref begin_load(Cache& cache, std::string_view key, SetOptions options,
-                             const SharedMailbox& mailbox, PyObject* refresh);
+/// Returns the value for a hit, and a `_core.Call` for a miss or for a hit that starts a refresh.
+[[nodiscard]] std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options);
 
 /// The longest time for which a wait ignores signals.
 inline constexpr std::chrono::milliseconds signal_interval{50};

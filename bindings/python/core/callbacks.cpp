@@ -50,7 +50,7 @@ Ref event_fields(const Event& event) {
 std::vector<std::pair<std::string, Loaded>> call_batch_loader(PyObject* load,
                                                               std::span<const std::string_view> keys) {
   try {
-    const Ref rows{PyObject_CallFunctionObjArgs(load, list_of(keys, to_bytes).get(), nullptr)};
+    const Ref rows{call_function(load, list_of(keys, to_bytes).get())};
     std::vector<std::pair<std::string, Loaded>> loaded;
     for (Py_ssize_t i = 0; i < PyTuple_Size(rows.get()); ++i) {
       PyObject* const row = item_of(rows.get(), i);
@@ -85,7 +85,7 @@ Ref node_update(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   const auto change = [function](std::optional<std::string_view> held) -> std::optional<std::string> {
     const Ref old = held ? to_bytes(*held) : Ref::none();
-    const Ref changed{PyObject_CallFunctionObjArgs(function, old.get(), nullptr)};
+    const Ref changed{call_function(function, old.get())};
     if (changed.get() == Py_None) return std::nullopt;
     return std::string{bytes_of(changed.get())};
   };

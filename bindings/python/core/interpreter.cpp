@@ -59,8 +59,7 @@ void set_error_from_current() {
   }
 }
 
-/// Parks a thread that is being unwound. CPython ends a daemon thread that wants the GIL after the
-/// interpreter's end with pthread_exit, which would run destructors that need the GIL.
+/// Parks a thread that pthread_exit is unwinding.
 struct ParkIfUnwound {
   bool is_unwound = true;
   ~ParkIfUnwound() {
@@ -68,9 +67,11 @@ struct ParkIfUnwound {
   }
 };
 
-[[gnu::noinline]] void restore_or_park(PyThreadState* state) {
+/// Not inlined, since unwinding into a noexcept function may terminate the process before any destructor runs.
+template <typename Call>
+[[gnu::noinline]] void call_or_park(Call call) {
   ParkIfUnwound park;
-  PyEval_RestoreThread(state);
+  call();
   park.is_unwound = false;
 }
 
@@ -118,6 +119,14 @@ void translate_exception() {
   }
 }
 
-void restore_gil(PyThreadState* state) noexcept { restore_or_park(state); }
+PyObject* call_function(PyObject* function, PyObject* argument) noexcept {
+  PyObject* result = nullptr;
+  call_or_park([&] { result = PyObject_CallFunctionObjArgs(function, argument, nullptr); });
+  return result;
+}
+
+void restore_gil(PyThreadState* state) noexcept {
+  call_or_park([state] { PyEval_RestoreThread(state); });
+}
 
 }  // namespace geolru::python

@@ -10,7 +10,6 @@
 #include <Python.h>
 
 #include <exception>
-#include <functional>
 #include <memory>
 #include <type_traits>
 #include <utility>
@@ -61,8 +60,13 @@ class Kept {
   std::shared_ptr<Cell> cell_;
 };
 
+/// An exception that the library does not log, because its text is empty. The package logs failed loads itself.
+struct Unlogged : std::exception {
+  [[nodiscard]] const char* what() const noexcept override { return ""; }
+};
+
 /// The exception of a Python loader, on its way through the library to the callers that wait for the load.
-struct LoaderError : std::exception {
+struct LoaderError : Unlogged {
   explicit LoaderError(PyObject* raised);
 
   Kept error;
@@ -70,8 +74,11 @@ struct LoaderError : std::exception {
 };
 
 /// Ends a load whose leader was interrupted or cancelled. The waiters get `_core.Abandoned`, and start again.
-struct Abandoned : std::exception {};
+struct Abandoned : Unlogged {};
 inline PyObject* abandoned_type = nullptr;
+
+/// `_core.MISSING`, which stands for a miss, since None is a value.
+inline PyObject* missing = nullptr;
 
 /// Sets Python's error indicator, and throws ErrorIsSet.
 [[noreturn]] void raise(PyObject* type, const char* message);
@@ -91,7 +98,13 @@ PyObject* guarded(Body body) {
   }
 }
 
-/// Takes the GIL back. If the interpreter has ended meanwhile, the calling daemon thread sleeps for ever.
+// Once the interpreter has ended, CPython ends a daemon thread that wants the GIL with pthread_exit. In the next
+// two functions, such a thread sleeps for ever instead, because the destructors up its stack need the GIL.
+
+/// Returns `function(argument)` as a new reference, or null if the function raises.
+[[nodiscard]] PyObject* call_function(PyObject* function, PyObject* argument) noexcept;
+
+/// Takes the GIL back.
 void restore_gil(PyThreadState* state) noexcept;
 
 /// Calls `body` with the GIL released.

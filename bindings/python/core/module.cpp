@@ -37,7 +37,9 @@ Ref create_module() {
   if (::pthread_atfork(nullptr, nullptr, note_fork) != 0) throw std::bad_alloc{};
   Ref module{PyModule_Create(&definition)};
   abandoned_type = Ref{PyErr_NewException("geolru._core.Abandoned", nullptr, nullptr)}.release();
+  missing = Ref{PyObject_CallNoArgs(reinterpret_cast<PyObject*>(&PyBaseObject_Type))}.release();
   if (PyModule_AddObjectRef(module.get(), "Abandoned", abandoned_type) != 0 ||
+      PyModule_AddObjectRef(module.get(), "MISSING", missing) != 0 ||
       PyModule_AddStringConstant(module.get(), "version", GEOLRU_VERSION) != 0)
     throw ErrorIsSet{};
   for (const auto define :

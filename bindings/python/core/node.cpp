@@ -40,11 +40,6 @@ Ref node_get_many(Node& node, Arguments arguments) {
 
 Ref node_fetch(Node& node, Arguments arguments) { return begin_fetch(node.cache(), key_of(arguments[0])); }
 
-Ref node_load(Node& node, Arguments arguments) {
-  return begin_load(node.cache(), key_of(arguments[0]), set_options_of(arguments[1]),
-                    Box<SharedMailbox>::unwrap(arguments[2]), arguments[3]);
-}
-
 Ref node_contains(Node& node, Arguments arguments) {
   return to_python(node.cache().contains(key_of(arguments[0])));
 }
@@ -52,7 +47,7 @@ Ref node_contains(Node& node, Arguments arguments) {
 Ref node_ttl(Node& node, Arguments arguments) { return to_python(node.cache().ttl(key_of(arguments[0]))); }
 
 Ref node_note_decode_miss(Node& node, Arguments arguments) {
-  node.note_decode_miss(flag_of(arguments[0]));
+  node.cache().note_decode_miss(flag_of(arguments[0]));
   return Ref::none();
 }
 
@@ -124,7 +119,6 @@ void define_node(PyObject* module) {
   static PyMethodDef methods[] = {
       entry<node_get_many>("get_many"),
       entry<node_fetch>("fetch"),
-      entry<node_load>("load"),
       entry<node_load_many>("load_many"),
       entry<node_contains>("contains"),
       entry<node_ttl>("ttl"),

@@ -3,7 +3,6 @@
 
 #include "bindings/python/core/interpreter.hpp"
 
-#include <cstdint>
 #include <memory>
 
 #include <geolru/cache.hpp>
@@ -25,17 +24,8 @@ class Node {
 
   [[nodiscard]] Cache& cache() { return *cache_; }
 
-  /// Counts a value that the codec refused. If the library has counted a hit for it, that becomes a miss.
-  void note_decode_miss(bool was_hit) {
-    ++decode_misses_;
-    undecodable_hits_ += was_hit ? 1 : 0;
-  }
-  [[nodiscard]] Stats stats();
-
  private:
   std::unique_ptr<Cache> cache_;
-  std::uint64_t decode_misses_ = 0;
-  std::uint64_t undecodable_hits_ = 0;
 };
 
 /// Adds `_core.Options` and `_core.Clock`.

@@ -1,11 +1,14 @@
 // bindings/python/core/reader.cpp – `_core.Reader`, the base class of `geolru.Cache`. It has the calls that
-// must not cost a Python frame: `get`, `cache[key]`, and the check that the node belongs to this process.
-// The subclass provides `_open()`, which returns this process's node, and `_load(key)` if it has a loader.
+// must not cost a Python frame: `get`, `cache[key]`, the hits of loads, and the check that the node belongs to
+// this process. The subclass provides `_open()`, which returns this process's replica, an object with the attribute `node`.
+// If it has a loader, it also provides `_load(key)`, which returns a value or `_core.MISSING`.
 #include "bindings/python/core/node.hpp"
 
 #include <array>
 #include <optional>
+#include <variant>
 
+#include "bindings/python/core/call.hpp"
 #include "bindings/python/core/convert.hpp"
 
 namespace geolru::python {
@@ -13,8 +16,9 @@ namespace {
 
 struct Reader {
   PyObject header;
-  PyObject* node;    // A `_core.Node`, possibly of the parent process. Null until the first call.
-  PyObject* decode;  // Null if values are plain bytes.
+  PyObject* replica;  // Possibly that of the parent process. Null until the first call.
+  PyObject* node;     // The replica's `_core.Node`.
+  PyObject* decode;   // Null if values are plain bytes.
   bool is_msgpack;
   bool has_loader;
 };
@@ -28,8 +32,10 @@ Node& node_of(PyObject* self) {
   Reader& reader = reader_of(self);
   if (Node* const node = reader.node != nullptr ? Box<Node>::own(reader.node) : nullptr) [[likely]]
     return *node;
-  Ref opened{PyObject_CallMethod(self, "_open", nullptr)};
+  Ref replica{PyObject_CallMethod(self, "_open", nullptr)};
+  Ref opened{PyObject_GetAttrString(replica.get(), "node")};
   Node& node = Box<Node>::unwrap(opened.get());
+  replace(reader.replica, replica.release());
   replace(reader.node, opened.release());
   return node;
 }
@@ -54,25 +60,36 @@ PyObject* decode_string(std::string_view document) {
   return decoded;
 }
 
-/// Returns the decoded value, or nullopt on a miss.
-std::optional<Ref> look_up(PyObject* self, PyObject* key) {
+/// A stored value as a Python object.
+struct Copy {
+  Ref object;
+  bool is_decoded = false;  ///< If false, `object` holds the bytes for the codec.
+};
+
+/// Runs no Python code, so it may be called while the library lends the bytes.
+Copy copy_of(const Reader& reader, std::string_view bytes) {
+  if (PyObject* const string = reader.is_msgpack ? decode_string(bytes) : nullptr) return {Ref{string}, true};
+  return {to_bytes(bytes), reader.decode == nullptr};
+}
+
+/// Returns the value of a hit, or `missing` if the codec refuses it.
+Ref decoded(const Reader& reader, Node& node, Copy copy) {
+  if (copy.is_decoded) return std::move(copy.object);
+  if (PyObject* const value = call_function(reader.decode, copy.object.get())) return Ref{value};
+  if (PyErr_ExceptionMatches(PyExc_Exception) == 0) throw ErrorIsSet{};
+  PyErr_Clear();
+  node.cache().note_decode_miss(true);
+  return Ref::share(missing);
+}
+
+/// Returns the decoded value, or `missing`.
+Ref look_up(PyObject* self, PyObject* key) {
   const Reader& reader = reader_of(self);
   if (reader.has_loader) return Ref{PyObject_CallMethod(self, "_load", "(O)", key)};
   Node& node = node_of(self);
-  std::optional<Ref> found;
-  bool is_decoded = reader.decode == nullptr;
-  node.cache().read(key_of(key), [&](std::string_view bytes) {
-    PyObject* const string = reader.is_msgpack ? decode_string(bytes) : nullptr;
-    is_decoded = is_decoded || string != nullptr;
-    found.emplace(string != nullptr ? string : PyBytes_FromStringAndSize(bytes.data(), std::ssize(bytes)));
-  });
-  if (!found || is_decoded) return found;
-  if (PyObject* const value = PyObject_CallFunctionObjArgs(reader.decode, found->get(), nullptr))
-    return Ref{value};
-  if (PyErr_ExceptionMatches(PyExc_Exception) == 0) throw ErrorIsSet{};
-  PyErr_Clear();
-  node.note_decode_miss(true);
-  return std::nullopt;
+  std::optional<Copy> found;
+  node.cache().read(key_of(key), [&](std::string_view bytes) { found = copy_of(reader, bytes); });
+  return found ? decoded(reader, node, *std::move(found)) : Ref::share(missing);
 }
 
 /// Returns the arguments `key` and `default` of `get`.
@@ -93,16 +110,29 @@ std::array<PyObject*, 2> arguments_of_get(PyObject* const* items, Py_ssize_t cou
 PyObject* reader_get(PyObject* self, PyObject* const* items, Py_ssize_t count, PyObject* names) {
   return guarded([&] {
     const auto [key, fallback] = arguments_of_get(items, count, names);
-    std::optional<Ref> value = look_up(self, key);
-    return value ? *std::move(value) : Ref::share(fallback);
+    Ref value = look_up(self, key);
+    return value.get() != missing ? std::move(value) : Ref::share(fallback);
   });
 }
 
 PyObject* reader_subscript(PyObject* self, PyObject* key) {
   return guarded([&] {
-    if (std::optional<Ref> value = look_up(self, key)) return *std::move(value);
+    if (Ref value = look_up(self, key); value.get() != missing) return value;
     PyErr_SetObject(PyExc_KeyError, key);
     throw ErrorIsSet{};
+  });
+}
+
+/// Takes a key and its options. Returns a `_core.Call`, or for a plain hit the decoded value or `missing`.
+PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t count) {
+  return guarded([&] {
+    const Arguments arguments{items, count};
+    const Reader& reader = reader_of(self);
+    Node& node = node_of(self);
+    auto begun = begin_load(node.cache(), key_of(arguments[0]), set_options_of(arguments[1]));
+    if (const Value* const hit = std::get_if<Value>(&begun))
+      return decoded(reader, node, copy_of(reader, hit->view()));
+    return std::get<Ref>(std::move(begun));
   });
 }
 
@@ -110,6 +140,13 @@ PyObject* reader_node(PyObject* self, PyObject*) {
   return guarded([&] {
     node_of(self);
     return Ref::share(reader_of(self).node);
+  });
+}
+
+PyObject* reader_own(PyObject* self, PyObject*) {
+  return guarded([&] {
+    node_of(self);
+    return Ref::share(reader_of(self).replica);
   });
 }
 
@@ -127,11 +164,14 @@ int reader_init(PyObject* self, PyObject* arguments, PyObject*) {
 
 int reader_traverse(PyObject* self, visitproc visit, void* arg) {
   Py_VISIT(reinterpret_cast<PyObject*>(Py_TYPE(self)));
+  Py_VISIT(reader_of(self).replica);
   Py_VISIT(reader_of(self).decode);
   return 0;
 }
 
 int reader_clear(PyObject* self) {
+  replace(reader_of(self).node, nullptr);
+  replace(reader_of(self).replica, nullptr);
   replace(reader_of(self).decode, nullptr);
   return 0;
 }
@@ -139,7 +179,6 @@ int reader_clear(PyObject* self) {
 void reader_destroy(PyObject* self) {
   PyObject_GC_UnTrack(self);
   reader_clear(self);
-  replace(reader_of(self).node, nullptr);
   Kept::release_dropped();  // Finished loads may still refer to the node.
   PyTypeObject* const type = Py_TYPE(self);
   PyObject_GC_Del(self);
@@ -154,8 +193,12 @@ void define_reader(PyObject* module) {
        "get($self, key, default=None)\n--\n\n"
        "Returns the value of `key` on this node, or `default`.\n\n"
        "Never waits: after a miss, the value is fetched in the background if another node holds it. If the\n"
-       "cache has a `loader`, a miss is loaded instead, as by `get_or_load`."},
+       "cache has a `loader`, a miss is loaded instead, as by `get_or_load`. `default` is then\n"
+       "returned if the loader finds no value, which is what its None means with `empty_ttl` or the raw "
+       "codec."},
+      {"_begin_load", as_c_function(&reader_begin_load), METH_FASTCALL, nullptr},
       {"_node", reader_node, METH_NOARGS, nullptr},
+      {"_own", reader_own, METH_NOARGS, nullptr},
       {},
   };
   PyType_Slot slots[] = {

@@ -2,8 +2,6 @@
 // Enumerations go to Python as numbers, and `geolru._records` has their names.
 #include "bindings/python/core/node.hpp"
 
-#include <algorithm>
-
 #include <geolru/metrics.hpp>
 
 #include "bindings/python/core/convert.hpp"
@@ -42,15 +40,6 @@ Ref problem_fields(const Problem& problem) {
 
 }  // namespace
 
-Stats Node::stats() {
-  const std::uint64_t undecodable = undecodable_hits_;
-  Stats stats = without_gil([this] { return cache_->stats(); });
-  stats.decode_misses += decode_misses_;
-  stats.hits -= std::min(stats.hits, undecodable);
-  stats.misses += undecodable;
-  return stats;
-}
-
 Ref node_scan(Node& node, Arguments arguments) {
   Cursor cursor{count_of(arguments[0])};
   const std::size_t count = count_of(arguments[1]);
@@ -63,7 +52,7 @@ Ref node_scan(Node& node, Arguments arguments) {
 }
 
 Ref node_stats(Node& node, Arguments) {
-  const Stats stats = node.stats();
+  const Stats stats = without_gil([&] { return node.cache().stats(); });
   Fields fields;
   for (const auto& [name, counter] : counter_names) fields.add(name, stats.*counter);
   return fields.add("origin", stats.origin)

@@ -3,10 +3,11 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from . import _core, _loads
+from . import _core, _loads, _records
 from ._loads import NO_ROW, as_bytes
 from ._options import EntryOptions
-from ._replica import MISSING, Replica
+from ._process import logger
+from ._replica import MISSING
 
 BatchLoader = Callable[[list[Any]], Mapping[Any, Any]]
 
@@ -22,10 +23,12 @@ def _load_one(load: BatchLoader, key: Any) -> Any:
     return _call(load, [key]).get(key, NO_ROW)
 
 
-def get_or_load_many(replica: Replica, keys: tuple[Any, ...], load: BatchLoader,
+def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoader,
                      options: EntryOptions | None) -> dict[Any, Any]:
+    replica = cache._own()
     given = {as_bytes(key): key for key in keys}
     asked: set[bytes] = set()
+    failures: list[str] = []
     interruptions: list[BaseException] = []
 
     def load_rows(missed: list[bytes]) -> "tuple[_core.Row, ...]":
@@ -33,7 +36,8 @@ def get_or_load_many(replica: Replica, keys: tuple[Any, ...], load: BatchLoader,
         try:
             with _loads.loading(replica, missed, True):
                 found = _call(load, [given[key] for key in missed])
-        except Exception:
+        except Exception as error:
+            failures.append(repr(error))
             raise
         except BaseException as interruption:  # It concerns this caller only.
             interruptions.append(interruption)
@@ -42,20 +46,28 @@ def get_or_load_many(replica: Replica, keys: tuple[Any, ...], load: BatchLoader,
                      if (row := _loads.encoded(replica, result, options)))
 
     replica.join(keys)
+    hits = set(filter(replica.node.contains, keys))
     try:
         held = replica.node.load_many(keys, load_rows, options)
     except _core.Abandoned:
-        if interruptions:
-            raise interruptions.pop() from None
-        return get_or_load_many(replica, keys, load, options)
+        held = None
+    if interruptions:  # The library may have answered with stale values instead of the exception.
+        raise interruptions.pop()
+    if held is None:
+        return get_or_load_many(cache, keys, load, options)
+    if failures:
+        logger.warning("The load of a batch failed, so its held values are served: %s", failures[0])
 
     values = {}
     for key, data in zip(keys, held):
-        if data is None and as_bytes(key) in asked:
-            continue
+        if as_bytes(key) in asked:
+            if data is None:
+                continue
+        elif key not in hits and _records.why(replica.node.why(key)).state == "expired":
+            data = None  # `load_many` does not wait for another caller's load, and took the stale value.
         value = replica.decode(data, False)
         if value is MISSING:  # Another caller is loading the key, or its value does not decode.
-            value = _loads.get_or_load(replica, key, functools.partial(_load_one, load, key), options, NO_ROW)
+            value = _loads.get_or_load(cache, key, functools.partial(_load_one, load, key), options, NO_ROW)
         if value is not NO_ROW:
             values[key] = value
     return values

@@ -54,7 +54,8 @@ class Cache(_core.Reader):
 
     Args:
         codec: "msgpack", "raw", "json", "pickle", or an object with `encode` and `decode`.
-        loader: Makes `get` and `cache[key]` load a missed key, as `get_or_load` does.
+        loader: Makes `get` and `cache[key]` load a missed key, as `get_or_load` does. With `empty_ttl` or the
+            raw codec, its None means that there is no value, and the call misses.
         clock: A ManualClock, for tests.
         log: Called as `log(level, text)` with the levels of `logging`. The default is the logger "geolru".
     """
@@ -84,8 +85,8 @@ class Cache(_core.Reader):
         cache.__init__(**defaults)  # type: ignore[misc]
         return cache
 
-    def _open(self) -> _core.Node:
-        """Called by the base class at the first call in each process."""
+    def _open(self) -> Replica:
+        """Called by the base class at the first call in each process. Its `_own()` returns the result."""
         process = _process.current()
         with process.lock:
             if self._replica is None or self._replica.process is not process:
@@ -93,13 +94,7 @@ class Cache(_core.Reader):
                 process.close_at_exit(self)
                 for subscription in self._subscriptions:
                     subscription._start(self._replica)
-            return self._replica.node
-
-    def _own(self) -> Replica:
-        """Returns the replica of this process, which it opens if necessary."""
-        self._node()
-        assert self._replica
-        return self._replica
+            return self._replica
 
     def close(self) -> None:
         """Delivers this node's last writes, for at most a second, leaves the cluster, and ends the watches.
@@ -129,8 +124,9 @@ class Cache(_core.Reader):
     # -- Reading. `get` and `cache[key]` are in the base class. --------------------------------------------
 
     def _load(self, key: Key) -> Any:
+        """Called by the base class if there is a loader. Returns MISSING if the source has no value."""
         assert self._loader
-        return self.get_or_load(key, self._loader)
+        return _loads.get_or_load(self, key, functools.partial(self._loader, key), None, MISSING)
 
     def __contains__(self, key: Key) -> bool:
         """Whether this node holds a value, even one that does not decode. Does not count as a use."""
@@ -144,7 +140,7 @@ class Cache(_core.Reader):
         """Like `get` for each key. The result lacks the keys that missed."""
         wanted, replica = _as_keys(keys), self._own()
         if self._loader:
-            return {key: self._load(key) for key in wanted}
+            return _found(wanted, map(self._load, wanted))
         return _found(wanted, (replica.decode(data, True) for data in replica.node.get_many(wanted)))
 
     def fetch(self, key: Key, default: Any = None) -> Any:
@@ -191,7 +187,7 @@ class Cache(_core.Reader):
             wait_at_most: Raises TimeoutError after waiting this long for another caller's `load`.
         """
         options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most)
-        return _loads.get_or_load(self._own(), key, functools.partial(load, key), options)
+        return _loads.get_or_load(self, key, functools.partial(load, key), options)
 
     async def aget_or_load(self, key: K, load: Callable[[K], Awaitable[Any]], ttl: Duration | None = None, *,
                            tags: Tags = (), refresh_after: Duration | None = None,
@@ -199,7 +195,7 @@ class Cache(_core.Reader):
                            wait_at_most: Duration | None = None) -> Any:
         """`get_or_load` for asyncio. `load` runs as a task of its own, which outlives a cancelled caller."""
         options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most)
-        return await _loads.aget_or_load(self._own(), key, functools.partial(load, key), options)
+        return await _loads.aget_or_load(self, key, functools.partial(load, key), options)
 
     def get_or_load_many(self, keys: Iterable[K], load: Callable[[list[K]], Mapping[K, Any]],
                          ttl: Duration | None = None, *, tags: Tags = (),
@@ -212,7 +208,7 @@ class Cache(_core.Reader):
         refresh runs in the call that finds it due.
         """
         options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl)
-        return _batches.get_or_load_many(self._own(), _as_keys(keys), load, options)
+        return _batches.get_or_load_many(self, _as_keys(keys), load, options)
 
     @overload
     def cached(self, function: Callable[P, R], /) -> CachedFunction[P, R]: ...

@@ -3,10 +3,12 @@ import functools
 import inspect
 import re
 import string
+import types
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, overload
 
 from . import _keys, _loads
+from ._core import MISSING, Call
 from ._options import EntryOptions, Key, WriteToken, as_tags
 
 if TYPE_CHECKING:
@@ -58,26 +60,76 @@ class _Formatter(string.Formatter):
         return converted
 
 
-class _Arguments:
-    """Derives keys and tags from the arguments of a function's calls."""
+def _fill(template: str, named: dict[str, Any]) -> str:
+    text = template.format_map(named)
+    # The formatter is slow, and changes only text that shows a set or an address.
+    return _Formatter().vformat(template, (), named) if "{" in text or " at 0x" in text else text
 
-    def __init__(self, function: Callable[..., Any], key: KeyRule, tags: TagRule) -> None:
-        self._signature = inspect.signature(function)
-        self._names = tuple(self._signature.parameters)
-        self._are_positional = all(each.kind in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD)
-                                   for each in self._signature.parameters.values())
+
+class _Rules:
+    """Makes functions that take the arguments of a cached function, and return the call's key or options.
+
+    They are compiled with the function's parameters, as the methods of a dataclass are with its fields.
+    Python then gives f(1), f(x=1) and a default the same values, many times faster than Signature.bind.
+    """
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        self._function = function
+        self._parameters = list(inspect.signature(function).parameters.values())
+        self._names = [each.name for each in self._parameters]
         self.is_method = bool(self._names) and self._names[0] in _RECEIVERS
-        if not (key is None or isinstance(key, str) or callable(key)):
+
+    def _compile(self, expression: str, **helpers: Any) -> Callable[..., Any]:
+        """The names of the helpers must not be those of parameters, so they begin with `geolru_`."""
+        bare = inspect.Signature([inspect.Parameter(each.name, each.kind) for each in self._parameters])
+        rule: types.FunctionType = eval(f"lambda {str(bare)[1:-1]}: {expression}", helpers)
+        optional = [each for each in self._parameters if each.default is not each.empty]
+        rule.__defaults__ = tuple(each.default for each in optional if each.kind != each.KEYWORD_ONLY)
+        rule.__kwdefaults__ = {each.name: each.default for each in optional if each.kind == each.KEYWORD_ONLY}
+        rule.__qualname__ = getattr(self._function, "__qualname__", "function")  # TypeErrors show this.
+        return rule
+
+    def _filled(self, template: Key) -> str:
+        """Returns the expression that fills a template."""
+        if isinstance(template, bytes):
+            return repr(bytes(template))
+        if not isinstance(template, str):
+            raise TypeError(f"geolru: the tag {template!r} is not str or bytes; convert it, as with str()")
+        self._check(template)
+        named = ", ".join(f"{name!r}: {name}" for name in self._names)
+        literal, fields = str.__repr__(template), string.Formatter().parse(template)
+        general = f"geolru_fill({literal}, {{{named}}})"
+        if any(name not in (None, *self._names) or any(formats) for _, name, *formats in fields):
+            return general
+        # With bare parameters as its fields, the template is also an f-string, which is faster.
+        return f"{general} if '{{' in (geolru_text := f{literal}) or ' at 0x' in geolru_text else geolru_text"
+
+    def for_key(self, key: KeyRule) -> Callable[..., Key]:
+        if isinstance(key, str):
+            return self._compile(self._filled(key), geolru_fill=_fill)
+        if callable(key):
+            return key
+        if key is not None:
             raise TypeError(f"geolru: key is {key!r}; pass a template or a function, as in key='user:{{id}}'")
-        self._key = key
-        self._tags_of = tags if callable(tags) else None
-        self._tags = () if callable(tags) else as_tags(tags)
-        if key is None and getattr(function, "__name__", "<lambda>") == "<lambda>":
+        if getattr(self._function, "__name__", "<lambda>") == "<lambda>":
             raise TypeError("geolru: this function has no name to make keys from; pass key= to cached()")
-        self._prefix = _keys.name_of(function) if key is None else ""
-        for template in (key, *self._tags):
-            if isinstance(template, str):
-                self._check(template)
+        parts = [f"{{geolru_key({name})}}" for name in self._names]
+        if self.is_method:
+            parts[0] = f"{{geolru_receiver({self._names[0]})}}"
+        return self._compile(f"geolru_shortened(f'{{geolru_name}}({','.join(parts)})')",
+                             geolru_name=_keys.name_of(self._function), geolru_key=_keys.canonical,
+                             geolru_receiver=_keys.of_receiver, geolru_shortened=_keys.shortened)
+
+    def for_options(self, options: EntryOptions | None, tags: TagRule) -> Callable[..., EntryOptions] | None:
+        """Returns None if there are no tags, so that all calls have the same options."""
+        with_tags = functools.partial(EntryOptions, *(options or _NO_OPTIONS)[:-1])
+        if callable(tags):
+            tags_of = tags
+            return lambda *args, **kwargs: with_tags(as_tags(tags_of(*args, **kwargs)))
+        filled = "".join(f"{self._filled(tag)}, " for tag in as_tags(tags))
+        if not filled:
+            return None
+        return self._compile(f"geolru_with_tags(({filled}))", geolru_with_tags=with_tags, geolru_fill=_fill)
 
     def _check(self, template: str) -> None:
         if re.search(r"%[sd(]", template) and "{" not in template:
@@ -87,43 +139,6 @@ class _Arguments:
             if field is not None and re.split(r"[.\[]", field)[0] not in self._names:
                 raise ValueError(f"geolru: {{{field}}} in {template!r} is not a parameter of the function, "
                                  f"which has: {', '.join(self._names) or 'none'}")
-
-    def _values(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[Any, ...]:
-        """Returns a value for each parameter, so that f(1), f(x=1) and a default give the same key."""
-        if self._are_positional and not kwargs and len(args) == len(self._names):
-            return args
-        bound = self._signature.bind(*args, **kwargs)
-        bound.apply_defaults()
-        return tuple(bound.arguments.values())
-
-    def _filled(self, template: str, values: tuple[Any, ...]) -> str:
-        named = dict(zip(self._names, values))
-        text = template.format_map(named)
-        # The formatter is slow, and changes only text that shows a set or an address.
-        return _Formatter().vformat(template, (), named) if "{" in text or " at 0x" in text else text
-
-    def key(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Key:
-        if callable(self._key):
-            return self._key(*args, **kwargs)
-        values = self._values(args, kwargs)
-        if self._key is not None:
-            return self._filled(self._key, values)
-        if self.is_method:
-            text = ",".join([_keys.of_receiver(values[0]), *map(_keys.canonical, values[1:])])
-        else:
-            text = ",".join(map(_keys.canonical, values))
-        return _keys.shortened(f"{self._prefix}({text})")
-
-    def with_tags(self, options: EntryOptions | None, args: tuple[Any, ...],
-                  kwargs: dict[str, Any]) -> EntryOptions | None:
-        if self._tags_of:
-            tags = as_tags(self._tags_of(*args, **kwargs))
-        elif self._tags:
-            values = self._values(args, kwargs)
-            tags = tuple([self._filled(tag, values) if isinstance(tag, str) else tag for tag in self._tags])
-        else:
-            return options
-        return (options or _NO_OPTIONS)._replace(tags=tags)
 
 
 class _Method:
@@ -169,23 +184,29 @@ def decorate(cache: "Cache", target: Any, key: KeyRule, tags: TagRule, options: 
         raise TypeError("geolru: a generator cannot be cached; return a list instead")
     if key is None and inspect.ismethod(function):
         return _Bound(decorate(cache, function.__func__, key, tags, options), function.__self__)
-    arguments = _Arguments(function, key, tags)
+    rules = _Rules(function)
+    key_of, options_of = rules.for_key(key), rules.for_options(options, tags)
 
     def call(*args: Any, **kwargs: Any) -> Any:
-        return _loads.get_or_load(cache._own(), arguments.key(args, kwargs),
-                                  functools.partial(function, *args, **kwargs),
-                                  arguments.with_tags(options, args, kwargs))
+        name = key_of(*args, **kwargs)
+        chosen = options_of(*args, **kwargs) if options_of else options
+        # These lines repeat `_loads.get_or_load`, so that a hit needs no further frame and no partial.
+        if cache._own().is_joining:
+            cache._own().join((name,))
+        begun = cache._begin_load(name, chosen)
+        if type(begun) is not Call and begun is not MISSING:
+            return begun
+        return _loads.complete(cache, name, functools.partial(function, *args, **kwargs), chosen, begun)
 
     async def acall(*args: Any, **kwargs: Any) -> Any:
-        return await _loads.aget_or_load(cache._own(), arguments.key(args, kwargs),
-                                         functools.partial(function, *args, **kwargs),
-                                         arguments.with_tags(options, args, kwargs))
+        return await _loads.aget_or_load(cache, key_of(*args, **kwargs), lambda: function(*args, **kwargs),
+                                         options_of(*args, **kwargs) if options_of else options)
 
     is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
     wrapper: Any = functools.wraps(function)(acall if is_async else call)
-    wrapper.cache_key = lambda *args, **kwargs: arguments.key(args, kwargs)
-    wrapper.invalidate = lambda *args, **kwargs: cache.erase(arguments.key(args, kwargs))
+    wrapper.cache_key = key_of
+    wrapper.invalidate = lambda *args, **kwargs: cache.erase(key_of(*args, **kwargs))
     if isinstance(target, staticmethod):
         return staticmethod(wrapper)
     is_class_method = isinstance(target, classmethod)
-    return _Method(wrapper, is_class_method) if arguments.is_method or is_class_method else wrapper
+    return _Method(wrapper, is_class_method) if rules.is_method or is_class_method else wrapper

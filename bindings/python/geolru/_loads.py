@@ -1,8 +1,8 @@
 """Runs Python loaders for the library, in threads and in asyncio.
 
-The library decides who loads. A load begins as a `_core.Call`, which yields a promise if this caller is to
-run its loader, and then the outcome. A promise can also arrive after the caller has left, for a refresh or
-after a timeout. The loader then runs in the background.
+The library decides who loads. A miss begins a `_core.Call`, which yields a promise if this caller is to run
+its loader, and then the outcome. A caller that leaves earlier abandons the promise, and another one loads. A
+hit that is due for a refresh is a call, too. Its promise comes later, and its loader runs in the background.
 """
 import asyncio
 import collections
@@ -12,16 +12,15 @@ import dataclasses
 import functools
 import inspect
 import threading
-import time
 import traceback
 import weakref
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _core, _records
 from ._options import EntryOptions, Key, Loaded, entry_options
 from ._process import Process, logger
-from ._replica import MISSING, Replica, call_in_loop, resolve
+from ._replica import MISSING, Replica, resolve
 
 _Name = tuple[Replica, bytes]
 
@@ -66,6 +65,13 @@ def encoded(replica: Replica, result: Any,
     return replica.codec.encode(value), chosen
 
 
+def _unstored(replica: Replica, result: Any, options: EntryOptions | None) -> Any:
+    """Returns what a load would have made of a loader's result, for a call that bypasses the cache."""
+    row = encoded(replica, result, options)
+    value = replica.decode(row[0], False) if row else NO_ROW
+    return bare(result) if value is MISSING else value
+
+
 def as_bytes(key: Key) -> bytes:
     return key.encode() if isinstance(key, str) else key
 
@@ -98,7 +104,7 @@ def _abandon_loads_of_closed_loops(process: Process) -> None:
 class _Load:
     """One call of get_or_load or aget_or_load."""
 
-    __slots__ = ("replica", "key", "compute", "options", "context", "began", "has_led", "error")
+    __slots__ = ("replica", "key", "compute", "options", "context", "has_led", "has_left", "error")
 
     def __init__(self, replica: Replica, key: Key, compute: Callable[[], Any],
                  options: EntryOptions | None) -> None:
@@ -108,6 +114,7 @@ class _Load:
         self.options = options
         self.context = contextvars.copy_context()
         self.has_led = False  # The call's own loader has returned.
+        self.has_left = False  # The caller no longer waits, so a failure of its loader is only logged.
         self.error = ""  # Describes the exception of the call's own loader.
 
     @property
@@ -121,7 +128,6 @@ class _Load:
     @contextlib.contextmanager
     def waiting(self) -> Iterator[None]:
         """Records that the enclosing loaders wait for this key. Raises if that would never end."""
-        self.began = time.monotonic()
         _abandon_loads_of_closed_loops(self.replica.process)
         enclosing = _enclosing.get() if self.wait_at_most is None else ()
         for running in enclosing:
@@ -132,6 +138,7 @@ class _Load:
                                    "through other loaders, and would wait for ever; let it read its source")
             yield
         finally:
+            self.has_left = True
             for running in enclosing:
                 running.waits_for.remove(self.name)
 
@@ -156,7 +163,7 @@ class _Load:
             with loading(self.replica, [as_bytes(self.key)], is_awaited):
                 yield
         except Exception as error:
-            if is_awaited:
+            if is_awaited and not self.has_left:
                 self.error = "".join(traceback.format_exception_only(type(error), error)).strip()
             else:
                 logger.warning("The background load of %r failed", self.key, exc_info=True)
@@ -176,9 +183,7 @@ class _Load:
             logger.warning("The load of %r failed, so its expired value is served: %s", self.key, self.error)
         if data is not None:
             return self.replica.decode(data, False)
-        patience = self.wait_at_most
-        # The library's timers have a resolution of a millisecond.
-        if patience is None or self.has_led or (time.monotonic() - self.began) * 1000 + 2 < patience:
+        if self.has_led or not call.is_overdue():
             return NO_ROW
         if _records.why(self.replica.node.why(self.key)).state == "absent":
             return NO_ROW
@@ -188,8 +193,7 @@ class _Load:
 class _ThreadLoad(_Load):
     __slots__ = ()
 
-    def __call__(self, promise: _core.Promise | None) -> None:
-        """Takes the events that come after the caller has left."""
+    def _refresh(self, promise: _core.Promise | None) -> None:
         if promise and not self._run_in_background(promise, False):
             promise.abandon()
 
@@ -221,17 +225,22 @@ class _ThreadLoad(_Load):
         return self.replica.serves_stale if stale is None else stale > 0
 
     def finish(self, call: _core.Call) -> Any:
-        with self.waiting():
+        if (hit := call.hit()) is not None:
+            call.listen(self.replica.mailbox, self._refresh)
+            return self.replica.decode(hit, True)
+        with contextlib.closing(self.replica.blocking(call)) as events, self.waiting():
             if self._would_block_the_loader():
-                return bare(self.compute())
-            events = self.replica.blocking(call)
-            try:
-                while promise := events.wait():
-                    if not (self._may_leave_early() and self._run_in_background(promise, True)):
-                        self._run(promise, True)
-            finally:
-                events.listen(self.replica.mailbox, self)
+                events.close()
+                return _unstored(self.replica, self.compute(), self.options)
+            while promise := events.wait():
+                if not (self._may_leave_early() and self._run_in_background(promise, True)):
+                    self._run(promise, True)
             return self.outcome(call)
+
+
+async def _result_of(compute: Callable[[], Any]) -> Any:
+    result = compute()
+    return await result if inspect.isawaitable(result) else result
 
 
 class _TaskLoad(_Load):
@@ -242,10 +251,6 @@ class _TaskLoad(_Load):
         super().__init__(replica, key, compute, options)
         self.loop = asyncio.get_running_loop()
         self.was_cancelled = False  # The call's own loader ended without a result or an Exception.
-
-    def __call__(self, promise: _core.Promise | None) -> None:
-        """Takes the promise of a refresh."""
-        call_in_loop(self.loop, functools.partial(self._start, False), promise)
 
     def _start(self, is_awaited: bool, promise: _core.Promise | None) -> None:
         """The loader gets a task of its own, so that cancelling one caller does not affect the others."""
@@ -266,15 +271,14 @@ class _TaskLoad(_Load):
 
     async def _run(self, promise: _core.Promise, is_awaited: bool) -> None:
         with self.leading(promise, is_awaited):
-            self.fulfil(promise, await self.result())
-
-    async def result(self) -> Any:
-        result = self.compute()
-        return await result if inspect.isawaitable(result) else result
+            self.fulfil(promise, await _result_of(self.compute))
 
     def _on_event(self, done: asyncio.Future[None], promise: _core.Promise | None) -> None:
         if promise:
-            self._start(not done.done(), promise)
+            if done.done():  # The caller was cancelled, and its event loop may be about to close.
+                promise.abandon()
+            else:
+                self._start(True, promise)
             return
         awaited = _awaited[self.loop]
         awaited[self.name] -= 1
@@ -283,7 +287,10 @@ class _TaskLoad(_Load):
         resolve(done)
 
     async def finish(self, call: _core.Call) -> Any:
-        with self.waiting():
+        if (hit := call.hit()) is not None:
+            self.replica.listen(call, functools.partial(self._start, False))
+            return self.replica.decode(hit, True)
+        with contextlib.closing(call), self.waiting():
             done: asyncio.Future[None] = self.loop.create_future()
             _awaited.setdefault(self.loop, collections.Counter())[self.name] += 1
             self.replica.listen(call, functools.partial(self._on_event, done))
@@ -291,43 +298,56 @@ class _TaskLoad(_Load):
             return self.outcome(call)
 
 
-def get_or_load(replica: Replica, key: Key, compute: Callable[[], Any], options: EntryOptions | None,
+def get_or_load(cache: _core.Reader, key: Key, compute: Callable[[], Any], options: EntryOptions | None,
                 no_row: Any = None) -> Any:
-    if replica.is_joining:
-        replica.join((key,))
-    has_erased = False
+    """Returns the value, or `no_row` if the source has none."""
+    if cache._own().is_joining:
+        cache._own().join((key,))
+    begun = cache._begin_load(key, options)
+    if type(begun) is not _core.Call and begun is not MISSING:
+        return begun
+    return complete(cache, key, compute, options, begun, no_row)
+
+
+def complete(cache: _core.Reader, key: Key, compute: Callable[[], Any], options: EntryOptions | None,
+             value: Any, no_row: Any = None) -> Any:
+    """Continues `get_or_load` from the result of `_begin_load`."""
+    replica, has_erased = cache._own(), False
     while True:
-        load = _ThreadLoad(replica, key, compute, options)
-        begun = replica.node.load(key, options, replica.mailbox, load)
-        try:
-            value = replica.decode(begun, True) if isinstance(begun, bytes) else load.finish(begun)
-        except _core.Abandoned:
-            continue
+        if type(value) is _core.Call:
+            try:
+                value = _ThreadLoad(replica, key, compute, options).finish(value)
+            except _core.Abandoned:
+                value = cache._begin_load(key, options)
+                continue
+        if value is MISSING and has_erased:  # A program with another codec keeps writing the key.
+            value = _unstored(replica, compute(), options)
         if value is not MISSING:
             return no_row if value is NO_ROW else value
-        if has_erased:  # A program with another codec keeps writing the key.
-            return bare(compute())
         has_erased = True
         replica.node.erase(key)
+        value = cache._begin_load(key, options)
 
 
-async def aget_or_load(replica: Replica, key: Key, compute: Callable[[], Awaitable[Any]],
+async def aget_or_load(cache: _core.Reader, key: Key, compute: Callable[[], Any],
                        options: EntryOptions | None) -> Any:
+    replica = cache._own()
     if replica.is_joining:
         await replica.ajoin((key,))
     has_erased = False
     while True:
-        load = _TaskLoad(replica, key, compute, options)
-        begun = replica.node.load(key, options, replica.mailbox, load)
-        try:
-            value = replica.decode(begun, True) if isinstance(begun, bytes) else await load.finish(begun)
-        except _core.Abandoned:
-            if load.was_cancelled:  # Another attempt would only repeat that.
-                raise asyncio.CancelledError from None
-            continue
+        value = cache._begin_load(key, options)
+        if type(value) is _core.Call:
+            load = _TaskLoad(replica, key, compute, options)
+            try:
+                value = await load.finish(value)
+            except _core.Abandoned:
+                if load.was_cancelled:  # Another attempt would only repeat that.
+                    raise asyncio.CancelledError from None
+                continue
+        if value is MISSING and has_erased:
+            value = _unstored(replica, await _result_of(compute), options)
         if value is not MISSING:
             return None if value is NO_ROW else value
-        if has_erased:
-            return bare(await load.result())
         has_erased = True
         replica.node.erase(key)

@@ -57,10 +57,14 @@ class Courier:
                 self._delivering.release()
 
     def _run(self) -> None:
+        process = _core.process_local()
         with selectors.PollSelector() as selector:
             selector.register(self.mailbox.fileno(), selectors.EVENT_READ)
             while not self._is_stopped:
                 selector.select()
+                if _core.process_local() is not process:
+                    # Under gevent, a forked child inherits this thread, which cannot end there cleanly.
+                    threading.Event().wait()
                 with self._delivering:
                     self._deliver()
 

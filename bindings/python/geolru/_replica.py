@@ -1,5 +1,6 @@
 """The node that one process has opened for a Cache."""
 import asyncio
+import contextlib
 import errno
 import functools
 import inspect
@@ -17,7 +18,7 @@ from ._options import Key, milliseconds
 
 Log = Callable[[int, str], object]
 
-MISSING: Any = object()
+MISSING = _core.MISSING
 """Stands for a miss, since None is a value."""
 
 _LEVELS = (logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
@@ -45,30 +46,25 @@ def _open_in_free_directory(open_node: Callable[[bytes], _core.Node], parent: by
     raise OSError(errno.EBUSY, f"geolru: {_WORKERS_MAX} running nodes already use this snapshot_dir", parent)
 
 
-class _Inbox:
-    """Holds the events of a call until it has another listener."""
-
-    def __init__(self) -> None:
-        self.events: queue.Queue[_core.Promise | None] = queue.Queue()
-        self.listener: Callable[[_core.Promise | None], object] = self.events.put
-
-    def __call__(self, promise: _core.Promise | None) -> None:
-        self.listener(promise)
-
-
 class GreenCall:
     """A `_core.Call` for gevent. It waits in a queue, so that the other greenlets of the thread can run."""
 
     def __init__(self, call: _core.Call, mailbox: _core.Mailbox) -> None:
-        self._inbox = _Inbox()
-        self.wait = self._inbox.events.get
-        self.result = call.result
-        call.listen(mailbox, self._inbox)
+        self._events: queue.Queue[_core.Promise | None] = queue.Queue()
+        self._is_closed = False
+        self.wait = self._events.get
+        call.listen(mailbox, self._on_event)
 
-    def listen(self, _: _core.Mailbox, listener: Callable[[_core.Promise | None], object]) -> None:
-        self._inbox.listener = listener
-        while not self._inbox.events.empty():
-            listener(self._inbox.events.get())
+    def _on_event(self, promise: _core.Promise | None) -> None:
+        self._events.put(promise)
+        if self._is_closed:
+            self.close()
+
+    def close(self) -> None:
+        self._is_closed = True
+        while not self._events.empty():
+            if promise := self._events.get():
+                promise.abandon()
 
 
 class Replica:
@@ -107,15 +103,20 @@ class Replica:
             self.node.note_decode_miss(was_hit)
             return MISSING
 
+    def _must_join(self, keys: tuple[Key, ...]) -> bool:
+        if self.is_joining and time.monotonic() >= self._joined_by:
+            self.is_joining = False
+        return self.is_joining and not all(map(self.node.contains, keys))
+
     def join(self, keys: tuple[Key, ...]) -> None:
         """Waits for the node to become ready if it has just been opened and lacks one of the keys."""
-        if self.is_joining and not all(map(self.node.contains, keys)):
+        if self._must_join(keys):
             self.node.wait_ready(milliseconds("timeout", self._joined_by - time.monotonic()))
             self.is_joining = False
 
     async def ajoin(self, keys: tuple[Key, ...]) -> None:
-        while self.is_joining and not all(map(self.node.contains, keys)):
-            if time.monotonic() >= self._joined_by or self.node.wait_ready(0):
+        while self._must_join(keys):
+            if self.node.wait_ready(0):
                 self.is_joining = False
             else:
                 await asyncio.sleep(_JOINING_POLL)
@@ -159,8 +160,7 @@ def resolve(future: asyncio.Future[None], _: object = None) -> None:
 
 def call_in_loop(loop: asyncio.AbstractEventLoop, listener: Callable[[_core.Promise | None], object],
                  promise: _core.Promise | None) -> None:
-    try:
+    with contextlib.suppress(RuntimeError):  # The loop is closed.
         loop.call_soon_threadsafe(listener, promise)
-    except RuntimeError:  # The loop is closed.
-        if promise:
-            promise.abandon()
+    if promise and loop.is_closed():  # A loop that is closing accepts the call, and never makes it.
+        promise.abandon()
