@@ -48,7 +48,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
   log_snapshot_lines();
   if (!replicated) return;
   loop.on_progress([this] { note_progress(); });
-  loop.on_fetch_ended([this](crdt::KeyHash hash, bool found) { loader.on_fetch_ended(hash, found); });
+  loop.on_fetch_ended([this](const gossip::FetchEnded& ended) { loader.on_fetch_ended(ended); });
   loop.on_claimed([this](const gossip::Claimed& claimed) { loader.on_claimed(claimed); });
 }
 

@@ -29,9 +29,11 @@ void Fetching::begin_round(std::span<const Miss> misses) {
 Poll Fetching::poll() {
   while (!requests_.empty()) {
     const bool has_time = gossip::steady_now() < deadline_;
-    const Request& first = requests_.front();
+    Request& first = requests_.front();
     if (has_time && first.wait.is_pending()) return deadline_;
-    loader_.take_stored(first.miss);
+    if (!loader_.take_stored(first.miss)) {
+      if (const auto fetched = first.wait.take_answer()) loader_.take_fetched(first.miss, *fetched);
+    }
     requests_.pop_front();
     if (requests_.empty() && has_time) begin_round(std::exchange(not_asked_, {}));
   }

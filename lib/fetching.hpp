@@ -21,11 +21,13 @@ class Fetching {
   [[nodiscard]] Poll poll();
 
  private:
+  using FetchWaits = Waits<crdt::KeyHash, crdt::Outgoing>;
+
   struct Request {
-    Request(const Miss& wanted, Waits<crdt::KeyHash, bool>& waits, crdt::KeyHash hash, Waker& waker)
+    Request(const Miss& wanted, FetchWaits& waits, crdt::KeyHash hash, Waker& waker)
         : miss{wanted}, wait{waits, hash, waker} {}
     Miss miss;
-    Waits<crdt::KeyHash, bool>::Wait wait;
+    FetchWaits::Wait wait;
   };
 
   void begin_round(std::span<const Miss> misses);

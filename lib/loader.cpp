@@ -181,6 +181,18 @@ bool Loader::take_stored(const Miss& miss) {
   return true;
 }
 
+/// Fills in a fetched value that is no longer stored. In a full cache, the values of one large fetch evict each
+/// other. The value counts only while its stub is the key's latest write.
+void Loader::take_fetched(const Miss& miss, const crdt::Outgoing& fetched) const {
+  crdt::Store& store = cache_.store;
+  const crdt::WallMs wall = cache_.clock.now();
+  if (!fetched.block || fetched.block->key() != miss.key || !miss.accepts(*fetched.block)) return;
+  const std::optional<crdt::Outgoing> latest = store.peek(fetched.meta.hash);
+  if (!latest || latest->meta.version() != fetched.meta.version()) return;
+  if (store.serves(fetched, wall) && fetched.block->fresh_until() > store.clock().now(wall))
+    miss.fill(*fetched.block);
+}
+
 void Loader::close() {
   closed_.store(true, std::memory_order_release);
   fetches_.end_all();

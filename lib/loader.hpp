@@ -86,7 +86,7 @@ class Loader {
   [[nodiscard]] bool may_fetch() const;
 
   /// Called on the loop thread.
-  void on_fetch_ended(crdt::KeyHash hash, bool found) { fetches_.answer(hash, found); }
+  void on_fetch_ended(const gossip::FetchEnded& ended) { fetches_.answer(ended.hash, ended.record); }
   void on_claimed(const gossip::Claimed& claimed) { claims_.answer(claimed.id, claimed); }
   /// Called when the loop has ended. Ends all waits for other nodes; later loads are local.
   void close();
@@ -103,13 +103,14 @@ class Loader {
   void run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) const;
   void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) const;
   bool take_stored(const Miss& miss);
+  void take_fetched(const Miss& miss, const crdt::Outgoing& fetched) const;
 
   const Parts cache_;
   const crdt::Ms fetch_timeout_, load_wait_;
   Flights flights_;
   Refreshes refreshes_{cache_.store, cache_.clock, cache_.inherited};
   FetchRateLimiter fetch_rate_limiter_;
-  Waits<crdt::KeyHash, bool> fetches_;  // The answer says whether the value was found.
+  Waits<crdt::KeyHash, crdt::Outgoing> fetches_;  // The answer has no block if no value was found.
   Waits<gossip::ClaimId, gossip::Claimed> claims_;
   std::atomic<std::uint64_t> last_claim_{0};
   std::atomic<bool> closed_{false};

@@ -144,7 +144,9 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   if (ended.empty()) return;
   if (found) ++stats_.fetches_found;
   if (fetching_.empty()) timers_.stop(Timer::fetches);
-  outbox_.add(FetchEnded{.hash = hash, .found = found});
+  std::optional<crdt::Outgoing> record = found ? store_.peek(hash) : std::nullopt;
+  outbox_.add(
+      FetchEnded{.hash = hash, .found = found, .record = std::move(record).value_or(crdt::Outgoing{})});
   for (const Fetching::Requester& requester : ended.mapped().requesters) {
     if (Link* const link = links_.find(requester.link))
       accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});

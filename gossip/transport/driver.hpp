@@ -51,9 +51,7 @@ class Driver final : private ConnectionOwner {
   }
   [[nodiscard]] bool is_alone() const { return is_alone_.load(std::memory_order_relaxed); }
   std::size_t fetch(std::span<const crdt::KeyHash> hashes);
-  void on_fetch_ended(std::function<void(crdt::KeyHash, bool)> notice) {
-    fetch_notice_.set(std::move(notice));
-  }
+  void on_fetch_ended(std::function<void(const FetchEnded&)> notice) { fetch_notice_.set(std::move(notice)); }
   void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   void leave(Ms flush_for);
@@ -111,7 +109,7 @@ class Driver final : private ConnectionOwner {
   void perform(Resolve& resolve) { resolver_->look_up(steady_now(), std::move(resolve.name)); }
   void perform(Disconnect& output) { disconnect(output.link, steady_now() + disconnect_max); }
   void perform(Log& log) { log_thread_.post(std::move(log)); }
-  void perform(FetchEnded& ended) { fetch_notice_(ended.hash, ended.found); }
+  void perform(FetchEnded& ended) { fetch_notice_(ended); }
   void perform(Claimed& claimed) { claim_notice_(claimed); }
   void flush_links();
   void disconnect(LinkId link, SteadyMs give_up_at);
@@ -156,7 +154,7 @@ class Driver final : private ConnectionOwner {
   bool closed_ GUARDED_BY(engine_mutex_) = false;  // The loop has ended; outputs are discarded.
 
   Notice<> progress_notice_;
-  Notice<crdt::KeyHash, bool> fetch_notice_;
+  Notice<const FetchEnded&> fetch_notice_;
   Notice<const Claimed&> claim_notice_;
 
   crdt::Mutex fetch_mutex_;

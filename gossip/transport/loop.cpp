@@ -74,7 +74,7 @@ void Loop::on_claimed(std::function<void(const Claimed&)> notice) {
   if (state_->driver) state_->driver->on_claimed(std::move(notice));
 }
 
-void Loop::on_fetch_ended(std::function<void(crdt::KeyHash, bool)> notice) {
+void Loop::on_fetch_ended(std::function<void(const FetchEnded&)> notice) {
   if (state_->driver) state_->driver->on_fetch_ended(std::move(notice));
 }
 

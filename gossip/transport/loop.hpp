@@ -60,7 +60,7 @@ class Loop {
   std::size_t fetch(std::span<const crdt::KeyHash> hashes);
 
   /// Sets the callback that the loop thread calls when a fetch ends. Set it first. It must not throw.
-  void on_fetch_ended(std::function<void(crdt::KeyHash, bool found)> notice);
+  void on_fetch_ended(std::function<void(const FetchEnded&)> notice);
 
   /// Asks the node responsible for a key for its value, or else for the lease (the permission) to load it.
   void claim(crdt::KeyHash hash, ClaimId id, bool reports_taken = false);

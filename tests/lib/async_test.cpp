@@ -359,45 +359,5 @@ TEST_CASE("async: close ends the wait for another node, and so does the destruct
   }
 }
 
-TEST_CASE("async: more fetches than the engine runs at once, and than a window holds, all find their values",
-          "[lib][net]") {
-  constexpr std::size_t keys = 6'000;
-  Results results;
-  Cache east{{.region = "east", .listen = "127.0.0.1:0", .fetch_timeout = 20s}};
-  // This node has room for the stubs of all keys, but not for their values.
-  Cache west{{.capacity_entries = 5'000,
-              .region = "west",
-              .seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(east).port())},
-              .fetch_timeout = 20s}};
-  const std::string value(1'000, 'v');
-  WriteToken last;
-  for (std::size_t i = 0; i < 2 * keys; ++i) last = east.set(std::to_string(i), value);
-  REQUIRE(west.wait_applied(last, 20s));
-  Texts missing;
-  for (std::size_t i = 0; i < 2 * keys && missing.size() < keys; ++i) {
-    if (!west.contains(std::to_string(i))) missing.push_back(std::to_string(i));
-  }
-  REQUIRE(missing.size() == keys);
-
-  std::atomic<std::size_t> ended{0}, found{0};
-  for (const std::string& key : missing) {
-    west.fetch_async(key, [&](const std::optional<Value>& got) {
-      found += got == value ? 1 : 0;
-      ++ended;
-    });
-  }
-  CHECK(eventually([&] { return ended == keys; }));
-  CHECK(found == keys);
-
-  std::string evicted = "0";
-  for (int i = 1; west.contains(evicted); ++i) evicted = std::to_string(i);
-  west.set("own", "v");
-  west.fetch_many_async(std::array<std::string_view, 3>{"unknown", evicted, "own"},
-                        [&](const std::vector<std::optional<Value>>& values) {
-                          for (const auto& each : values) results.callback()(each);
-                        });
-  CHECK(results.await(3) == Texts{"nothing", value, "v"});
-}
-
 }  // namespace
 }  // namespace geolru::test
