@@ -235,6 +235,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
       const auto delivery = std::make_shared<EarlyDelivery>(*calls_.callbacks_, *std::move(stale), done_);
       try {
         calls_.callbacks_->start_in_background(delivery);
+        load_->note_caller_served();
       } catch (const std::exception&) {
         done_ = delivery->take_back();
       }

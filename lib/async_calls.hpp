@@ -46,6 +46,7 @@ class AsyncCalls {
 
   /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
   void stop() {
+    loader_.stop_logging();
     callbacks_->stop();  // First, because a refresh may be waiting for an asynchronous load.
     refreshers_->stop();
   }

@@ -41,8 +41,8 @@ Cache::Cache(Options options) {
 
 Cache::~Cache() {
   if (!impl_) return;
+  impl_->async.stop();  // First, because the callback of a watch may be waiting for an asynchronous load.
   impl_->watchers.stop_all();
-  impl_->async.stop();
   close();
 }
 

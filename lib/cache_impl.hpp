@@ -65,10 +65,8 @@ struct Cache::Impl {
   void refresh_if_due(const crdt::Block& hit);
   /// Returns the result of `get` for a key that this node does not hold.
   [[nodiscard]] std::optional<Value> get_missed(std::string_view key);
-  // These two are defined in cache_read.cpp, which alone uses them.
+  /// Defined in cache_read.cpp, which alone uses it.
   [[nodiscard]] const crdt::Block* find_block(const crdt::EpochDomain::Guard& reading, std::string_view key);
-  template <typename OnHit, typename OnMiss>
-  [[nodiscard]] auto get(std::string_view key, OnHit on_hit, OnMiss on_miss);
 
   /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep,
   /// and they outdate the snapshot.

@@ -17,21 +17,6 @@ namespace geolru {
   return store.find(reading, key, prepared, clock.coarse_now());
 }
 
-/// The steps of `get` and `read`. Returns `on_hit(entry)`, or else `on_miss()`. The latter may block, so it runs
-/// outside the read section.
-template <typename OnHit, typename OnMiss>
-[[gnu::always_inline]] inline auto Cache::Impl::get(std::string_view key, OnHit on_hit, OnMiss on_miss) {
-  {
-    const auto reading = store.begin_reading();
-    if (const crdt::Block* block = find_block(reading, key)) [[likely]] {
-      if (block->has_attributes()) [[unlikely]]
-        refresh_if_due(*block);
-      return on_hit(*block);
-    }
-  }
-  return on_miss();
-}
-
 std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refreshes::Attempt>* due) {
   const auto reading = store.begin_reading();
   const crdt::Block* block = find_block(reading, key);
@@ -86,19 +71,32 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
   return value;
 }
 
+/// Returns `on_hit(entry)`, or else `on_miss()`. The latter may block, so it runs outside the read section.
+template <typename OnHit, typename OnMiss>
+[[gnu::always_inline]] inline auto Cache::get_with(std::string_view key, OnHit on_hit, OnMiss on_miss) {
+  {
+    Impl& cache = impl();
+    const auto reading = cache.store.begin_reading();
+    if (const crdt::Block* block = cache.find_block(reading, key)) [[likely]] {
+      if (block->has_attributes()) [[unlikely]]
+        impl_->refresh_if_due(*block);
+      return on_hit(*block);
+    }
+  }
+  return on_miss();
+}
+
 std::optional<Value> Cache::get(std::string_view key) {
-  Impl& cache = impl();
-  return cache.get(
+  return get_with(
       key,
       [](const crdt::Block& block) {
         return std::optional<Value>{std::in_place, block, block.value()};
       },
-      [&] { return cache.get_missed(key); });
+      [&] { return impl().get_missed(key); });
 }
 
 bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit) {
-  Impl& cache = impl();
-  return cache.get(
+  return get_with(
       key,
       [&](const crdt::Block& block) {
         hit = true;
@@ -107,7 +105,7 @@ bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit) {
       },
       [&] {
         hit = false;
-        const std::optional<Value> loaded = cache.get_missed(key);
+        const std::optional<Value> loaded = impl().get_missed(key);
         if (loaded) reader(loaded->view());
         return loaded.has_value();
       });

@@ -185,10 +185,7 @@ void KeyLoad::accept(std::optional<Loaded> loaded) {
 
 void KeyLoad::store() {
   if (!loaded_) return store_nothing();
-  EntryTerms terms = loader_.cache_.policy.for_load(loaded_->options);
-  // `Options::loader` cannot name tags, and its refresh must not take an entry out of the reach of
-  // `erase_tag`.
-  if (refresh_ && terms.attributes.tags.empty()) terms.attributes.tags = refresh_->held().attributes().tags();
+  const EntryTerms terms = with_held_tags(loader_.cache_.policy.for_load(loaded_->options));
   crdt::BlockRef block = write(loaded_->value, terms);
   if (!block) {
     ++loader_.loads_not_stored_;
@@ -197,6 +194,13 @@ void KeyLoad::store() {
   loaded_.reset();
   miss_.fill(*block);
   complete({ResultKind::value, std::move(block)}, terms.attributes.tags);
+}
+
+/// A refresh that names no tags keeps those of the held entry. `Options::loader` cannot name any, and must not
+/// take an entry out of the reach of `erase_tag`.
+EntryTerms KeyLoad::with_held_tags(EntryTerms terms) const {
+  if (refresh_ && terms.attributes.tags.empty()) terms.attributes.tags = refresh_->held().attributes().tags();
+  return terms;
 }
 
 /// Returns the new entry, or null if it was not stored.
@@ -214,7 +218,7 @@ crdt::BlockRef KeyLoad::write(std::string_view value, const EntryTerms& terms) {
 /// served again: one that was being refreshed, or a stale one.
 void KeyLoad::store_nothing() {
   const Loader::Parts& cache = loader_.cache_;
-  const EntryTerms terms = cache.policy.for_empty_load(options_);
+  const EntryTerms terms = with_held_tags(cache.policy.for_empty_load(options_));
   if (terms.ttl != crdt::Ms::zero()) {
     static_cast<void>(write({}, terms));
   } else if (refresh_ || is_held_stale()) {
@@ -242,7 +246,9 @@ void KeyLoad::fail(const std::exception_ptr& error) {
   if (was_loading) ++loader_.loads_failed_;
   end_lease({.kind = was_loading ? ResultKind::failed : ResultKind::none});
   if (leads()) loader_.flights_.end(miss_.key, seat_, {.error = error});
-  if (refresh_ || (*miss_.value = take_stale())) error_ = nullptr;
+  if (!is_caller_served_ && !(*miss_.value = take_stale())) return;
+  error_ = nullptr;
+  if (was_loading) loader_.failure_log_.note(error);
 }
 
 bool KeyLoad::is_held_stale() const {

@@ -55,8 +55,8 @@ class KeyLoad {
   void accept(std::optional<Loaded> loaded);
   /// Tries to store the accepted result, and ends the flight with it whether or not it was stored.
   void store();
-  /// Ends the flight with `error` if the call leads it. The call's own result is a stale value, or else
-  /// `error`.
+  /// Ends the flight with `error` if the call leads it. The call ends with `error` too, unless it has
+  /// the held or a stale value to return. A loader's error is then logged instead.
   void fail(const std::exception_ptr& error);
 
   /// Takes the outcome of the flight that another call leads. At the deadline, takes the held value instead.
@@ -64,6 +64,8 @@ class KeyLoad {
 
   /// Returns the value that `stale_if_error` allows in place of a load's result, and counts it.
   [[nodiscard]] std::optional<Value> take_stale();
+  /// Called when the caller has been given a stale value, and the load goes on without that caller.
+  void note_caller_served() { is_caller_served_ = true; }
   [[nodiscard]] bool may_take_stale() const { return bool{find_stale()}; }
 
  private:
@@ -80,6 +82,7 @@ class KeyLoad {
   [[nodiscard]] bool is_known_absent() const;
   [[nodiscard]] crdt::BlockRef write(std::string_view value, const EntryTerms& terms);
   void store_nothing();
+  [[nodiscard]] EntryTerms with_held_tags(EntryTerms terms) const;
   void complete(const gossip::LoadResult& result = {}, const std::optional<crdt::Tags>& tags = std::nullopt);
   [[nodiscard]] bool may_take(const Flight::Outcome& outcome) const;
 
@@ -92,6 +95,7 @@ class KeyLoad {
   std::optional<Refreshes::Attempt> refresh_;
 
   Phase phase_ = Phase::missed;
+  bool is_caller_served_ = refresh_.has_value();  // The caller has a value, even if the load fails.
   Flights::Seat seat_;
   std::optional<Flight::Follower> follower_;
   std::optional<gossip::ClaimId> claim_;  // Set while the call holds or awaits the lease.

@@ -24,6 +24,7 @@
 #include "crdt/store/store.hpp"
 #include "gossip/transport/loop.hpp"
 #include "lib/entry_policy.hpp"
+#include "lib/failure_log.hpp"
 #include "lib/fetch_rate_limiter.hpp"
 #include "lib/flights.hpp"
 #include "lib/refreshes.hpp"
@@ -90,6 +91,8 @@ class Loader {
   void on_claimed(const gossip::Claimed& claimed) { claims_.answer(claimed.id, claimed); }
   /// Called when the loop has ended. Ends all waits for other nodes; later loads are local.
   void close();
+  /// Called before the destructor of the cache fails the loads under way, which needs no warning.
+  void stop_logging() { failure_log_.mute(); }
 
   /// Counts a value that did not decode. `was_hit`: the store has counted the read as a hit.
   void note_decode_miss(bool was_hit);
@@ -109,6 +112,7 @@ class Loader {
   const crdt::Ms fetch_timeout_, load_wait_;
   Flights flights_;
   Refreshes refreshes_{cache_.store, cache_.clock, cache_.inherited};
+  FailureLog failure_log_{cache_.loop, cache_.clock};
   FetchRateLimiter fetch_rate_limiter_;
   Waits<crdt::KeyHash, crdt::Outgoing> fetches_;  // The answer has no block if no value was found.
   Waits<gossip::ClaimId, gossip::Claimed> claims_;

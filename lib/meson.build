@@ -15,6 +15,7 @@ lib_sources = files(
   'cache_observe.cpp',
   'cache_read.cpp',
   'entry_policy.cpp',
+  'failure_log.cpp',
   'fetch_rate_limiter.cpp',
   'fetching.cpp',
   'flights.cpp',

@@ -32,7 +32,7 @@ enum {
   GEOLRU_OK = 0,
   GEOLRU_MISS = 1,             ///< There is no value. Every status above this one is an error.
   GEOLRU_ERROR_ARGUMENT = 2,   ///< An option or an argument is invalid, or NULL.
-  GEOLRU_ERROR_TOO_LONG = 3,   ///< A key has more than 32 KiB, or a value more than 8 MiB.
+  GEOLRU_ERROR_TOO_LONG = 3,   ///< A key is over 32 KiB or a value over 8 MiB, or too many calls run.
   GEOLRU_ERROR_NO_MEMORY = 4,  ///< An allocation failed.
   GEOLRU_ERROR_SYSTEM = 5,     ///< The system refused something, such as the port to listen at.
   GEOLRU_ERROR_MISUSE = 6,     ///< For example, a loader waits for itself, or a forked child uses the cache.

@@ -110,6 +110,14 @@ TEST_CASE("convenience: a loader may take a string, or nothing", "[lib]") {
   });
 }
 
+TEST_CASE("convenience: an empty function or a null pointer is an empty callback", "[lib]") {
+  using Loader = void(std::string_view, LoadPromise);
+  Cache cache;
+  CHECK_THROWS_AS(cache.get_or_load_async("k", std::function<Loader>{}, {}), std::invalid_argument);
+  CHECK_FALSE(AsyncLoader{static_cast<Loader*>(nullptr)});
+  CHECK(AsyncLoader{+[](std::string_view, LoadPromise) {}});
+}
+
 TEST_CASE("convenience: two types with one prefix are logged once", "[lib]") {
   std::mutex mutex;
   Strings warnings;

@@ -88,6 +88,17 @@ TEST_CASE("stale: a slow load that the caller does not run itself goes on after 
   CHECK(results.now().size() == 1);
 }
 
+TEST_CASE("stale: a value that was served early counts once, although the load then fails", "[lib]") {
+  Results results;
+  Promises promises;
+  StaleKey stale;
+  stale.cache.get_or_load_async("k", promises.loader(), results.callback(), {.wait_at_most = 0ms});
+  CHECK(results.await(1) == Lines{"old"});
+  promises.next();
+  CHECK(stale.cache.stats().loads_failed == 1);
+  CHECK(stale.cache.stats().stale_served == 1);
+}
+
 TEST_CASE("stale: a batch that fails returns if each of its keys has an expired value", "[lib]") {
   StaleKey stale;
   const auto failing = [](KeySpan) -> Table { throw std::runtime_error{"down"}; };

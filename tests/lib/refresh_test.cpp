@@ -3,6 +3,7 @@
 #include <atomic>
 #include <future>
 #include <map>
+#include <mutex>
 #include <thread>
 
 #include <geolru/testing.hpp>
@@ -77,6 +78,44 @@ TEST_CASE("refresh: nobody waits for the loader of the options, and the entry ke
   CHECK(due.cache.stats().loads == 2);
   due.cache.erase_tag("group");
   CHECK_FALSE(due.cache.contains("k"));
+}
+
+TEST_CASE("refresh: the record of a missing row keeps the entry's tags", "[lib]") {
+  DueKey due{{.empty_ttl = 1h}, {.tags = {"group"}}};
+  CHECK(shown(due.cache.get_or_load("k", no_row)) == "nothing");
+  CHECK(shown(due.cache.get_or_load("k", returning("too early"))) == "nothing");
+  due.cache.erase_tag("group");
+  CHECK(shown(due.cache.get_or_load("k", returning("inserted"))) == "inserted");
+}
+
+TEST_CASE("refresh: an exception that no caller receives is logged, once a minute", "[lib]") {
+  std::mutex mutex;
+  std::vector<std::string> causes;
+  const auto log = [&](LogLevel level, std::string_view line) {
+    const std::lock_guard lock{mutex};
+    if (level == LogLevel::warning) causes.emplace_back(line.substr(line.find('"')));
+  };
+  const auto throwing = [](const char* what) {
+    return [=]() -> std::string { throw std::runtime_error{what}; };
+  };
+  Promises promises;
+  {
+    DueKey due{{.log = log, .stale_if_error = 1h}};
+    CHECK_THROWS(due.cache.get_or_load("missed", throwing("received")));
+    for (const char* what : {"", "first\n", "too soon"}) {
+      CHECK(shown(due.cache.get_or_load("k", throwing(what))) == "old");
+      due.clock->advance(10s);
+    }
+    due.clock->advance(1h);
+    CHECK(shown(due.cache.get_or_load("k", throwing("stale"))) == "old");
+    CHECK(eventually([&] {
+      const std::lock_guard lock{mutex};
+      return causes.size() >= 2;
+    }));
+    due.clock->advance(1min);
+    due.cache.get_or_load_async("k", promises.loader(), {});  // The destructor ends this load.
+  }
+  CHECK(causes == std::vector<std::string>{R"("first\x0a")", R"("stale")"});
 }
 
 TEST_CASE("refresh: one that fails keeps the value, and the pause doubles up to ten seconds", "[lib]") {

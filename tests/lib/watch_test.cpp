@@ -9,7 +9,7 @@
 
 #include <geolru/testing.hpp>
 
-#include "tests/lib/support.hpp"
+#include "tests/lib/async_support.hpp"
 #include "tests/support/catch.hpp"
 
 namespace geolru::test {
@@ -215,6 +215,24 @@ TEST_CASE("watch: ending it waits for the callback, and it may outlive its cache
   REQUIRE(eventually([&] { return phase != 0; }));
   cache_goes_first ? cache.reset() : subscription.reset();
   CHECK(phase == 2);
+}
+
+TEST_CASE("watch: the destructor ends an asynchronous load that a callback waits for", "[watch]") {
+  Promises promises;
+  std::optional<Cache> cache{std::in_place};
+  cache->get_or_load_async("slow", promises.loader(), {});
+  std::string outcome = "timed out";
+  const Subscription subscription = cache->watch({}, [&outcome, &watched = *cache](const Event&) {
+    try {
+      watched.get_or_load("slow", no_row, {.wait_at_most = 20s});
+    } catch (const std::runtime_error& error) {
+      outcome = error.what();
+    }
+  });
+  cache->set("key", "v");
+  REQUIRE(eventually([&] { return cache->stats().loads_shared == 1; }));
+  cache.reset();
+  CHECK_THAT(outcome, Catch::Matchers::ContainsSubstring("destroyed"));
 }
 
 TEST_CASE("watch: an empty callback is refused", "[watch]") {

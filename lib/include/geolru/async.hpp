@@ -19,16 +19,33 @@
 
 namespace geolru {
 
+namespace detail {
+
+template <typename Function>
+bool is_empty_function([[maybe_unused]] const Function& function) {
+  if constexpr (std::is_pointer_v<Function>) return function == nullptr;
+  return false;
+}
+
+template <typename Signature>
+bool is_empty_function(const std::function<Signature>& function) {
+  return !function;
+}
+
+}  // namespace detail
+
 /// Owns a callable, like `std::function<void(Args...)>`. Unlike that, it accepts move-only callables, such as
 /// a lambda that owns a std::promise or a LoadPromise.
 template <typename... Args>
 class Callback {
  public:
   Callback() = default;
+  /// A null pointer or an empty std::function makes an empty callback.
   template <typename Function>
   requires(!std::same_as<Function, Callback> && std::invocable<Function&, Args...>)
       Callback(Function function)  // NOLINT(google-explicit-constructor)
-      : target_{new Function(std::move(function)), [](void* self) { delete static_cast<Function*>(self); }},
+      : target_{detail::is_empty_function(function) ? nullptr : new Function(std::move(function)),
+                [](void* self) { delete static_cast<Function*>(self); }},
         call_{[](void* self, Args&&... args) {
           static_cast<void>(std::invoke(*static_cast<Function*>(self), std::move(args)...));
         }} {}

@@ -456,6 +456,10 @@ class GEOLRU_API Cache {
   using ReaderRef = CallRef<void, std::string_view>;
   using ManyLoaderRef = CallRef<detail::LoadedEntries, std::span<const std::string_view>>;
 
+  /// The steps that `get` and `read` share.
+  template <typename OnHit, typename OnMiss>
+  auto get_with(std::string_view key, OnHit on_hit, OnMiss on_miss);
+
   // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit.
   // Pointers may be null.
   enum class Reading : std::uint8_t { get, fetch };

@@ -187,15 +187,17 @@ struct Options {
   /// Age at which a value is loaded again while it is still served; positive. The next hit of a call that has
   /// a loader starts the refresh, and one node of the region runs it. `get_or_load_async` and `loader`
   /// refresh in the background. In `get_or_load` the first caller runs its loader, and the others are served.
-  /// A failed refresh keeps the value, and is retried with back-off. A refresh that finds nothing ends the
-  /// value. Unset, or not below the TTL: values are not refreshed. A value that was set is refreshed only if
-  /// its `SetOptions` ask for that.
+  /// A failed refresh keeps the value, and is retried with back-off; the message of its exception is logged,
+  /// once a minute at most. A refresh that finds nothing ends the value, and one that names no tags keeps
+  /// those of the entry. Unset, or not below the TTL: values are not refreshed. A value that was set is
+  /// refreshed only if its `SetOptions` ask for that.
   std::optional<std::chrono::milliseconds> refresh_after = std::nullopt;
 
   /// For this long after a value's TTL, a load of its key that fails, or that runs past
   /// `SetOptions::wait_at_most`, returns the expired value. Other reads miss it. A value that was erased,
   /// cleared or overwritten is never returned. The TTL is shortened if both together exceed `max_ttl`, so
-  /// this must be below `max_ttl`. 0: expired values are never returned.
+  /// this must be below `max_ttl`. A failure is logged like that of a refresh. 0: expired values are never
+  /// returned.
   std::chrono::milliseconds stale_if_error{0};
 
   /// How long the cluster remembers that a loader returned nullopt. Meanwhile loads of the key return nullopt
