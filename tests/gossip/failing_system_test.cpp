@@ -153,6 +153,7 @@ TEST_CASE("log: a line for which there is no memory is dropped", "[transport]") 
     }};
     for (std::size_t i = 0; i < crdt::limits::log_lines_max + 10; ++i) log.post({Severity::info, "line"});
     resume.count_down();  // The last line would say how many were lost.
+    log.finish(Ms{20'000});
   }
   CHECK(told >= crdt::limits::log_lines_max);
 }

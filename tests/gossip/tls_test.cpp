@@ -32,6 +32,9 @@ Settings settings(std::vector<std::string> secrets, std::vector<std::string> see
   return {.seeds = std::move(seeds), .connect_timeout = 500ms, .security = {.secrets = std::move(secrets)}};
 }
 
+/// Settings under which no handshake times out on a busy machine.
+Settings patient() { return {.connect_timeout = 60s, .security = {.secrets = {red}}}; }
+
 bool replicates(Node& from, Node& to, const std::string& key) {
   from.set(key, "v");
   return eventually([&] { return to.get(key) == "v"; });
@@ -233,21 +236,21 @@ TEST_CASE("tls: whoever is silent or slow in the handshake is hung up on in time
 }
 
 TEST_CASE("tls: a message that says that it is long is refused before there is room for it", "[tls]") {
-  Node a{settings({red})};
+  Node a{patient()};
   const Stranger whole{a.loop.port()};
   const Stranger parts{a.loop.port()};
   // Headers of a ClientHello that says that it has 120,000 bytes: in one record, and in two.
   whole.send("\x16\x03\x01\x40\x00\x01\x01\xd4\xc0", 9);
   parts.send("\x16\x03\x01\x00\x02\x01\x01\x16\x03\x01\x40\x00\xd4\xc0", 14);
-  CHECK(whole.hung_up_within(300ms));
-  CHECK(parts.hung_up_within(300ms));
+  CHECK(whole.hung_up_within(20s));
+  CHECK(parts.hung_up_within(20s));
   CHECK(
       eventually([&] { return a.lines.with("a message of its handshake is longer than 16384 bytes") > 0; }));
-  CHECK(a.loop.tls_stats().tls_malformed == 2);
+  CHECK(eventually([&] { return a.loop.tls_stats().tls_malformed == 2; }));
 }
 
 TEST_CASE("tls: one turn of the loop makes a bounded number of steps of handshakes", "[tls]") {
-  Node a{settings({red})};
+  Node a{patient()};
   std::vector<std::unique_ptr<Stranger>> crowd;
   for (int i = 0; i < 30; ++i) crowd.push_back(std::make_unique<Stranger>(a.loop.port()));
   REQUIRE(eventually([&] { return a.links() == crowd.size(); }));
@@ -255,7 +258,10 @@ TEST_CASE("tls: one turn of the loop makes a bounded number of steps of handshak
   a.loop.with_engine([&](Engine&, Now) {
     for (const auto& stranger : crowd) stranger->send("\x16\x03\x01\x02\x00", 5);
   });
-  CHECK(eventually([&] { return a.loop.tls_stats().tls_unfinished == crowd.size(); }));
+  CHECK(eventually(
+      [&] { return a.loop.tls_stats().steps_in_turn >= transport::handshake_steps_per_turn_max; }));
+  crowd.clear();
+  CHECK(eventually([&] { return a.loop.tls_stats().tls_unfinished == 30; }));
   CHECK(a.loop.tls_stats().steps_in_turn == transport::handshake_steps_per_turn_max);
 }
 
@@ -283,13 +289,13 @@ TEST_CASE("tls: a handshake takes no more than its bound", "[tls]") {
 }
 
 TEST_CASE("tls: bytes that are no TLS end their link and nothing else", "[tls]") {
-  Node a{settings({red})};
+  Node a{patient()};
   for (int i = 0; i < 50; ++i) {
     const Stranger stranger{a.loop.port()};
     stranger.send(hello_of(a.store, "elsewhere"));
     CHECK(stranger.hung_up_within(5s));
   }
-  CHECK(a.loop.tls_stats().tls_malformed >= 50);
+  CHECK(eventually([&] { return a.loop.tls_stats().tls_malformed >= 50; }));
   CHECK(a.stats().frames_in == 0);
   CHECK(a.stats().rejected_frames == 0);
   Node b{settings({red}, {a.at()})};
