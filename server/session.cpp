@@ -11,6 +11,7 @@ namespace geolru::server {
 namespace {
 
 constexpr std::size_t jobs_max = 1024;
+constexpr unsigned fetch_retries_max = 3;
 constexpr std::size_t arguments_max = std::size_t{1} << 20;
 constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
 
@@ -85,6 +86,7 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
   const bool waits_for_fetch = is_waiting_ && !node_.jobs.contains(client.id);
   if (waits_for_fetch) return 0;
   fetched_.reset();
+  fetch_retries_ = 0;
   if (!transaction && !is_executing_transaction() && client.last_command != "client|caching")
     client.overrides_caching = false;
   node_.metrics.commands.add();
@@ -183,6 +185,12 @@ const Values* Session::fetch(std::span<const std::string_view> keys) {
   fetched_.swap(node_.workspace.fetched_at_once);
   is_waiting_ = !fetched_;
   return fetched_ ? &*fetched_ : nullptr;
+}
+
+bool Session::retry_fetch() {
+  if (++fetch_retries_ > fetch_retries_max) return false;
+  fetched_.reset();
+  return true;
 }
 
 void Session::start_job(Job job) {

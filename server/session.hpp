@@ -83,8 +83,8 @@ class Session {
   /// Returns the values of `keys`, from other nodes if necessary. Null means that the session must wait. The
   /// command then has to return without any effect, and is run again.
   [[nodiscard]] const Values* fetch(std::span<const std::string_view> keys);
-  /// Makes the next call of `fetch` ask again.
-  void forget_fetched() { fetched_.reset(); }
+  /// Makes the next call of `fetch` ask again. Returns false instead if the command has done so too often.
+  [[nodiscard]] bool retry_fetch();
 
   /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
   using Job = std::function<void(const std::stop_token&, Reply&)>;
@@ -119,6 +119,7 @@ class Session {
   Parser parser_;
   bool is_waiting_ = false;
   bool has_ended_ = false;
+  unsigned fetch_retries_ = 0;     // Of the request that is served next.
   std::optional<Values> fetched_;  // For the request that is served next.
   Buffer job_reply_;
   Buffer executing_;  // The requests of a transaction that EXEC has started.

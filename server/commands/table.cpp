@@ -41,9 +41,8 @@ bool Call::gather_key() {
   while (!node.cache.contains(keys[0])) {
     const Values* const values = session.fetch(keys);
     if (values == nullptr) return false;
-    if (!values->front()) break;
-    // The fetched value was evicted or erased before the command could run again.
-    session.forget_fetched();
+    // A fetched value that is no longer here was evicted or erased before the command could run again.
+    if (!values->front() || !session.retry_fetch()) break;
   }
   return true;
 }

@@ -209,7 +209,7 @@ def test_commands_see_the_keys_that_only_a_neighbour_holds(world):
 def test_exists_and_del_count_keys_that_their_own_fetch_evicts(world):
     client = start_small_and_large(world)[0].connect()
     for command in ("EXISTS", "DEL"):
-        keys = list(set(KEYS) - set(keys_elsewhere(client)[1:]))  # Those that are here, and one more.
+        keys = list(set(KEYS) - set(keys_elsewhere(client)[100:]))  # Those that are here, and 100 more.
         assert client(command, "missing", *keys) == len(keys)
     assert client("EXISTS", *keys) == 0
 
