@@ -155,8 +155,7 @@ class CallState {
 
 /// The content of a `_core.Call`. If Python forgets the call, a promise that nobody would fulfil is dropped.
 struct Call {
-  explicit Call(std::shared_ptr<CallState> shared, std::optional<Value> found = std::nullopt)
-      : state{std::move(shared)}, hit{std::move(found)} {}
+  explicit Call(std::shared_ptr<CallState> shared) : state{std::move(shared)} {}
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
   ~Call() { close(); }
@@ -165,7 +164,7 @@ struct Call {
   void close() const { state->hand_over(nullptr, {}); }
 
   const std::shared_ptr<CallState> state;
-  const std::optional<Value> hit;  ///< The value that is served during a refresh.
+  std::optional<Value> hit;  ///< The value that is served during a refresh.
 };
 
 Ref call_wait(Call& call, Arguments) {
@@ -236,7 +235,9 @@ std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptio
   std::optional<Value> hit = state->take_hit();
   // For a refresh, the library has kept the loader or has already called it.
   if (hit && state.use_count() == 1 && !state->has_promise()) return *std::move(hit);
-  return Box<Call>::wrap(std::make_unique<Call>(std::move(state), std::move(hit)));
+  auto call = std::make_unique<Call>(std::move(state));
+  call->hit = std::move(hit);
+  return Box<Call>::wrap(std::move(call));
 }
 
 void define_call(PyObject* module) {
