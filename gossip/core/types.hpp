@@ -68,7 +68,7 @@ struct Disconnect {
 struct FetchEnded {
   crdt::KeyHash hash;
   bool found;  ///< True if the value was stored; false if it is unavailable or no longer needed.
-  crdt::Outgoing record = {};  ///< The stored value, which may be evicted before its reader runs.
+  crdt::Outgoing record = {};  ///< What the store holds. A value may be evicted before its reader runs.
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};

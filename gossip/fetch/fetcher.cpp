@@ -12,11 +12,18 @@ Ms hedge_delay(const Link& link) {
   return std::clamp(2 * link.clock.round_trip(), timing::hedge_after_min, timing::hedge_after_max);
 }
 
+/// A full window to another region may take seconds to drain. One to a neighbour drains quickly, and is often
+/// full only with the answers to that neighbour's own fetches, so requests may exceed it.
+bool is_congested(const Link& link) {
+  return link.window.unsent() >=
+         limits::link_window_bytes + (link.is_near() ? limits::link_request_bytes : 0);
+}
+
 }  // namespace
 
 void Fetcher::fetch(Now now, std::span<const crdt::KeyHash> hashes) {
   for (const crdt::KeyHash hash : hashes) {
-    if (!begin(now, hash, Fetching::Reach::everywhere)) outbox_.add(FetchEnded{.hash = hash, .found = false});
+    if (!begin(now, hash, Fetching::Reach::everywhere)) report_end(hash, false);
   }
   send_requests();
 }
@@ -99,7 +106,7 @@ std::vector<LinkId> Fetcher::rank_by_distance(Now now, crdt::Version version) co
 Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
   while (fetching.next < fetching.order.size() && fetching.attempts.size() < limits::fetch_asks_max) {
     Link* const link = links_.find(fetching.order[fetching.next++]);
-    if (link == nullptr || link->window.unsent() >= limits::link_window_bytes) continue;
+    if (link == nullptr || is_congested(*link)) continue;
     // A peer that is merely late is still asked, because it may have the only copy.
     if (link->activity.is_unresponsive(now.steady, options_.fetch_timeout)) continue;
     if (link->progress.is_quarantined()) continue;
@@ -144,13 +151,17 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   if (ended.empty()) return;
   if (found) ++stats_.fetches_found;
   if (fetching_.empty()) timers_.stop(Timer::fetches);
-  std::optional<crdt::Outgoing> record = found ? store_.peek(hash) : std::nullopt;
-  outbox_.add(
-      FetchEnded{.hash = hash, .found = found, .record = std::move(record).value_or(crdt::Outgoing{})});
+  report_end(hash, found);
   for (const Fetching::Requester& requester : ended.mapped().requesters) {
     if (Link* const link = links_.find(requester.link))
       accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});
   }
+}
+
+/// Even a fetch that found nothing may end with a value in the store, from a write or from another fetch.
+void Fetcher::report_end(crdt::KeyHash hash, bool found) {
+  outbox_.add(
+      FetchEnded{.hash = hash, .found = found, .record = store_.peek(hash).value_or(crdt::Outgoing{})});
 }
 
 void Fetcher::on_tick(Now now) {

@@ -95,6 +95,7 @@ class Fetcher : Component {
   [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching);
   void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
   void send_requests();
+  void report_end(crdt::KeyHash hash, bool found);
   [[nodiscard]] Fetching* mark_answered(LinkId link, crdt::KeyHash hash);
   void take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching);
 

@@ -75,6 +75,8 @@ TEST_CASE_METHOD(Pair, "fetch: what is live, unknown or erased is asked of nobod
   for (const char* key : {"live", "unknown", "erased"}) wires.fetch(b, key);
   CHECK(b.fetched.size() == 3);
   CHECK(std::ranges::none_of(b.fetched, &FetchEnded::found));
+  CHECK(std::ranges::count_if(b.fetched, [](const FetchEnded& ended) { return bool{ended.record.block}; }) ==
+        1);
   CHECK(b.stats().fetch_asks_out == 0);
 }
 
@@ -278,6 +280,37 @@ TEST_CASE_METHOD(GreedyPeer, "fetch: a request that has waited for longer than f
   wires.run(300ms);
   CHECK(read_all() == keys - at_once);
   CHECK(given(a) == at_once);
+}
+
+TEST_CASE("fetch: a neighbour whose own answers fill the send window is still asked, within a bound",
+          "[gossip]") {
+  Wires wires;
+  Setup setup = roomy();
+  setup.store.capacity_entries = 30;
+  Wires::Node& a = wires.add(setup);
+  Wires::Stranger& stranger = idle_peer(wires, a);
+  stranger.reads = false;
+  std::vector<std::string> evicted;
+  for (int i = 0; i < 1'000; ++i) wires.set(a, evicted.emplace_back("small" + std::to_string(i)), "v");
+  Fetch all;
+  for (int i = 0; i < 30; ++i) {
+    const std::string key = "big" + std::to_string(i);
+    const Stamp written = wires.set(a, key, std::string(100'000, 'x'));
+    all.wanted.push_back({a.store->hash(key), {written.hlc, written.origin}});
+  }
+  wires.say(stranger, all);
+  REQUIRE(a.engine->links().front().unsent >= limits::link_window_bytes);
+  wires.fetch(a, evicted.front());
+  CHECK(wishes(stranger).size() == 1);
+
+  Fetched nothing;
+  for (const std::string& key : evicted) nothing.missing.push_back(a.store->hash(key));
+  for (int round = 0; round < 30; ++round) {
+    wires.say(stranger, nothing);
+    for (const std::string& key : evicted) wires.fetch(a, key);
+  }
+  CHECK(wishes(stranger).size() < 30 * evicted.size());
+  CHECK(a.engine->links().front().unsent <= limits::link_unsent_bytes_max);
 }
 
 TEST_CASE_METHOD(GreedyPeer, "fetch: the oldest waiting requests are dropped beyond what a peer can wait for",
