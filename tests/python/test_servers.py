@@ -12,6 +12,8 @@ import pytest
 import geolru
 from support import HERE, PATIENCE, eventually, reserved_port, running
 
+UWSGI = shutil.which("uwsgi") or "uwsgi-core"
+
 
 class Server:
     """Talks to each worker of a server whose workers handle one request at a time."""
@@ -101,7 +103,7 @@ def test_gunicorn_with_four_workers_in_each_of_two_regions(stack):
 def test_uwsgi(stack, flags, variables):
     port, listen = (stack.enter_context(reserved_port()) for _ in range(2))
     master = stack.enter_context(running(
-        [shutil.which("uwsgi") or "uwsgi-core", "--plugin=python3", "--master", "--processes=2",
+        [UWSGI, "--plugin=python3", "--master", "--processes=2",
          "--die-on-term", "--need-app", "--disable-logging", "--socket-timeout=120", "--module=web_app",
          f"--http-socket=127.0.0.1:{port}", *flags],
         {"GEOLRU_LISTEN": f"127.0.0.1:{listen}", **variables}, cwd=HERE))
@@ -116,6 +118,33 @@ def test_uwsgi(stack, flags, variables):
     eventually(lambda: server.pages("/peek/home") == {None})
     master.terminate()
     assert master.wait(PATIENCE) == 0
+
+
+def test_the_master_of_uwsgi_skips_refreshes_and_a_mule_runs_them(stack, tmp_path):
+    (tmp_path / "app.py").write_text("""if True:
+        import itertools, os, time, geolru
+        clock, versions = geolru.ManualClock(), itertools.count()
+        cache = geolru.Cache(clock=clock, ttl=60, refresh_after=10)
+
+        def version():
+            return cache.get_or_load("key", lambda key: next(versions), wait_at_most=60)
+
+        seen = [version(), clock.advance(11) or version(), clock.advance(60) or version()]
+    """)
+    (tmp_path / "mule.py").write_text("""if True:
+        from app import *
+        first = version()
+        clock.advance(11)
+        while version() == first:
+            time.sleep(0.01)
+        os.symlink(str(seen), "seen")
+        time.sleep(600)
+    """)
+    stack.enter_context(running(
+        [UWSGI, "--plugin=python3", "--master", "--enable-threads", "--socket=socket", "--import=app",
+         "--mule=mule.py"], cwd=tmp_path))
+    eventually((tmp_path / "seen").is_symlink)
+    assert os.readlink(tmp_path / "seen") == "[0, 0, 1]"
 
 
 def test_celery(stack, tmp_path, monkeypatch):

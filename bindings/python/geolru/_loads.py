@@ -226,7 +226,8 @@ class _ThreadLoad(_Load):
 
     def finish(self, call: _core.Call) -> Any:
         if (hit := call.hit()) is not None:
-            call.listen(self.replica.mailbox, self._refresh)
+            if self.replica.has_threads:  # Otherwise the refresh is dropped with the call.
+                call.listen(self.replica.mailbox, self._refresh)
             return self.replica.decode(hit, True)
         with contextlib.closing(self.replica.blocking(call)) as events, self.waiting():
             if self._would_block_the_loader():

@@ -5,6 +5,7 @@ os.register_at_fork.
 """
 import atexit
 import logging
+import os
 import selectors
 import sys
 import threading
@@ -142,8 +143,9 @@ def current() -> Process:
 
 def is_uwsgi_master() -> bool:
     """uWSGI's master may fork while it holds the GIL. A thread that wants the GIL would hang the child."""
-    worker_id = getattr(sys.modules.get("uwsgi"), "worker_id", None)
-    return worker_id is not None and worker_id() == 0
+    uwsgi: Any = sys.modules.get("uwsgi")
+    # Mules and spoolers have the worker id 0, too. Without `--master`, the first process forks the others.
+    return hasattr(uwsgi, "worker_id") and uwsgi.worker_id() == 0 and uwsgi.masterpid() in (0, os.getpid())
 
 
 @atexit.register

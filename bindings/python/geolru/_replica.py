@@ -78,12 +78,12 @@ class Replica:
         self.stores_none = not isinstance(codec, Raw)
 
         self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.
-        has_threads = not _process.is_uwsgi_master()
-        log_mailbox = self.process.log.mailbox if has_threads else None
+        self.has_threads = not _process.is_uwsgi_master()
+        log_mailbox = self.process.log.mailbox if self.has_threads else None
         open_node = functools.partial(options.open, log_mailbox, functools.partial(_log_line, log), local)
         snapshots = b"" if local else summary["snapshot_dir"]
         self.node = _open_in_free_directory(open_node, snapshots) if snapshots else open_node(b"")
-        if has_threads:
+        if self.has_threads:
             self.process.log.start()
             self.process.calls.start()
         self.is_joining = summary["replicated"] and not local
