@@ -41,7 +41,7 @@ void KeyLoad::join(Flights::Sharing sharing) {
   phase_ = Phase::joined;
   const crdt::Tags tags = cache.policy.tags_of(options_);
   if (refresh_) {
-    if (refresh_->is_needed())
+    if (!loader_.is_closed() && refresh_->is_needed())
       seat_ = loader_.flights_.begin_unless_running(miss_.key, tags, cache.clock.now());
     if (!leads()) end_lease({});
     return;

@@ -161,9 +161,7 @@ void Loader::fetch_in_background(std::string_view key) {
   if (fetch_rate_limiter_.may_ask(hash, gossip::steady_now())) cache_.loop.fetch({&hash, 1});
 }
 
-bool Loader::may_fetch() const {
-  return fetch_timeout_ != crdt::Ms::zero() && !closed_.load(std::memory_order_acquire);
-}
+bool Loader::may_fetch() const { return fetch_timeout_ != crdt::Ms::zero() && !is_closed(); }
 
 bool Loader::is_worth_fetching(const Miss& miss) {
   if (!may_fetch() || cache_.loop.is_alone()) return false;

@@ -75,7 +75,7 @@ class Loader {
                  const SetOptions& options);
   /// Called for a hit with attributes. Returns nullopt unless the caller should refresh the value.
   [[nodiscard]] std::optional<Refreshes::Attempt> try_refresh(const crdt::Block& hit) {
-    return refreshes_.try_begin(hit);
+    return is_closed() ? std::nullopt : refreshes_.try_begin(hit);
   }
   /// Waits up to `fetch_timeout` for other nodes, and fills in the values that they give.
   void fetch(std::span<const Miss> misses);
@@ -105,6 +105,7 @@ class Loader {
 
   void run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) const;
   void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) const;
+  [[nodiscard]] bool is_closed() const { return closed_.load(std::memory_order_acquire); }
   bool take_stored(const Miss& miss);
   void take_fetched(const Miss& miss, const crdt::Outgoing& fetched) const;
 

@@ -57,6 +57,13 @@ TEST_CASE("refresh: nobody waits for an asynchronous loader", "[lib]") {
   CHECK(results.now().size() == 3);
 }
 
+TEST_CASE("refresh: none begins after close, since its write would delete the snapshot", "[lib]") {
+  DueKey due;
+  due.cache.close();
+  CHECK(shown(due.cache.get_or_load("k", returning("new"))) == "old");
+  CHECK(due.cache.stats().loads_refreshing == 0);
+}
+
 TEST_CASE("refresh: nobody waits for the loader of the options, and the entry keeps its tags", "[lib]") {
   std::promise<void> release;
   const auto loader = [released = release.get_future().share()](std::string_view) {

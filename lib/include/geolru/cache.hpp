@@ -430,7 +430,7 @@ class GEOLRU_API Cache {
   ///
   /// With `Options::snapshot_dir`, it then writes the snapshot, which takes as long as the size of the cache
   /// requires, and releases the directory. A failure is logged. A write or stored load during or after
-  /// `close` deletes the snapshot.
+  /// `close` deletes the snapshot, so a closed cache begins no refresh.
   void close();
 
  private:
