@@ -3,7 +3,7 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from . import _core, _loads, _records
+from . import _core, _loads
 from ._loads import NO_ROW, as_bytes
 from ._options import EntryOptions
 from ._process import logger
@@ -60,13 +60,12 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
 
     values = {}
     for key, data in zip(keys, held):
-        if as_bytes(key) in asked:
-            if data is None:
-                continue
-        elif key not in hits and _records.why(replica.node.why(key)).state == "expired":
-            data = None  # `load_many` does not wait for another caller's load, and took the stale value.
-        value = replica.decode(data, False)
-        if value is MISSING:  # Another caller is loading the key, or its value does not decode.
+        was_asked = as_bytes(key) in asked
+        if was_asked and data is None:
+            continue
+        # `load_many` does not wait for other callers' loads, and has None or a stale value for their keys.
+        value = replica.decode(data, False) if was_asked or key in hits else MISSING
+        if value is MISSING:
             value = _loads.get_or_load(cache, key, functools.partial(_load_one, load, key), options, NO_ROW)
         if value is not NO_ROW:
             values[key] = value
