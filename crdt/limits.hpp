@@ -109,7 +109,7 @@ inline constexpr std::size_t log_lines_max = 1'024;
 /// A link's send window: the bytes that were handed to the transport and not yet taken by the network. While
 /// the window is full, no data and no answers are sent.
 inline constexpr std::size_t link_window_bytes = 1024 * 1024;
-/// Unsent bytes beyond the window up to which a neighbour is still asked for values.
+/// Unsent bytes beyond the window up to which a peer is still asked for values.
 inline constexpr std::size_t link_request_bytes = link_window_bytes / 2;
 /// Maximum bytes of records, with their values, that one link holds back until the peer's clock admits them.
 /// One more frame may be added.

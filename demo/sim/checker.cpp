@@ -10,8 +10,8 @@ namespace {
 
 namespace limits = crdt::limits;
 
-/// A link whose window is full may be given only the rest of an answer that lists missing keys, and a
-/// goodbye. A few seconds of heartbeats and digests would exceed this bound.
+/// A link whose window is full may still be given a goodbye. A few seconds of heartbeats and digests would
+/// exceed this bound.
 constexpr std::size_t overfill_most = 1'024;
 /// A shard with too many stubs forgets the oldest eighth of them.
 constexpr std::size_t stubs_sifted_share = 8;

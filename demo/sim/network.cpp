@@ -20,12 +20,19 @@ Us time_for(std::size_t bytes, std::size_t bytes_per_s) {
   return bytes_per_s == 0 ? Us{0} : Us{static_cast<std::int64_t>(bytes * 1'000'000 / bytes_per_s)};
 }
 
+/// Returns the frame's message, if the frame exists and the message has this type.
+template <typename Message>
+std::optional<Message> decode_as(const Frame& frame) {
+  if (!frame) return std::nullopt;
+  const auto decoded = gossip::decode(std::span{*frame}.subspan(crdt::limits::frame_header_bytes), {});
+  const auto* received = std::get_if<gossip::Received>(&decoded);
+  const auto* message = received ? std::get_if<Message>(received) : nullptr;
+  return message ? std::optional{*message} : std::nullopt;
+}
+
 /// Returns whether the last frame of a link is a goodbye that reports a timeout.
 bool reports_timeout(const Frame& last) {
-  if (!last) return false;
-  const auto decoded = gossip::decode(std::span{*last}.subspan(crdt::limits::frame_header_bytes), {});
-  const auto* received = std::get_if<gossip::Received>(&decoded);
-  const auto* goodbye = received ? std::get_if<gossip::Goodbye>(received) : nullptr;
+  const auto goodbye = decode_as<gossip::Goodbye>(last);
   return goodbye && goodbye->reason == gossip::Goodbye::timed_out;
 }
 
@@ -117,8 +124,12 @@ void Network::send(NodeId from, LinkId link, const Frame& frame) {
   const auto [id, side, is_open] = end_of(from, link);
   if (!is_open) return;
   Pipe& pipe = connections_[id]->pipes[side];
-  const bool can_send = pipe.unsent < crdt::limits::link_window_bytes;
-  pipe.overfill = can_send ? 0 : pipe.overfill + frame->size();
+  constexpr std::size_t window = crdt::limits::link_window_bytes;
+  if (pipe.unsent < window) {
+    pipe.overfill = 0;
+  } else if (pipe.unsent >= window + crdt::limits::link_request_bytes || !decode_as<gossip::Fetch>(frame)) {
+    pipe.overfill += frame->size();
+  }
   pipe.unsent += frame->size();
   unsent_max_ = std::max(unsent_max_, pipe.unsent);
   overfill_max_ = std::max(overfill_max_, pipe.overfill);

@@ -12,13 +12,6 @@ Ms hedge_delay(const Link& link) {
   return std::clamp(2 * link.clock.round_trip(), timing::hedge_after_min, timing::hedge_after_max);
 }
 
-/// A full window to another region may take seconds to drain. One to a neighbour drains quickly, and is often
-/// full only with the answers to that neighbour's own fetches, so requests may exceed it.
-bool is_congested(const Link& link) {
-  return link.window.unsent() >=
-         limits::link_window_bytes + (link.is_near() ? limits::link_request_bytes : 0);
-}
-
 }  // namespace
 
 void Fetcher::fetch(Now now, std::span<const crdt::KeyHash> hashes) {
@@ -103,6 +96,13 @@ std::vector<LinkId> Fetcher::rank_by_distance(Now now, crdt::Version version) co
   return order;
 }
 
+/// A send window is often full for only a moment, with the answers to the peer's own fetches. So requests may
+/// exceed it a little, until one of them times out.
+bool Fetcher::is_congested(const Link& link) const {
+  const std::size_t allowance = timed_out_.contains(link.id) ? 0 : limits::link_request_bytes;
+  return link.window.unsent() >= limits::link_window_bytes + allowance;
+}
+
 Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
   while (fetching.next < fetching.order.size() && fetching.attempts.size() < limits::fetch_asks_max) {
     Link* const link = links_.find(fetching.order[fetching.next++]);
@@ -169,6 +169,9 @@ void Fetcher::on_tick(Now now) {
   for (auto it = fetching_.begin(); it != fetching_.end();) {
     auto& [hash, fetching] = *it++;  // Advances first, because the fetch may be erased below.
     if (now.steady >= fetching.give_up_at) {
+      for (const Fetching::Attempt& attempt : fetching.attempts) {
+        if (!attempt.answered) timed_out_.insert(attempt.link);
+      }
       end(now, hash, false);
     } else if (now.steady >= fetching.hedge_at || !fetching.is_awaited()) {
       request_next(now, hash, fetching);
@@ -192,6 +195,7 @@ std::string_view Fetcher::check() const {
 void Fetcher::forget(LinkId gone) {
   unsent_.erase(gone);
   waiting_.erase(gone);
+  timed_out_.erase(gone);
   for (auto& [hash, fetching] : fetching_) {
     const auto attempt = fetching.find(gone);
     if (attempt == fetching.attempts.end() || std::exchange(attempt->answered, true)) continue;
@@ -205,6 +209,7 @@ Fetcher::Fetching* Fetcher::mark_answered(LinkId link, crdt::KeyHash hash) {
   const auto attempt = it->second.find(link);
   if (attempt == it->second.attempts.end()) return nullptr;
   attempt->answered = true;
+  timed_out_.erase(link);
   return &it->second;
 }
 

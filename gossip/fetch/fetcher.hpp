@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -92,6 +93,7 @@ class Fetcher : Component {
   [[nodiscard]] std::vector<LinkId> rank_sources(Now now, crdt::KeyHash hash, crdt::Version version,
                                                  Fetching::Reach reach);
   [[nodiscard]] std::vector<LinkId> rank_by_distance(Now now, crdt::Version version) const;
+  [[nodiscard]] bool is_congested(const Link& link) const;
   [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching);
   void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
   void send_requests();
@@ -111,7 +113,8 @@ class Fetcher : Component {
   Transfers& transfers_;
   std::map<crdt::KeyHash, Fetching> fetching_;        // Invariant: at most limits::fetches_max.
   std::map<LinkId, std::vector<KeyVersion>> unsent_;  // Requests that send_requests() will send together.
-  std::map<LinkId, Waiting> waiting_;                 // Invariant: no queue is empty.
+  std::set<LinkId> timed_out_;         // Peers that have answered nothing in time since a timeout.
+  std::map<LinkId, Waiting> waiting_;  // Invariant: no queue is empty.
 };
 
 }  // namespace geolru::gossip

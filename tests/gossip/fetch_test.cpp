@@ -282,8 +282,7 @@ TEST_CASE_METHOD(GreedyPeer, "fetch: a request that has waited for longer than f
   CHECK(given(a) == at_once);
 }
 
-TEST_CASE("fetch: a neighbour whose own answers fill the send window is still asked, within a bound",
-          "[gossip]") {
+TEST_CASE("fetch: a peer whose own answers fill the send window is still asked", "[gossip]") {
   Wires wires;
   Setup setup = roomy();
   setup.store.capacity_entries = 30;
@@ -303,14 +302,22 @@ TEST_CASE("fetch: a neighbour whose own answers fill the send window is still as
   wires.fetch(a, evicted.front());
   CHECK(wishes(stranger).size() == 1);
 
-  Fetched nothing;
-  for (const std::string& key : evicted) nothing.missing.push_back(a.store->hash(key));
-  for (int round = 0; round < 30; ++round) {
-    wires.say(stranger, nothing);
-    for (const std::string& key : evicted) wires.fetch(a, key);
+  SECTION("until a request times out") {
+    wires.run(300ms);
+    wires.say(stranger, Heartbeat{});
+    wires.fetch(a, evicted.back());
+    CHECK(wishes(stranger).size() == 1);
   }
-  CHECK(wishes(stranger).size() < 30 * evicted.size());
-  CHECK(a.engine->links().front().unsent <= limits::link_unsent_bytes_max);
+  SECTION("within a bound") {
+    Fetched nothing;
+    for (const std::string& key : evicted) nothing.missing.push_back(a.store->hash(key));
+    for (int round = 0; round < 30; ++round) {
+      wires.say(stranger, nothing);
+      for (const std::string& key : evicted) wires.fetch(a, key);
+    }
+    CHECK(wishes(stranger).size() < 30 * evicted.size());
+    CHECK(a.engine->links().front().unsent <= limits::link_unsent_bytes_max);
+  }
 }
 
 TEST_CASE_METHOD(GreedyPeer, "fetch: the oldest waiting requests are dropped beyond what a peer can wait for",

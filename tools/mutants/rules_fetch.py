@@ -23,6 +23,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("fetch: a peer that did not answer is not asked again before it was heard from",
      "gossip/fetch/fetcher.cpp",
      "    if (link->activity.is_unresponsive(now.steady, options_.fetch_timeout)) continue;\n", ""),
+    ("fetch: a congested peer is skipped after a timeout", "gossip/fetch/fetcher.cpp",
+     "if (!attempt.answered) timed_out_.insert(attempt.link);", "static_cast<void>(attempt);"),
     ("fetch: a late peer is asked last", "gossip/fetch/fetcher.cpp",
      "std::tuple{is_late, ", "std::tuple{is_late && false, "),
     ("fetch: bytes of it show that it is there", "gossip/link/traffic.hpp",
