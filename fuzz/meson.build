@@ -7,6 +7,7 @@ harnesses = [
   ['message', wire_dep],
   ['peer', engine_dep],
   ['resp', declare_dependency(sources : files('../server/resp/parser.cpp', '../server/resp/words.cpp'))],
+  ['snapshot', engine_dep],
   ['store', crdt_dep],
 ]
 fuzzers = []
