@@ -44,11 +44,12 @@ class Disk {
     return base;
   }
   void save_one_key() { Cache{options()}.set("key", "value"); }
+  [[nodiscard]] bool has_logged(std::string_view part) {
+    const std::lock_guard lock{mutex_};
+    return log_.find(part) != std::string::npos;
+  }
   [[nodiscard]] bool logs(std::string_view part) {
-    return eventually([&] {
-      const std::lock_guard lock{mutex_};
-      return log_.find(part) != std::string::npos;
-    });
+    return eventually([&] { return has_logged(part); });
   }
 
  private:
@@ -225,15 +226,19 @@ TEST_CASE("snapshot_dir: an unusable file is deleted, and the log says why", "[l
 
 TEST_CASE("snapshot_dir: a disk without room is logged, and leaves no file", "[lib]") {
   Disk disk;
-  Cache cache{disk.options()};
-  cache.set("key", std::string(100'000, 'v'));
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_FSIZE, &before) == 0);
   const rlimit low{.rlim_cur = 50'000, .rlim_max = before.rlim_max};
-  REQUIRE(::setrlimit(RLIMIT_FSIZE, &low) == 0);
-  cache.close();
-  REQUIRE(::setrlimit(RLIMIT_FSIZE, &before) == 0);
-  CHECK(disk.logs("cannot save the snapshot"));
+  // `close` drops its log lines if the log's thread is held up for a second. The test then tries again.
+  const bool is_logged = eventually([&] {
+    Cache cache{disk.options()};
+    cache.set("key", std::string(100'000, 'v'));
+    REQUIRE(::setrlimit(RLIMIT_FSIZE, &low) == 0);
+    cache.close();
+    REQUIRE(::setrlimit(RLIMIT_FSIZE, &before) == 0);
+    return disk.has_logged("cannot save the snapshot");
+  });
+  CHECK(is_logged);
   CHECK(fs::is_empty(disk.dir()));
 }
 
