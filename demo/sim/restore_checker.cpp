@@ -107,6 +107,7 @@ void RestoreChecker::sending(NodeId from, NodeId to, const Frame& frame) {
   };
   check(std::get_if<gossip::ReceivedRecords>(received));
   check(std::get_if<gossip::ReceivedFetched>(received));
+  check(std::get_if<gossip::ReceivedHandover>(received));
 }
 
 }  // namespace geolru::sim
