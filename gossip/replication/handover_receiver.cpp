@@ -20,13 +20,14 @@ void HandoverReceiver::pump_if_due(Now now) {
   // Offers are judged by the versions that a catch-up brings. A resync drops the values that one peer lacks,
   // so this node asks again afterwards: the other neighbours may still hold those values.
   const bool may_ask = catch_up_client_.ever_caught_up() && !catch_up_client_.is_resyncing();
-  if (!may_ask && (asking_since_ || catch_up_client_.is_resyncing())) start_over();
+  if (catch_up_client_.is_resyncing()) held_ = {};
   const bool has_changed = may_ask != asking_since_.has_value();
   if (!std::exchange(is_due_, false) && !has_changed) return;
   if (has_changed) asking_since_ = may_ask ? std::optional{now.steady} : std::nullopt;
   for (const auto& [origin, link] : links_.established()) {
     if (!link->speaks_handover()) continue;
     Source& source = sources_[*link];
+    if (!may_ask) source.is_asked = source.has_given_share = false;
     // A node that divides no keys needs no share, but a draining neighbour waits for its request.
     const bool takes_keys =
         (options_.copies != 0 || link->roles.is_draining()) && !cluster_.ownership.is_draining();

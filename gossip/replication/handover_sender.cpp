@@ -10,6 +10,8 @@ namespace {
 /// time that a live write waits behind them.
 constexpr std::size_t offer_values_max = 1'024;
 constexpr std::size_t offer_bytes_max = 2 * limits::records_frame_bytes_target;
+/// Until the walk is complete, an offer waits for this many values. A smaller one would be mostly header.
+constexpr std::size_t offer_values_min = 128;
 /// No offer is made while the link has this many unsent bytes. The next attempt follows `busy_link_pause`.
 constexpr std::size_t offer_backlog_max = limits::records_frame_bytes_target;
 constexpr Ms busy_link_pause{5};
@@ -61,6 +63,18 @@ bool HandoverSender::is_recipient(const Link& link) const {
          links_.with(link.peer().origin) == &link;
 }
 
+/// Returns the stamp up to which the neighbour already has its share among the present owners, or zero.
+Hlc HandoverSender::share_held_up_to(const Link& link) const {
+  const HeldShare& held = recipients_[link].held;
+  if (held.up_to.is_zero()) return {};
+  const std::uint64_t owners = ownership_.fingerprint();
+  if (held.owners == owners) return held.up_to;
+  // A neighbour that kept running while this node restarted still has the share that it had before.
+  const std::optional<SavedState>& saved = options_.restart.restored;
+  const bool has_kept_running = saved && std::ranges::binary_search(saved->awaited, link.peer().origin);
+  return has_kept_running && saved->share.owners == owners ? saved->share.up_to : Hlc{};
+}
+
 bool HandoverSender::has_all_asked() const {
   return std::ranges::none_of(links_.established(), [&](const auto& entry) {
     return recipients_[*entry.second].needs == Recipient::Needs::nothing_yet && is_recipient(*entry.second);
@@ -109,8 +123,11 @@ void HandoverSender::begin_walk() {
     Recipient& recipient = recipients_[*link];
     recipient.queued.clear();
     // A neighbour that has fallen silent may miss values meanwhile, so it gets its share when it is back.
-    if (recipient.needs == Recipient::Needs::changes && !is_recipient(*link))
+    if (recipient.needs == Recipient::Needs::changes && !is_recipient(*link)) {
       recipient.needs = Recipient::Needs::share;
+      recipient.held = {};
+    }
+    recipient.has_up_to = share_held_up_to(*link);
     recipient.expects_last = recipient.expects_last || recipient.needs == Recipient::Needs::share;
     if (recipient.needs == Recipient::Needs::share && is_recipient(*link)) needy.push_back(origin);
   }
@@ -121,8 +138,7 @@ void HandoverSender::begin_walk() {
   // A member that joins only takes keys from the others, so nothing moves until it asks for its share.
   if (!members.empty() && (!needy.empty() || !gone.empty())) {
     Walk walk{.before = {settled_, store_.self(), options_.copies},
-              .after = {members, store_.self(), options_.copies},
-              .fingerprint = ownership_.fingerprint()};
+              .after = {members, store_.self(), options_.copies}};
     Members gaining = members;
     std::erase_if(gaining, [&](const auto& member) {
       return includes_value(settled_, member) && !includes_value(needy, member.origin);
@@ -173,7 +189,7 @@ void HandoverSender::distribute(const crdt::Outgoing& value) {
     Recipient& recipient = recipients_[*link];
     if (recipient.needs == Recipient::Needs::nothing_yet) continue;
     if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner)) continue;
-    if (recipient.held.owners == walk_->fingerprint && value.meta.stamp.hlc <= recipient.held.up_to) {
+    if (recipient.needs == Recipient::Needs::share && value.meta.stamp.hlc <= recipient.has_up_to) {
       release(item);
       continue;
     }
@@ -190,8 +206,9 @@ void HandoverSender::release(const Item& item) {
 
 void HandoverSender::send_offer(Now now, Link& link) {
   Recipient& recipient = recipients_[link];
+  if (recipient.offered || (!walk_->is_complete && recipient.queued.size() < offer_values_min)) return;
   const bool is_last = recipient.queued.empty();
-  if (recipient.offered || (is_last && !(walk_->is_complete && recipient.expects_last))) return;
+  if (is_last && !recipient.expects_last) return;
   // A draining node has little time, so it competes with live traffic for the send window.
   const bool is_busy = link.window.unsent() >= offer_backlog_max && !ownership_.is_draining();
   if (is_busy || !outbox_.can_send(link, Priority::data))
@@ -255,7 +272,6 @@ void HandoverSender::end_walk() {
     Recipient& recipient = recipients_[*link];
     if (recipient.needs == Recipient::Needs::share && is_recipient(*link))
       recipient.needs = Recipient::Needs::changes;
-    recipient.held = {};
   }
   walk_.reset();
   ++walks_;

@@ -56,7 +56,8 @@ class HandoverSender : Component {
       share,        // Every value that the peer owns.
       changes,      // The values that the peer has come to own since `settled_`.
     } needs = Needs::nothing_yet;
-    HeldShare held;  // The part of its share that the peer already has. Valid until the walk ends.
+    HeldShare held;  // What the peer said in its request.
+    Hlc has_up_to;   // The current walk offers only the part of the share above this stamp.
     bool knows_of_drain = false;
     bool expects_last = false;  // The walk must end with an offer that is marked as the last.
     std::deque<Item> queued;    // Invariant: at most one offer's worth, plus one step of the walk.
@@ -64,7 +65,6 @@ class HandoverSender : Component {
   };
   struct Walk {
     crdt::Owners before, after;
-    std::uint64_t fingerprint = 0;  // Of `after`.
     /// The owners as seen by each member that joined, left or needs its share. A key that none of those
     /// members owns needs no offer. Empty if there are too many members for this test to save time.
     std::vector<crdt::Owners> affected = {};
@@ -73,6 +73,7 @@ class HandoverSender : Component {
   };
 
   [[nodiscard]] bool is_recipient(const Link& link) const;
+  [[nodiscard]] Hlc share_held_up_to(const Link& link) const;
   [[nodiscard]] bool has_all_asked() const;
   [[nodiscard]] bool announce_drain();
   void begin_walk();

@@ -37,6 +37,7 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
     replication_.transfers.clear();
     replication_.catch_up_client.start_from_nothing();
     replication_.restoration.start_from_nothing();
+    replication_.handover_receiver.start_over();
   }
   outbox_.log(now, Severity::warning, Topic::new_incarnation, std::string_view{}, "begin a new life as ",
               fresh, ": ", why);

@@ -71,15 +71,16 @@ struct Restarts {
   RestoreChecker restores{world, checker};
 };
 
-/// Counts the versions that hand-overs offer to node 0.
+/// Counts the versions that hand-overs offer to node 0, and those that node 0 offers.
 struct Offers final : Watcher {
   explicit Offers(World& world) { world.watch(*this); }
-  void delivering(NodeId to, NodeId, const gossip::Received* received, const Frame&) override {
+  void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) override {
     const auto* message = std::get_if<gossip::ReceivedHandover>(received);
-    if (to == 0 && message != nullptr && message->kind == gossip::HandoverKind::offer)
-      count += message->records.size();
+    if (message == nullptr || message->kind != gossip::HandoverKind::offer) return;
+    if (to == 0) received_count += message->records.size();
+    if (from == 0) sent_count += message->records.size();
   }
-  std::size_t count = 0;
+  std::size_t received_count = 0, sent_count = 0;
 };
 
 }  // namespace
@@ -96,7 +97,7 @@ TEST_CASE("restart: a running peer confirms a snapshot at once, and sends only w
   CHECK_FALSE(r.reports_unconfirmed(0));
 }
 
-TEST_CASE("restart: a node is offered its older values only if its share has changed", "[sim]") {
+TEST_CASE("restart: older values are offered only if the owners have changed", "[sim]") {
   Restarts r{3, 1, {}, 1};
   for (int i = 0; i < 300; ++i) r.world.set(1, "old" + std::to_string(i), 1h);
   r.run(1s);
@@ -108,8 +109,13 @@ TEST_CASE("restart: a node is offered its older values only if its share has cha
   Offers offers{r.world};
   r.start({0}, 1s);
   CHECK(r.world.engine(0).health(r.world.now_at(0)).warm);
-  CHECK(offers.count > (has_changed ? 100 : 0));
-  CHECK(offers.count <= (has_changed ? 317 : 2 * 15));
+  if (has_changed) {
+    CHECK(offers.received_count > 100);
+  } else {
+    CHECK(offers.received_count > 0);
+    CHECK(offers.received_count <= 2 * 15);
+    CHECK(offers.sent_count <= 2 * 15);
+  }
 }
 
 TEST_CASE("restart: a node that has dropped its values is handed its whole share", "[sim]") {

@@ -134,6 +134,14 @@ TEST_CASE("handover: a joining node is warm once it holds its share, and not bef
   CHECK(region.missing() == 0);
 }
 
+TEST_CASE("handover: a node without neighbours does not walk its values") {
+  Wires wires;
+  Wires::Node& node = wires.add({.engine = {.copies = 1}});
+  wires.set(node, "key", "value");
+  wires.run(3s);
+  CHECK(node.engine->acknowledgements() == 0);  // It counts heartbeats and walks.
+}
+
 TEST_CASE("handover: a rolling restart of a half-full region loses at most a hundredth of its values") {
   const bool is_old_first = GENERATE(false, true);
   const std::size_t copies = GENERATE(1, 2);
