@@ -138,8 +138,8 @@ class CallState {
   const std::thread::id caller_ = std::this_thread::get_id();
   std::optional<Steady::time_point> deadline_;
 
-  std::mutex
-      mutex_;  // Guards the members below. `mailbox_` and `listener_` are constant after the hand-over.
+  // Guards the members below. `mailbox_` and `listener_` are constant after the hand-over.
+  std::mutex mutex_;
   std::condition_variable changed_;
   SharedPromise promise_;
   std::optional<Value> value_;

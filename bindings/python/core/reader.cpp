@@ -1,7 +1,8 @@
 // bindings/python/core/reader.cpp – `_core.Reader`, the base class of `geolru.Cache`. It has the calls that
-// must not cost a Python frame: `get`, `cache[key]`, the hits of loads, and the check that the node belongs to
-// this process. The subclass provides `_open()`, which returns this process's replica, an object with the attribute `node`.
-// If it has a loader, it also provides `_load(key)`, which returns a value or `_core.MISSING`.
+// must not cost a Python frame: `get`, `cache[key]`, the hits of loads, and the check that the node belongs
+// to this process. The subclass provides `_open()`, which returns this process's replica, an object with the
+// attribute `node`. If it has a loader, it also provides `_load(key)`, which returns a value or
+// `_core.MISSING`.
 #include "bindings/python/core/node.hpp"
 
 #include <array>
