@@ -1,5 +1,5 @@
-// demo/node_main.cpp – geolru-node: one node as a process, told what to do on its standard input. One thread here;
-// the cache has its own, and so have replays and probes.
+// demo/node_main.cpp – geolru-node: one node as a process, told what to do on its standard input. One thread
+// here; the cache has its own, and so have replays and probes.
 #include <cstdio>
 #include <exception>
 #include <memory>

@@ -49,8 +49,8 @@ void show_progress(double done) {
   std::cerr << std::flush;
 }
 
-/// Reads a value with the library's parser and hands it on in plain decimal. CLI11 alone would take "010" as 8 and "-1"
-/// as 2^64 - 1.
+/// Reads a value with the library's parser and hands it on in plain decimal. CLI11 alone would take "010" as
+/// 8 and "-1" as 2^64 - 1.
 template <typename Parse>
 CLI::Validator read_by(Parse parse) {
   const auto rewrite = [parse](std::string& value) -> std::string {

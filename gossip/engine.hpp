@@ -72,7 +72,8 @@ class Engine {
   void fetch(Now now, std::span<const crdt::KeyHash> hashes);
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
-  /// With `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's loader.
+  /// With `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's
+  /// loader.
   void claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken = false);
   /// Ends the claim() call `id`. If it was granted the lease, releases the lease and passes `result` to the
   /// callers that wait for the key. If it has no answer yet, cancels it. Otherwise does nothing.
@@ -84,8 +85,8 @@ class Engine {
   /// owners. is_drained() is true while nothing is left to hand over.
   void drain(Now now);
   [[nodiscard]] bool is_drained() const;
-  /// Leaves the cluster: drains, delivers this node's last writes, dialling if necessary, and says goodbye. The
-  /// driver stops once gone() is true, or after `timeout`.
+  /// Leaves the cluster: drains, delivers this node's last writes, dialling if necessary, and says goodbye.
+  /// The driver stops once gone() is true, or after `timeout`.
   void leave(Now now, Ms timeout = Ms{1'000});
   [[nodiscard]] bool gone() const;
   /// Closes this node's origin, and returns the state for a snapshot. No input or write may follow.

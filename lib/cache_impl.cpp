@@ -52,7 +52,8 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
   loop.on_claimed([this](const gossip::Claimed& claimed) { loader.on_claimed(claimed); });
 }
 
-/// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses nothing.
+/// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses
+/// nothing.
 gossip::LoopOptions Cache::Impl::with_restore(gossip::LoopOptions options) {
   options.before_start = [this](gossip::EngineOptions& engine) {
     snapshot_dir.restore(store, clock.now(), engine);
@@ -60,8 +61,8 @@ gossip::LoopOptions Cache::Impl::with_restore(gossip::LoopOptions options) {
   return options;
 }
 
-/// Must be called after `closed` is set. A write that does not see the flag then precedes the closing stamp, and
-/// is in the snapshot. Every other write calls `keep_up`, which removes the snapshot.
+/// Must be called after `closed` is set. A write that does not see the flag then precedes the closing stamp,
+/// and is in the snapshot. Every other write calls `keep_up`, which removes the snapshot.
 void Cache::Impl::save_snapshot() {
   if (!snapshot_dir.is_open()) return;
   // The loads under way return their results without storing them, which would remove the snapshot.

@@ -148,8 +148,8 @@ struct Cache::Impl {
 
   crdt::Mutex progress_mutex;
   std::condition_variable progressed;
-  std::uint64_t progress GUARDED_BY(progress_mutex) =
-      0;  // Changes whenever an acknowledgement may have moved.
+  // Changes whenever an acknowledgement may have moved.
+  std::uint64_t progress GUARDED_BY(progress_mutex) = 0;
 
   gossip::Loop loop;  // Last: its thread uses the members above.
 };

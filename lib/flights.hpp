@@ -64,8 +64,8 @@ class Flight {
   // Flights.
   crdt::Load::Begun load_;
   crdt::Tags tags_;
-  const Flight* waits_for_ =
-      nullptr;  // The flight that the leader waits for. Guarded by the process's lock for waits.
+  // The flight that the leader waits for. Guarded by the process's lock for waits.
+  const Flight* waits_for_ = nullptr;
   Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
 
   crdt::Mutex mutex_;

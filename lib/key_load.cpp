@@ -196,8 +196,8 @@ void KeyLoad::store() {
   complete({ResultKind::value, std::move(block)}, terms.attributes.tags);
 }
 
-/// A refresh that names no tags keeps those of the held entry. `Options::loader` cannot name any, and must not
-/// take an entry out of the reach of `erase_tag`.
+/// A refresh that names no tags keeps those of the held entry. `Options::loader` cannot name any, and must
+/// not take an entry out of the reach of `erase_tag`.
 EntryTerms KeyLoad::with_held_tags(EntryTerms terms) const {
   if (refresh_ && terms.attributes.tags.empty()) terms.attributes.tags = refresh_->held().attributes().tags();
   return terms;

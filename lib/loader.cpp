@@ -179,8 +179,8 @@ bool Loader::take_stored(const Miss& miss) {
   return true;
 }
 
-/// Fills in a fetched value that is no longer stored. In a full cache, the values of one large fetch evict each
-/// other. The value counts only while its stub is the key's latest write.
+/// Fills in a fetched value that is no longer stored. In a full cache, the values of one large fetch evict
+/// each other. The value counts only while its stub is the key's latest write.
 void Loader::take_fetched(const Miss& miss, const crdt::Outgoing& fetched) const {
   crdt::Store& store = cache_.store;
   const crdt::WallMs wall = cache_.clock.now();

@@ -1,5 +1,6 @@
 // lib/snapshot_dir.hpp – the directory in which a cache keeps its snapshot between two runs.
-// `invalidate` is thread-safe. The other calls are made in order, by the thread that opens or closes the cache.
+// `invalidate` is thread-safe. The other calls are made in order, by the thread that opens or closes the
+// cache.
 //
 // At any moment the directory holds either no snapshot, or a complete one that no write has followed. So a
 // kill never leaves a file that loads wrongly.
@@ -32,7 +33,8 @@ class SnapshotDir {
   /// Deletes the snapshot durably, loads it into the new `store`, and tells `engine` of it.
   void restore(crdt::Store& store, crdt::WallMs now, gossip::EngineOptions& engine);
   [[nodiscard]] bool is_open() const { return static_cast<bool>(directory_); }
-  /// Writes the snapshot, or logs why that or `close_origin` failed. Then lets another cache use the directory.
+  /// Writes the snapshot, or logs why that or `close_origin` failed. Then lets another cache use the
+  /// directory.
   void save(crdt::Store& store, crdt::WallMs now,
             const std::function<gossip::SavedState()>& close_origin) noexcept;
   /// Called after each write that follows the start of `save`. Deletes the snapshot durably, or keeps a

@@ -45,8 +45,8 @@ class Watcher {
 
   /// Starts the thread. Throws std::system_error.
   void start();
-  /// Queues the change if the watch selects it. If the queue is full, drops all changes until the callback has
-  /// received the queued ones, and then an `overrun`.
+  /// Queues the change if the watch selects it. If the queue is full, drops all changes until the callback
+  /// has received the queued ones, and then an `overrun`.
   void post(const crdt::Change& change) noexcept;
   void request_sweep() noexcept;
   /// Ends the watch. Waits for the thread, unless it is the caller. Idempotent.

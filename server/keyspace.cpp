@@ -42,8 +42,9 @@ void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime
 bool Keyspace::update(Client& writer, std::string_view key, Lifetime lifetime, const Change& change) {
   if (lifetime.kind == Lifetime::Kind::kept && expiry(key).value_or(Expiry{}).is_persistent)
     lifetime.kind = Lifetime::Kind::persistent;
-  // An existing key keeps its tags only if the options have none, but a new key needs the tag of its database.
-  // So an attempt is made for one of the two cases, and is repeated for the other if the guess was wrong.
+  // An existing key keeps its tags only if the options have none, but a new key needs the tag of its
+  // database. So an attempt is made for one of the two cases, and is repeated for the other if the guess was
+  // wrong.
   SetOptions options = options_for(writer, lifetime, {});
   std::vector<std::string> other_tags = std::exchange(options.tags, {});
   for (bool expects_value = true;; expects_value = !expects_value) {

@@ -68,8 +68,8 @@ class Keyspace {
   using Change = std::function<std::optional<std::string>(std::optional<std::string_view> held)>;
   bool update(Client& writer, std::string_view key, Lifetime lifetime, const Change& change);
 
-  /// Writes the value again with another lifetime, or erases the key if that lifetime is over. Returns false if
-  /// there was no value to write again.
+  /// Writes the value again with another lifetime, or erases the key if that lifetime is over. Returns false
+  /// if there was no value to write again.
   bool change_lifetime(Client& writer, std::string_view key, Lifetime lifetime);
 
   /// Erases the key in the whole cluster.

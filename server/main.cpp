@@ -1,4 +1,5 @@
-// server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/server.md is its manual.
+// server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/server.md is its
+// manual.
 #include <csignal>
 #include <cstdio>
 #include <initializer_list>
@@ -20,7 +21,8 @@ namespace {
 constexpr int exit_failure = 1;
 constexpr int exit_bad_settings = 2;
 
-/// Only the constructor of a Cache reads the files with the cluster's credentials. This one meets no other node.
+/// Only the constructor of a Cache reads the files with the cluster's credentials. This one meets no other
+/// node.
 void check_credential_files(const Options& options) {
   if (options.secret_file.empty() && options.tls.certificate.empty()) return;
   const Cache trial{{.listen = "127.0.0.1:0", .tls = options.tls, .secret_file = options.secret_file}};
@@ -67,7 +69,8 @@ void run_server(Settings settings, std::optional<TlsContext> tls) {
   log(LogLevel::info, "stopped");
 }
 
-/// The library's errors name its options as C++ does, such as "geolru: Options::listen". Here they are settings.
+/// The library's errors name its options as C++ does, such as "geolru: Options::listen". Here they are
+/// settings.
 std::string in_terms_of_settings(std::string text) {
   for (const std::string_view word : {"geolru: ", "Options::"})
     for (std::size_t at = 0; (at = text.find(word, at)) != std::string::npos;) text.erase(at, word.size());

@@ -54,7 +54,8 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
       if (executing_.empty()) client.overrides_caching = false;
       continue;
     }
-    // An invalidation must not overtake a value that was read before it, or the client would cache that value.
+    // An invalidation must not overtake a value that was read before it, or the client would cache that
+    // value.
     if (!invalidations_.empty() && !fetched_) out.append(std::exchange(invalidations_, {}).view());
     const std::size_t size = serve_next(input.substr(consumed), out);
     if (size == 0) break;

@@ -45,8 +45,8 @@ struct Transaction {
   bool has_failed = false;  ///< A command was rejected, so EXEC will be too.
 };
 
-/// Serves a client's requests in order. A request that has to wait for another node is not consumed: the session
-/// pauses, and serves it again when the values are there.
+/// Serves a client's requests in order. A request that has to wait for another node is not consumed: the
+/// session pauses, and serves it again when the values are there.
 class Session {
  public:
   /// `serve` returns once the output has reached this size, so that the caller can send it.

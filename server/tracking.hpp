@@ -19,9 +19,9 @@
 
 namespace geolru::server {
 
-/// The writes of this server's clients invalidate at once, through `on_write`. All other changes arrive through
-/// `Cache::watch`, which runs only while a client has tracking on. Reads are recorded by the key's hash,
-/// because another node's erase may name its key by nothing else.
+/// The writes of this server's clients invalidate at once, through `on_write`. All other changes arrive
+/// through `Cache::watch`, which runs only while a client has tracking on. Reads are recorded by the key's
+/// hash, because another node's erase may name its key by nothing else.
 class Tracking {
  public:
   /// Sends an invalidation. Without a key, the client must drop all that it has cached.
@@ -34,7 +34,8 @@ class Tracking {
   [[nodiscard]] std::size_t client_count() const { return clients_.size(); }
   [[nodiscard]] std::size_t read_count() const { return reads_.size(); }
 
-  /// Starts or continues tracking. A client with `prefixes` is told of every key that begins with one of them.
+  /// Starts or continues tracking. A client with `prefixes` is told of every key that begins with one of
+  /// them.
   void enable(ClientId client, std::vector<std::string> prefixes);
   void disable(ClientId client);
   [[nodiscard]] std::vector<std::string> prefixes_of(ClientId client) const;

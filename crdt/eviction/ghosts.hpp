@@ -1,8 +1,8 @@
 // crdt/eviction/ghosts.hpp – remembers about which keys were evicted last, in two bytes each. Guarded by the
 // shard's lock.
 //
-// Each word of the table is a queue of four fingerprints, so the table as a whole approximates one long queue.
-// A false match, about one in 16,000, only lets a key skip its probation.
+// Each word of the table is a queue of four fingerprints, so the table as a whole approximates one long
+// queue. A false match, about one in 16,000, only lets a key skip its probation.
 #pragma once
 
 #include <cstddef>
@@ -16,8 +16,8 @@ namespace geolru::crdt {
 
 class Ghosts {
  public:
-  /// Sizes the table for about `count` keys, unless it is near that size. Resizing forgets all keys. Keeps the
-  /// old table if there is no memory.
+  /// Sizes the table for about `count` keys, unless it is near that size. Resizing forgets all keys. Keeps
+  /// the old table if there is no memory.
   void fit(std::size_t count) noexcept try {
     const std::size_t wanted = count / per_word + 1;
     if (2 * wanted > 3 * words_.size() || 3 * wanted < 2 * words_.size())

@@ -31,8 +31,8 @@ class EvictionPolicy {
   [[nodiscard]] static std::unique_ptr<EvictionPolicy> make(Eviction eviction, const Index& index);
   virtual ~EvictionPolicy() = default;
 
-  /// Returns the use of an entry that is being added to the index. `tick` is even, while reads have odd ticks.
-  /// `is_read` says whether the entry counts as read.
+  /// Returns the use of an entry that is being added to the index. `tick` is even, while reads have odd
+  /// ticks. `is_read` says whether the entry counts as read.
   [[nodiscard]] virtual Use use_of_new(Place, std::uint32_t tick, bool is_read) noexcept {
     return {tick, is_read};
   }

@@ -1,6 +1,7 @@
 // crdt/eviction/pool.hpp – the sampled entries that a policy will evict next. Guarded by the shard's lock.
 //
-// Readers and writers go on using these entries, so the pool checks each candidate again before it returns it.
+// Readers and writers go on using these entries, so the pool checks each candidate again before it returns
+// it.
 #pragma once
 
 #include <algorithm>
@@ -48,14 +49,14 @@ class Pool {
 
   [[nodiscard]] std::size_t size() const { return end_ - begin_; }
 
-  /// Merges a sample into the pool, and keeps the least recently used candidates, oldest first. Clamps the age
-  /// of very old entries.
+  /// Merges a sample into the pool, and keeps the least recently used candidates, oldest first. Clamps the
+  /// age of very old entries.
   void keep_oldest(const Sample& sample);
   /// Appends the entries of a sample in their order, as far as there is space.
   void keep_first(const Sample& sample);
 
-  /// Returns the first candidate that still holds and is not `spare`, and drops the outdated candidates before
-  /// it. Returns null if there is none, or if fewer than `among` candidates are left.
+  /// Returns the first candidate that still holds and is not `spare`, and drops the outdated candidates
+  /// before it. Returns null if there is none, or if fewer than `among` candidates are left.
   [[nodiscard]] const Candidate* peek(const Block* spare, std::size_t among = 1) {
     for (std::size_t i = begin_; i < end_; ++i) {
       if (!all_[i].holds()) {

@@ -1,12 +1,13 @@
-// crdt/eviction/s3fifo.cpp – S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023).
+// crdt/eviction/s3fifo.cpp – S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP
+// 2023).
 //
 // A new entry joins the small queue, which holds a tenth of the entries. At the end of that queue it moves to
 // the main queue if it was used. Otherwise it is evicted, and its key becomes a ghost. A key that
 // returns while it is a ghost joins the main queue directly. The main queue reinserts an entry once for each
 // use, up to three times.
 //
-// Entries have no list pointers. The small queue is a separate list of their places. The main queue is implicit:
-// the hand samples its entries, and those that joined it first are at its end.
+// Entries have no list pointers. The small queue is a separate list of their places. The main queue is
+// implicit: the hand samples its entries, and those that joined it first are at its end.
 #include "crdt/eviction/s3fifo.hpp"
 
 #include <algorithm>
@@ -87,11 +88,12 @@ class S3Fifo final : public EvictionPolicy {
   /// While nothing is evicted, the small queue exceeds its share by at most this many entries. Its oldest
   /// entries then become part of the main queue.
   static constexpr std::size_t small_excess_max = 256;
-  /// Maximum number of reinsertions for one eviction. If all entries are popular, one write would otherwise go
-  /// round the shard three times.
+  /// Maximum number of reinsertions for one eviction. If all entries are popular, one write would otherwise
+  /// go round the shard three times.
   static constexpr unsigned spared_max = 256;
   static constexpr std::size_t prefetched = 6;
-  /// This much memory counts as a fixed part of the shard, so that the smallest capacity still holds an entry.
+  /// This much memory counts as a fixed part of the shard, so that the smallest capacity still holds an
+  /// entry.
   static constexpr std::size_t bytes_uncounted = 512;
 
   /// An entry that has the flag and is older than the whole queue belongs to the main queue. This covers
@@ -148,8 +150,8 @@ class S3Fifo final : public EvictionPolicy {
     }
     return {};
   }
-  /// Reinserts the used entries at the end of the main queue. Returns the first that is to be evicted, or null
-  /// if the hand must sample further.
+  /// Reinserts the used entries at the end of the main queue. Returns the first that is to be evicted, or
+  /// null if the hand must sample further.
   const Candidate* end_of_main(const Block* spare, Sampling sampling) {
     const std::size_t among = sampling == Sampling::continues ? Pool::surplus + 1 : 1;
     while (const Candidate* const last = main_.peek(spare, among)) {

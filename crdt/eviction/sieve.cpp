@@ -1,5 +1,5 @@
-// crdt/eviction/sieve.cpp – SIEVE (Zhang et al., NSDI 2024) in the order of the table. The hand clears the mark
-// that a read left on an entry, and evicts entries without the mark. A scan does not flush what is read.
+// crdt/eviction/sieve.cpp – SIEVE (Zhang et al., NSDI 2024) in the order of the table. The hand clears the
+// mark that a read left on an entry, and evicts entries without the mark. A scan does not flush what is read.
 #include "crdt/eviction/policy.hpp"
 
 namespace geolru::crdt {

@@ -68,9 +68,9 @@ class Arena {
     return capacity_ >= TablePages::capacity_min ? &table_pages_ : nullptr;
   }
 
-  // -- Compaction: the owner asks whether it is wanted, begins a round, goes over all its blocks, moves or
-  // drops those that
-  //    are leaving, and ends the round. Serialised by the owner, but for `is_leaving` and `allocate_to_move`. ------------
+  // -- Compaction ------------------------------------------------------------------------------------
+  // The owner asks whether a round is needed, begins it, moves or drops each of its blocks that is leaving,
+  // and ends the round. The owner serialises these calls, except for `is_leaving` and `allocate_to_move`.
 
   /// Returns whether the arena's memory plus `held_beside`, which the owner uses for other things, exceeds
   /// the capacity, and too much of the arena's memory is unused. Called periodically. Backs off after rounds
@@ -82,8 +82,8 @@ class Arena {
   [[nodiscard]] bool is_tight() const {
     return held_bytes() > held_to_move_max_.load(std::memory_order_relaxed) / 20 * 19;
   }
-  /// Returns by how much the unused memory exceeds about a tenth of the capacity, while a round is under way that may
-  /// release it. Otherwise returns 0.
+  /// Returns by how much the unused memory exceeds about a tenth of the capacity, while a round is under way
+  /// that may release it. Otherwise returns 0.
   [[nodiscard]] std::size_t compaction_lag() const { return is_compacting() ? lag_of_round() : 0; }
   [[nodiscard]] bool is_compacting() const { return is_compacting_.load(std::memory_order_acquire); }
   /// Whether a block should be moved or dropped.
@@ -222,8 +222,8 @@ class Arena {
   std::atomic<std::size_t> allocated_beside_{0};  // bytes of slots and of mapped blocks
   std::atomic<std::size_t> pinned_{0};
 
-  AdaptiveMutex
-      mutex_;  // also guards areas but for `is_leaving`, and slabs of slots; the last lock to be taken
+  // Also guards the areas, except for `is_leaving`, and the slabs of slots. No lock is taken under it.
+  AdaptiveMutex mutex_;
   std::size_t areas_end_ GUARDED_BY(mutex_) = 1;         // No area from here on was ever held.
   std::size_t first_with_space_ GUARDED_BY(mutex_) = 1;  // No area before has a free slab to hand out.
   std::size_t empty_areas_ GUARDED_BY(mutex_) = 0;       // that are held

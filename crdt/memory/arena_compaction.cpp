@@ -12,12 +12,13 @@ namespace {
 // Where little is allocated, so much of the capacity counts instead.
 constexpr std::size_t excess_part = 12;
 constexpr std::size_t excess_part_of_capacity = 32;
-/// Each size class has a slab that is partly used, which no compaction fills. A small cache tolerates up to this
-/// much more unused memory for them. The allowance falls by 1/16 of the capacity, so large caches have none.
+/// Each size class has a slab that is partly used, which no compaction fills. A small cache tolerates up to
+/// this much more unused memory for them. The allowance falls by 1/16 of the capacity, so large caches have
+/// none.
 constexpr std::size_t partial_slabs_bytes = 1'536 * 1024;
 constexpr std::size_t partial_slabs_part = 16;
-/// A round lags by the unused memory beyond this part of the capacity. The margin counts as unused, too. It stands
-/// for the values that threads are writing meanwhile.
+/// A round lags by the unused memory beyond this part of the capacity. The margin counts as unused, too. It
+/// stands for the values that threads are writing meanwhile.
 constexpr std::size_t lagging_part = 10;
 constexpr std::size_t lagging_margin = 1'792 * 1024;
 constexpr unsigned futile_rounds_max = 8;

@@ -17,8 +17,8 @@ struct Listed {
 
 struct Listing {
   std::vector<Listed> entries;
-  /// The position at which the next call continues. Zero is both the start and the end of the store. Positions
-  /// are below 2^53, and stay valid while tables grow and shrink.
+  /// The position at which the next call continues. Zero is both the start and the end of the store.
+  /// Positions are below 2^53, and stay valid while tables grow and shrink.
   std::uint64_t next = 0;
 };
 

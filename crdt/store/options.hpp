@@ -19,8 +19,8 @@ struct StoreOptions {
       0;                   ///< Random for each process, so that chosen keys cannot collide on purpose.
   bool replicated = true;  ///< Keep change rings and the full stub budget.
   std::size_t shards = 0;  ///< A power of two; 0: by capacity.
-  std::optional<std::size_t>
-      stub_slots;  ///< Stub budget as a number of stubs; unset: an eighth of the bytes.
+  /// Stub budget as a number of stubs; unset: an eighth of the bytes.
+  std::optional<std::size_t> stub_slots;
   /// Younger stubs are kept even if values must be evicted for them.
   Ms stub_age_min = limits::stub_age_min;
   /// Maximum memory beyond the capacity, for stubs that peers have not acknowledged and values that were not

@@ -1,8 +1,8 @@
 // crdt/store/overdraft.hpp – memory that a store still has to free for large values. Thread-safe.
 //
-// A value of 1 MiB displaces thousands of small entries, which takes milliseconds. So its write may leave some of
-// those entries to later writes and sweeps. Until then they count as outside the capacity, like evicted entries
-// that a reader still sees.
+// A value of 1 MiB displaces thousands of small entries, which takes milliseconds. So its write may leave
+// some of those entries to later writes and sweeps. Until then they count as outside the capacity, like
+// evicted entries that a reader still sees.
 #pragma once
 
 #include <algorithm>

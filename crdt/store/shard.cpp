@@ -381,8 +381,8 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence) {
   add_stubs(batch);
 }
 
-/// Removes the entry, and stages its stub. The caller must call `add_stubs` before it looks up a key or trims the
-/// stubs.
+/// Removes the entry, and stages its stub. The caller must call `add_stubs` before it looks up a key or trims
+/// the stubs.
 void Shard::make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch) {
   const Block& block = *cell.block();
   const Place place = place_of(block);

@@ -546,8 +546,8 @@ class Shard {
 
   Hand hand_{index_.groups()};
   std::size_t dead_reach_ = 32;  // Number of groups that an eviction searches for a dead entry.
-  std::uint32_t unread_sampled_for_ =
-      0;  // Number of evictions until the hand looks for unread entries again.
+  // Number of evictions until the hand looks for unread entries again.
+  std::uint32_t unread_sampled_for_ = 0;
 
   // Invariant: a key has an entry, or a stub, or neither. Only the keys in `superseded_` may have both.
   StubTable stubs_;

@@ -1,7 +1,8 @@
 // crdt/store/shard_eviction.cpp – which live entries a shard evicts.
 //
-// Eviction is bound by cache misses, so it works in batches whose misses overlap. The hand samples entries for
-// up to 32 evictions at once, the policy keeps the best victims among them, and their stubs are added together.
+// Eviction is bound by cache misses, so it works in batches whose misses overlap. The hand samples entries
+// for up to 32 evictions at once, the policy keeps the best victims among them, and their stubs are added
+// together.
 #include <algorithm>
 #include <utility>
 
@@ -22,8 +23,8 @@ static_assert(limits::entries_exact + Index::cells_of(1) <= Sample::entries_max)
 constexpr std::size_t victims_share = 64;
 /// Number of entries by which a sample prefetches blocks ahead.
 constexpr std::size_t blocks_ahead = 24;
-/// Maximum number of times that the hand goes round for one eviction. Only S3-FIFO needs more than two rounds,
-/// in a small shard whose entries are all popular.
+/// Maximum number of times that the hand goes round for one eviction. Only S3-FIFO needs more than two
+/// rounds, in a small shard whose entries are all popular.
 constexpr std::size_t rounds_max = 64;
 /// Maximum number of groups to search if only unread entries may be evicted.
 constexpr std::size_t groups_for_unread = 64;
@@ -88,7 +89,8 @@ Index::Cell Shard::choose(MayGo which, const Block* spare, Sampling sampling, Wa
     if (!is_spared) return policy_->choose(MayGo::unread, spare, sampling);
     if (!shares_keys()) break;
     // The unread entry is a fresh write of this node, or its key is owned here. Neither should shelter the
-    // copies behind it. But the other policies lose `oldest` as a candidate with each entry that they pass over.
+    // copies behind it. But the other policies lose `oldest` as a candidate with each entry that they pass
+    // over.
     if (unread->provenance() != Provenance::written && options_.eviction != Eviction::lru) break;
     static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
   }

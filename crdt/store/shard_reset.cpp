@@ -1,4 +1,5 @@
-// crdt/store/shard_reset.cpp – empties a shard at once for a new incarnation, and frees its old tables gradually.
+// crdt/store/shard_reset.cpp – empties a shard at once for a new incarnation, and frees its old tables
+// gradually.
 #include <utility>
 
 #include "crdt/store/shard.hpp"

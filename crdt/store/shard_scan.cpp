@@ -59,9 +59,9 @@ bool may_have_gone_back(const ChangeRing::Event& event, const Origins& origins, 
 
 }  // namespace
 
-/// Returns false if the entry is known to have a later event before `end` for which `streams(event)` holds. An
-/// entry names only its last event. Where that is not such an event, a search of the ring is worth its time for
-/// a big value, which a slow link would otherwise carry again for each of the key's changes.
+/// Returns false if the entry is known to have a later event before `end` for which `streams(event)` holds.
+/// An entry names only its last event. Where that is not such an event, a search of the ring is worth its
+/// time for a big value, which a slow link would otherwise carry again for each of the key's changes.
 template <typename Filter>
 bool Shard::is_last_before(const Known& known, std::uint64_t event, std::uint64_t end, Filter streams) const {
   if (!known.cell) return true;

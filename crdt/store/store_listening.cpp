@@ -7,8 +7,8 @@ namespace geolru::crdt {
 
 // -- Shard -------------------------------------------------------------------------------------------
 
-/// Reports a write that has just become the key's slot. `stored` is its entry and `replaced` the previous one;
-/// either may be null.
+/// Reports a write that has just become the key's slot. `stored` is its entry and `replaced` the previous
+/// one; either may be null.
 [[gnu::noinline]] void Shard::report_write(const LookupKey& key, const Stub& write, const Block* stored,
                                            const Block* replaced) const {
   const Meta meta = meta_of(write);

@@ -35,8 +35,8 @@ class StubBucket {
   [[nodiscard]] std::size_t find(Place place) const;
   [[nodiscard]] Stub at(std::size_t row) const;
   [[nodiscard]] Place place(std::size_t row) const;
-  /// Writes the rows whose stamp is not in a later millisecond than `up_to` to `rows`, in ascending order, and
-  /// returns their number. Decodes only the milliseconds.
+  /// Writes the rows whose stamp is not in a later millisecond than `up_to` to `rows`, in ascending order,
+  /// and returns their number. Decodes only the milliseconds.
   std::size_t rows_up_to(Hlc up_to, std::span<std::uint8_t, rows_max> rows) const;
   /// Appends all stubs to `out`. Throws std::bad_alloc.
   void unpack(std::vector<Stub>& out) const;

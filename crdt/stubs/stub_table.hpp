@@ -49,8 +49,8 @@ class StubTable {
   }
   /// At a spot that is taken.
   void erase(const Spot& spot);
-  /// Erases the stubs of those `places` that have one, and calls `erased(stub)` for each. Works in passes, so that
-  /// the cache misses overlap. Takes up to `erased_at_once_max` places.
+  /// Erases the stubs of those `places` that have one, and calls `erased(stub)` for each. Works in passes, so
+  /// that the cache misses overlap. Takes up to `erased_at_once_max` places.
   template <typename Erased>
   void erase_each(std::span<const Place> places, Erased erased) {
     if (size_ == 0) return;
@@ -107,8 +107,8 @@ class StubTable {
   }
   static constexpr std::size_t sample_max = 2 * StubBucket::rows_max;
 
-  /// Erases the stubs of one bucket, that of `from`, for which `goes(stub)` holds. Skips stubs that were stamped
-  /// in a later millisecond than `up_to`. Returns the end of that bucket.
+  /// Erases the stubs of one bucket, that of `from`, for which `goes(stub)` holds. Skips stubs that were
+  /// stamped in a later millisecond than `up_to`. Returns the end of that bucket.
   template <typename Goes>
   Place sift(Place from, Hlc up_to, Goes goes) {
     if (size_ == 0) return Place{};

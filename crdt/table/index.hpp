@@ -241,8 +241,8 @@ class Index {
     Group& group = table().groups[number];
     for (std::uint64_t left = group.taken(); left != 0; left &= left - 1) visit(Cell{group, cell_at(left)});
   }
-  /// Writes the cells of a group's entries to `out`, and returns their number. `out` must have space for a whole
-  /// group. Has no branches, since the number of entries is unpredictable.
+  /// Writes the cells of a group's entries to `out`, and returns their number. `out` must have space for a
+  /// whole group. Has no branches, since the number of entries is unpredictable.
   std::size_t gather_group(std::size_t number, Cell* out) const {
     Group& group = table().groups[number];
     const std::uint64_t taken = group.taken();

@@ -1,12 +1,14 @@
-// demo/examples/evolving_types.cpp – values that outlive a deployment: two versions of a program share a cache.
+// demo/examples/evolving_types.cpp – values that outlive a deployment: two versions of a program share a
+// cache.
 //
-// While a service is deployed, old and new programs run side by side, and each reads what the other wrote. Two rules
-// make that safe, and the codec below follows them:
+// While a service is deployed, old and new programs run side by side, and each reads what the other wrote.
+// Two rules make that safe, and the codec below follows them:
 //   - A new field goes last and has a default. An old program skips it, a new one does without it.
-//   - A field never changes its meaning. What has to change gets a new prefix, "profile2:": old and new values then
-//     never meet.
-// An old program that changes a value and writes it back drops the new fields. So values are loaded from where they
-// come from, and never read, changed and set. Cap'n Proto has the same rules built in: geolru/capnp.hpp.
+//   - A field never changes its meaning. What has to change gets a new prefix, "profile2:": old and new
+//     values then never meet.
+// An old program that changes a value and writes it back drops the new fields. So values are loaded from
+// where they come from, and never read, changed and set. Cap'n Proto has the same rules built in:
+// geolru/capnp.hpp.
 #include <charconv>
 #include <iostream>
 #include <optional>
@@ -25,7 +27,8 @@ class Fields {
   explicit Fields(std::span<const std::byte> bytes)
       : rest_{reinterpret_cast<const char*>(bytes.data()), bytes.size()} {}
 
-  /// The next one; nullopt: there is none, or these bytes are no fields. They come from the network: trust no length.
+  /// The next one; nullopt: there is none, or these bytes are no fields. They come from the network: trust no
+  /// length.
   std::optional<std::string> next() {
     std::size_t size = 0;
     const char* const end = rest_.data() + rest_.size();

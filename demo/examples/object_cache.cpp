@@ -1,11 +1,12 @@
 // demo/examples/object_cache.cpp – large objects of a bucket, read through the cache in parts.
 //
-// The bucket is a folder here. Like one of S3 with versioning it replaces objects whole, and every state of an object has
-// a version id of its own. So two kinds of entry are enough:
+// The bucket is a folder here. Like one of S3 with versioning it replaces objects whole, and every state of
+// an object has a version id of its own. So two kinds of entry are enough:
 //   current:NAME       the version that is current, and its size. Erased when the object is replaced.
 //   part:VERSION:I     a megabyte of it. It never changes, so it can be old, but not wrong.
-// A reader gets all parts of one version, never a mixture, however many writers there are. In a region that is cut off
-// this is an older version, until `current` ends. The same holds after a writer that died between `put` and `erase`.
+// A reader gets all parts of one version, never a mixture, however many writers there are. In a region that
+// is cut off this is an older version, until `current` ends. The same holds after a writer that died between
+// `put` and `erase`.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -24,7 +25,8 @@
 using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
-/// The store behind the cache. Thread-safe; throws std::ios_base::failure or std::filesystem::filesystem_error.
+/// The store behind the cache. Thread-safe; throws std::ios_base::failure or
+/// std::filesystem::filesystem_error.
 class Bucket {
  public:
   explicit Bucket(fs::path folder) : folder_{std::move(folder)} {}

@@ -1,13 +1,16 @@
 // demo/examples/rate_limiter.cpp – so many requests a client and minute, whichever region they come to.
 //
-// The cache has no counters: where two nodes read 7 and write 8, one request is lost. So each node counts the requests
-// that it lets through under a key that no other node writes, and adds up the counts of all. It promises:
+// The cache has no counters: where two nodes read 7 and write 8, one request is lost. So each node counts the
+// requests that it lets through under a key that no other node writes, and adds up the counts of all. It
+// promises:
 //   - A client with fewer than `limit` requests in the window is never refused.
 //   - Nodes hear of each other's requests a network hop late. What they let through meanwhile comes on top.
-//   - A region that is cut off counts alone: a client gets at most `limit` requests in each part of the cluster.
+//   - A region that is cut off counts alone: a client gets at most `limit` requests in each part of the
+//     cluster.
 //   - Windows do not slide: around the end of one a client may make the requests of two.
 //   - An evicted count restarts at zero. Size the cache for two windows' clients; watch `Stats::evictions`.
-// Never to let one request too many through takes one place that counts for all, and a way to it for each request.
+// Never to let one request too many through takes one place that counts for all, and a way to it for each
+// request.
 #include <chrono>
 #include <cstdint>
 #include <iostream>
@@ -22,8 +25,8 @@
 using namespace std::chrono_literals;
 using Clock = std::chrono::system_clock;
 
-/// Thread-safe. One for each cache, as two would count under the same keys. The work of a request grows with the number
-/// of nodes: for tens of them.
+/// Thread-safe. One for each cache, as two would count under the same keys. The work of a request grows with
+/// the number of nodes: for tens of them.
 class RateLimiter {
  public:
   RateLimiter(geolru::Cache& cache, std::uint32_t limit, std::chrono::seconds window)

@@ -1,8 +1,9 @@
 // demo/examples/sessions.cpp – log in in one region, continue in another, log out everywhere.
 //
-// The cache is the only place that has the sessions, so any of them may be forgotten: its user logs in again. What
-// must not happen is that a session that was ended comes back. The last write of a key wins, so a request that wrote
-// the session anew to prolong it could undo a logout made meanwhile in another region. Here nobody does:
+// The cache is the only place that has the sessions, so any of them may be forgotten: its user logs in again.
+// What must not happen is that a session that was ended comes back. The last write of a key wins, so a
+// request that wrote the session anew to prolong it could undo a logout made meanwhile in another region.
+// Here nobody does:
 //   session:ID  is written once, at the login, and erased at the logout;
 //   active:ID   is written by requests, and means nothing without the other.
 //
@@ -29,13 +30,14 @@ using namespace std::chrono_literals;
 /// Thread-safe, as the cache is.
 class Sessions {
  public:
-  /// A session ends `lifetime` after its login, and earlier where no request came for `idle`. `other_regions` are to
-  /// know of it.
+  /// A session ends `lifetime` after its login, and earlier where no request came for `idle`. `other_regions`
+  /// are to know of it.
   Sessions(geolru::Cache& cache, std::size_t other_regions, std::chrono::milliseconds lifetime,
            std::chrono::milliseconds idle)
       : cache_{cache}, other_regions_{other_regions}, lifetime_{lifetime}, idle_{idle} {}
 
-  /// Returns the session's id, for a cookie. A node of every region knows it by then, unless one is slow or cut off.
+  /// Returns the session's id, for a cookie. A node of every region knows it by then, unless one is slow or
+  /// cut off.
   std::string begin(std::string_view user) {
     std::string id = new_id();
     cache_.set("active:" + id, "", {.ttl = idle_});

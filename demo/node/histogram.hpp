@@ -27,7 +27,8 @@ class Histogram {
     return filled;
   }
 
-  /// The smallest bucket top that at least `share` (0 to 1) of what was recorded does not exceed; 0 when empty.
+  /// The smallest bucket top that at least `share` (0 to 1) of what was recorded does not exceed; 0 when
+  /// empty.
   [[nodiscard]] static std::uint64_t quantile(
       const std::vector<std::pair<std::uint64_t, std::uint64_t>>& buckets, double share) {
     std::uint64_t total = 0;

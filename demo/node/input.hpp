@@ -10,8 +10,8 @@ namespace geolru::demo {
 
 class Input {
  public:
-  /// Blocks SIGTERM and SIGINT, so that only this class takes them. Construct it before any thread starts: threads
-  /// inherit the mask.
+  /// Blocks SIGTERM and SIGINT, so that only this class takes them. Construct it before any thread starts:
+  /// threads inherit the mask.
   Input();
 
   /// The next line without its end; nullopt at the end of input or when a signal asked to end.

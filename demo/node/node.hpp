@@ -1,4 +1,5 @@
-// demo/node/node.hpp – what geolru-node's commands act on, and the table of them. Serialised: one command at a time.
+// demo/node/node.hpp – what geolru-node's commands act on, and the table of them. Serialised: one command at
+// a time.
 #pragma once
 
 #include <chrono>
@@ -48,7 +49,8 @@ struct Command {
 [[nodiscard]] std::span<const Command> background_commands();  ///< Replays and latency probes.
 [[nodiscard]] std::span<const Command> inspect_commands();     ///< What the node and its protocol know.
 
-/// Carries out one line: words, or a JSON array of them. An answer is an object; one with "error" says what was wrong.
+/// Carries out one line: words, or a JSON array of them. An answer is an object; one with "error" says what
+/// was wrong.
 [[nodiscard]] Json execute(Node& node, std::string_view line);
 /// The same of a command and its arguments. `view` and `why` may run on other threads at the same time.
 [[nodiscard]] Json execute(Node& node, Arguments arguments);

@@ -52,8 +52,8 @@ Address parse_address(const std::string& where) {
   return address;
 }
 
-/// Whether a request was made for an address of numbers or for localhost. A name could be that of a foreign page, which
-/// has it lead here to read what this one shows ("DNS rebinding").
+/// Whether a request was made for an address of numbers or for localhost. A name could be that of a foreign
+/// page, which has it lead here to read what this one shows ("DNS rebinding").
 bool names_no_host(const char* host_header) {
   if (host_header == nullptr) return false;
   std::string_view host{host_header};

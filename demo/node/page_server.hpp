@@ -1,5 +1,5 @@
-// demo/node/page_server.hpp – serves the page of the live cluster over HTTP, to browsers of this machine unless told
-// otherwise. Thread-safe; has a thread of its own.
+// demo/node/page_server.hpp – serves the page of the live cluster over HTTP, to browsers of this machine
+// unless told otherwise. Thread-safe; has a thread of its own.
 #pragma once
 
 #include <functional>
@@ -22,7 +22,8 @@ class PageServer {
 using AskNode = std::function<Json(Arguments command)>;
 
 /// `where` is a port of 127.0.0.1, or IP:PORT with [] around an IPv6 address; port 0: a free one. Throws
-/// std::invalid_argument and std::runtime_error with words for the user, also where the node was built without it.
+/// std::invalid_argument and std::runtime_error with words for the user, also where the node was built
+/// without it.
 [[nodiscard]] std::unique_ptr<PageServer> serve_page(const std::string& where, AskNode ask);
 
 }  // namespace geolru::demo

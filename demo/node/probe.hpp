@@ -19,7 +19,8 @@ namespace geolru::demo {
 
 class Probe {
  public:
-  /// Looks for the marks of all other members five times a millisecond; if `every` is not 0, also writes own ones.
+  /// Looks for the marks of all other members five times a millisecond; if `every` is not 0, also writes own
+  /// ones.
   Probe(Cache& cache, std::string prefix, std::string own_key, std::chrono::milliseconds every);
   ~Probe();
 

@@ -1,6 +1,7 @@
-// demo/node/recent_writes.hpp – the keys that were written last, by whomever, as far as this node knows. Thread-safe.
-// A store keeps no list by time, so this looks at all that it holds, for a fiftieth of the time at most. Writers wait
-// meanwhile for the shard that is looked at: it is for people who watch a node, not for production.
+// demo/node/recent_writes.hpp – the keys that were written last, by whomever, as far as this node knows.
+// Thread-safe. A store keeps no list by time, so this looks at all that it holds, for a fiftieth of the time
+// at most. Writers wait meanwhile for the shard that is looked at: it is for people who watch a node, not for
+// production.
 #pragma once
 
 #include <chrono>

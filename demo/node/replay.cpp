@@ -18,7 +18,8 @@ std::uint64_t ns_since(steady_clock::time_point start) {
 }  // namespace
 
 sim::Trace take_share(sim::Trace trace, std::uint64_t share, std::uint64_t of) {
-  // Multiples of the golden ratio fall evenly and without a period that bursts in the trace could keep step with.
+  // Multiples of the golden ratio fall evenly and without a period that bursts in the trace could keep step
+  // with.
   constexpr std::uint64_t golden = 0x9e3779b97f4a7c15;
   std::vector<sim::Request> taken;
   for (std::size_t i = 0; i < trace.requests.size(); ++i) {

@@ -37,7 +37,8 @@ void CacheLoad::next_traced(std::size_t index, Us round_began) {
   const double spacing = 1e6 / (options_.operations_per_s * static_cast<double>(world_.size()));
   if (index == requests.size()) {
     index = 0;
-    // Every round has to advance virtual time, or a trace of one request would repeat for ever at one instant.
+    // Every round has to advance virtual time, or a trace of one request would repeat for ever at one
+    // instant.
     const bool keeps_own_pace = options_.trace->timed && world_.now() > round_began;
     round_began =
         world_.now() + (keeps_own_pace ? Us{0} : Us{std::max<std::int64_t>(1, std::llround(spacing))});
@@ -186,7 +187,8 @@ void CacheLoad::begin_counting() {
   for (auto& [of, flight] : flights_) flight.readers = 0;
 }
 
-/// To what the region's nodes hold together that are up; to nothing where one of them is bounded by bytes alone.
+/// To what the region's nodes hold together that are up; to nothing where one of them is bounded by bytes
+/// alone.
 void CacheLoad::resize_pool(std::size_t region, std::optional<NodeId> without) {
   std::size_t entries = 0;
   for (NodeId node = 0; node < world_.size(); ++node) {

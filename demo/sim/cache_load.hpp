@@ -1,5 +1,5 @@
-// demo/sim/cache_load.hpp – users of a cache: a request is a get_or_load or overwrites its key. Measures how the reads
-// of each region were answered. Serialised.
+// demo/sim/cache_load.hpp – users of a cache: a request is a get_or_load or overwrites its key. Measures how
+// the reads of each region were answered. Serialised.
 #pragma once
 
 #include <cstdint>

@@ -134,7 +134,8 @@ void Checker::stepped(NodeId node) {
     check_all_keys(node, view);
 }
 
-/// Of all nodes that run, also those that are paused: their faults last. That of a node that is down ended with it.
+/// Of all nodes that run, also those that are paused: their faults last. That of a node that is down ended
+/// with it.
 void Checker::note_clock_faults() {
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (!world_.up(node)) continue;
@@ -159,7 +160,8 @@ void Checker::check_true_time(NodeId node, const Write& write) const {
            std::to_string((write.made_at - newest->made_at).count() / 1000) + " ms before");
 }
 
-/// Looked at before the clock that the step before left is forgotten: whatever had expired by then was there to go.
+/// Looked at before the clock that the step before left is forgotten: whatever had expired by then was there
+/// to go.
 void Checker::check_evictions(NodeId node, NodeView& view, const crdt::StoreStats& stats) {
   const std::uint64_t evicted = stats.evictions - std::exchange(view.evictions, stats.evictions);
   const std::uint64_t expired = stats.expirations - std::exchange(view.expirations, stats.expirations);
@@ -176,7 +178,8 @@ void Checker::check_evictions(NodeId node, NodeView& view, const crdt::StoreStat
   });
 }
 
-/// Every retry has a pause, however quick the network: what ends as soon as it began is not begun again at once.
+/// Every retry has a pause, however quick the network: what ends as soon as it began is not begun again at
+/// once.
 void Checker::check_pace(NodeId node, NodeView& view) {
   const std::uint64_t begun = world_.engine(node).stats().catch_ups;
   if (world_.now() - view.pace_from >= 1s) {
@@ -331,8 +334,8 @@ void Checker::check_bounds(NodeId node, const crdt::StoreStats& stats) const {
          std::to_string(stats.reserve_bytes) + " of " + std::to_string(options.reserve_bytes));
   }
   const bool old_stubs_go = options.stub_age_min == Ms{0};
-  // A shard forgets a part of its stubs at once. It takes these out of a few buckets with each call that makes new ones,
-  // which are at most as many before it is through.
+  // A shard forgets a part of its stubs at once. It takes these out of a few buckets with each call that
+  // makes new ones, which are at most as many before it is through.
   const std::size_t stubs_max = options.stub_slots.value_or(0) + stats.reserve_bytes / reserve_bytes_per_stub;
   if (options.stub_slots && old_stubs_go &&
       stats.stubs > stubs_max + stubs_max / stubs_sifted_share + shards) {

@@ -51,7 +51,8 @@ class Checker final : public Watcher {
   /// Returns whether the origin's node is correctly quarantined: other nodes agree on a different wall time,
   /// so none of them receives its writes.
   [[nodiscard]] bool is_outvoted(Origin origin) const;
-  /// Two other clocks lie beyond the limit of an outlier, on one side. That is the least that it takes to be one.
+  /// Two other clocks lie beyond the limit of an outlier, on one side. That is the least that it takes to be
+  /// one.
   [[nodiscard]] bool may_be_outvoted(NodeId node) const;
   /// Whether some node is excused from agreement as yet, because its clock is outvoted.
   [[nodiscard]] bool is_any_outvoted() const;
@@ -59,8 +60,8 @@ class Checker final : public Watcher {
   [[nodiscard]] const History& history() const { return history_; }
   [[nodiscard]] std::uint64_t checks() const { return checks_; }
 
-  /// This node is made to lack this slot: audits may find that, with each other node one that either of the two began.
-  /// Until then it may take an older version from a link that has yet to deliver one.
+  /// This node is made to lack this slot: audits may find that, with each other node one that either of the
+  /// two began. Until then it may take an older version from a link that has yet to deliver one.
   void expect_repair(NodeId node, const crdt::Meta& lost);
 
   /// Throws a Violation with the seed, the time and the replay command.
@@ -112,8 +113,8 @@ class Checker final : public Watcher {
   /// Returns whether the node is correctly quarantined with a clock that is behind, and so refuses the write,
   /// or the GC horizons of its peers, until its clock catches up.
   [[nodiscard]] bool is_to_refuse(NodeId node, const Write& write) const;
-  /// Nodes that are up, but for outliers: these tell nobody what they know, also of the writes of others. By its wrong clock
-  /// one may be the last who knows.
+  /// Nodes that are up, but for outliers: these tell nobody what they know, also of the writes of others. By
+  /// its wrong clock one may be the last who knows.
   struct Tellers {
     std::vector<NodeId> nodes;
     std::vector<crdt::Stamps> gc_horizons;  // of each

@@ -144,8 +144,8 @@ Hlc Cluster::highest_gc_horizon() {
   return latest;
 }
 
-/// Slots that audits look at, and will for as long as that, and that somebody else holds as well. A node that is outvoted
-/// neither audits nor is audited.
+/// Slots that audits look at, and will for as long as that, and that somebody else holds as well. A node that
+/// is outvoted neither audits nor is audited.
 std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
   const Hlc gc_horizon = highest_gc_horizon();
   const WallMs until = world_->true_wall() + std::chrono::ceil<Ms>(time);
@@ -174,7 +174,8 @@ std::vector<Cluster::Loss> Cluster::slots_to_lose(Us time) {
 }
 
 void Cluster::loses_and_repairs(unsigned slots) {
-  // An audit takes two rounds of gossip to make sure, and any one may meet a peer that cannot compare just now.
+  // An audit takes two rounds of gossip to make sure, and any one may meet a peer that cannot compare just
+  // now.
   const Us timeout = Us{faults_.gossip_interval} * 600;
   Random random{faults_.seed};
   for (unsigned i = 0; i < slots; ++i) {
@@ -205,7 +206,8 @@ void Cluster::writes_in_real_time() {
   if (!is_wide(faults_) || !have_enough_stubs || !are_dialable || faults_.gossip_interval < Ms{1'000} ||
       checker_->is_any_outvoted())
     return;
-  // Into the region of a node that cannot be dialled, by the member there that takes writes in, and on to that node.
+  // Into the region of a node that cannot be dialled, by the member there that takes writes in, and on to
+  // that node.
   constexpr int hops = 3;
   const Us soon = hops * (way() + faults_.wake_lateness + 20ms);
   for (NodeId from = 0; from < world_->size(); ++from) {

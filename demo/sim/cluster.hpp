@@ -46,13 +46,13 @@ class Cluster {
   /// Throws a Violation if the audits do not find and repair each loss.
   void loses_and_repairs(unsigned slots);
 
-  /// After agreement: each node writes, and all others have it as soon as the ways there allow. Throws a Violation if one
-  /// has to wait for anti-entropy.
+  /// After agreement: each node writes, and all others have it as soon as the ways there allow. Throws a
+  /// Violation if one has to wait for anti-entropy.
   void writes_in_real_time();
 
-  /// After all that, of two nodes of which one forgets soon what it erases: the other begins anew, and resyncs for some
-  /// seconds, while keys that it has got by then are erased and forgotten. Throws a Violation if it does not come to hold
-  /// the others.
+  /// After all that, of two nodes of which one forgets soon what it erases: the other begins anew, and
+  /// resyncs for some seconds, while keys that it has got by then are erased and forgotten. Throws a
+  /// Violation if it does not come to hold the others.
   void resyncs_beside_erasures();
 
   /// Call last; needs two nodes. Sets one clock more than `max_drift` ahead while both nodes write. Each

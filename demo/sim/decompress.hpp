@@ -5,8 +5,8 @@
 
 namespace geolru::sim {
 
-/// Unpacks zstd and gzip, and returns content that is not compressed as it is. Throws std::runtime_error if the data is
-/// damaged or is in another well-known format, such as xz.
+/// Unpacks zstd and gzip, and returns content that is not compressed as it is. Throws std::runtime_error if
+/// the data is damaged or is in another well-known format, such as xz.
 [[nodiscard]] std::string decompress(std::string content);
 
 }  // namespace geolru::sim

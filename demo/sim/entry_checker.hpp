@@ -1,8 +1,8 @@
 // demo/sim/entry_checker.hpp – the invariants of entries with attributes. Serialised.
 //
 //   Tags        A node serves no entry that is older than an erase of one of its tags, once it holds that
-//               erase or its watermark covers it. It removes no entry for a tag that was not erased. It stores
-//               no load with a tag whose erase arrived while the load ran.
+//               erase or its watermark covers it. It removes no entry for a tag that was not erased. It
+//               stores no load with a tag whose erase arrived while the load ran.
 //   Attributes  Every copy of a value has the attributes that it was written with. So all nodes agree on its
 //               refresh time, and the LeaseChecker's rules cover the refreshes.
 //   Freshness   A read returns no value beyond the TTL that its writer chose, and none for an absent key.

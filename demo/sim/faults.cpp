@@ -122,8 +122,8 @@ void struggle(Faults& f, Random& r) {
   f.crashes = std::max(f.crashes, 3u);
 }
 
-/// Three seeds in eleven use attributes, and one of those also has nodes of protocol 5. The choice goes by the
-/// seed's number, so that it can leave the seeds alone which tests name.
+/// Three seeds in eleven use attributes, and one of those also has nodes of protocol 5. The choice goes by
+/// the seed's number, so that it can leave the seeds alone which tests name.
 void use_attributes(Faults& f, Random& r) {
   const std::uint64_t kind = f.seed % 11;
   if (kind != 0 && kind != 2 && kind != 7) return;
@@ -261,7 +261,8 @@ constexpr std::array all_knobs{
     knob<&Faults::records_lost>("records_lost"),
 };
 
-/// A switch for `dial_only=1`. It is not among `all_knobs`, because shrinking would then turn one field twice.
+/// A switch for `dial_only=1`. It is not among `all_knobs`, because shrinking would then turn one field
+/// twice.
 constexpr Knob one_dial_only{"one_dial_only", 0, [](const Faults& f) { return to_number(f.dial_only != 0); },
                              [](Faults& f, std::int64_t to) { f.dial_only = to != 0 ? 1 : 0; }};
 

@@ -63,8 +63,8 @@ struct Faults {
   // Faults: events per minute of virtual time in the whole cluster.
   unsigned link_cuts = 0, one_way_cuts = 0, region_cuts = 0, resets = 0;
   unsigned crashes = 0, leaves = 0, pauses = 0, slow_readers = 0, clock_changes = 0;
-  unsigned blips =
-      0;  ///< The clocks of one node, of several or of all step for a moment or a minute, and back.
+  /// The clocks of one node, of several or of all step for a moment or a minute, and back.
+  unsigned blips = 0;
   unsigned freezes = 0;    ///< A machine and its clocks stand still. The system clock is corrected later.
   unsigned drains = 0;     ///< A node drains, serves for a while, and then leaves and restarts.
   unsigned detours = 0;    ///< One direction is slow for a while: what goes by other nodes overtakes it.
@@ -79,13 +79,14 @@ struct Faults {
   int drift_ppm_max = 0;
   Ms blip_max{0};  ///< How far they step, either way.
 
-  /// Then a node begins anew, and no link lasts for more bytes than these until the cluster agrees; 0: links last.
+  /// Then a node begins anew, and no link lasts for more bytes than these until the cluster agrees; 0: links
+  /// last.
   std::size_t link_bytes = 0;
   /// After all that the clocks of two nodes are too far apart, while both write.
   bool clocks_apart = false;
   Us active_for{60'000'000};  ///< How long users and faults are active.
-  unsigned slots_lost =
-      0;  ///< Number of slots to remove after agreement without telling the engine, for audits to find.
+  /// Number of slots to remove after agreement without telling the engine, for audits to find.
+  unsigned slots_lost = 0;
   /// Per mille of the `records` messages that are lost, while the heartbeats after them arrive. No real
   /// network does that; it tests that the checker notices.
   unsigned records_lost = 0;

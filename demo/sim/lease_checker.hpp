@@ -1,6 +1,7 @@
 // demo/sim/lease_checker.hpp – checks the leases on loading a key. Serialised.
-// Always: no claim waits past `load_wait`, and a result that is shared comes from a load that began after the claim was made.
-// In a healthy region also: one node holds the lease at a time, and no claim waits for more than two loads.
+// Always: no claim waits past `load_wait`, and a result that is shared comes from a load that began after the
+// claim was made. In a healthy region also: one node holds the lease at a time, and no claim waits for more
+// than two loads.
 #pragma once
 
 #include <deque>
@@ -53,7 +54,8 @@ class LeaseChecker final : public Watcher {
   void check_grant(NodeId node, const Wait& wait);
   void check_shared(NodeId node, const Wait& wait, const crdt::BlockRef& value);
   void count_load(const Holder& holder, KeyHash hash);
-  /// Of what the nodes of a region know of each other, and of all links that came and went; nullopt: they do not agree.
+  /// Of what the nodes of a region know of each other, and of all links that came and went; nullopt: they do
+  /// not agree.
   [[nodiscard]] std::optional<std::size_t> membership(std::size_t region);
 
   /// Of timers, and of what waits for its turn.

@@ -1,5 +1,5 @@
-// demo/sim/load_checker.hpp – DESIGN.md's invariant of loads in true time, which no node of the world can see: a write
-// that began after a load did is not hidden by that load, or briefly. Serialised.
+// demo/sim/load_checker.hpp – DESIGN.md's invariant of loads in true time, which no node of the world can
+// see: a write that began after a load did is not hidden by that load, or briefly. Serialised.
 #pragma once
 
 #include <algorithm>
@@ -15,10 +15,11 @@
 
 namespace geolru::sim {
 
-/// A load hides a write if it wins over it though the write began later. It may do so for three times `max_drift`, as
-/// long as the clock of the node that loads is within `max_drift` of that of the node that writes, and of that of the node
-/// that serves it: other clocks may lift theirs, and must not matter. It may not do so at all where the write had come to the
-/// loading node before the load ended, whatever the clocks say.
+/// A load hides a write if it wins over it though the write began later. It may do so for three times
+/// `max_drift`, as long as the clock of the node that loads is within `max_drift` of that of the node that
+/// writes, and of that of the node that serves it: other clocks may lift theirs, and must not matter. It may
+/// not do so at all where the write had come to the loading node before the load ended, whatever the clocks
+/// say.
 class LoadChecker final : public Watcher {
  public:
   LoadChecker(World& world, const Checker& checker, Ms max_drift);

@@ -1,5 +1,5 @@
-// demo/sim/mute_checker.hpp – a peer that does not answer costs few fetches: it is asked for nothing more until something
-// came from it. Serialised.
+// demo/sim/mute_checker.hpp – a peer that does not answer costs few fetches: it is asked for nothing more
+// until something came from it. Serialised.
 #pragma once
 
 #include <map>
@@ -11,8 +11,8 @@
 
 namespace geolru::sim {
 
-/// Counts the fetches that one node sends another after the first that went unanswered was due, with no byte from the
-/// other in between.
+/// Counts the fetches that one node sends another after the first that went unanswered was due, with no byte
+/// from the other in between.
 class MuteChecker final : public Watcher {
  public:
   MuteChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
@@ -40,8 +40,8 @@ class MuteChecker final : public Watcher {
 
   /// A peer is asked, waited for and given up within this, the lateness of timers included.
   static constexpr Us due_after{1'000'000};
-  /// One for each link that the two nodes may have beside each other: a link of which nothing was asked is not known to be
-  /// mute.
+  /// One for each link that the two nodes may have beside each other: a link of which nothing was asked is
+  /// not known to be mute.
   static constexpr unsigned late_max = 2;
   /// Time until an unanswered link counts as mute. All fetches sent on it during that time count as one.
   static constexpr Us mute_after{250'000};

@@ -13,7 +13,8 @@ class Nemesis {
   Nemesis(World& world, const Faults& faults, std::uint64_t seed);
 
   void run();
-  /// Ends all faults: links, nodes, pauses, readers and clocks are well from here on; links may be short-lived.
+  /// Ends all faults: links, nodes, pauses, readers and clocks are well from here on; links may be
+  /// short-lived.
   void heal();
 
   enum Kind : std::size_t {

@@ -45,7 +45,8 @@ void OutlierChecker::started(NodeId node) {
   views_[node] = {};
 }
 
-/// Of an even number of peers the two in the middle are off as far as the median of all is, this node included.
+/// Of an even number of peers the two in the middle are off as far as the median of all is, this node
+/// included.
 bool OutlierChecker::is_outlier(NodeId node) const {
   const Ms limit = world_.store(node).options().max_drift / 2;
   const gossip::PeerMedian peers = world_.engine(node).peers_clock(world_.now_at(node));

@@ -1,5 +1,5 @@
-// demo/sim/outlier_checker.hpp – a node that finds its own clock wrong sends no stamp of its own that is later than the last
-// before. Serialised.
+// demo/sim/outlier_checker.hpp – a node that finds its own clock wrong sends no stamp of its own that is
+// later than the last before. Serialised.
 #pragma once
 
 #include <optional>

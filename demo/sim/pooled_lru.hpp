@@ -1,5 +1,5 @@
-// demo/sim/pooled_lru.hpp – one exact LRU of entries, as if all nodes of a region were a single cache that saw every
-// request: the yardstick of a region's hit ratio. Serialised.
+// demo/sim/pooled_lru.hpp – one exact LRU of entries, as if all nodes of a region were a single cache that
+// saw every request: the yardstick of a region's hit ratio. Serialised.
 #pragma once
 
 #include <cstddef>
@@ -18,8 +18,9 @@ class PooledLru {
  public:
   explicit PooledLru(std::size_t capacity = 0) : capacity_{capacity} {}
 
-  /// Whether the key is held and has not expired by `now`. Afterwards it is held as the one used last; a read that
-  /// missed inserts it for `ttl`, one that hit leaves its expiry alone. `now` never decreases from call to call.
+  /// Whether the key is held and has not expired by `now`. Afterwards it is held as the one used last; a read
+  /// that missed inserts it for `ttl`, one that hit leaves its expiry alone. `now` never decreases from call
+  /// to call.
   bool read(crdt::KeyHash key, Us now, Us ttl);
   /// Holds the key for `ttl`, as the one used last.
   void write(crdt::KeyHash key, Us now, Us ttl);

@@ -124,8 +124,8 @@ void Recorder::thin_out() {
   all_.samples = std::move(kept);
 }
 
-/// A node knows a version if it holds that or a later one, or was told that it has heard of all up to there. A write that was
-/// lost with its node is nowhere any more, and none lacks it.
+/// A node knows a version if it holds that or a later one, or was told that it has heard of all up to there.
+/// A write that was lost with its node is nowhere any more, and none lacks it.
 void Recorder::compare(std::vector<Place>& places) const {
   std::vector<std::size_t> known(places.size());
   for (const KeyHash hash : written_) {

@@ -1,5 +1,6 @@
-// demo/sim/recorder.hpp – records a run for its page: how the cluster was over time, faults, messages and the transcript.
-// Serialised. However long the run, the recording stays small: whenever there is too much of it, every second sample goes.
+// demo/sim/recorder.hpp – records a run for its page: how the cluster was over time, faults, messages and the
+// transcript. Serialised. However long the run, the recording stays small: whenever there is too much of it,
+// every second sample goes.
 #pragma once
 
 #include <cstdint>

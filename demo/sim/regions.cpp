@@ -11,11 +11,12 @@ namespace {
 
 constexpr std::size_t count = 10;
 
-/// Average round trips in milliseconds between regions of Amazon Web Services, the upper triangle of the table
-/// "Latency Between AWS Global Regions" as reproduced at
+/// Average round trips in milliseconds between regions of Amazon Web Services, the upper triangle of the
+/// table "Latency Between AWS Global Regions" as reproduced at
 /// https://acomputerscientistlearnsaws.blogspot.com/2017/04/aws-regions.html (April 2017).
 constexpr std::array<std::array<double, count>, count> round_trip_ms{{
-    // us-east us-west us-west-2 eu-west eu-central ap-northeast ap-northeast-2 ap-southeast ap-southeast-2 sa-east
+    // us-east us-west us-west-2 eu-west eu-central ap-northeast ap-northeast-2 ap-southeast ap-southeast-2
+    // sa-east
     {0, 72.74, 86.98, 80.55, 88.66, 145.3, 178.4, 216.7, 230.0, 119.5},
     {0, 0, 19.46, 153.2, 166.6, 102.5, 131.5, 174.0, 157.5, 192.7},
     {0, 0, 0, 137.0, 159.5, 89.1, 118.3, 161.4, 162.2, 182.7},

@@ -20,8 +20,8 @@ struct RegionReport {
   std::string name;
   std::uint64_t gets = 0;  ///< Reads, each a get_or_load.
   std::uint64_t sets = 0;  ///< Overwrites. Loads count apart.
-  /// Reads by who answered them: the node that was asked, another one of the region, another region, the loader. The rest
-  /// of `gets` was lost with its node, or still waited at the end.
+  /// Reads by who answered them: the node that was asked, another one of the region, another region, the
+  /// loader. The rest of `gets` was lost with its node, or still waited at the end.
   std::uint64_t by_this_node = 0, by_neighbour = 0, by_other_region = 0, by_loader = 0;
   /// Fetches that found the value, from the miss until it was here, by the region of the node that sent it.
   Delays fetched_near, fetched_far;

@@ -21,8 +21,8 @@ namespace geolru::sim {
 
 namespace {
 
-/// A seed that takes so much of a processor's time has stopped getting anywhere; so has one that takes so long, however
-/// busy the machine is.
+/// A seed that takes so much of a processor's time has stopped getting anywhere; so has one that takes so
+/// long, however busy the machine is.
 constexpr unsigned cpu_seconds_max = 120, seconds_max = 1'800;
 
 Tally tally_of(Cluster& cluster) {
@@ -188,8 +188,9 @@ std::vector<gossip::EngineStats> stats_by_node(World& world) {
   return stats;
 }
 
-/// A cluster that does not come to rest has one excuse. A node judges its clock by the peers that it is linked with, and
-/// by round trips. Both vary, so a wall time that is far enough from some others can be an outlier on and off.
+/// A cluster that does not come to rest has one excuse. A node judges its clock by the peers that it is
+/// linked with, and by round trips. Both vary, so a wall time that is far enough from some others can be an
+/// outlier on and off.
 void check_only_outliers_flap(Cluster& cluster, const std::vector<gossip::EngineStats>& before) {
   Checker& checker = cluster.checker();
   World& world = cluster.world();

@@ -38,8 +38,8 @@ struct SeedOptions {
 /// The same in a process of its own.
 [[nodiscard]] Outcome run_apart(const Faults& faults, const SeedOptions& options = {});
 
-/// Turns a failing run down, one number at a time, as long as the same invariant fails. Calls `tried` after each
-/// attempt. The result is `faults` itself if it does not fail.
+/// Turns a failing run down, one number at a time, as long as the same invariant fails. Calls `tried` after
+/// each attempt. The result is `faults` itself if it does not fail.
 [[nodiscard]] Faults shrink(const Faults& faults, const SeedOptions& options,
                             const std::function<void(const Faults&, const Outcome&)>& tried);
 

@@ -29,7 +29,8 @@ struct Dialect {
   bool aligned = false;  ///< A run of separators counts as one, so that no field is empty.
 };
 
-/// Returns the position of the quote that closes a field at the start of `line`, if the field is quoted as in RFC 4180.
+/// Returns the position of the quote that closes a field at the start of `line`, if the field is quoted as in
+/// RFC 4180.
 std::optional<std::size_t> closing_quote(std::string_view line) {
   if (!line.starts_with('"')) return std::nullopt;
   std::size_t at = line.find('"', 1);
@@ -37,7 +38,8 @@ std::optional<std::size_t> closing_quote(std::string_view line) {
   return at == std::string_view::npos ? std::nullopt : std::optional{at};
 }
 
-/// Returns the trimmed and unquoted fields of a line, without a trailing comment and without empty fields at the end.
+/// Returns the trimmed and unquoted fields of a line, without a trailing comment and without empty fields at
+/// the end.
 Fields split_fields(std::string_view line, const Dialect& dialect) {
   Fields fields;
   while (!line.empty()) {
@@ -147,7 +149,8 @@ struct Layout {
 
 // -- Lines ---------------------------------------------------------------------------------------------
 
-/// Returns true for a blank line, and for a comment that cannot be a request: "#tag 30" is a request for "#tag".
+/// Returns true for a blank line, and for a comment that cannot be a request: "#tag 30" is a request for
+/// "#tag".
 bool is_remark(std::string_view line) {
   line = text::trim(line);
   if (line.size() == 5 && line.starts_with("sep=")) return true;  // Excel's hint at the separator
@@ -155,8 +158,8 @@ bool is_remark(std::string_view line) {
          line.starts_with("##");
 }
 
-/// Picks the dialect that turns most of the lines into a key and numbers. Keys may themselves contain separators, so the
-/// presence of a character proves nothing. A file of keys alone is split at white space.
+/// Picks the dialect that turns most of the lines into a key and numbers. Keys may themselves contain
+/// separators, so the presence of a character proves nothing. A file of keys alone is split at white space.
 Dialect detect_dialect(const std::vector<std::string_view>& lines) {
   Dialect best{" \t", true};
   std::size_t best_score = 0;
@@ -173,7 +176,8 @@ Dialect detect_dialect(const std::vector<std::string_view>& lines) {
       best_score = score;
     }
   }
-  // Repeated tabs align columns if every line has the same number of values. Otherwise they stand for empty cells.
+  // Repeated tabs align columns if every line has the same number of values. Otherwise they stand for empty
+  // cells.
   if (best.separators == "\t") {
     const auto values = [](std::string_view line) { return split_fields(line, {"\t", true}).size(); };
     best.aligned =
@@ -229,7 +233,8 @@ class TraceParser {
     }
   }
 
-  /// A line such as "#recorded today" is a comment, because it does not have the shape of this file's requests.
+  /// A line such as "#recorded today" is a comment, because it does not have the shape of this file's
+  /// requests.
   [[nodiscard]] bool is_comment(const Fields& fields) const {
     if (!fields[0].starts_with('#')) return false;
     return fields.size() == 1 ? has_columns_ : !is_numeral(fields[1]);

@@ -1,9 +1,9 @@
 // demo/sim/trace.hpp – recorded requests from a text file, one a line: `key[ size[ ttl[ t_ms]]]`. Values.
 //
-// The size is in bytes, the TTL in seconds and the time in milliseconds since the first request, unless a value names its
-// unit. Spaces, tabs, commas, semicolons or bars separate the columns, and a field may be quoted. A header row may name the
-// columns in any order. Blank lines and comments that start with '#' are skipped. The file may be compressed with zstd or
-// gzip.
+// The size is in bytes, the TTL in seconds and the time in milliseconds since the first request, unless a
+// value names its unit. Spaces, tabs, commas, semicolons or bars separate the columns, and a field may be
+// quoted. A header row may name the columns in any order. Blank lines and comments that start with '#' are
+// skipped. The file may be compressed with zstd or gzip.
 #pragma once
 
 #include <cstdint>

@@ -28,7 +28,8 @@ class Transcript final : public Watcher {
   void said(NodeId node, gossip::Severity severity, const std::string& text) override;
   void happened(const std::string& what) override;
 
-  /// Returns a hash of all writes, reads, deliveries and outputs so far, and of the counters of all engines and stores.
+  /// Returns a hash of all writes, reads, deliveries and outputs so far, and of the counters of all engines
+  /// and stores.
   [[nodiscard]] std::uint64_t hash() const;
 
  private:

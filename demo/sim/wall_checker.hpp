@@ -1,6 +1,6 @@
-// demo/sim/wall_checker.hpp – a node's wall time takes part in no step of the system's clock that passes soon, unless another
-// node's wall time lies there, or lay there when it was heard last; nor in one that stays, as long as its peers agree with
-// the node. Serialised.
+// demo/sim/wall_checker.hpp – a node's wall time takes part in no step of the system's clock that passes
+// soon, unless another node's wall time lies there, or lay there when it was heard last; nor in one that
+// stays, as long as its peers agree with the node. Serialised.
 #pragma once
 
 #include <optional>
@@ -41,8 +41,8 @@ class WallChecker final : public Watcher {
     gossip::SteadyMs thawed_at{};
     std::optional<Us> agreed_since;  // with all others, two at least, until the last look
     Us next_look{};
-    std::vector<Place>
-        left;  // lately, the last one last: a node that looks seldom enough sees no short stay elsewhere
+    // lately, the last one last: a node that looks seldom enough sees no short stay elsewhere
+    std::vector<Place> left;
   };
 
   /// How far a node's wall time was off until then.
@@ -66,8 +66,8 @@ class WallChecker final : public Watcher {
   static constexpr Us agrees_for{10'000'000}, looks_every{1'000'000};
   /// Of what one node knows of another's clock: the way of a message, and the time since.
   static constexpr Ms known_within{3'000};
-  /// Then the link of a node that was not heard since is given up, and its clock with it; also of one that is down, as nobody
-  /// may have told, and whose last words may have been on their way for as long.
+  /// Then the link of a node that was not heard since is given up, and its clock with it; also of one that is
+  /// down, as nobody may have told, and whose last words may have been on their way for as long.
   static constexpr Us heard_within{20'000'000};
   /// Of wake-ups.
   static constexpr Ms late_most{500};

@@ -43,7 +43,8 @@ struct NodeSpec {
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
 [[nodiscard]] crdt::StoreOptions tiny_store(std::size_t entries, std::size_t stubs);
 
-/// A system's wall clock: virtual time since the simulated epoch, wrong by `skew`, and by more as time passes.
+/// A system's wall clock: virtual time since the simulated epoch, wrong by `skew`, and by more as time
+/// passes.
 struct WallClock {
   Us skew{0};
   int drift_ppm = 0;
@@ -82,7 +83,8 @@ class Watcher {
   virtual ~Watcher() = default;
   virtual void wrote(NodeId, const Write&) {}
   virtual void read(NodeId, const std::string& /*key*/, const std::optional<std::string>& /*value*/) {}
-  /// Whether the value that was asked of others is in the node's store. May come before World::fetch() returns.
+  /// Whether the value that was asked of others is in the node's store. May come before World::fetch()
+  /// returns.
   virtual void fetch_ended(NodeId, KeyHash, bool /*found*/) {}
   /// Called for every output of an engine, before it is carried out.
   virtual void decided(NodeId, const gossip::Output&) {}
@@ -192,7 +194,8 @@ class World : private Hosts {
   std::optional<std::string> look_up(NodeId node, const std::string& key);
   /// The same for who had it fetched, which does not count as another use.
   std::optional<std::string> look_up_fetched(NodeId node, const std::string& key);
-  /// Asks others for the value, until Watcher::fetch_ended() tells the outcome. False: this world has no fetches.
+  /// Asks others for the value, until Watcher::fetch_ended() tells the outcome. False: this world has no
+  /// fetches.
   bool fetch(NodeId node, const std::string& key);
   /// Claims the lease on a key, and calls `then` with the answer unless the node is down or paused by then.
   /// Returns false if nodes in this world do not share keys.

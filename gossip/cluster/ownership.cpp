@@ -13,8 +13,8 @@ constexpr std::size_t bytes_per_entry = 1024;
 /// A store counts as full when less than 1/64 of its capacity is free, because eviction leaves some slack.
 constexpr std::size_t slack_divisor = 64;
 
-/// Makes members count by their origin if they share an identity, because they would own the same keys. Unless
-/// `are_known`, all members count by their origin, since a member of protocol 5 ranks them that way.
+/// Makes members count by their origin if they share an identity, because they would own the same keys.
+/// Unless `are_known`, all members count by their origin, since a member of protocol 5 ranks them that way.
 void forget_unusable_identities(std::vector<crdt::Owners::Member>& members, bool are_known) {
   std::ranges::sort(members, {}, &crdt::Owners::Member::identity);
   for (auto first = members.begin(); first != members.end();) {

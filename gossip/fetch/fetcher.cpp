@@ -40,9 +40,9 @@ bool Fetcher::begin(Now now, crdt::KeyHash hash, Fetching::Reach reach) {
   return true;
 }
 
-/// Returns the peers to ask, in order: a draining owner of the key, its owners in this region, the member next
-/// in line to own it, the node that wrote `version`, and the nearest node of another region, which asks that
-/// region's owners.
+/// Returns the peers to ask, in order: a draining owner of the key, its owners in this region, the member
+/// next in line to own it, the node that wrote `version`, and the nearest node of another region, which asks
+/// that region's owners.
 std::vector<LinkId> Fetcher::rank_sources(Now now, crdt::KeyHash hash, crdt::Version version,
                                           Fetching::Reach reach) {
   const crdt::Owners* const owners = ownership_.owners();

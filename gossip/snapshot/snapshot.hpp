@@ -26,8 +26,8 @@ class Unusable : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Writes a snapshot, and returns the number of values in it. `state` comes from Engine::save. If the store is
-/// written after that call, the snapshot is inconsistent and the caller must discard it.
+/// Writes a snapshot, and returns the number of values in it. `state` comes from Engine::save. If the store
+/// is written after that call, the snapshot is inconsistent and the caller must discard it.
 std::uint64_t write(crdt::Store& store, std::string_view cluster, const SavedState& state, WallMs now,
                     const Sink& sink);
 

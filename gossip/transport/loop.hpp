@@ -24,8 +24,8 @@ struct LoopOptions {
   Security security;
   /// If the port of `listen` is in use, share it as shared_port.hpp describes, instead of throwing.
   bool share_port = false;
-  /// Optional. Called by the Loop's constructor once the port is bound, and before the engine exists. May fill
-  /// the store and change the engine's options.
+  /// Optional. Called by the Loop's constructor once the port is bound, and before the engine exists. May
+  /// fill the store and change the engine's options.
   std::function<void(EngineOptions&)> before_start = nullptr;
 };
 

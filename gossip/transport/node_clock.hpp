@@ -21,8 +21,8 @@ namespace geolru::gossip {
 /// Returns the system's wall clock, which may jump. Nodes use NodeClock instead.
 [[nodiscard]] WallMs system_now();
 
-/// Returns how far one clock is ahead of a steady one. Both arguments return std::chrono::nanoseconds. A pause
-/// of the thread between the readings would count as a difference, so the measurement is then repeated.
+/// Returns how far one clock is ahead of a steady one. Both arguments return std::chrono::nanoseconds. A
+/// pause of the thread between the readings would count as a difference, so the measurement is then repeated.
 template <typename ReadOther, typename ReadSteady>
 [[nodiscard]] Ms measure_lead(ReadOther read_other, ReadSteady read_steady) {
   constexpr std::chrono::microseconds pause_max{200};

@@ -38,8 +38,8 @@ class Waker {
     return {.wake = (state & woken) != 0, .writes = (state & written) != 0};
   }
 
-  /// Sets whether the loop calls take() soon enough without being woken for writes. If polling ends while writes
-  /// are pending, the loop is woken for them. Only the loop thread calls this method.
+  /// Sets whether the loop calls take() soon enough without being woken for writes. If polling ends while
+  /// writes are pending, the loop is woken for them. Only the loop thread calls this method.
   void set_polled(bool is_polled) {
     if (is_polled == ((state_.load(std::memory_order_relaxed) & polled) != 0)) return;
     const unsigned before = state_.fetch_xor(polled, std::memory_order_acq_rel);

@@ -1,9 +1,9 @@
-// gossip/transport/write_poller.hpp – decides whether writers wake the loop, or the loop looks for their writes.
-// Only the loop thread may use it.
+// gossip/transport/write_poller.hpp – decides whether writers wake the loop, or the loop looks for their
+// writes. Only the loop thread may use it.
 //
-// Waking the loop costs a writer a system call of several microseconds, many times the cost of the write itself.
-// While writes are frequent, a timer wakes the loop instead. A node without connections has nobody to send its
-// writes to, so the engine's regular rounds suffice.
+// Waking the loop costs a writer a system call of several microseconds, many times the cost of the write
+// itself. While writes are frequent, a timer wakes the loop instead. A node without connections has nobody to
+// send its writes to, so the engine's regular rounds suffice.
 #pragma once
 
 #include <chrono>
@@ -19,8 +19,8 @@ namespace geolru::gossip::transport {
 class WriteRate {
  public:
   using Time = std::chrono::steady_clock::time_point;
-  /// Writes become frequent when `close_writes_min` in a row each come within `close_gap` of the previous one.
-  /// They stay so until none has come for `idle_gap`.
+  /// Writes become frequent when `close_writes_min` in a row each come within `close_gap` of the previous
+  /// one. They stay so until none has come for `idle_gap`.
   static constexpr unsigned close_writes_min = 3;
   static constexpr std::chrono::microseconds close_gap{300};
   static constexpr std::chrono::microseconds idle_gap{500};
@@ -47,8 +47,8 @@ class WritePoller {
   /// Throws std::system_error.
   WritePoller(uv_loop_t* loop, Waker& waker);
 
-  /// Called at the end of each iteration of the loop. `found_writes` says whether a writer had called since the
-  /// previous iteration.
+  /// Called at the end of each iteration of the loop. `found_writes` says whether a writer had called since
+  /// the previous iteration.
   void on_turn(WriteRate::Time now, bool found_writes, bool has_connections) noexcept;
 
  private:

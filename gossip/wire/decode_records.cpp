@@ -1,5 +1,5 @@
-// gossip/wire/decode_records.cpp – decodes and checks the columns of a batch of records, which several messages
-// carry.
+// gossip/wire/decode_records.cpp – decodes and checks the columns of a batch of records, which several
+// messages carry.
 #include <bit>
 #include <vector>
 

@@ -1,5 +1,5 @@
-// gossip/wire/decoding.hpp – the checks that the decoders of all messages share. Internal to gossip/wire/. Pure
-// functions, which throw Malformed.
+// gossip/wire/decoding.hpp – the checks that the decoders of all messages share. Internal to gossip/wire/.
+// Pure functions, which throw Malformed.
 #pragma once
 
 #include <span>

@@ -123,7 +123,8 @@ struct Testimony {
 
   bool is_unconfirmed = false;  ///< The sender was restored from a snapshot, and is not confirmed yet.
   std::uint32_t revision = 0;   ///< Changes when another catch-up would bring an unconfirmed receiver news.
-  Ms witnessed{};  ///< For how long the sender, or the nodes that it caught up from, have followed the cluster.
+  /// For how long the sender, or the nodes that it caught up from, have followed the cluster.
+  Ms witnessed{};
   std::vector<Origin> awaited = {};   ///< The members that the snapshots behind the sender's knowledge knew.
   std::vector<Origin> included = {};  ///< The ended runs whose knowledge the sender has.
 

@@ -82,8 +82,8 @@ geolru_status guarded_write(geolru_token* out, Write write) {
   return guarded([&] { store_token(write(), out); });
 }
 
-/// Runs `call(geolru_result*)`, a C callback that produces a value. Returns nullopt for GEOLRU_MISS, and throws
-/// CallbackError for an error.
+/// Runs `call(geolru_result*)`, a C callback that produces a value. Returns nullopt for GEOLRU_MISS, and
+/// throws CallbackError for an error.
 template <typename Call>
 std::optional<Loaded> produce(Call call) {
   geolru_result result;

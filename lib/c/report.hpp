@@ -11,8 +11,8 @@
 
 namespace geolru::c_api {
 
-/// The C struct `View`, with the texts and the array of `Item` that it points to. The caller gets a pointer to
-/// the base class, and `destroy` casts it back.
+/// The C struct `View`, with the texts and the array of `Item` that it points to. The caller gets a pointer
+/// to the base class, and `destroy` casts it back.
 template <typename View, typename Item = char>
 class Report : public View {
  public:

@@ -113,21 +113,21 @@ typedef struct geolru_result geolru_result;
 GEOLRU_API geolru_status geolru_result_set(geolru_result* result, const char* value, size_t value_size,
                                            const geolru_entry_options* options);
 
-/// Reads the value of a key from its source. Returns the status of geolru_result_set, GEOLRU_MISS if the source
-/// has no value, or an error. After an error, all callers that share the load get GEOLRU_ERROR_CALLBACK and the
-/// last error message of the loader's thread.
+/// Reads the value of a key from its source. Returns the status of geolru_result_set, GEOLRU_MISS if the
+/// source has no value, or an error. After an error, all callers that share the load get
+/// GEOLRU_ERROR_CALLBACK and the last error message of the loader's thread.
 typedef geolru_status (*geolru_loader)(void* context, const char* key, size_t key_size,
                                        geolru_result* result);
 
-/// Reads the values of up to 1,024 keys, and sets `results[i]` for each `keys[i]` that the source has. Returns
-/// GEOLRU_OK or an error.
+/// Reads the values of up to 1,024 keys, and sets `results[i]` for each `keys[i]` that the source has.
+/// Returns GEOLRU_OK or an error.
 typedef geolru_status (*geolru_many_loader)(void* context, const geolru_bytes* keys, size_t count,
                                             geolru_result* const* results);
 
 // -- A clock for tests -------------------------------------------------------------------------------
 
-/// geolru::ManualClock: its time moves only in geolru_clock_advance, which is thread-safe. It may be freed while
-/// options or caches still use it.
+/// geolru::ManualClock: its time moves only in geolru_clock_advance, which is thread-safe. It may be freed
+/// while options or caches still use it.
 typedef struct geolru_clock geolru_clock;
 
 /// Returns NULL if there is no memory.
@@ -238,8 +238,8 @@ GEOLRU_API geolru_status geolru_fetch_async(geolru_cache* cache, const char* key
 GEOLRU_API geolru_status geolru_fetch_many_async(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                                  geolru_many_done done, void* context);
 
-/// The duty to finish a load. Exactly one of the three calls below must get it, on any thread. That call frees
-/// the promise, even if it fails; the load then fails with the same error.
+/// The duty to finish a load. Exactly one of the three calls below must get it, on any thread. That call
+/// frees the promise, even if it fails; the load then fails with the same error.
 typedef struct geolru_promise geolru_promise;
 GEOLRU_API geolru_status geolru_promise_set(geolru_promise* promise, const char* value, size_t value_size,
                                             const geolru_entry_options* options);
@@ -250,8 +250,8 @@ GEOLRU_API geolru_status geolru_promise_fail(geolru_promise* promise, const char
 
 /// The callbacks of one geolru_get_or_load_async.
 typedef struct geolru_async_load {
-  /// Starts reading the value from its source, and returns without waiting. It owns `promise`. It is called at
-  /// most once. For a refresh (`refresh_after`), that may be after `done`.
+  /// Starts reading the value from its source, and returns without waiting. It owns `promise`. It is called
+  /// at most once. For a refresh (`refresh_after`), that may be after `done`.
   void (*start)(void* context, const char* key, size_t key_size, geolru_promise* promise);
   geolru_done done;
   /// Called once, when the cache no longer needs `context`, also if the call fails. May be NULL.
@@ -265,7 +265,8 @@ GEOLRU_API geolru_status geolru_get_or_load_async(geolru_cache* cache, const cha
 
 // -- Writing -----------------------------------------------------------------------------------------
 
-/// Sets a key on this node at once, and on the others a network hop later. A `ttl_ms` of 0 is the default TTL.
+/// Sets a key on this node at once, and on the others a network hop later. A `ttl_ms` of 0 is the default
+/// TTL.
 GEOLRU_API geolru_status geolru_set(geolru_cache* cache, const char* key, size_t key_size, const char* value,
                                     size_t value_size, int64_t ttl_ms, geolru_token* out);
 GEOLRU_API geolru_status geolru_set_with(geolru_cache* cache, const char* key, size_t key_size,
@@ -277,8 +278,8 @@ GEOLRU_API geolru_status geolru_set_many(geolru_cache* cache, const geolru_bytes
                                          const geolru_entry_options* options, geolru_token* out);
 
 /// Computes a new value from `current`, which is NULL if the key has none. Returns the status of
-/// geolru_result_set, whose options are ignored, GEOLRU_MISS to leave the key alone, or an error. It may run more
-/// than once.
+/// geolru_result_set, whose options are ignored, GEOLRU_MISS to leave the key alone, or an error. It may run
+/// more than once.
 typedef geolru_status (*geolru_updater)(void* context, const geolru_bytes* current, geolru_result* result);
 /// Replaces a value atomically, on this node only. Returns GEOLRU_MISS if the updater left the key alone.
 GEOLRU_API geolru_status geolru_update(geolru_cache* cache, const char* key, size_t key_size,
@@ -321,8 +322,8 @@ typedef struct geolru_listing {
   size_t count;
 } geolru_listing;
 
-/// Lists up to `count` of this node's entries whose keys begin with `prefix`. Start with a `*cursor` of 0, and
-/// repeat until it is 0 again. A listing may be empty before that.
+/// Lists up to `count` of this node's entries whose keys begin with `prefix`. Start with a `*cursor` of 0,
+/// and repeat until it is 0 again. A listing may be empty before that.
 GEOLRU_API geolru_status geolru_scan(const geolru_cache* cache, uint64_t* cursor, size_t count,
                                      const char* prefix, size_t prefix_size, geolru_listing** out);
 GEOLRU_API void geolru_listing_free(geolru_listing* listing);

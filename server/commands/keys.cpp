@@ -135,7 +135,8 @@ class KeyFilter {
       throw CommandError{"ERR a pattern may have " + std::to_string(pattern_bytes_max) + " bytes"};
   }
 
-  /// Calls `visit(name)` for the matches among the next `count` keys at most. Returns the number of keys tested.
+  /// Calls `visit(name)` for the matches among the next `count` keys at most. Returns the number of keys
+  /// tested.
   template <typename Visit>
   std::size_t step(Cursor& cursor, std::size_t count, Visit visit) const {
     const std::vector<Found> found = cache_.scan(cursor, count, prefix_);

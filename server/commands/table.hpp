@@ -15,8 +15,8 @@ namespace geolru::server {
 
 using Arguments = std::span<const std::string_view>;
 
-/// One run of a command. The handler writes exactly one reply, throws, starts a job, or returns because it must
-/// wait for a fetch.
+/// One run of a command. The handler writes exactly one reply, throws, starts a job, or returns because it
+/// must wait for a fetch.
 struct Call {
   Node& node;
   Session& session;
@@ -27,8 +27,8 @@ struct Call {
   Buffer& out;
   Reply reply;
 
-  /// Brings the value of the command's only key to this node, if only other nodes hold it. Returns false if the
-  /// handler must return and wait.
+  /// Brings the value of the command's only key to this node, if only other nodes hold it. Returns false if
+  /// the handler must return and wait.
   [[nodiscard]] bool gather_key();
 
   /// Parses an argument. Throws Redis' error for a bad number.

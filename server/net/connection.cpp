@@ -220,7 +220,8 @@ void Connection::shut_down_if_sent() {
 }
 
 void Connection::on_tick() {
-  // Reading pauses while the session waits, which may be for ever. Only a read shows that the client has left.
+  // Reading pauses while the session waits, which may be for ever. Only a read shows that the client has
+  // left.
   if (!is_reading_ && has_peer_hung_up(descriptor())) set_reading(true);
   if (!deadline_) return;
   const std::size_t queued = uv_stream_get_write_queue_size(&socket_.stream);

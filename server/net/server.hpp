@@ -19,8 +19,8 @@
 
 namespace geolru::server {
 
-/// The listening sockets. They are opened before the cache starts, so that a taken port is reported before the
-/// node joins its cluster or consumes its snapshot.
+/// The listening sockets. They are opened before the cache starts, so that a taken port is reported before
+/// the node joins its cluster or consumes its snapshot.
 struct Sockets {
   /// Replaces each port 0 in `settings` by the port that was picked. Throws std::system_error.
   explicit Sockets(Settings& settings);

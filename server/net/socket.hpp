@@ -29,7 +29,8 @@ void check_host(const std::string& host);
 void check_socket_path(const std::string& path);
 [[nodiscard]] bool is_loopback(const std::string& host);
 
-/// Listens on each address of `hosts`. If `port` is 0, it is replaced by a free one. Throws std::system_error.
+/// Listens on each address of `hosts`. If `port` is 0, it is replaced by a free one. Throws
+/// std::system_error.
 [[nodiscard]] std::vector<Socket> listen_on_tcp(const std::vector<std::string>& hosts, std::uint16_t& port);
 
 /// Listens at `path`, and replaces a socket that a dead process left there. Throws std::system_error.

@@ -75,8 +75,8 @@ char take_escaped(std::string_view& rest) {
   return known == std::string_view::npos ? letter : "\n\r\t\b\a"[known];
 }
 
-/// Moves the word at the start of `rest` to the end of `out`, by the quoting rules of redis-cli. Returns false
-/// if its quotes are unbalanced.
+/// Moves the word at the start of `rest` to the end of `out`, by the quoting rules of redis-cli. Returns
+/// false if its quotes are unbalanced.
 bool take_word(std::string_view& rest, std::string& out) {
   std::optional<char> quote;
   while (!rest.empty()) {

@@ -40,14 +40,15 @@ Ref wrap_promise(SharedPromise promise) {
   return Box<SharedPromise>::wrap(std::make_unique<SharedPromise>(std::move(promise)));
 }
 
-/// The meeting point of the library's callbacks and the Python caller. Thread-safe. A call has two events: the
-/// library may ask for the loader, and it then reports the outcome. Only a refresh asks after the outcome. Python
-/// collects the events with wait(), or has them posted.
+/// The meeting point of the library's callbacks and the Python caller. Thread-safe. A call has two events:
+/// the library may ask for the loader, and it then reports the outcome. Only a refresh asks after the
+/// outcome. Python collects the events with wait(), or has them posted.
 class CallState {
  public:
   using Steady = std::chrono::steady_clock;
 
-  /// Must be made before the library's call begins, so that the deadline here is not later than the library's.
+  /// Must be made before the library's call begins, so that the deadline here is not later than the
+  /// library's.
   explicit CallState(std::optional<Ms> wait_at_most = std::nullopt) {
     constexpr Ms rounding{2};  // The library reads its clock in whole milliseconds.
     if (wait_at_most) deadline_ = Steady::now() + *wait_at_most - rounding;
@@ -70,7 +71,8 @@ class CallState {
     announce(std::move(lock));
   }
 
-  /// Returns the value if the library's call has delivered one before it returned. The outcome is then not posted.
+  /// Returns the value if the library's call has delivered one before it returned. The outcome is then not
+  /// posted.
   [[nodiscard]] std::optional<Value> take_hit() {
     const std::lock_guard lock{mutex_};
     if (!is_hit_) return std::nullopt;

@@ -2,8 +2,8 @@
 //
 // The module has one rule for threads: no thread of the library ever takes the GIL. Their results go into a
 // Mailbox or a Call, where Python's threads collect them. So the GIL cannot be part of a deadlock, and the
-// library's threads are unaffected by the end of the interpreter. Everything here needs the GIL unless it says
-// otherwise.
+// library's threads are unaffected by the end of the interpreter. Everything here needs the GIL unless it
+// says otherwise.
 #pragma once
 
 #define Py_LIMITED_API 0x030b0000
@@ -60,7 +60,8 @@ class Kept {
   std::shared_ptr<Cell> cell_;
 };
 
-/// An exception that the library does not log, because its text is empty. The package logs failed loads itself.
+/// An exception that the library does not log, because its text is empty. The package logs failed loads
+/// itself.
 struct Unlogged : std::exception {
   [[nodiscard]] const char* what() const noexcept override { return ""; }
 };
@@ -98,8 +99,9 @@ PyObject* guarded(Body body) {
   }
 }
 
-// Once the interpreter has ended, CPython ends a daemon thread that wants the GIL with pthread_exit. In the next
-// two functions, such a thread sleeps for ever instead, because the destructors up its stack need the GIL.
+// Once the interpreter has ended, CPython ends a daemon thread that wants the GIL with pthread_exit. In the
+// next two functions, such a thread sleeps for ever instead, because the destructors up its stack need the
+// GIL.
 
 /// Returns `function(argument)` as a new reference, or null if the function raises.
 [[nodiscard]] PyObject* call_function(PyObject* function, PyObject* argument) noexcept;

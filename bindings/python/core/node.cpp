@@ -16,7 +16,8 @@ std::size_t total_size(const std::vector<std::string_view>& texts) {
   return size;
 }
 
-/// Calls `wait(slice)` without the GIL until it succeeds or `timeout` is over, and handles signals in between.
+/// Calls `wait(slice)` without the GIL until it succeeds or `timeout` is over, and handles signals in
+/// between.
 template <typename Wait>
 Ref wait_in_slices(Ms timeout, Wait wait) {
   using Steady = std::chrono::steady_clock;

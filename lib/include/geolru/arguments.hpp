@@ -43,8 +43,8 @@ template <typename Loader>
 using ManyLoaderResult = typename decltype(find_loader_result<Loader, std::span<const std::string_view>,
                                                               std::vector<std::string>>())::type;
 
-/// Calls a loader with the argument that it takes, and returns `convert(result)`. The result may refer to that
-/// argument, so it is converted while the argument exists.
+/// Calls a loader with the argument that it takes, and returns `convert(result)`. The result may refer to
+/// that argument, so it is converted while the argument exists.
 template <typename Owned, typename Loader, typename View, typename Convert>
 auto call_loader(Loader& loader, View wanted, Convert convert) {
   if constexpr (std::invocable<Loader&, View>) {
@@ -74,9 +74,9 @@ using EntryList = std::initializer_list<std::pair<ListedText, Mapped>>;
 
 }  // namespace detail
 
-/// A callable that reads the value of a key from its source, such as a database; nullopt: the source has none.
-/// It takes a `std::string_view`, a `const std::string&` or nothing. It returns `std::optional<std::string>`, or
-/// `std::optional<Loaded>` to choose the TTL and add tags.
+/// A callable that reads the value of a key from its source, such as a database; nullopt: the source has
+/// none. It takes a `std::string_view`, a `const std::string&` or nothing. It returns
+/// `std::optional<std::string>`, or `std::optional<Loaded>` to choose the TTL and add tags.
 template <typename Loader>
 concept ByteLoader = std::is_convertible_v<detail::LoaderResult<Loader>, std::optional<std::string>> ||
     std::is_convertible_v<detail::LoaderResult<Loader>, std::optional<Loaded>>;

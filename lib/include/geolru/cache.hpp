@@ -57,9 +57,9 @@ struct WaitFor {
   std::size_t neighbours = 0;  ///< Number of other members of the own region.
 };
 
-/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. Only these calls block: `fetch`,
-/// `get_or_load` and their `_many` forms; `get`, `read` and `get_many` with `Options::loader`; the `wait` calls,
-/// `drain` and `close`. Any call may throw std::bad_alloc.
+/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. Only these calls block:
+/// `fetch`, `get_or_load` and their `_many` forms; `get`, `read` and `get_many` with `Options::loader`; the
+/// `wait` calls, `drain` and `close`. Any call may throw std::bad_alloc.
 ///
 /// Calls for many keys take a span of views, any other range of strings, or a braced list: `{"a", "b"}`.
 ///
@@ -481,7 +481,8 @@ class GEOLRU_API Cache {
   /// Like `get_or_load_async`; see `load`. `hit` is set before any callback runs.
   void load_async(std::string_view key, AsyncLoader loader, LoadCallback done, SetOptions options,
                   const Value* rejected, bool* hit);
-  /// Logs a warning if `prefix` has been used for another type. Does nothing if `cache` has yet to be constructed.
+  /// Logs a warning if `prefix` has been used for another type. Does nothing if `cache` has yet to be
+  /// constructed.
   static void note_type(const Cache* cache, std::string_view prefix, std::string_view type);
 
   std::optional<WriteToken> update_with(

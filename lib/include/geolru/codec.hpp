@@ -107,7 +107,8 @@ struct Codec<std::vector<std::byte>> {
 
 namespace detail {
 
-// Without a valid codec these functions do nothing, so that the static_assert of TypedCache is the only error.
+// Without a valid codec these functions do nothing, so that the static_assert of TypedCache is the only
+// error.
 
 template <typename T>
 auto encode(const T& value) {

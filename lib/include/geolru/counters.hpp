@@ -19,8 +19,8 @@ struct StoreCounters {
   std::uint64_t writes_delayed = 0;  ///< Writes, or batches of them, that waited for memory.
   std::uint64_t expirations = 0;     ///< Values dropped because they had expired.
   std::uint64_t stubs_dropped = 0;   ///< Stubs forgotten early, for lack of memory.
-  std::uint64_t shards_walked =
-      0;  ///< Shards scanned for catch-ups that reach back further than change rings.
+  /// Shards scanned for catch-ups that reach back further than change rings.
+  std::uint64_t shards_walked = 0;
 };
 
 /// Counters of loaders, and of values that callers decode.
@@ -76,8 +76,8 @@ struct ReplicationCounters {
   std::uint64_t links_opened = 0;  ///< Connections whose handshake succeeded.
   std::uint64_t links_lost = 0;    ///< Of these, those that ended.
   std::uint64_t lives = 1;  ///< Incarnations: 1, plus one each time this node had to take a new origin.
-  std::uint64_t lives_from_nothing =
-      0;  ///< Incarnations that began with an empty store, after a wrong clock.
+  /// Incarnations that began with an empty store, after a wrong clock.
+  std::uint64_t lives_from_nothing = 0;
   std::uint64_t ingress_failovers =
       0;                             ///< Times writes entered a region through another than the best member.
   std::uint64_t ingress_hedges = 0;  ///< Times a second member was used beside a stuck one.

@@ -11,7 +11,8 @@ namespace geolru {
 struct Problem {
   /// A stable word for alerts. Later versions may add more.
   ///   - `seed_unreachable`: the node has no link, and a seed does not resolve or answer.
-  ///   - `refused`: a handshake failed for another cluster name, version, `max_ttl`, `max_drift`, secret or certificate.
+  ///   - `refused`: a handshake failed for another cluster name, version, `max_ttl`, `max_drift`, secret or
+  ///     certificate.
   ///   - `clock`: this node's clock, or that of a linked node, is wrong.
   ///   - `region_behind`: the writes of another region have been missing for 10 s or more.
   ///   - `member_unreachable`: a member of any region has not been heard of for 10 s, and may still run.
@@ -30,8 +31,8 @@ struct Health {
   /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.
   bool caught_up = false;
   std::vector<Problem> problems = {};  ///< Empty in health.
-  /// The node is ready, and has pulled its share of the region's keys from its neighbours, or there is nothing
-  /// to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
+  /// The node is ready, and has pulled its share of the region's keys from its neighbours, or there is
+  /// nothing to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
   bool warm = false;
 };
 

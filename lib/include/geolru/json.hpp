@@ -5,8 +5,8 @@
 //   geolru::TypedCache<User> users{cache, "user:"};
 //
 // Numbers, enums, strings and arrays or vectors of numbers keep their raw format. A trivially copyable struct
-// is stored as JSON if it has conversions, but as raw memory without this header. So include this header where
-// you define the conversions.
+// is stored as JSON if it has conversions, but as raw memory without this header. So include this header
+// where you define the conversions.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -72,16 +72,17 @@ concept OtherJsonType = !PlainValue<T> && JsonConvertible<T>;
 
 }  // namespace detail
 
-/// Stores a value as compact JSON text, which programs in any language can read. To use it for a type that has
-/// another codec by default, derive the specialisation of Codec from it.
+/// Stores a value as compact JSON text, which programs in any language can read. To use it for a type that
+/// has another codec by default, derive the specialisation of Codec from it.
 ///
-/// Text does not decode if it is not JSON, is nested more than 256 deep, or makes `from_json` throw. So a type
-/// can gain members while old values are cached, if its `from_json` gives them defaults.
+/// Text does not decode if it is not JSON, is nested more than 256 deep, or makes `from_json` throw. So a
+/// type can gain members while old values are cached, if its `from_json` gives them defaults.
 template <typename T>
 struct JsonCodec {
   using Json = std::conditional_t<detail::JsonDocument<T>, T, nlohmann::json>;
 
-  /// Throws nlohmann::json::type_error for a string that is not UTF-8, and std::length_error for deep nesting.
+  /// Throws nlohmann::json::type_error for a string that is not UTF-8, and std::length_error for deep
+  /// nesting.
   static std::string encode(const T& value) {
     const Json& json = as_json(value);
     std::string text = json.dump();

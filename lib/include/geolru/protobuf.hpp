@@ -16,8 +16,8 @@
 
 namespace geolru {
 
-/// Stores a message in the binary wire format, so programs in any language and with older or newer schemas can
-/// read it. Unknown fields are kept. Bytes that are malformed or lack a required field do not decode.
+/// Stores a message in the binary wire format, so programs in any language and with older or newer schemas
+/// can read it. Unknown fields are kept. Bytes that are malformed or lack a required field do not decode.
 template <std::derived_from<google::protobuf::MessageLite> Message>
 struct Codec<Message> {
   /// Throws std::invalid_argument if a required field is missing, and std::length_error beyond 2 GiB.

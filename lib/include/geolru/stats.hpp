@@ -41,8 +41,8 @@ struct Member {
   std::string origin = {};  ///< Id of the member's current incarnation: 16 hexadecimal digits, as in logs.
   std::chrono::system_clock::time_point since{};  ///< When that incarnation began, by the member's clock.
   MemberState state = MemberState::alive;
-  bool lag_known =
-      false;  ///< `lag` is a measurement. False until this node has caught up with the member once.
+  /// `lag` is a measurement. False until this node has caught up with the member once.
+  bool lag_known = false;
 };
 
 /// How far behind another region this node may be.
@@ -68,7 +68,8 @@ struct Stats : Counters {
   std::size_t capacity_bytes = 0;  ///< `Options::capacity_bytes`.
   /// Bytes of memory that the cache holds from the system: `bytes`, free memory in between, values that were
   /// replaced or evicted but are still read, and entries that are yet to be evicted for a large value. Beside
-  /// `pinned_bytes` and `reserve_bytes`, at most 1.15 × `capacity_bytes` + 4 MiB, whatever sizes the values have.
+  /// `pinned_bytes` and `reserve_bytes`, at most 1.15 × `capacity_bytes` + 4 MiB, whatever sizes the values
+  /// have.
   std::size_t resident_bytes = 0;
   /// Part of `resident_bytes` that cannot be given back, since callers hold values there.
   std::size_t pinned_bytes = 0;

@@ -34,9 +34,10 @@ struct TypedEvent {
   std::uint64_t key_hash = 0;  ///< Of the key with its prefix.
 };
 
-/// Typed access to a Cache, which has to outlive it. Each call works like the call of Cache with the same name,
-/// and callbacks get keys without their prefix. A value that does not decode counts in `Stats::misses` and
-/// `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec throws.
+/// Typed access to a Cache, which has to outlive it. Each call works like the call of Cache with the same
+/// name, and callbacks get keys without their prefix. A value that does not decode counts in `Stats::misses`
+/// and `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec
+/// throws.
 template <typename T>
 class TypedCache {
   static_assert(std::movable<T>,
@@ -108,8 +109,8 @@ class TypedCache {
 
   // -- Loading -----------------------------------------------------------------------------------------
 
-  /// The loader takes a `std::string_view`, a `const std::string&` or nothing, and returns `std::optional<T>` or
-  /// `std::optional<TypedLoaded<T>>`. A value that does not decode is loaded anew and overwritten.
+  /// The loader takes a `std::string_view`, a `const std::string&` or nothing, and returns `std::optional<T>`
+  /// or `std::optional<TypedLoaded<T>>`. A value that does not decode is loaded anew and overwritten.
   template <typename Loader>
   std::optional<T> get_or_load(std::string_view key, Loader&& loader, SetOptions options = {}) {
     constexpr bool is_loader = detail::TypedResult<detail::LoaderResult<Loader>, T>;
@@ -123,9 +124,9 @@ class TypedCache {
     return get_or_load(key, loader, detail::options_with_ttl(ttl));
   }
 
-  /// The loader returns pairs of a key and a `T` or a `TypedLoaded<T>`. Values that do not decode are loaded anew
-  /// and overwritten. The result is nullopt where another program overwrites such a value meanwhile with one
-  /// that does not decode either.
+  /// The loader returns pairs of a key and a `T` or a `TypedLoaded<T>`. Values that do not decode are loaded
+  /// anew and overwritten. The result is nullopt where another program overwrites such a value meanwhile with
+  /// one that does not decode either.
   template <typename Loader>
   Values get_or_load_many(std::span<const std::string_view> keys, Loader&& loader, SetOptions options = {}) {
     constexpr bool is_loader = ManyLoader<Loader, TypedLoaded<T>> || ManyLoader<Loader, T>;
@@ -174,9 +175,10 @@ class TypedCache {
     fetch_many_async(detail::KeyViews{keys}.all(), std::move(done));
   }
 
-  /// `loader(std::string_view key, TypedPromise<T>)` starts the work. `done(std::optional<T>, std::exception_ptr)`
-  /// receives the result. A value that does not decode is loaded anew and overwritten, which may take a second
-  /// call of the loader. If that value does not decode either, the result is nullopt.
+  /// `loader(std::string_view key, TypedPromise<T>)` starts the work.
+  /// `done(std::optional<T>, std::exception_ptr)` receives the result. A value that does not decode is loaded
+  /// anew and overwritten, which may take a second call of the loader. If that value does not decode either,
+  /// the result is nullopt.
   template <typename Loader>
   void get_or_load_async(std::string_view key, Loader loader,
                          Callback<std::optional<T>, std::exception_ptr> done, SetOptions options = {}) {
@@ -211,8 +213,8 @@ class TypedCache {
     return set_all(entries, std::move(options));
   }
 
-  /// `change(std::optional<T> current)` returns the new `std::optional<T>`, or nullopt to leave the key alone. A
-  /// value that does not decode counts as absent.
+  /// `change(std::optional<T> current)` returns the new `std::optional<T>`, or nullopt to leave the key
+  /// alone. A value that does not decode counts as absent.
   template <typename Change>
   std::optional<WriteToken> update(std::string_view key, Change&& change, SetOptions options = {}) {
     constexpr bool is_change = std::is_invocable_r_v<std::optional<T>, Change&, std::optional<T>>;
@@ -253,8 +255,8 @@ class TypedCache {
     return found;
   }
 
-  /// Watches the keys that have the prefix of this TypedCache and then that of `selected`. The watch may outlive
-  /// the TypedCache.
+  /// Watches the keys that have the prefix of this TypedCache and then that of `selected`. The watch may
+  /// outlive the TypedCache.
   [[nodiscard]] Subscription watch(Watch selected, std::function<void(const TypedEvent<T>&)> callback) {
     if (!callback) return cache_->watch(std::move(selected), nullptr);  // This throws.
     selected.prefix.insert(0, prefix_);

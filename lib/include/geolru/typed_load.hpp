@@ -63,8 +63,8 @@ class TypedPromise {
   /// Whether the promise has yet to be fulfilled.
   explicit operator bool() const { return static_cast<bool>(promise_); }
 
-  /// Ends the load with a `T`, a `TypedLoaded<T>`, an optional of either, or nullopt. If the codec throws, the
-  /// load fails with that exception.
+  /// Ends the load with a `T`, a `TypedLoaded<T>`, an optional of either, or nullopt. If the codec throws,
+  /// the load fails with that exception.
   template <detail::TypedResult<T> Result = T>
   void set_value(Result&& result) {
     std::optional<Loaded> encoded;

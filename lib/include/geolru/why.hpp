@@ -18,8 +18,8 @@ struct Why {
     expired,     ///< Its time to live is over. It may still be held for `stale_if_error`.
     erased,      ///< `erase` won.
     cleared,     ///< It is older than a `clear`.
-    /// Evicted for lack of memory. A read fetches it again. A local cache of more than about a thousand entries
-    /// may forget evictions at once.
+    /// Evicted for lack of memory. A read fetches it again. A local cache of more than about a thousand
+    /// entries may forget evictions at once.
     evicted,
     /// The value came from another node, and was not stored because it would have displaced entries that are
     /// read here. A read fetches it.
