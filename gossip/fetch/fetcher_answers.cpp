@@ -40,17 +40,18 @@ void Fetcher::resume(Now now, Link& link) {
 void Fetcher::answer(Now now, Link& link, PeerRequest& request) {
   const Fetch& fetch = request.fetch;
   const bool is_expired = now.steady > request.expires_at;
+  const bool may_forward = request.may_forward && fetch.or_newer && !is_expired;
   while (!request.is_answered() && outbox_.can_send(link, Priority::data)) {
     Fetched frame{.whole = fetch.whole};
     for (std::size_t bytes = 0; !request.is_answered() && bytes < limits::records_frame_bytes_target;) {
       const KeyVersion& wanted = fetch.wanted[request.next++];
-      if (is_expired) {
-        frame.missing.push_back(wanted.hash);
-      } else if (auto held =
-                     fetch.whole ? record_for_audit(now, wanted) : value_for(now, wanted, fetch.or_newer)) {
+      std::optional<crdt::Outgoing> held;
+      if (!is_expired)
+        held = fetch.whole ? record_for_audit(now, wanted) : value_for(now, wanted, fetch.or_newer);
+      if (held) {
         if (held->block && !crdt::is_large(*held->block)) bytes += held->block->content().size();
         frame.records.push_back(*std::move(held));
-      } else if (!fetch.or_newer || !request.may_forward || !fetch_for_peer(now, link, wanted)) {
+      } else if (!may_forward || !fetch_for_peer(now, link, wanted)) {
         frame.missing.push_back(wanted.hash);
       }
     }
