@@ -33,8 +33,7 @@ class Database {
     run("CREATE TABLE IF NOT EXISTS users (id TEXT PRIMARY KEY, name TEXT NOT NULL)");
   }
 
-  /// Runs a statement with these values; what it writes is committed then. Returns the first text that it
-  /// finds.
+  /// Runs a statement with these values, and commits it. Returns the first text of its result.
   std::optional<std::string> run(const char* sql, const std::vector<std::string>& values = {}) {
     sqlite3_stmt* prepared = nullptr;
     int status = sqlite3_prepare_v2(connection_.get(), sql, -1, &prepared, nullptr);
