@@ -48,7 +48,10 @@ inline void check_key(std::string_view key) {
   if (key.size() > crdt::limits::key_bytes_max) refuse_size("key", key.size(), crdt::limits::key_bytes_max);
 }
 
-struct Cache::Impl {
+// Without this attribute, a nested class would be exported like Cache itself.
+#define GEOLRU_HIDDEN [[gnu::visibility("hidden")]]
+
+struct GEOLRU_HIDDEN Cache::Impl {
   explicit Impl(Setup&& setup, Options&& options);
 
   /// Returns the value that this node holds, and counts a hit or a miss. A caller with a loader passes `due`,
