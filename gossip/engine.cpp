@@ -21,7 +21,13 @@ Engine::State::State(EngineOptions engine_options, crdt::Store& engine_store, No
                     timers.now(Timer::fetches);  // A fetch may be waiting for the value.
                   }},
       leases{*this, replication.replica, cluster.ownership, replication.transfers, replication.sender},
-      fetcher{*this, replication.replica, cluster.ownership, leases, replication.transfers},
+      fetcher{*this,
+              replication.replica,
+              cluster.ownership,
+              cluster.membership,
+              leases,
+              replication.transfers,
+              [this](Now at) { return sessions.is_joining(at); }},
       sessions{*this, now, cluster, replication, leases, fetcher},
       incarnation{*this, now, cluster, replication, sessions} {
   replication.backlog.update_acknowledged(now);
@@ -146,6 +152,7 @@ void Engine::wake(Now now) {
   }
   if (is_due(Timer::round)) s.on_round(now);
   if (is_due(Timer::gossip)) s.on_gossip_round(now);
+  if (is_due(Timer::joining)) s.fetcher.on_joining_tick(now);
   if (is_due(Timer::fetches)) s.fetcher.on_tick(now);
   if (is_due(Timer::claims)) s.leases.on_claims_tick(now);
   if (is_due(Timer::leases)) s.leases.on_leases_tick(now);
@@ -172,6 +179,7 @@ void Engine::State::on_round(Now now) {
   replication.sender.begin_round(now, false);
   replication.receiver.on_tick();
   replication.transfers.on_tick(now);
+  fetcher.on_round(now);
   cluster.topology.on_tick(now);
   replication.catch_up_client.schedule_requests();
   replication.catch_up_client.region_source().on_tick(now);
@@ -263,7 +271,7 @@ void Engine::expedite(Now now) {
   state_->replication.sender.pump_all(now);
 }
 
-void Engine::fetch(Now now, std::span<const crdt::KeyHash> hashes) { state_->fetcher.fetch(now, hashes); }
+void Engine::fetch(Now now, std::span<const FetchRequest> requests) { state_->fetcher.fetch(now, requests); }
 
 void Engine::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
   state_->leases.claim(now, hash, id, reports_taken);

@@ -68,8 +68,9 @@ class Engine {
 
   /// Sends heartbeats now and requests acknowledgements from all peers, for a caller that waits for them.
   void expedite(Now now);
-  /// Fetches missed keys from peers. Each hash gets one FetchEnded output, even if its key is unknown.
-  void fetch(Now now, std::span<const crdt::KeyHash> hashes);
+  /// Fetches missed keys from peers. Each request that has a caller gets one FetchEnded output within
+  /// `fetch_timeout`, even if its key is unknown.
+  void fetch(Now now, std::span<const FetchRequest> requests);
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
   /// With `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's
@@ -100,6 +101,8 @@ class Engine {
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now) const;
   [[nodiscard]] Health health(Now now) const;
   [[nodiscard]] bool is_ready(Now now) const;
+  /// Returns Health::joining.
+  [[nodiscard]] bool is_joining(Now now) const;
   /// Returns true while the values that were restored from a snapshot wait for a confirmation.
   [[nodiscard]] bool withholds_restored() const;
   /// Returns true if this node has applied `write` and all earlier writes of its origin.

@@ -68,12 +68,15 @@ std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
 
 Health Engine::health(Now now) const {
   Health health = state_->sessions.health().report(now);
+  health.joining = is_joining(now);
   health.warm = state_->sessions.is_warm(now);
   state_->replication.restoration.add_to(health, now);
   return health;
 }
 
 bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready(now); }
+
+bool Engine::is_joining(Now now) const { return state_->sessions.is_joining(now); }
 
 bool Engine::withholds_restored() const { return state_->replication.restoration.withholds(); }
 

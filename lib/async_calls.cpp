@@ -44,7 +44,7 @@ class AsyncFetch final : public Scheduler::Job {
   Poll advance() {
     if (!turn_) turn_.emplace(calls_.fetch_turns_, misses_.size(), *this);
     if (!turn_->is_granted()) return no_deadline;
-    if (!fetching_) fetching_.emplace(calls_.loader_, misses_, *this);
+    if (!fetching_) fetching_.emplace(calls_.loader_, misses_, Fetching::Then::returns, *this);
     return fetching_->poll();
   }
 
@@ -279,9 +279,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   std::optional<KeyLoad> load_;
 };
 
-void AsyncCalls::fetch(std::span<const std::string_view> keys, std::vector<std::optional<Value>> values,
+void AsyncCalls::fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values,
                        FetchManyCallback done) {
-  std::vector<Miss> misses = misses_among(keys, values);
   std::erase_if(misses, [this](const Miss& miss) { return !loader_.is_worth_fetching(miss); });
   if (misses.empty()) return deliver(done, std::move(values));
   callbacks_->start_here(

@@ -32,9 +32,8 @@ class AsyncCalls {
  public:
   explicit AsyncCalls(Loader& loader) : loader_{loader} {}
 
-  /// Fetches the keys that have no value in `values`, and passes all values to `done`.
-  void fetch(std::span<const std::string_view> keys, std::vector<std::optional<Value>> values,
-             FetchManyCallback done);
+  /// Fetches `misses`, which point into `values`, and passes all values to `done`.
+  void fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values, FetchManyCallback done);
   /// Loads a key that was missed. A stored value that equals `rejected`, which may be null, counts as absent.
   void load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
             SetOptions options);

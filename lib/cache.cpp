@@ -98,13 +98,15 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
 }
 
 std::optional<WriteToken> Cache::update_with(
-    std::string_view key,
+    std::string_view key, const crdt::Block* fetched,
     const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
     const SetOptions& options) {
   check_key(key);
   impl().policy.check(options);
-  for (;;) {
-    const crdt::BlockRef held = impl().store.get_unused(key, impl().clock.now());
+  for (;; fetched = nullptr) {
+    crdt::BlockRef held = impl().store.get_unused(key, impl().clock.now());
+    if (!held && fetched != nullptr && fetched->has_key(key) && impl().loader.is_latest(*fetched))
+      held = crdt::BlockRef::share(fetched);
     const std::optional<std::string> value = change(held ? std::optional{held->value()} : std::nullopt);
     if (!value) return std::nullopt;
     check_value(*value);

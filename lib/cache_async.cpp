@@ -9,29 +9,40 @@
 
 namespace geolru {
 
-void Cache::fetch_async(std::string_view key, FetchCallback done) {
-  look_up_async(key, std::move(done), nullptr);
+void Cache::fetch_async(std::string_view key, FetchCallback done) { fetch_async(key, std::move(done), {}); }
+
+void Cache::fetch_async(std::string_view key, FetchCallback done, FetchOptions options) {
+  look_up_async(key, std::move(done), nullptr, options);
 }
 
-void Cache::look_up_async(std::string_view key, FetchCallback done, bool* hit) {
+void Cache::look_up_async(std::string_view key, FetchCallback done, bool* hit, FetchOptions options) {
   Impl& cache = impl();
   std::optional<Value> value = cache.find(key);
   if (hit != nullptr) *hit = value.has_value();
   if (value) return deliver(done, std::move(value));
-  cache.async.fetch({&key, 1}, std::vector<std::optional<Value>>(1),
-                    [done = std::move(done)](std::vector<std::optional<Value>> values) {
-                      deliver(done, std::move(values.front()));
+  std::vector<std::optional<Value>> values(1);
+  std::vector<Miss> misses = misses_among({&key, 1}, values, options);
+  cache.async.fetch(std::move(misses), std::move(values),
+                    [done = std::move(done)](std::vector<std::optional<Value>> fetched) {
+                      deliver(done, std::move(fetched.front()));
                     });
 }
 
 void Cache::fetch_many_async(std::span<const std::string_view> keys, FetchManyCallback done) {
-  look_up_many_async(keys, std::move(done), nullptr);
+  fetch_many_async(keys, std::move(done), {});
+}
+
+void Cache::fetch_many_async(std::span<const std::string_view> keys, FetchManyCallback done,
+                             FetchOptions options) {
+  look_up_many_async(keys, std::move(done), nullptr, options);
 }
 
 void Cache::look_up_many_async(std::span<const std::string_view> keys, FetchManyCallback done,
-                               std::vector<bool>* hits) {
+                               std::vector<bool>* hits, FetchOptions options) {
   Impl& cache = impl();
-  cache.async.fetch(keys, cache.find_many(keys, hits), std::move(done));
+  std::vector<std::optional<Value>> values = cache.find_many(keys, hits);
+  std::vector<Miss> misses = misses_among(keys, values, options);
+  cache.async.fetch(std::move(misses), std::move(values), std::move(done));
 }
 
 void Cache::get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,

@@ -43,7 +43,8 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       loader{{store, clock, loop, throttle, policy, inherited,
               [this](const crdt::Written& written) { wrote(written); }},
              replicated ? options.fetch_timeout : crdt::Ms::zero(),
-             options.load_wait},
+             options.load_wait,
+             options.reach},
       loop{with_restore(std::move(setup.loop)), store, clock} {
   log_snapshot_lines();
   if (!replicated) return;

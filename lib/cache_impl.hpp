@@ -68,6 +68,8 @@ struct GEOLRU_HIDDEN Cache::Impl {
   void refresh_if_due(const crdt::Block& hit);
   /// Returns the result of `get` for a key that this node does not hold.
   [[nodiscard]] std::optional<Value> get_missed(std::string_view key);
+  /// Returns nullopt for a null block, and for one which records that the source has no value.
+  [[nodiscard]] std::optional<FetchedEntry> to_entry(crdt::BlockRef block);
   /// Defined in cache_read.cpp, which alone uses it.
   [[nodiscard]] const crdt::Block* find_block(const crdt::EpochDomain::Guard& reading, std::string_view key);
 

@@ -111,9 +111,11 @@ bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit) {
       });
 }
 
-std::optional<Value> Cache::fetch(std::string_view key) {
+std::optional<Value> Cache::fetch(std::string_view key) { return fetch(key, {}); }
+
+std::optional<Value> Cache::fetch(std::string_view key, FetchOptions options) {
   bool hit = false;
-  return look_up(key, hit);
+  return look_up(key, hit, options);
 }
 
 std::vector<std::optional<Value>> Cache::get_many(std::span<const std::string_view> keys) {
@@ -121,24 +123,29 @@ std::vector<std::optional<Value>> Cache::get_many(std::span<const std::string_vi
 }
 
 std::vector<std::optional<Value>> Cache::fetch_many(std::span<const std::string_view> keys) {
-  return look_up_many(keys, Reading::fetch, nullptr);
+  return fetch_many(keys, {});
 }
 
-std::optional<Value> Cache::look_up(std::string_view key, bool& hit) {
+std::vector<std::optional<Value>> Cache::fetch_many(std::span<const std::string_view> keys,
+                                                    FetchOptions options) {
+  return look_up_many(keys, Reading::fetch, nullptr, options);
+}
+
+std::optional<Value> Cache::look_up(std::string_view key, bool& hit, FetchOptions options) {
   Impl& cache = impl();
   std::optional<Value> value = cache.find(key);
   hit = value.has_value();
-  const Miss miss{key, &value};
+  const Miss miss{.key = key, .value = &value, .options = options};
   if (!hit) cache.loader.fetch({&miss, 1});
   return value;
 }
 
 std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::string_view> keys, Reading reading,
-                                                      std::vector<bool>* hits) {
+                                                      std::vector<bool>* hits, FetchOptions options) {
   Impl& cache = impl();
   if (reading == Reading::fetch) {
     std::vector<std::optional<Value>> values = cache.find_many(keys, hits);
-    cache.loader.fetch(misses_among(keys, values));
+    cache.loader.fetch(misses_among(keys, values, options));
     return values;
   }
   std::vector<std::optional<Value>> values =
@@ -178,7 +185,8 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   };
   auto values = rejected.empty() ? cache.find_many(keys, hits, note_if_due)
                                  : std::vector<std::optional<Value>>(keys.size());
-  cache.loader.load_many(misses_among(keys, values, rejected), std::move(due), loader, options);
+  cache.loader.load_many(misses_among(keys, values, {.reach = options.reach}, rejected), std::move(due),
+                         loader, options);
   return values;
 }
 

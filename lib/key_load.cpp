@@ -23,7 +23,7 @@ std::exception_ptr current_error() noexcept {
 KeyLoad::KeyLoad(Loader& loader, const Miss& miss, const SetOptions& options, Waker& waker,
                  std::optional<Refreshes::Attempt> refresh)
     : loader_{loader},
-      miss_{miss},
+      miss_{miss.key, miss.value, miss.rejected, {.reach = options.reach}},
       options_{options},
       waker_{waker},
       deadline_{deadline_after(options.wait_at_most)},
@@ -84,7 +84,7 @@ Poll KeyLoad::ask_other_nodes() {
     if (loader_.cache_.store.shares_keys()) {
       claim_lease();
     } else {
-      fetching_.emplace(loader_, std::span{&miss_, 1}, waker_);
+      fetching_.emplace(loader_, std::span{&miss_, 1}, Fetching::Then::loads, waker_);
     }
   }
   if (claim_wait_) {
@@ -110,6 +110,7 @@ void KeyLoad::claim_lease() {
   claim_wait_.emplace(loader_.claims_, id, waker_);
   claim_ = id;
   claimed_at_ = gossip::steady_now();
+  step_.emplace();
   is_lease_taken_ = false;
   const bool reports_taken = refresh_ || deadline_ != no_deadline;
   loader_.cache_.loop.claim(loader_.cache_.store.hash(miss_.key), id, reports_taken);
@@ -126,6 +127,7 @@ Poll KeyLoad::await_lease(std::optional<gossip::Claimed>& answer) {
   const gossip::SteadyMs give_up_at = claimed_at_ + loader_.load_wait_ + loader_.fetch_timeout_;
   if (!answer && loader_.may_fetch() && gossip::steady_now() < give_up_at) return give_up_at;
   claim_wait_.reset();
+  loader_.note_wait(*step_);
   if (answer && answer->answer != Answer::granted) claim_.reset();
   if (!answer) answer = gossip::Claimed{.answer = Answer::alone};
   return finished;
@@ -153,7 +155,7 @@ void KeyLoad::on_claimed(const gossip::Claimed& claimed) {
   if (claimed.was_fetched && loader_.cache_.policy.stale_period_of(options_) == crdt::Ms::zero()) return;
   // `load_wait` limits the wait for the lease and the fetch together.
   const bool is_limited = loader_.load_wait_ != crdt::Ms::zero();
-  fetching_.emplace(loader_, std::span{&miss_, 1}, waker_,
+  fetching_.emplace(loader_, std::span{&miss_, 1}, Fetching::Then::loads, waker_,
                     is_limited ? claimed_at_ + loader_.load_wait_ : no_deadline);
 }
 
@@ -168,6 +170,7 @@ void KeyLoad::end_lease(const gossip::LoadResult& result) noexcept {
 
 void KeyLoad::begin_loader() {
   phase_ = Phase::loading;
+  step_.emplace();
   ++loader_.loads_;
   if (refresh_) ++loader_.loads_refreshing_;
 }
@@ -184,6 +187,7 @@ void KeyLoad::accept(std::optional<Loaded> loaded) {
 }
 
 void KeyLoad::store() {
+  loader_.load_time_.add(step_->elapsed());
   if (!loaded_) return store_nothing();
   const EntryTerms terms = with_held_tags(loader_.cache_.policy.for_load(loaded_->options));
   crdt::BlockRef block = write(loaded_->value, terms);

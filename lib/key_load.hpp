@@ -100,7 +100,8 @@ class KeyLoad {
   std::optional<Flight::Follower> follower_;
   std::optional<gossip::ClaimId> claim_;  // Set while the call holds or awaits the lease.
   gossip::SteadyMs claimed_at_{};
-  bool is_lease_taken_ = false;  // The owner has said that another node holds the lease.
+  std::optional<Stopwatch> step_;  // Times the wait for the lease, and later the loader.
+  bool is_lease_taken_ = false;    // The owner has said that another node holds the lease.
   std::optional<Waits<gossip::ClaimId, gossip::Claimed>::Wait> claim_wait_;
   std::optional<Fetching> fetching_;
   std::optional<Loaded> loaded_;

@@ -47,10 +47,11 @@ void distribute(std::span<KeyLoad* const> loads, std::vector<std::pair<std::stri
 
 }  // namespace
 
-Loader::Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait)
+Loader::Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait, Reach reach)
     : cache_{std::move(parts)},
       fetch_timeout_{fetch_timeout},
       load_wait_{load_wait},
+      reach_{reach},
       flights_{cache_.store} {}
 
 void Loader::load(const Miss& miss, const LoadOne& loader, const SetOptions& options) {
@@ -90,8 +91,9 @@ void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options
 
 void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, const LoadMany& loader,
                        const SetOptions& options) {
-  fetch(misses);
   Sleeper sleeper;
+  Fetching fetching{*this, misses, Fetching::Then::loads, sleeper};
+  sleeper.block_on([&] { return fetching.poll(); });
   std::list<KeyLoad> loads;
   for (const Miss& miss : misses) {
     if (!*miss.value) loads.emplace_back(*this, miss, options, sleeper);
@@ -150,22 +152,25 @@ void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader,
 void Loader::fetch(std::span<const Miss> misses) {
   if (!may_fetch()) return;
   Sleeper sleeper;
-  Fetching fetching{*this, misses, sleeper};
+  Fetching fetching{*this, misses, Fetching::Then::returns, sleeper};
   sleeper.block_on([&] { return fetching.poll(); });
 }
 
 void Loader::fetch_in_background(std::string_view key) {
-  if (!may_fetch() || cache_.loop.is_alone()) return;
+  if (!has_peers_to_ask()) return;
   const crdt::KeyHash hash = cache_.store.hash(key);
   if (!cache_.store.may_be_wanted(hash, cache_.clock.now())) return;
-  if (fetch_rate_limiter_.may_ask(hash, gossip::steady_now())) cache_.loop.fetch({&hash, 1});
+  const gossip::FetchRequest request{
+      .hash = hash, .reach = to_engine(reach_), .purpose = gossip::FetchRequest::Purpose::background};
+  if (fetch_rate_limiter_.may_ask(hash, gossip::steady_now())) cache_.loop.fetch({&request, 1});
 }
 
 bool Loader::may_fetch() const { return fetch_timeout_ != crdt::Ms::zero() && !is_closed(); }
 
 bool Loader::is_worth_fetching(const Miss& miss) {
-  if (!may_fetch() || cache_.loop.is_alone()) return false;
-  if (cache_.store.wanted(cache_.store.hash(miss.key), cache_.clock.now())) return true;
+  if (!has_peers_to_ask()) return false;
+  if (cache_.loop.is_joining() || cache_.store.wanted(cache_.store.hash(miss.key), cache_.clock.now()))
+    return true;
   take_stored(miss);
   return false;
 }
@@ -179,16 +184,15 @@ bool Loader::take_stored(const Miss& miss) {
   return true;
 }
 
-/// Fills in a fetched value that is no longer stored. In a full cache, the values of one large fetch evict
-/// each other. The value counts only while its stub is the key's latest write.
-void Loader::take_fetched(const Miss& miss, const crdt::Outgoing& fetched) const {
+bool Loader::is_latest(const crdt::Block& entry) const {
   crdt::Store& store = cache_.store;
   const crdt::WallMs wall = cache_.clock.now();
-  if (!fetched.block || fetched.block->key() != miss.key || !miss.accepts(*fetched.block)) return;
-  const std::optional<crdt::Outgoing> latest = store.peek(fetched.meta.hash);
-  if (!latest || latest->meta.version() != fetched.meta.version()) return;
-  if (store.serves(fetched, wall) && fetched.block->fresh_until() > store.clock().now(wall))
-    miss.fill(*fetched.block);
+  const std::optional<crdt::Outgoing> latest = store.peek(store.hash(entry.key()));
+  if (!latest || latest->meta.deleted || latest->meta.as_of != entry.as_of()) return false;
+  // Writes of two nodes can have the same time.
+  if (latest->block && latest->block->value() != entry.value()) return false;
+  return store.serves({latest->meta, crdt::BlockRef::share(&entry)}, wall) &&
+         entry.fresh_until() > store.clock().now(wall);
 }
 
 void Loader::close() {
@@ -210,7 +214,8 @@ void Loader::add_counters(Counters& counters) {
                                           .decode_misses = decode_misses_,
                                           .loads_not_stored = loads_not_stored_,
                                           .loads_refreshing = loads_refreshing_,
-                                          .stale_served = stale_served_};
+                                          .stale_served = stale_served_,
+                                          .fetch_wait_us = fetch_wait_us_};
   const std::uint64_t undecodable = undecodable_hits_;
   counters.misses += undecodable;
   // A read is a hit until its value has failed to decode. A counter must not fall, so a hit that was reported

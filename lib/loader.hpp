@@ -28,6 +28,7 @@
 #include "lib/fetch_rate_limiter.hpp"
 #include "lib/flights.hpp"
 #include "lib/refreshes.hpp"
+#include "lib/timing.hpp"
 #include "lib/waits.hpp"
 #include "lib/write_throttle.hpp"
 
@@ -64,7 +65,7 @@ class Loader {
   };
 
   /// A `fetch_timeout` of zero means that other nodes are never asked.
-  Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait);
+  Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait, Reach reach);
 
   /// Loads one key. In a region that shares its keys, the loader runs under the key's lease.
   void load(const Miss& miss, const LoadOne& loader, const SetOptions& options);
@@ -85,9 +86,12 @@ class Loader {
   [[nodiscard]] bool is_worth_fetching(const Miss& miss);
   /// Returns false in a cache that never asks other nodes, and after `close`.
   [[nodiscard]] bool may_fetch() const;
+  [[nodiscard]] bool has_peers_to_ask() const { return may_fetch() && !cache_.loop.is_alone(); }
+  /// Returns whether an entry, which may have been evicted, is fresh and the latest write of its key.
+  [[nodiscard]] bool is_latest(const crdt::Block& entry) const;
 
   /// Called on the loop thread.
-  void on_fetch_ended(const gossip::FetchEnded& ended) { fetches_.answer(ended.hash, ended.record); }
+  void on_fetch_ended(const gossip::FetchEnded& ended) { fetches_.answer(ended.id, ended.record); }
   void on_claimed(const gossip::Claimed& claimed) { claims_.answer(claimed.id, claimed); }
   /// Called when the loop has ended. Ends all waits for other nodes; later loads are local.
   void close();
@@ -107,21 +111,23 @@ class Loader {
   void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) const;
   [[nodiscard]] bool is_closed() const { return closed_.load(std::memory_order_acquire); }
   bool take_stored(const Miss& miss);
-  void take_fetched(const Miss& miss, const crdt::Outgoing& fetched) const;
+  void note_wait(const Stopwatch& since) { fetch_wait_us_ += since.elapsed().count(); }
 
   const Parts cache_;
   const crdt::Ms fetch_timeout_, load_wait_;
+  const Reach reach_;
+  LoadTime load_time_;
   Flights flights_;
   Refreshes refreshes_{cache_.store, cache_.clock, cache_.inherited};
   FailureLog failure_log_{cache_.loop, cache_.clock};
   FetchRateLimiter fetch_rate_limiter_;
-  Waits<crdt::KeyHash, crdt::Outgoing> fetches_;  // The answer has no block if no value was found.
+  Waits<gossip::FetchId, crdt::Outgoing> fetches_;  // The answer has no block if no value was found.
   Waits<gossip::ClaimId, gossip::Claimed> claims_;
-  std::atomic<std::uint64_t> last_claim_{0};
+  std::atomic<std::uint64_t> last_fetch_{0}, last_claim_{0};
   std::atomic<bool> closed_{false};
 
   std::atomic<std::uint64_t> loads_{0}, loads_empty_{0}, loads_failed_{0}, loads_shared_{0},
-      loads_not_stored_{0}, loads_refreshing_{0}, stale_served_{0};
+      loads_not_stored_{0}, loads_refreshing_{0}, stale_served_{0}, fetch_wait_us_{0};
   std::atomic<std::uint64_t> decode_misses_{0}, undecodable_hits_{0}, hits_reported_{0};
 };
 

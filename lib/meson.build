@@ -11,6 +11,7 @@ lib_sources = files(
   'c/writes.cpp',
   'cache.cpp',
   'cache_async.cpp',
+  'cache_entries.cpp',
   'cache_impl.cpp',
   'cache_observe.cpp',
   'cache_read.cpp',

@@ -156,8 +156,12 @@ void expose_stats(Exposition& out, const Stats& stats) {
     out.add(gauge.metric.ends_with("_seconds") ? seconds_text(value) : std::to_string(value));
   }
   for (const auto& [name, counter] : counter_names) {
-    out.begin_metric("geolru_" + std::string{name} + "_total", counter_help(name));
-    out.add(std::to_string(stats.*counter));
+    std::string metric = "geolru_" + std::string{name};
+    const bool is_time = metric.ends_with("_us");  // Prometheus measures times in seconds.
+    if (is_time) metric.replace(metric.size() - 2, 2, "seconds");
+    out.begin_metric(metric + "_total", counter_help(name));
+    const std::uint64_t value = stats.*counter;
+    out.add(is_time ? seconds_text(static_cast<std::int64_t>(value / 1000)) : std::to_string(value));
   }
 }
 

@@ -84,6 +84,7 @@ constexpr OptionSetter option_setters[] = {
     {"snapshot_dir", assign<&Options::snapshot_dir, verbatim>},
     {"snapshot_max_age", assign<&Options::snapshot_max_age, parse_duration>},
     {"serve_unconfirmed_snapshot", assign<&Options::serve_unconfirmed_snapshot, parse_boolean>},
+    {"reach", assign<&Options::reach, parse_reach>},
 };
 
 /// Runs a setter, and puts `source` in front of its error message.
@@ -112,6 +113,14 @@ std::optional<std::string> read_variable(const std::string& variable) {
 std::size_t parse_size(std::string_view text) { return text::parse_size(text); }
 
 std::chrono::milliseconds parse_duration(std::string_view text) { return text::parse_milliseconds(text); }
+
+Reach parse_reach(std::string_view text) {
+  const std::string word = text::lower(text::trim(text));
+  if (word == "automatic" || word == "auto") return Reach::automatic;
+  if (word == "region") return Reach::region;
+  if (word == "everywhere") return Reach::everywhere;
+  throw std::invalid_argument{text::quote(text) + " is not a reach; write automatic, region or everywhere"};
+}
 
 std::span<const OptionSetter> option_table() { return option_setters; }
 

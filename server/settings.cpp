@@ -175,6 +175,7 @@ constexpr auto cache_help = std::to_array<SettingInfo>({
     {"snapshot_dir", "PATH", "Directory for the snapshot that a restart reads"},
     {"snapshot_max_age", "TIME", "Age at which a snapshot is discarded (10m)"},
     {"serve_unconfirmed_snapshot", "BOOL", "Serve a snapshot even if no other node confirms it"},
+    {"reach", "NAME", "Whether a miss waits for other regions: automatic, region or everywhere"},
 });
 
 SettingInfo find_setting(Text name) {

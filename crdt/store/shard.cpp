@@ -124,6 +124,13 @@ bool Shard::may_revive(const Known& known, WallMs now) const {
   return meta.expires() > now && meta.version() > cleared_;
 }
 
+bool Shard::was_evicted(const LookupKey& key, const Block& entry, WallMs now) {
+  const Known known = find(key);
+  return may_revive(known, now) && known.absence() != Absence::doubtful &&
+         meta_of(*known.stub).as_of == entry.as_of() && entry.fresh_until() > now &&
+         !is_tag_erased(entry, entry.as_of());
+}
+
 std::uint32_t Shard::count_tick() {
   const std::uint32_t next = next_tick(ticks_.load(std::memory_order_relaxed));
   ticks_.store(next, std::memory_order_relaxed);

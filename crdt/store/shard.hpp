@@ -164,6 +164,8 @@ class Shard {
   }
   /// Returns whether `known` is a stub whose value could be stored and served if it arrived now.
   [[nodiscard]] bool may_revive(const Known& known, WallMs now) const;
+  /// Returns whether the key is a stub of the write of `entry`, which would be served but for lack of space.
+  [[nodiscard]] bool was_evicted(const LookupKey& key, const Block& entry, WallMs now);
 
   /// Returns whether the origin has a number in this shard, or can be given one.
   [[nodiscard]] bool can_add_origin(Origin origin) const {

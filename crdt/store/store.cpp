@@ -225,7 +225,8 @@ Written Store::write(const LookupKey& key, BlockRef block, bool deletes, Ms ttl,
     written.stamp = {clock_.tick(wall), self()};
     if (expected != nullptr) {
       const WallMs now = written.stamp.hlc.ms();
-      if (shard->served(shard->find_entry(key), key, now) != expected->entry) return {};
+      const Block* const served = shard->served(shard->find_entry(key), key, now);
+      if (served != expected->entry && (served || !shard->was_evicted(key, *expected->entry, now))) return {};
       if (expected->keeps_expiry) ttl = expected->entry->fresh_until() - now;
     }
     const Meta meta{key.hash, written.stamp, written.stamp.hlc, static_cast<std::uint32_t>(ttl.count()),

@@ -100,7 +100,8 @@ class Store {
 
   /// The condition of `set_if`.
   struct Expected {
-    /// A result of `get_unused`, which the caller keeps alive. Null: the key must still be a miss.
+    /// A result of `get_unused`, which the caller keeps alive. Null: the key must still be a miss. An
+    /// eviction of the entry does not fail the condition.
     const Block* entry = nullptr;
     bool keeps_expiry = false;  ///< The write ends when `entry` would have become a miss.
   };

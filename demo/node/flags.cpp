@@ -84,6 +84,8 @@ void add_cluster_flags(CLI::App& app, Options& options) {
              "Nodes of a region that keep a value for the others; 0: all (1)");
   add_parsed(app, options, "--load-wait", "DURATION",
              "For another node's load of the same key; 0s: each node loads for itself (2s)");
+  add_parsed(app, options, "--reach", "REACH",
+             "Whether a miss waits for other regions: automatic, region or everywhere (automatic)");
 }
 
 void add_snapshot_flags(CLI::App& app, Options& options) {

@@ -311,8 +311,8 @@ std::optional<std::string> World::show(NodeId id, const std::string& key, const 
 
 bool World::fetch(NodeId id, const std::string& key) {
   if (!options_.fetches) return false;
-  const std::array hashes{hash(key)};
-  nodes_[id]->engine->fetch(now_at(id), hashes);
+  const gossip::FetchRequest request{.hash = hash(key)};
+  nodes_[id]->engine->fetch(now_at(id), {&request, 1});
   drain(id);
   return true;
 }

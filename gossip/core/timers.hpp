@@ -20,6 +20,7 @@ enum class Timer : std::uint8_t {
   handover,   ///< Resumes the walk that offers values to their new owners.
   protection,   ///< Resumes the pass that protects the entries which this node has come to own.
   restoration,  ///< Checks whether the values of a snapshot may be served, or must be dropped.
+  joining,      ///< Checks on the fetches that wait for this node to join.
   fetches,
   claims,
   leases,

@@ -1,6 +1,7 @@
 // gossip/core/types.hpp – the value types of the engine's interface: time, options, outputs and views.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <variant>
@@ -65,10 +66,29 @@ struct Send {
 struct Disconnect {
   LinkId link;
 };
+/// How far a fetch may go. See geolru::Reach.
+enum class Reach : std::uint8_t { automatic, region, everywhere };
+/// Identifies one caller's wait for a key. The caller chooses it.
+enum class FetchId : std::uint64_t {};
+/// One missed key, for Engine::fetch().
+struct FetchRequest {
+  crdt::KeyHash hash{};
+  FetchId id{};
+  Reach reach = Reach::everywhere;
+  enum class Purpose : std::uint8_t {
+    fetch,       ///< The caller returns a miss if no peer has the value.
+    load,        ///< The caller runs a loader if no peer has the value.
+    rewrite,     ///< The caller writes a value that depends on the result.
+    background,  ///< No caller waits, so no FetchEnded is output.
+  } purpose = Purpose::fetch;
+  /// For loads: the time that loaders have recently taken, or nullopt if none has been timed.
+  std::optional<std::chrono::microseconds> load_time = std::nullopt;
+};
 struct FetchEnded {
   crdt::KeyHash hash;
   bool found;  ///< True if the value was stored; false if it is unavailable or no longer needed.
   crdt::Outgoing record = {};  ///< What the store holds. A value may be evicted before its reader runs.
+  FetchId id{};
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};

@@ -1,16 +1,24 @@
 // gossip/fetch/fetcher.hpp – fetches the values that local readers miss, and answers the fetches of peers.
 // Not thread-safe: the engine serialises all calls.
+//
+// A key has at most one fetch, which all its callers share. Each caller has a radius: the distance of the
+// farthest peer for which it waits. The fetch asks the sources within the largest radius, and releases a caller
+// as soon as no source within that caller's radius is left. A peer whose request this node forwards is a
+// caller that waits for this region only.
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "gossip/cluster/ownership.hpp"
 #include "gossip/fetch/leases.hpp"
+#include "gossip/fetch/probes.hpp"
+#include "gossip/fetch/sources.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
 #include "gossip/replication/transfers.hpp"
@@ -19,21 +27,28 @@ namespace geolru::gossip {
 
 class Fetcher : Component {
  public:
-  Fetcher(Context& context, Replica& replica, const Ownership& ownership, const Leases& leases,
-          Transfers& transfers)
+  /// `is_joining` returns Health::joining.
+  Fetcher(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership,
+          const Leases& leases, Transfers& transfers, std::function<bool(Now)> is_joining)
       : Component{context},
         replica_{replica},
         ownership_{ownership},
         leases_{leases},
-        transfers_{transfers} {}
+        transfers_{transfers},
+        is_joining_{std::move(is_joining)},
+        sources_{context, replica, ownership, membership},
+        probes_{context, policy_, sources_} {}
 
-  /// Starts fetching the values of these keys from peers. The end of each fetch is output as a FetchEnded.
-  void fetch(Now now, std::span<const crdt::KeyHash> hashes);
+  /// See Engine::fetch().
+  void fetch(Now now, std::span<const FetchRequest> requests);
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
   /// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
   void end(Now now, crdt::KeyHash hash, bool found);
   [[nodiscard]] std::string_view check() const;
   void on_tick(Now now);
+  /// Called at Timer::joining. Resumes or ends the fetches that wait for this node to join.
+  void on_joining_tick(Now now);
+  void on_round(Now now) { probes_.expire(now); }
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
   void forget(LinkId gone);
 
@@ -43,10 +58,16 @@ class Fetcher : Component {
   void resume(Now now, Link& link);
 
  private:
+  /// A local caller.
+  struct Waiter {
+    FetchRequest request;
+    SteadyMs give_up_at{};
+    Ms radius{};
+  };
+
   struct Fetching {
-    enum class Reach : std::uint8_t { region, everywhere };
     struct Attempt {
-      LinkId link{};
+      Source source;
       bool answered = false;
     };
     /// A peer in another region that asked for the value, and is answered when this fetch ends.
@@ -56,15 +77,24 @@ class Fetcher : Component {
     };
 
     crdt::Version version;  // The wanted version, or zero if this node knows no version of the key.
-    Reach reach = Reach::everywhere;
-    std::vector<LinkId> order;  // The peers to request the value from, best first.
-    std::size_t next = 0;       // Index into `order`. Earlier peers were tried or skipped.
+    Question question;      // Has the first `version`, which a large value's record may replace.
+    Ms radius = Ms::min();
+    bool may_probe = false;       // A caller has left the radius to ReachPolicy.
+    bool was_found_afar = false;  // A distant region had the value, whether or not it was still needed.
+    std::vector<Source> order;    // The peers to request the value from, best first.
+    std::size_t next = 0;         // Index into `order`. Earlier peers were tried or skipped.
     std::vector<Attempt> attempts;
     SteadyMs hedge_at{};  // When the next peer is tried without waiting for the earlier ones.
     SteadyMs give_up_at{};
+    std::vector<Waiter> waiters;  // Invariant: at most limits::fetches_max.
     std::vector<Requester> requesters;
 
-    [[nodiscard]] auto find(LinkId link) { return std::ranges::find(attempts, link, &Attempt::link); }
+    [[nodiscard]] Attempt* find(LinkId link) {
+      for (Attempt& attempt : attempts) {
+        if (attempt.source.link == link) return &attempt;
+      }
+      return nullptr;
+    }
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
   };
 
@@ -89,16 +119,16 @@ class Fetcher : Component {
     }
   };
 
-  [[nodiscard]] bool begin(Now now, crdt::KeyHash hash, Fetching::Reach reach);
-  [[nodiscard]] std::vector<LinkId> rank_sources(Now now, crdt::KeyHash hash, crdt::Version version,
-                                                 Fetching::Reach reach);
-  [[nodiscard]] std::vector<LinkId> rank_by_distance(Now now, crdt::Version version) const;
-  [[nodiscard]] bool is_congested(const Link& link) const;
+  void serve(Now now, Waiter waiter);
+  [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash);
+  void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);
   [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching);
   void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
-  void send_requests();
-  void report_end(crdt::KeyHash hash, bool found);
-  [[nodiscard]] Fetching* mark_answered(LinkId link, crdt::KeyHash hash);
+  void end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching);
+  [[nodiscard]] Ms nearest_source(crdt::KeyHash hash, Fetching& fetching) const;
+  void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
+  void release(Now now, const Waiter& waiter, bool found);
+  [[nodiscard]] Fetching* mark_answered(const Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
   void take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching);
 
   void accept(Now now, Link& link, PeerRequest request);
@@ -106,14 +136,19 @@ class Fetcher : Component {
   [[nodiscard]] std::optional<crdt::Outgoing> value_for(Now now, const KeyVersion& wanted, bool or_newer);
   [[nodiscard]] std::optional<crdt::Outgoing> record_for_audit(Now now, const KeyVersion& wanted);
   [[nodiscard]] bool fetch_for_peer(Now now, Link& link, const KeyVersion& wanted);
+  [[nodiscard]] Fetching* fetch_in_region(Now now, crdt::KeyHash hash);
+  void answer_requesters(Now now, Fetching& fetching);
 
   Replica& replica_;
   const Ownership& ownership_;
   const Leases& leases_;
   Transfers& transfers_;
-  std::map<crdt::KeyHash, Fetching> fetching_;        // Invariant: at most limits::fetches_max.
-  std::map<LinkId, std::vector<KeyVersion>> unsent_;  // Requests that send_requests() will send together.
-  std::set<LinkId> timed_out_;         // Peers that have answered nothing in time since a timeout.
+  const std::function<bool(Now)> is_joining_;
+  ReachPolicy policy_;
+  Sources sources_;
+  Probes probes_;
+  std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
+  std::vector<Waiter> early_;  // Callers that wait for this node to join. At most limits::fetches_max.
   std::map<LinkId, Waiting> waiting_;  // Invariant: no queue is empty.
 };
 

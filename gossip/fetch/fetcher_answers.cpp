@@ -8,7 +8,7 @@ namespace geolru::gossip {
 
 void Fetcher::on_fetch(Now now, Link& link, const Fetch& fetch) {
   accept(now, link, {.fetch = fetch});
-  send_requests();
+  sources_.send_requests();
 }
 
 /// Answers a request as far as the send window allows, and queues the rest. A correct peer waits for at most
@@ -32,7 +32,7 @@ void Fetcher::resume(Now now, Link& link) {
     if (!waiting.requests.front().is_answered()) break;
   }
   if (waiting.requests.empty()) waiting_.erase(found);
-  send_requests();
+  sources_.send_requests();
 }
 
 /// Answers the keys of a request until the send window is full. An expired request gets no values, since its
@@ -87,16 +87,30 @@ bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
   if (link.is_near()) {
     const auto known = store_.wanted(wanted.hash, now.wall);
     if (known && *known != crdt::Version{} && owners->owns(wanted.hash))
-      static_cast<void>(begin(now, wanted.hash, Fetching::Reach::region));
+      static_cast<void>(fetch_in_region(now, wanted.hash));
     return false;
   }
-  if (!begin(now, wanted.hash, Fetching::Reach::region)) return false;
-  const auto begun = fetching_.find(wanted.hash);
-  if (begun == fetching_.end()) return false;  // The fetch ended at once, for lack of peers.
-  auto& waiting = begun->second.requesters;
+  Fetching* const fetching = fetch_in_region(now, wanted.hash);
+  if (fetching == nullptr || nearest_source(wanted.hash, *fetching) != within_region) return false;
+  auto& waiting = fetching->requesters;
   if (std::ranges::find(waiting, link.id, &Fetching::Requester::link) != waiting.end()) return false;
   waiting.push_back({.link = link.id, .wanted = wanted});
   return true;
+}
+
+/// Starts or joins the fetch of a key. Returns null if it has ended at once, for lack of peers.
+Fetcher::Fetching* Fetcher::fetch_in_region(Now now, crdt::KeyHash hash) {
+  if (Fetching* const fetching = find_or_add(now, hash))
+    extend(now, hash, *fetching, within_region, now.steady + options_.fetch_timeout);
+  const auto running = fetching_.find(hash);
+  return running == fetching_.end() ? nullptr : &running->second;
+}
+
+void Fetcher::answer_requesters(Now now, Fetching& fetching) {
+  for (const Fetching::Requester& requester : std::exchange(fetching.requesters, {})) {
+    if (Link* const link = links_.find(requester.link))
+      accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});
+  }
 }
 
 }  // namespace geolru::gossip

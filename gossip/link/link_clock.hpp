@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <utility>
 
@@ -37,6 +38,8 @@ class LinkClock {
       const Ms round_trip = elapsed - std::min(held, elapsed);
       peer_.measured(heartbeat.wall, now, round_trip);
       round_trip_ = std::min(round_trip, timing::round_trip_max);
+      if (measurements_ == 0) recent_.fill(round_trip_);
+      recent_[measurements_++ % recent_.size()] = round_trip_;
     }
     return sent_at;
   }
@@ -53,6 +56,8 @@ class LinkClock {
   [[nodiscard]] const PeerClock& peer() const { return peer_; }
   /// Returns the last measured round trip, or zero if there is none yet.
   [[nodiscard]] Ms round_trip() const { return round_trip_; }
+  /// Returns the shortest recent round trip, which a busy moment at either end does not lengthen.
+  [[nodiscard]] Ms least_round_trip() const { return *std::ranges::min_element(recent_); }
   [[nodiscard]] SteadyMs last_ping_at() const { return last_ping_at_; }
 
  private:
@@ -62,6 +67,8 @@ class LinkClock {
 
   PeerClock peer_;
   Ms round_trip_{};
+  std::array<Ms, 8> recent_{};  // The last round trips, as a ring.
+  std::size_t measurements_ = 0;
   SteadyMs last_ping_at_{};
   std::uint64_t peer_ping_ = 0;  // The ping to echo; 0 if it has been echoed.
   SteadyMs peer_ping_at_{};

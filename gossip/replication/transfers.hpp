@@ -30,6 +30,12 @@ class Transfers : Component {
   enum class Turn : std::uint8_t { none, later, now };
   /// Called when a local reader misses a key. Moves the key's transfer, if any, to the front of its queue.
   Turn note_miss(crdt::KeyHash hash);
+  /// Returns the link on which the key's value is arriving or will be requested, or null.
+  [[nodiscard]] const Link* source_of(crdt::KeyHash hash) const {
+    const auto it = transfers_.find(hash);
+    if (it == transfers_.end()) return nullptr;
+    return links_.find(it->second.is_running() ? it->second.source : it->second.announcer);
+  }
   [[nodiscard]] bool contains(crdt::KeyHash hash) const { return transfers_.contains(hash); }
 
   struct Ended {

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <optional>
+#include <set>
+#include <string>
 
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/freshness.hpp"
@@ -17,7 +19,9 @@ class HealthMonitor : Component {
         clock_watch_{clock_watch},
         freshness_{freshness},
         is_ready_{options_.seeds.empty()},
-        served_at_{now.steady} {}
+        served_at_{now.steady},
+        started_at_{now.steady},
+        unresolved_seeds_{options_.seeds.begin(), options_.seeds.end()} {}
 
   void on_caught_up() { is_ready_ = true; }
   /// Called when this node has first pulled its share of the keys.
@@ -25,6 +29,8 @@ class HealthMonitor : Component {
   [[nodiscard]] bool was_warm() const { return was_warm_; }
   /// Called when a peer may have begun or ceased to stream to this node.
   void on_streams_changed(Now now);
+  /// Called when the look-up of a name has ended, with or without addresses.
+  void on_resolved(const std::string& name) { unresolved_seeds_.erase(name); }
   /// Called when a seed does not resolve or cannot be connected to.
   void on_seed_failed(const Words& reason) { seed_failure_ = reason; }
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
@@ -33,6 +39,13 @@ class HealthMonitor : Component {
   /// for `connect_timeout`, so that an isolated node still starts serving.
   [[nodiscard]] bool is_ready(Now now) const {
     return is_ready_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
+  }
+  /// Returns Health::joining. A node has nobody to wait for if all its seeds have failed and no connection is
+  /// under way. A node without seeds is ready at once, but its former peers may dial it to confirm a snapshot.
+  [[nodiscard]] bool is_joining(Now now, bool withholds_snapshot) const {
+    if (now.steady - started_at_ >= options_.connect_timeout || (is_ready_ && !withholds_snapshot))
+      return false;
+    return options_.seeds.empty() || !unresolved_seeds_.empty() || !links_.empty();
   }
   [[nodiscard]] Health report(Now now) const;
 
@@ -52,6 +65,8 @@ class HealthMonitor : Component {
   bool was_warm_ = false;
   bool is_served_ = false;  // True if some peer streams to this node, or is about to.
   SteadyMs served_at_;      // Time at which a peer last streamed to this node, or at which the node started.
+  const SteadyMs started_at_;
+  std::set<std::string> unresolved_seeds_;  // The seeds whose first look-up has not ended.
   std::optional<Words> seed_failure_;
   std::optional<Refusal> refusal_;
 };

@@ -11,6 +11,7 @@ void Sessions::on_resolved(Now now, const std::string& name, const std::vector<A
                 " does not resolve, will retry: ", problem);
     if (is_seed) health_.on_seed_failed(Words{"seed ", name, " does not resolve: ", problem});
   }
+  health_.on_resolved(name);
   cluster_.dialer.resolved(now.steady, name, addresses);
   dial(now);
 }

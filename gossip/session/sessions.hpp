@@ -44,6 +44,10 @@ class Sessions : Component {
   void settle(Now now);
   /// Returns Health::warm, which stays true once it has been true.
   [[nodiscard]] bool is_warm(Now now) const;
+  /// Returns Health::joining.
+  [[nodiscard]] bool is_joining(Now now) const {
+    return !departure_.has_begun() && health_.is_joining(now, replication_.restoration.withholds());
+  }
 
   /// Logs `reason` and closes the link. If the link is established, sends the reason in a goodbye first.
   void disconnect(Now now, Link& link, const std::string& reason);

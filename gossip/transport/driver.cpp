@@ -59,6 +59,7 @@ Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     resolver_ = std::make_unique<Resolver>([waker = waker_] { waker->wake(); });
     if (options.before_start) options.before_start(options.engine);
     engine_ = std::make_unique<Engine>(std::move(options.engine), store, clock_.read());
+    is_joining_ = engine_->is_joining(clock_.read());
     note_input();
     if (!tls_ && allows_plain_) {
       warn(Topic::insecure, {},
@@ -86,15 +87,15 @@ void Driver::with_engine(const std::function<void(Engine&, Now)>& call) {
   if (due) waker_->wake();
 }
 
-std::size_t Driver::fetch(std::span<const crdt::KeyHash> hashes) {
+std::size_t Driver::fetch(std::span<const FetchRequest> requests) {
   if (is_alone()) return 0;
   {
     const crdt::Lock lock{fetch_mutex_};
-    hashes = hashes.first(std::min(hashes.size(), limits::fetches_max - to_fetch_.size()));
-    to_fetch_.insert(to_fetch_.end(), hashes.begin(), hashes.end());
+    requests = requests.first(std::min(requests.size(), limits::fetches_max - to_fetch_.size()));
+    to_fetch_.insert(to_fetch_.end(), requests.begin(), requests.end());
   }
-  if (!hashes.empty()) waker_->wake();
-  return hashes.size();
+  if (!requests.empty()) waker_->wake();
+  return requests.size();
 }
 
 /// Ends this node's lease on loading a key, which may send the loaded value to a peer. A failed allocation
@@ -170,6 +171,10 @@ void Driver::turn() noexcept {
   if (failed_.exchange(false)) guarded([this] { drop_all("out of memory"); });
   guarded([&] { do_turn(now); });
   is_alone_.store(connections_.empty(), std::memory_order_relaxed);
+  if (is_joining()) {
+    const crdt::Lock lock{engine_mutex_};
+    is_joining_.store(engine_->is_joining(now), std::memory_order_release);
+  }
   write_poller_->on_turn(std::chrono::steady_clock::now(), std::exchange(found_writes_, false),
                          !connections_.empty());
   guarded([&] {
@@ -213,7 +218,7 @@ void Driver::run_engine(Now now) {
     input(
         [&](Engine& engine, Now at) { engine.resolved(at, answer.seed, answer.addresses, answer.problem); });
   }
-  std::vector<crdt::KeyHash> to_fetch;
+  std::vector<FetchRequest> to_fetch;
   if (woken) {
     const crdt::Lock lock{fetch_mutex_};
     to_fetch.swap(to_fetch_);

@@ -49,8 +49,9 @@ class Driver final : private ConnectionOwner {
     expedite_due_.store(true, std::memory_order_relaxed);
     waker_->wake();
   }
-  [[nodiscard]] bool is_alone() const { return is_alone_.load(std::memory_order_relaxed); }
-  std::size_t fetch(std::span<const crdt::KeyHash> hashes);
+  [[nodiscard]] bool is_joining() const { return is_joining_.load(std::memory_order_acquire); }
+  [[nodiscard]] bool is_alone() const { return !is_joining() && is_alone_.load(std::memory_order_relaxed); }
+  std::size_t fetch(std::span<const FetchRequest> requests);
   void on_fetch_ended(std::function<void(const FetchEnded&)> notice) { fetch_notice_.set(std::move(notice)); }
   void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
@@ -158,8 +159,9 @@ class Driver final : private ConnectionOwner {
   Notice<const Claimed&> claim_notice_;
 
   crdt::Mutex fetch_mutex_;
-  std::vector<crdt::KeyHash> to_fetch_ GUARDED_BY(fetch_mutex_);
+  std::vector<FetchRequest> to_fetch_ GUARDED_BY(fetch_mutex_);
   std::atomic<bool> expedite_due_{false};  // The loop thread has yet to handle a call of expedite().
+  std::atomic<bool> is_joining_{false};    // Once false, it stays false.
   std::atomic<bool> failed_{false};        // An allocation failed, so all connections must be dropped.
 
   // Only the loop thread uses the following members, except for `waker_` and `is_alone_`.

@@ -51,14 +51,16 @@ void Loop::on_progress(std::function<void()> notice) {
   if (state_->driver) state_->driver->on_progress(std::move(notice));
 }
 
+bool Loop::is_joining() const { return state_->driver && state_->driver->is_joining(); }
+
 bool Loop::is_alone() const { return !state_->driver || state_->driver->is_alone(); }
 
 void Loop::expedite() {
   if (state_->driver) state_->driver->expedite();
 }
 
-std::size_t Loop::fetch(std::span<const crdt::KeyHash> hashes) {
-  return state_->driver ? state_->driver->fetch(hashes) : 0;
+std::size_t Loop::fetch(std::span<const FetchRequest> requests) {
+  return state_->driver ? state_->driver->fetch(requests) : 0;
 }
 
 void Loop::claim(crdt::KeyHash hash, ClaimId id, bool reports_taken) {

@@ -53,11 +53,13 @@ class Loop {
   /// Asks all peers to acknowledge this node's writes now. Does not block. Calls close together are merged.
   void expedite();
 
-  /// Returns true if the node has no connections. Does not block.
+  /// Returns Health::joining as of the loop's last iteration. Does not block.
+  [[nodiscard]] bool is_joining() const;
+  /// Returns true if the node has no connections, and is not joining. Does not block.
   [[nodiscard]] bool is_alone() const;
   /// Queues requests to fetch the values of these keys from peers, without blocking. Returns how many keys,
-  /// from the front of `hashes`, were queued: none without connections, and not all if the queue fills up.
-  std::size_t fetch(std::span<const crdt::KeyHash> hashes);
+  /// from the front of `requests`, were queued: none if the node is alone, and not all if the queue fills up.
+  std::size_t fetch(std::span<const FetchRequest> requests);
 
   /// Sets the callback that the loop thread calls when a fetch ends. Set it first. It must not throw.
   void on_fetch_ended(std::function<void(const FetchEnded&)> notice);

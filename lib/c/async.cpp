@@ -60,17 +60,29 @@ geolru_status fulfil(geolru_promise* promise, Produce produce_value) {
 
 geolru_status geolru_fetch_async(geolru_cache* cache, const char* key, size_t key_size, geolru_done done,
                                  void* context) {
+  return geolru_fetch_async_with(cache, key, key_size, {}, done, context);
+}
+
+geolru_status geolru_fetch_async_with(geolru_cache* cache, const char* key, size_t key_size,
+                                      geolru_fetch_options options, geolru_done done, void* context) {
   return c_api::guarded([&] {
     c_api::required(done, "done");
-    c_api::cache_of(cache).fetch_async(c_api::bytes_of(key, key_size, "key"),
-                                       [done, context](std::optional<geolru::Value> value) {
-                                         c_api::report_outcome(done, context, std::move(value), nullptr);
-                                       });
+    const auto report = [done, context](std::optional<geolru::Value> value) {
+      c_api::report_outcome(done, context, std::move(value), nullptr);
+    };
+    c_api::cache_of(cache).fetch_async(c_api::bytes_of(key, key_size, "key"), report,
+                                       c_api::fetch_options_of(options));
   });
 }
 
 geolru_status geolru_fetch_many_async(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                       geolru_many_done done, void* context) {
+  return geolru_fetch_many_async_with(cache, keys, count, {}, done, context);
+}
+
+geolru_status geolru_fetch_many_async_with(geolru_cache* cache, const geolru_bytes* keys, size_t count,
+                                           geolru_fetch_options options, geolru_many_done done,
+                                           void* context) {
   return c_api::guarded([&] {
     c_api::required(done, "done");
     const std::vector<std::string_view> wanted = c_api::keys_of(keys, count);
@@ -78,7 +90,7 @@ geolru_status geolru_fetch_many_async(geolru_cache* cache, const geolru_bytes* k
                       std::vector<std::optional<geolru::Value>> values) mutable {
       outcomes.report(done, context, std::move(values));
     };
-    c_api::cache_of(cache).fetch_many_async(wanted, std::move(report));
+    c_api::cache_of(cache).fetch_many_async(wanted, std::move(report), c_api::fetch_options_of(options));
   });
 }
 

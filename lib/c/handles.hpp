@@ -44,6 +44,15 @@ inline SetOptions options_of(const geolru_entry_options* options) {
   return options != nullptr ? options->options : SetOptions{};
 }
 
+inline FetchOptions fetch_options_of(const geolru_fetch_options& options) {
+  constexpr std::optional<Reach> reaches[] = {std::nullopt, Reach::automatic, Reach::region,
+                                              Reach::everywhere};
+  const auto index = std::bit_cast<std::underlying_type_t<geolru_reach>>(options.reach);
+  if (index >= std::size(reaches))
+    throw std::invalid_argument{"geolru: options.reach is not one of the GEOLRU_REACH_ constants"};
+  return {.reach = reaches[index], .rewrites = options.rewrites};
+}
+
 inline std::string_view text_of(const char* text, const char* argument) { return &required(text, argument); }
 
 template <typename T>

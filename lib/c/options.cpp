@@ -41,7 +41,7 @@ OptionalDuration& entry_duration(geolru_entry_options* options, const char* name
   std::string known;
   for (const auto& each : entry_durations) known.append(known.empty() ? "" : ", ").append(each.first);
   throw std::invalid_argument{"geolru: " + text::quote(wanted) + " is not an option of an entry; those are " +
-                              known};
+                              known + ", and as text also reach"};
 }
 
 Options& members_of(geolru_options* options) { return required(options, "options").options; }
@@ -65,10 +65,16 @@ geolru_entry_options* geolru_entry_options_new(void) { return c_api::make_handle
 
 geolru_status geolru_entry_options_set(geolru_entry_options* options, const char* name, const char* text) {
   return c_api::guarded([&] {
-    auto& duration = c_api::entry_duration(options, name);
+    const bool is_reach = c_api::text_of(name, "name") == "reach";
+    auto* const duration = is_reach ? nullptr : &c_api::entry_duration(options, name);
+    geolru::SetOptions& members = c_api::required(options, "options").options;
     const std::string_view given = c_api::text_of(text, "text");
     try {
-      duration = geolru::parse_duration(given);
+      if (is_reach) {
+        members.reach = geolru::parse_reach(given);
+      } else {
+        *duration = geolru::parse_duration(given);
+      }
     } catch (const std::invalid_argument& error) {
       throw std::invalid_argument{"geolru: " + std::string{name} + ": " + error.what()};
     }

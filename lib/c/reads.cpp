@@ -83,8 +83,24 @@ geolru_status geolru_get(geolru_cache* cache, const char* key, size_t key_size, 
 }
 
 geolru_status geolru_fetch(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out) {
-  return c_api::read_one(cache, key, key_size, out,
-                         [](geolru::Cache& in, auto wanted) { return in.fetch(wanted); });
+  return geolru_fetch_with(cache, key, key_size, {}, out);
+}
+
+geolru_status geolru_fetch_with(geolru_cache* cache, const char* key, size_t key_size,
+                                geolru_fetch_options options, geolru_value** out) {
+  return c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, auto wanted) {
+    return in.fetch(wanted, c_api::fetch_options_of(options));
+  });
+}
+
+geolru_status geolru_fetch_entry(geolru_cache* cache, const char* key, size_t key_size,
+                                 geolru_fetch_options options, geolru_value** out, int64_t* out_ttl_ms) {
+  return c_api::read_one(cache, key, key_size, out, [&](geolru::Cache& in, std::string_view wanted) {
+    int64_t& ttl_ms = c_api::required(out_ttl_ms, "out_ttl_ms") = 0;
+    std::optional<geolru::FetchedEntry> entry = in.fetch_entry(wanted, c_api::fetch_options_of(options));
+    if (entry) ttl_ms = entry->ttl.count();
+    return entry ? std::optional{std::move(entry->value)} : std::nullopt;
+  });
 }
 
 geolru_status geolru_get_or_load(geolru_cache* cache, const char* key, size_t key_size, geolru_loader loader,
@@ -107,8 +123,14 @@ geolru_status geolru_get_many(geolru_cache* cache, const geolru_bytes* keys, siz
 
 geolru_status geolru_fetch_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                 geolru_value** out) {
-  return c_api::read_many(cache, keys, count, out,
-                          [](geolru::Cache& in, auto wanted) { return in.fetch_many(wanted); });
+  return geolru_fetch_many_with(cache, keys, count, {}, out);
+}
+
+geolru_status geolru_fetch_many_with(geolru_cache* cache, const geolru_bytes* keys, size_t count,
+                                     geolru_fetch_options options, geolru_value** out) {
+  return c_api::read_many(cache, keys, count, out, [&](geolru::Cache& in, auto wanted) {
+    return in.fetch_many(wanted, c_api::fetch_options_of(options));
+  });
 }
 
 geolru_status geolru_get_or_load_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,

@@ -93,6 +93,7 @@ typedef struct geolru_entry_options geolru_entry_options;
 /// Returns NULL if there is no memory.
 GEOLRU_API geolru_entry_options* geolru_entry_options_new(void);
 /// Sets "ttl", "wait_at_most", "refresh_after", "stale_if_error" or "empty_ttl" to a duration, such as "10m".
+/// Sets "reach" to "automatic", "region" or "everywhere".
 GEOLRU_API geolru_status geolru_entry_options_set(geolru_entry_options* options, const char* name,
                                                   const char* text);
 GEOLRU_API geolru_status geolru_entry_options_set_ms(geolru_entry_options* options, const char* name,
@@ -204,7 +205,31 @@ GEOLRU_API geolru_status geolru_get_or_load(geolru_cache* cache, const char* key
                                             geolru_loader loader, void* context,
                                             const geolru_entry_options* options, geolru_value** out);
 
-/// The same for many keys. `out` has `count` elements, each of which receives a value, or NULL for a miss.
+/// geolru::Reach, or the cache's own option.
+typedef enum geolru_reach {
+  GEOLRU_REACH_DEFAULT,
+  GEOLRU_REACH_AUTOMATIC,
+  GEOLRU_REACH_REGION,
+  GEOLRU_REACH_EVERYWHERE
+} geolru_reach;
+
+/// geolru::FetchOptions. All zero means the defaults.
+typedef struct geolru_fetch_options {
+  geolru_reach reach;
+  bool rewrites;
+} geolru_fetch_options;
+
+/// Each fetch has a form with options. Loads take their reach from the entry option "reach".
+GEOLRU_API geolru_status geolru_fetch_with(geolru_cache* cache, const char* key, size_t key_size,
+                                           geolru_fetch_options options, geolru_value** out);
+GEOLRU_API geolru_status geolru_fetch_many_with(geolru_cache* cache, const geolru_bytes* keys, size_t count,
+                                                geolru_fetch_options options, geolru_value** out);
+/// Like geolru_fetch_with, but also returns the remaining TTL of the value.
+GEOLRU_API geolru_status geolru_fetch_entry(geolru_cache* cache, const char* key, size_t key_size,
+                                            geolru_fetch_options options, geolru_value** out,
+                                            int64_t* out_ttl_ms);
+
+/// The reads for many keys. `out` has `count` elements, each of which receives a value, or NULL for a miss.
 /// Misses do not affect the status.
 GEOLRU_API geolru_status geolru_get_many(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                          geolru_value** out);
@@ -237,6 +262,12 @@ GEOLRU_API geolru_status geolru_fetch_async(geolru_cache* cache, const char* key
                                             geolru_done done, void* context);
 GEOLRU_API geolru_status geolru_fetch_many_async(geolru_cache* cache, const geolru_bytes* keys, size_t count,
                                                  geolru_many_done done, void* context);
+GEOLRU_API geolru_status geolru_fetch_async_with(geolru_cache* cache, const char* key, size_t key_size,
+                                                 geolru_fetch_options options, geolru_done done,
+                                                 void* context);
+GEOLRU_API geolru_status geolru_fetch_many_async_with(geolru_cache* cache, const geolru_bytes* keys,
+                                                      size_t count, geolru_fetch_options options,
+                                                      geolru_many_done done, void* context);
 
 /// The duty to finish a load. Exactly one of the three calls below must get it, on any thread. That call
 /// frees the promise, even if it fails; the load then fails with the same error.

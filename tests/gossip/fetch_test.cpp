@@ -62,7 +62,7 @@ TEST_CASE_METHOD(Pair, "fetch: a value that was evicted comes back from a peer t
   REQUIRE(wires.run_until([&] { return !b.fetched.empty(); }, 100ms));
   CHECK(wires.get(b, "k") == "v");
   CHECK(b.fetched.front().found);
-  CHECK(b.fetched.size() == 1);
+  CHECK(b.fetched.size() == 2);  // One for each caller.
   CHECK(b.stats().fetches == 1);
   CHECK(b.stats().fetches_found == 1);
   CHECK(given(a) == 1);

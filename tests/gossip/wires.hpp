@@ -127,9 +127,9 @@ class Wires {
   }
 
   /// A reader misses the value of a key.
-  void fetch(Node& node, std::string_view key) {
-    const std::array hashes{node.store->hash(key)};
-    act(node, [&](Engine& engine, Now at) { engine.fetch(at, hashes); });
+  void fetch(Node& node, std::string_view key, FetchRequest request = {}) {
+    request.hash = node.store->hash(key);
+    act(node, [&](Engine& engine, Now at) { engine.fetch(at, {&request, 1}); });
   }
 
   /// A reader wants to load a key.

@@ -145,6 +145,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
                         {"GEOLRU_SNAPSHOT_DIR", "/var/lib/my shop\r\n"},
                         {"GEOLRU_SNAPSHOT_MAX_AGE", "1h"},
                         {"GEOLRU_SERVE_UNCONFIRMED_SNAPSHOT", "true"},
+                        {"GEOLRU_REACH", "Everywhere"},
                         {"GEOLRU_SECRET_FILE", "/s"}};
   REQUIRE(variables.size() == option_table().size());
   const Environment environment{variables};
@@ -171,6 +172,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
   CHECK(got.snapshot_dir == "/var/lib/my shop");
   CHECK(got.snapshot_max_age == 1h);
   CHECK(got.serve_unconfirmed_snapshot);
+  CHECK(got.reach == Reach::everywhere);
 }
 
 TEST_CASE("config: a blank variable keeps the default, and GEOLRU_SECRET is one secret as given", "[lib]") {

@@ -18,9 +18,11 @@ TEST_CASE("metrics: every counter is exported with its value", "[lib]") {
   CHECK_FALSE(cache.get("absent"));
 
   const std::string text = prometheus_text(cache);
-  for (const CounterName& counter : counter_names)
-    CHECK(text.find("\n# TYPE geolru_" + std::string{counter.name} + "_total counter\n") !=
-          std::string::npos);
+  for (const CounterName& counter : counter_names) {
+    const std::string name =
+        counter.name == std::string_view{"fetch_wait_us"} ? "fetch_wait_seconds" : counter.name;
+    CHECK(text.find("\n# TYPE geolru_" + name + "_total counter\n") != std::string::npos);
+  }
   for (const char* line :
        {"geolru_hits_total 3", "geolru_misses_total 1", "geolru_entries 1", "geolru_ready 1",
         "geolru_capacity_bytes 1048576", "geolru_clock_offset_seconds 0.000",

@@ -34,7 +34,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "    static_cast<void>(is_source);\n"),
     ("hand-over: a leaving node stays for it", "gossip/session/departure.cpp",
      "if (is_handing_over && ", "if (is_handing_over && false && "),
-    ("hand-over: a miss asks the draining owner", "gossip/fetch/fetcher.cpp",
+    ("hand-over: a miss asks the draining owner", "gossip/fetch/sources.cpp",
      "  add(ownership_.draining_owner(hash));\n", ""),
     ("identity: members that share one count by their origins", OWNERSHIP,
      "are_known && last - first == 1", "are_known"),

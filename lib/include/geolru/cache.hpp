@@ -20,6 +20,7 @@
 
 #include <geolru/arguments.hpp>
 #include <geolru/async.hpp>
+#include <geolru/entry.hpp>
 #include <geolru/export.hpp>
 #include <geolru/health.hpp>
 #include <geolru/options.hpp>
@@ -113,18 +114,24 @@ class GEOLRU_API Cache {
   /// Like `get`, but a miss waits up to `Options::fetch_timeout` for the nodes that hold the key. Never calls
   /// a loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a region are
   /// full, each holds only a part of the keys, and `get` misses the others. A fetched value counts as a miss
-  /// and in `Stats::fetches_found`.
+  /// and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for other regions.
   [[nodiscard]] std::optional<Value> fetch(std::string_view key);
+  [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
+
+  /// Like `fetch`, but also returns the entry's expiry and tags.
+  [[nodiscard]] std::optional<FetchedEntry> fetch_entry(std::string_view key, FetchOptions options = {});
 
   /// The results of `fetch` for `keys`, in their order. All misses are asked for at once, and share one
   /// `fetch_timeout`.
   [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys);
+  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys,
+                                                             FetchOptions options);
   template <KeyRange Keys = detail::KeyList>
-  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(Keys&& keys) {
-    return fetch_many(detail::KeyViews{keys}.all());
+  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(Keys&& keys, FetchOptions options = {}) {
+    return fetch_many(detail::KeyViews{keys}.all(), options);
   }
 
-  /// The value of `key`. On a miss the cache asks the nearest node that holds it, for up to
+  /// The value of `key`. On a miss the cache asks the nodes within `Options::reach`, for up to
   /// `Options::fetch_timeout`, and then calls `loader(key)` and stores the result with `options`.
   ///   - Callers of one key share one loader call, on the thread of the first caller. They all get its result
   ///     or its exception. `SetOptions::wait_at_most` limits how long a caller waits for another caller's
@@ -232,14 +239,20 @@ class GEOLRU_API Cache {
   ///   - `close` ends the waits for other nodes. The destructor ends all calls: fetches miss, and loads fail
   ///     with std::runtime_error. In a forked child, the parent's calls never end.
   void fetch_async(std::string_view key, FetchCallback done);
+  void fetch_async(std::string_view key, FetchCallback done, FetchOptions options);
 
   /// Like `fetch_many`, but returns at once, and passes the results to
   /// `done(std::vector<std::optional<Value>>)`. See `fetch_async`.
   void fetch_many_async(std::span<const std::string_view> keys, FetchManyCallback done);
+  void fetch_many_async(std::span<const std::string_view> keys, FetchManyCallback done, FetchOptions options);
   template <KeyRange Keys = detail::KeyList>
-  void fetch_many_async(Keys&& keys, FetchManyCallback done) {
-    fetch_many_async(detail::KeyViews{keys}.all(), std::move(done));
+  void fetch_many_async(Keys&& keys, FetchManyCallback done, FetchOptions options = {}) {
+    fetch_many_async(detail::KeyViews{keys}.all(), std::move(done), options);
   }
+
+  /// Like `fetch_many_async`, but each key has its own options, and `done` receives entries. Each request
+  /// counts as one hit or miss. A fetched entry is returned even if this node has evicted it again.
+  void fetch_entries_async(std::span<const EntryRequest> requests, FetchEntriesCallback done);
 
   /// Like `get_or_load`, with all its guarantees, but returns at once; see `fetch_async`. Blocking and
   /// asynchronous callers of a key share one load. `loader(std::string_view key, LoadPromise)` starts the
@@ -258,6 +271,19 @@ class GEOLRU_API Cache {
   /// The remaining time to live of `key`, never more than it was set with; nullopt: a miss. Does not touch
   /// the LRU order.
   [[nodiscard]] std::optional<std::chrono::milliseconds> ttl(std::string_view key) const;
+
+  /// This node's entry of `key`; nullopt: a miss. Does not fetch, count a hit or miss, or touch the LRU order.
+  [[nodiscard]] std::optional<FetchedEntry> peek(std::string_view key) const;
+
+  /// Whether `key` exists, as far as this node knows without waiting. Does not touch the LRU order.
+  [[nodiscard]] KeyPresence presence(std::string_view key) const;
+
+  /// Whether `entry`, which this cache returned, is still the latest write of its key here and has not
+  /// expired. That stays true after an eviction, as long as this node remembers the key's version.
+  [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
+
+  /// The hash by which the nodes of this cluster know a tag. See `FetchedEntry::tags`.
+  [[nodiscard]] std::uint64_t tag_hash(std::string_view tag) const;
 
   /// The next entries of this node whose keys begin with `prefix`: at most `count`, in no particular order.
   /// Call it until `cursor.done()`; a call may return none before that. A scan finds every key that is there
@@ -334,12 +360,19 @@ class GEOLRU_API Cache {
   /// other is lost, so it is no distributed lock or counter. It neither fetches nor loads a missing value.
   template <typename Change>
   std::optional<WriteToken> update(std::string_view key, Change&& change, const SetOptions& options = {}) {
+    return update(key, FetchedEntry{}, change, options);
+  }
+  /// The same after a fetch of `key`. If this node has evicted `fetched` again and it `is_current`, it counts
+  /// as the held entry. So a counter in a full cache does not start again.
+  template <typename Change>
+  std::optional<WriteToken> update(std::string_view key, const FetchedEntry& fetched, Change&& change,
+                                   const SetOptions& options = {}) {
     static_assert(std::is_invocable_r_v<std::optional<std::string>, Change&, std::optional<std::string_view>>,
                   "geolru: update takes std::optional<std::string>(std::optional<std::string_view>)");
     auto call = [&change](std::optional<std::string_view> held) -> std::optional<std::string> {
       return std::invoke(change, held);
     };
-    return update_with(key, call, options);
+    return update_with(key, fetched.block.get(), call, options);
   }
 
   /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws
@@ -465,9 +498,9 @@ class GEOLRU_API Cache {
   enum class Reading : std::uint8_t { get, fetch };
   bool read_in_place(std::string_view key, ReaderRef reader, bool& hit);
   /// Like `fetch`.
-  std::optional<Value> look_up(std::string_view key, bool& hit);
+  std::optional<Value> look_up(std::string_view key, bool& hit, FetchOptions options);
   std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,
-                                                 std::vector<bool>* hits);
+                                                 std::vector<bool>* hits, FetchOptions options = {});
   /// Like `get_or_load`, but a stored value that equals `rejected` counts as absent.
   std::optional<Value> load(std::string_view key, LoaderRef loader, const SetOptions& options,
                             const Value* rejected, bool* hit);
@@ -475,9 +508,9 @@ class GEOLRU_API Cache {
   std::vector<std::optional<Value>> load_many(std::span<const std::string_view> keys, ManyLoaderRef loader,
                                               const SetOptions& options, std::span<const Value> rejected,
                                               std::vector<bool>* hits);
-  void look_up_async(std::string_view key, FetchCallback done, bool* hit);
+  void look_up_async(std::string_view key, FetchCallback done, bool* hit, FetchOptions options);
   void look_up_many_async(std::span<const std::string_view> keys, FetchManyCallback done,
-                          std::vector<bool>* hits);
+                          std::vector<bool>* hits, FetchOptions options);
   /// Like `get_or_load_async`; see `load`. `hit` is set before any callback runs.
   void load_async(std::string_view key, AsyncLoader loader, LoadCallback done, SetOptions options,
                   const Value* rejected, bool* hit);
@@ -486,7 +519,7 @@ class GEOLRU_API Cache {
   static void note_type(const Cache* cache, std::string_view prefix, std::string_view type);
 
   std::optional<WriteToken> update_with(
-      std::string_view key,
+      std::string_view key, const crdt::Block* fetched,
       const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
       const SetOptions& options);
 

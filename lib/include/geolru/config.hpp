@@ -22,6 +22,10 @@ namespace geolru {
 /// unit. Throws std::invalid_argument, which names the cause, for anything else. Thread-safe.
 [[nodiscard]] GEOLRU_API std::chrono::milliseconds parse_duration(std::string_view text);
 
+/// Parses "automatic", "region" or "everywhere", in any case. Throws std::invalid_argument, which lists these,
+/// for anything else. Thread-safe.
+[[nodiscard]] GEOLRU_API Reach parse_reach(std::string_view text);
+
 /// Sets the member of `options` that is called `name` from text: `set_option(options, "ttl", "10m")`. The
 /// members of `Options::tls` have the prefix "tls_".
 ///

@@ -73,17 +73,22 @@ class [[nodiscard]] Awaitable {
 };
 
 /// `co_await co_fetch(cache, key)` returns the result of `Cache::fetch_async`.
-inline Awaitable<std::optional<Value>> co_fetch(Cache& cache, std::string_view key) {
+inline Awaitable<std::optional<Value>> co_fetch(Cache& cache, std::string_view key,
+                                                FetchOptions options = {}) {
   using Call = Awaitable<std::optional<Value>>;
-  return Call{[&cache, owned = std::string{key}](Call::Resume resume) { cache.fetch_async(owned, resume); }};
+  return Call{[&cache, owned = std::string{key}, options](Call::Resume resume) {
+    cache.fetch_async(owned, resume, options);
+  }};
 }
 
 /// `co_await co_fetch_many(cache, keys)` returns the results of `Cache::fetch_many_async`. The keys must stay
 /// valid until the call is awaited.
 inline Awaitable<std::vector<std::optional<Value>>> co_fetch_many(Cache& cache,
-                                                                  std::span<const std::string_view> keys) {
+                                                                  std::span<const std::string_view> keys,
+                                                                  FetchOptions options = {}) {
   using Call = Awaitable<std::vector<std::optional<Value>>>;
-  return Call{[&cache, keys](Call::Resume resume) { cache.fetch_many_async(keys, resume); }};
+  return Call{
+      [&cache, keys, options](Call::Resume resume) { cache.fetch_many_async(keys, resume, options); }};
 }
 
 namespace detail {
@@ -148,19 +153,22 @@ Awaitable<std::optional<Value>> co_get_or_load(Cache& cache, std::string_view ke
 
 /// The same three for a TypedCache.
 template <typename T>
-Awaitable<std::optional<T>> co_fetch(const TypedCache<T>& cache, std::string_view key) {
+Awaitable<std::optional<T>> co_fetch(const TypedCache<T>& cache, std::string_view key,
+                                     FetchOptions options = {}) {
   using Call = Awaitable<std::optional<T>>;
-  return Call{[typed = cache, owned = std::string{key}](typename Call::Resume resume) mutable {
-    typed.fetch_async(owned, resume);
+  return Call{[typed = cache, owned = std::string{key}, options](typename Call::Resume resume) mutable {
+    typed.fetch_async(owned, resume, options);
   }};
 }
 
 template <typename T>
 Awaitable<std::vector<std::optional<T>>> co_fetch_many(const TypedCache<T>& cache,
-                                                       std::span<const std::string_view> keys) {
+                                                       std::span<const std::string_view> keys,
+                                                       FetchOptions options = {}) {
   using Call = Awaitable<std::vector<std::optional<T>>>;
-  return Call{
-      [typed = cache, keys](typename Call::Resume resume) mutable { typed.fetch_many_async(keys, resume); }};
+  return Call{[typed = cache, keys, options](typename Call::Resume resume) mutable {
+    typed.fetch_many_async(keys, resume, options);
+  }};
 }
 
 template <typename T, typename Loader>

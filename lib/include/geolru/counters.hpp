@@ -35,6 +35,9 @@ struct LoadCounters {
   std::uint64_t loads_not_stored = 0;
   std::uint64_t loads_refreshing = 0;  ///< Of `loads`, those that refreshed a held value (`refresh_after`).
   std::uint64_t stale_served = 0;  ///< Values returned in place of a failed or slow load (`stale_if_error`).
+  /// Microseconds that calls waited for other nodes: for fetches, and for leases and the loads of their
+  /// holders. A call for many keys counts once.
+  std::uint64_t fetch_wait_us = 0;
 };
 
 /// Counters of replication.
@@ -108,7 +111,9 @@ struct ReplicationCounters {
   /// Values that this node sent to a new owner of their key, because a member joined, drained or died. Values
   /// that the new owner already held are not sent.
   std::uint64_t entries_handed_over = 0;
-  std::uint64_t entries_restored = 0;  ///< Entries that were loaded from a snapshot at the start.
+  std::uint64_t entries_restored = 0;      ///< Entries that were loaded from a snapshot at the start.
+  std::uint64_t remote_fetches = 0;        ///< Requests for a value that were sent to another region.
+  std::uint64_t remote_fetches_found = 0;  ///< Of these, requests that were answered with a value.
 };
 
 /// Counters of TLS, of nodes with `Options::secrets` or `Options::tls`.
@@ -150,6 +155,7 @@ inline constexpr CounterName counter_names[] = {
     {"loads_not_stored", &Counters::loads_not_stored},
     {"loads_refreshing", &Counters::loads_refreshing},
     {"stale_served", &Counters::stale_served},
+    {"fetch_wait_us", &Counters::fetch_wait_us},
     {"frames_in", &Counters::frames_in},
     {"frames_out", &Counters::frames_out},
     {"bytes_in", &Counters::bytes_in},
@@ -199,6 +205,8 @@ inline constexpr CounterName counter_names[] = {
     {"writes_unsent_at_close", &Counters::writes_unsent_at_close},
     {"entries_handed_over", &Counters::entries_handed_over},
     {"entries_restored", &Counters::entries_restored},
+    {"remote_fetches", &Counters::remote_fetches},
+    {"remote_fetches_found", &Counters::remote_fetches_found},
     {"tls_handshakes", &Counters::tls_handshakes},
     {"tls_wrong_secret", &Counters::tls_wrong_secret},
     {"tls_wrong_certificate", &Counters::tls_wrong_certificate},

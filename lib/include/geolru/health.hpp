@@ -34,6 +34,11 @@ struct Health {
   /// The node is ready, and has pulled its share of the region's keys from its neighbours, or there is
   /// nothing to pull. In a rolling restart, wait for this before the next node stops. A node stays warm.
   bool warm = false;
+  /// The node has just started, and cannot tell yet whether a key is absent: it is not ready, or its snapshot
+  /// is unconfirmed. Fetches and loads that miss wait meanwhile, within `Options::fetch_timeout`. False while
+  /// there is nobody to wait for, as when all seeds refuse the connection, and after
+  /// `Options::connect_timeout`.
+  bool joining = false;
 };
 
 }  // namespace geolru

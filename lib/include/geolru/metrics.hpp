@@ -15,7 +15,8 @@ inline constexpr char prometheus_content_type[] = "text/plain; version=0.0.4; ch
 
 /// Returns the metrics of `cache`, to be served at /metrics or appended to the program's own.
 ///
-/// - Each of `counter_names` is a counter called `geolru_NAME_total`.
+/// - Each of `counter_names` is a counter called `geolru_NAME_total`. A time such as `fetch_wait_us` is
+///   converted, and called `geolru_fetch_wait_seconds_total`.
 /// - The gauges of Stats are in bytes and seconds.
 /// - `geolru_staleness_seconds` and `geolru_staleness_of_all_seconds` have a sample for each other region.
 /// - `geolru_ready`, `geolru_caught_up` and `geolru_problem` report Health.

@@ -38,6 +38,15 @@ enum class Eviction : std::uint8_t {
   s3fifo,
 };
 
+/// Whether a miss waits for other regions. It always asks the nodes of its own region.
+enum class Reach : std::uint8_t {
+  /// Waits only when that pays, judged by how many recent misses other regions could answer, by the round
+  /// trip, and by the time that loaders take (docs/guide.md). A region within 5 ms is always asked.
+  automatic,
+  region,      ///< Never asks another region.
+  everywhere,  ///< Always asks another region. For values that cannot be loaded again.
+};
+
 /// PEM files for mutual TLS: both ends of every link show a certificate. A changed file is read again, and
 /// existing links stay. While the files cannot be read or do not match each other, the previous ones stay in
 /// use, and the log says so.
@@ -233,6 +242,20 @@ struct Options {
   /// Serves restored values after `connect_timeout` even if no peer has confirmed them. Values that were
   /// erased or overwritten during the downtime may then be served, here and on the nodes that fetch them.
   bool serve_unconfirmed_snapshot = false;
+
+  /// Whether fetches and loads wait for other regions. `FetchOptions` and `SetOptions` can replace it for a
+  /// single call.
+  Reach reach = Reach::automatic;
+};
+
+/// Options of a single fetch.
+struct FetchOptions {
+  /// Replaces `Options::reach`.
+  std::optional<Reach> reach = std::nullopt;
+
+  /// Set it if the caller then writes a value that depends on the result, as for a counter. With
+  /// `Reach::automatic`, the fetch then always waits for other regions if this node knows that the key exists.
+  bool rewrites = false;
 };
 
 /// Options of a single write.
@@ -263,6 +286,9 @@ struct SetOptions {
   /// For `Cache::update` of a key that has an entry: the new value takes over that entry's expiry and tags,
   /// and the other members are ignored. Use it for a count within a fixed window.
   bool keep_ttl = false;
+
+  /// For loads: replaces `Options::reach`.
+  std::optional<Reach> reach = std::nullopt;
 };
 
 /// A loader's value, with options that depend on what the loader read.

@@ -75,9 +75,9 @@ class TypedCache {
     return decoded;
   }
 
-  [[nodiscard]] std::optional<T> fetch(std::string_view key) {
+  [[nodiscard]] std::optional<T> fetch(std::string_view key, FetchOptions options = {}) {
     bool hit = false;
-    const std::optional<Value> found = cache_->look_up(full(key), hit);
+    const std::optional<Value> found = cache_->look_up(full(key), hit, options);
     return decode(*cache_, found, hit);
   }
 
@@ -89,12 +89,12 @@ class TypedCache {
     return look_up_many(keys, Cache::Reading::get);
   }
 
-  [[nodiscard]] Values fetch_many(std::span<const std::string_view> keys) {
-    return look_up_many(keys, Cache::Reading::fetch);
+  [[nodiscard]] Values fetch_many(std::span<const std::string_view> keys, FetchOptions options = {}) {
+    return look_up_many(keys, Cache::Reading::fetch, options);
   }
   template <KeyRange Keys = detail::KeyList>
-  [[nodiscard]] Values fetch_many(Keys&& keys) {
-    return look_up_many(keys, Cache::Reading::fetch);
+  [[nodiscard]] Values fetch_many(Keys&& keys, FetchOptions options = {}) {
+    return look_up_many(keys, Cache::Reading::fetch, options);
   }
 
   /// Whether there is a value. It may be one that does not decode.
@@ -148,18 +148,19 @@ class TypedCache {
   // The TypedCache may be destroyed while these calls are under way.
 
   /// An exception from the codec counts as a miss.
-  void fetch_async(std::string_view key, Callback<std::optional<T>> done) {
+  void fetch_async(std::string_view key, Callback<std::optional<T>> done, FetchOptions options = {}) {
     auto hit = std::make_unique<bool>();
     bool* const flag = hit.get();
     auto report = [cache = cache_, was_hit = std::move(hit),
                    then = std::move(done)](const std::optional<Value>& found) {
       if (then) then(decode_or_miss(*cache, found, *was_hit));
     };
-    cache_->look_up_async(full(key), std::move(report), flag);
+    cache_->look_up_async(full(key), std::move(report), flag, options);
   }
 
   /// An exception from the codec counts as a miss.
-  void fetch_many_async(std::span<const std::string_view> keys, Callback<Values> done) {
+  void fetch_many_async(std::span<const std::string_view> keys, Callback<Values> done,
+                        FetchOptions options = {}) {
     auto hits = std::make_unique<std::vector<bool>>();
     std::vector<bool>* const flags = hits.get();
     auto report = [cache = cache_, were_hits = std::move(hits), values = Values(keys.size()),
@@ -168,11 +169,11 @@ class TypedCache {
         values[i] = decode_or_miss(*cache, found[i], (*were_hits)[i]);
       if (then) then(std::move(values));
     };
-    cache_->look_up_many_async(detail::KeyViews{keys, prefix_}.all(), std::move(report), flags);
+    cache_->look_up_many_async(detail::KeyViews{keys, prefix_}.all(), std::move(report), flags, options);
   }
   template <KeyRange Keys = detail::KeyList>
-  void fetch_many_async(Keys&& keys, Callback<Values> done) {
-    fetch_many_async(detail::KeyViews{keys}.all(), std::move(done));
+  void fetch_many_async(Keys&& keys, Callback<Values> done, FetchOptions options = {}) {
+    fetch_many_async(detail::KeyViews{keys}.all(), std::move(done), options);
   }
 
   /// `loader(std::string_view key, TypedPromise<T>)` starts the work.
@@ -319,10 +320,10 @@ class TypedCache {
   }
 
   template <typename Keys>
-  Values look_up_many(Keys& keys, Cache::Reading reading) {
+  Values look_up_many(Keys& keys, Cache::Reading reading, FetchOptions options = {}) {
     std::vector<bool> hits;
     const std::vector<std::optional<Value>> found =
-        cache_->look_up_many(detail::KeyViews{keys, prefix_}.all(), reading, &hits);
+        cache_->look_up_many(detail::KeyViews{keys, prefix_}.all(), reading, &hits, options);
     Values values;
     values.reserve(found.size());
     for (std::size_t i = 0; i < found.size(); ++i) values.push_back(decode(*cache_, found[i], hits[i]));

@@ -1,0 +1,43 @@
+// gossip/fetch/probes.hpp – asks distant regions for some of the keys whose callers did not wait, so that
+// ReachPolicy learns when waiting pays again. No caller waits for a probe, and a write of the key does not end
+// it. Not thread-safe: the engine serialises all calls.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "gossip/fetch/reach_policy.hpp"
+#include "gossip/fetch/sources.hpp"
+
+namespace geolru::gossip {
+
+class Probes : Component {
+ public:
+  Probes(Context& context, ReachPolicy& policy, Sources& sources)
+      : Component{context}, policy_{policy}, sources_{sources} {}
+
+  /// Called when a miss has left the sources `skipped` unasked. Asks them in turn if the policy wants a probe.
+  void on_miss(Now now, crdt::KeyHash hash, const Question& question, std::vector<Source> skipped);
+  /// Called for each answer to a request. `record` is null if the peer lacks the value. Returns true if a
+  /// probe had asked that peer.
+  bool on_answer(Now now, LinkId from, crdt::KeyHash hash, const crdt::Incoming* record);
+  /// Ends the probes that a caller would have given up by now.
+  void expire(Now now);
+
+ private:
+  struct Probe {
+    Question question;
+    std::vector<Source> order;
+    std::size_t next = 0;  // Index into `order`.
+    LinkId asked{};
+    SteadyMs give_up_at{};
+  };
+
+  [[nodiscard]] bool ask_next(Now now, crdt::KeyHash hash, Probe& probe);
+
+  ReachPolicy& policy_;
+  Sources& sources_;
+  std::map<crdt::KeyHash, Probe> probes_;  // Invariant: at most `probes_max`.
+};
+
+}  // namespace geolru::gossip

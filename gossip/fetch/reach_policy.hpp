@@ -1,0 +1,66 @@
+// gossip/fetch/reach_policy.hpp – decides whether a miss waits for another region.
+// Not thread-safe: the engine serialises all calls.
+//
+// Waiting pays only if the other region probably has the value. So the policy keeps an exponentially weighted
+// moving average of the share of misses that were found there. Keys with a live stub and keys without any
+// trace have separate averages, because a stub shows that the value existed a moment ago. While callers do not
+// wait, probes keep the averages current.
+#pragma once
+
+#include "gossip/link/link.hpp"
+
+namespace geolru::gossip {
+
+/// The distance of a neighbour. It is below every round trip, so every fetch reaches neighbours.
+inline constexpr Ms within_region{-1};
+/// A region within this round trip is always asked by Reach::automatic.
+inline constexpr Ms nearby_region{5};
+
+/// Returns the round trip to a peer in another region, or `within_region`.
+[[nodiscard]] inline Ms distance_of(const Link& link) {
+  return link.is_near() ? within_region : link.clock.least_round_trip();
+}
+
+/// What another region is asked for, and when.
+struct Question {
+  crdt::Version version;  ///< The version of the key's stub, or zero for a key without a trace.
+  WallMs asked_at{};
+
+  [[nodiscard]] bool has_stub() const { return version != crdt::Version{}; }
+  /// Returns true if the record has a value that existed at the miss. A caller often writes the key right
+  /// after its miss, and that write can reach the other region before the question does.
+  [[nodiscard]] bool is_answered_by(const crdt::Incoming& record) const {
+    const bool has_value = record.has_value || record.large_bytes != 0;
+    return has_value && (record.meta.version() == version || record.meta.stamp.hlc.ms() < asked_at);
+  }
+};
+
+class ReachPolicy {
+ public:
+  /// Returns the greatest distance of a peer for which the request waits. `has_large_region` is true if
+  /// another region has so much more capacity that it holds keys which this region has forgotten.
+  [[nodiscard]] Ms radius_of(const FetchRequest& request, const Question& question,
+                             bool has_large_region) const;
+
+  /// Called for each miss that did not ask a distant region. Returns true if a probe should ask instead.
+  [[nodiscard]] bool take_probe(const Question& question);
+  /// Called when the distant regions have answered a fetch, or have failed to answer in time.
+  void on_fetch_ended(const Question& question, bool found);
+  void on_probe_ended(const Question& question, bool found);
+
+ private:
+  struct History {
+    double share = 0;
+    bool has_probe_found = false;
+    unsigned misses_until_probe = 0;
+  };
+
+  [[nodiscard]] History& history_of(const Question& question) {
+    return question.has_stub() ? with_stub_ : without_trace_;
+  }
+
+  History with_stub_{.share = 1};
+  History without_trace_{.share = 0.25};  // Too low for a fetch, but enough for a very slow loader.
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,124 @@
+#include "gossip/fetch/sources.hpp"
+
+#include <algorithm>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+namespace geolru::gossip {
+namespace {
+
+constexpr double large_region_factor = 4;
+
+}  // namespace
+
+Ms hedge_delay(const Link& link) {
+  return std::clamp(2 * link.clock.round_trip(), timing::hedge_after_min, timing::hedge_after_max);
+}
+
+/// The order is: a draining owner of the key, its owners in this region, the member next in line to own it,
+/// the node that wrote `version`, the nearest node of another region, and the nearest node of a much larger
+/// region. A node of another region asks that region's owners.
+std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version) {
+  const crdt::Owners* const owners = ownership_.owners();
+  if (!owners) return rank_by_distance(now, version);
+  std::vector<Source> order;
+  const auto add = [&](const Link* link) {
+    if (link != nullptr && std::ranges::find(order, link->id, &Source::link) == order.end())
+      order.push_back({link->id, distance_of(*link)});
+  };
+  add(ownership_.draining_owner(hash));
+  const std::size_t enough = order.size() + owners->copies() + 1;
+  for (const Link* owner : ownership_.owners_by_rank(hash)) {
+    if (order.size() == enough) break;
+    add(owner);
+  }
+  add(links_.with(version.origin));
+  // Without GC horizons, this node has never forgotten a write early, so it knows every key in the cluster.
+  // Asking another region for an unknown key is then pointless.
+  if (version == crdt::Version{} && replica_.gc_horizons().empty()) return order;
+  add(nearest_in({}));
+  if (has_large_region()) add(nearest_in(large_region()));
+  return order;
+}
+
+/// Returns all peers by round trip, except that neighbours come first, led by the writer of the version.
+/// Peers that are late with an answer come last.
+std::vector<Source> Sources::rank_by_distance(Now now, crdt::Version version) const {
+  std::vector<const Link*> by_cost;
+  by_cost.reserve(links_.established().size());
+  for (const auto& [origin, link] : links_.established()) by_cost.push_back(link);
+  const auto cost = [&](const Link* link) {
+    const bool is_writer = link->peer().origin == version.origin;
+    const bool is_late = link->activity.is_unresponsive(now.steady, hedge_delay(*link));
+    return std::tuple{is_late, !link->is_near(), link->is_near() && !is_writer, link->clock.round_trip(),
+                      link->id};
+  };
+  std::ranges::sort(by_cost, {}, cost);
+  std::vector<Source> order;
+  order.reserve(by_cost.size());
+  for (const Link* link : by_cost) order.push_back({link->id, distance_of(*link)});
+  return order;
+}
+
+/// An empty name stands for every region but this node's.
+const Link* Sources::nearest_in(const std::string& region) const {
+  const Link* nearest = nullptr;
+  for (const auto& [origin, link] : links_.established()) {
+    if (link->is_near() || (!region.empty() && link->peer().region != region)) continue;
+    if (nearest == nullptr || link->clock.round_trip() < nearest->clock.round_trip()) nearest = link;
+  }
+  return nearest;
+}
+
+const std::string& Sources::large_region() {
+  if (members_hash_ == membership_.hash()) return large_region_;
+  std::map<std::string_view, double> capacities;
+  for (const auto& [origin, member] : membership_.all()) {
+    if (!member.left) capacities[member.region] += static_cast<double>(member.capacity);
+  }
+  double needed = large_region_factor * capacities[options_.region];
+  large_region_.clear();
+  for (const auto& [region, capacity] : capacities) {
+    if (capacity < needed || region == options_.region) continue;
+    needed = capacity;
+    large_region_ = region;
+  }
+  members_hash_ = membership_.hash();
+  return large_region_;
+}
+
+Link* Sources::usable(Now now, LinkId source, crdt::Version version) {
+  Link* const link = links_.find(source);
+  if (link == nullptr || link->progress.is_quarantined()) return nullptr;
+  // A send window is often full for only a moment, with the answers to the peer's own fetches. So requests
+  // may exceed it a little, until one of them times out.
+  const std::size_t allowance = has_timed_out_[*link] ? 0 : limits::link_request_bytes;
+  if (link->window.unsent() >= limits::link_window_bytes + allowance) return nullptr;
+  // A peer that is merely late is still asked, because it may have the only copy.
+  if (link->activity.is_unresponsive(now.steady, options_.fetch_timeout)) return nullptr;
+  // Skip a peer that may have missed an overwrite which this node no longer remembers. This node could not
+  // tell whether that peer's value is stale, and would reject it.
+  if (version.as_of <= replica_.unsafe_for(*link) && version != crdt::Version{}) return nullptr;
+  return link;
+}
+
+void Sources::ask(Now now, Link& link, const KeyVersion& wanted) {
+  link.activity.on_value_requested(now.steady);
+  unsent_[link.id].push_back(wanted);
+  ++stats_.fetch_asks_out;
+  if (!link.is_near()) ++stats_.remote_fetches;
+}
+
+void Sources::send_requests() {
+  for (auto& [id, wanted] : std::exchange(unsent_, {})) {
+    if (Link* link = links_.find(id))
+      outbox_.send(*link, Fetch{.wanted = std::move(wanted), .or_newer = ownership_.owners() != nullptr});
+  }
+}
+
+void Sources::on_timeout(LinkId source) {
+  if (const Link* link = links_.find(source)) has_timed_out_[*link] = true;
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,56 @@
+// gossip/fetch/sources.hpp – chooses the peers that are asked for a missed value, and sends them the
+// requests. Not thread-safe: the engine serialises all calls.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "gossip/cluster/ownership.hpp"
+#include "gossip/fetch/reach_policy.hpp"
+#include "gossip/link/context.hpp"
+#include "gossip/replication/replica.hpp"
+
+namespace geolru::gossip {
+
+struct Source {
+  LinkId link{};
+  Ms distance{};  ///< See distance_of().
+};
+
+/// Returns how long a fetch waits for a peer before it also asks the next one.
+[[nodiscard]] Ms hedge_delay(const Link& link);
+
+class Sources : Component {
+ public:
+  Sources(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership)
+      : Component{context}, replica_{replica}, ownership_{ownership}, membership_{membership} {}
+
+  /// Returns the peers to ask for a key, best first. `version` is zero for a key without a trace.
+  [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version);
+  /// Returns the link to a source, or null if that peer cannot give this version now.
+  [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
+  /// Returns true if another region has at least four times the capacity of this one.
+  [[nodiscard]] bool has_large_region() { return !large_region().empty(); }
+
+  /// Queues a request. The requests for one peer are sent together, by send_requests().
+  void ask(Now now, Link& link, const KeyVersion& wanted);
+  void send_requests();
+  void on_answer(const Link& link) { has_timed_out_[link] = false; }
+  void on_timeout(LinkId source);
+
+ private:
+  [[nodiscard]] std::vector<Source> rank_by_distance(Now now, crdt::Version version) const;
+  [[nodiscard]] const Link* nearest_in(const std::string& region) const;
+  [[nodiscard]] const std::string& large_region();
+
+  Replica& replica_;
+  const Ownership& ownership_;
+  const Membership& membership_;
+  std::map<LinkId, std::vector<KeyVersion>> unsent_;
+  PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
+  std::string large_region_;             // Empty if there is none.
+  std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.
+};
+
+}  // namespace geolru::gossip

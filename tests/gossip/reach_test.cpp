@@ -1,0 +1,218 @@
+// When a miss waits for another region, and when a node that is joining may say "absent".
+#include "gossip/fetch/reach_policy.hpp"
+#include "tests/gossip/sharing.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+using Node = Wires::Node;
+using Purpose = FetchRequest::Purpose;
+
+constexpr FetchRequest automatic{.reach = Reach::automatic};
+
+FetchRequest load_of(std::optional<Ms> load_time) {
+  return {.reach = Reach::automatic, .purpose = Purpose::load, .load_time = load_time};
+}
+
+Setup holding(std::size_t entries, std::string region) {
+  Setup setup = in_region(std::move(region));
+  setup.store.capacity_entries = entries;
+  return setup;
+}
+
+/// Runs until a fetch has ended, and returns how long its caller waited.
+Ms wait_for_fetch(Wires& wires, Node& node, std::string_view key, const FetchRequest& request) {
+  node.fetched.clear();
+  const SteadyMs began = wires.steady;
+  wires.fetch(node, key, request);
+  REQUIRE(wires.run_until([&] { return !node.fetched.empty(); }, 1s));
+  return wires.steady - began;
+}
+
+/// Two regions of one node each. `near` holds one value, so it has stubs of all other keys. `far` holds the
+/// last 300 values that were written.
+struct Ocean {
+  Wires wires;
+  Node& far = wires.add(holding(300, "far"));
+  Node& near = wires.add(joining({&far}, holding(1, "near")));
+  int next_lost = 0, next_held = 1'000;
+
+  explicit Ocean(Ms one_way = 40ms) {
+    wires.latency = one_way;
+    settle(wires, far, near);
+    for (int i = 0; i < 1'300; ++i) {
+      wires.set(far, std::to_string(i), "v");
+      if (i % 50 == 0) wires.run(100ms);
+    }
+    wires.run(10s);
+  }
+
+  std::string lost_key() { return std::to_string(next_lost++); }
+  std::string held_key() { return std::to_string(next_held++ + 50); }
+  bool waits(std::string_view key, const FetchRequest& request = automatic) {
+    const bool has_waited = wait_for_fetch(wires, near, key, request) > 0ms;
+    wires.run(100ms);
+    return has_waited;
+  }
+  void learn_that_waiting_is_futile() {
+    for (int i = 0; i < 10; ++i) waits(lost_key());
+  }
+  [[nodiscard]] std::uint64_t requests() const { return near.stats().remote_fetches; }
+};
+
+TEST_CASE("reach: a fetch waits while the other region has the values") {
+  Ocean ocean;
+  for (int i = 0; i < 40; ++i) {
+    CHECK(ocean.waits(ocean.held_key()));
+    CHECK(ocean.near.fetched.back().found);
+  }
+  CHECK(ocean.requests() == 40);
+  CHECK(ocean.near.stats().remote_fetches_found == 40);
+}
+
+TEST_CASE("reach: after futile waits, fetches stop waiting and one miss in fifty probes") {
+  Ocean ocean;
+  ocean.learn_that_waiting_is_futile();
+  const std::uint64_t before = ocean.requests();
+  for (int i = 0; i < 200; ++i) REQUIRE_FALSE(ocean.waits(ocean.lost_key()));
+  CHECK(ocean.requests() - before == 4);
+  CHECK(ocean.near.stats().remote_fetches_found == 0);
+}
+
+TEST_CASE("reach: probes that find values make fetches wait again, also if each missed key is then written") {
+  const bool writes = GENERATE(false, true);
+  Ocean ocean;
+  for (int i = 0; i < 200; ++i) ocean.waits(ocean.lost_key());
+  int misses = 0;
+  for (; misses < 100; ++misses) {
+    const std::string key = ocean.held_key();
+    if (wait_for_fetch(ocean.wires, ocean.near, key, automatic) > 0ms) break;
+    if (writes) ocean.wires.set(ocean.near, key, "loaded");
+    ocean.wires.run(100ms);
+  }
+  CHECK(misses <= 50 + 10);
+}
+
+TEST_CASE("reach: a caller's own write after its miss is not taken for a value of the other region") {
+  const Question question{.version = {Hlc::at(WallMs{1s}), Origin{1}}, .asked_at = WallMs{5s}};
+  const auto written_at = [](Ms time) {
+    const Hlc stamp = Hlc::at(WallMs{time});
+    return crdt::Incoming{.meta = {.stamp = {stamp, Origin{1}}, .as_of = stamp}, .has_value = true};
+  };
+  CHECK(question.is_answered_by(written_at(1s)));
+  CHECK(question.is_answered_by(written_at(4s)));
+  CHECK_FALSE(question.is_answered_by(written_at(5s)));
+}
+
+TEST_CASE("reach: a load waits only if the expected saving exceeds the round trip") {
+  Ocean ocean;
+  CHECK(ocean.waits(ocean.held_key(), load_of(std::nullopt)));
+  CHECK_FALSE(ocean.waits(ocean.held_key(), load_of(2ms)));
+  CHECK_FALSE(ocean.waits(ocean.held_key(), load_of(70ms)));
+  CHECK(ocean.waits(ocean.held_key(), load_of(100ms)));
+  ocean.learn_that_waiting_is_futile();
+  CHECK_FALSE(ocean.waits(ocean.held_key(), load_of(100ms)));
+  CHECK(ocean.waits(ocean.held_key(), load_of(2s)));
+}
+
+TEST_CASE("reach: a rewrite of a key with a stub always waits, and so does `everywhere`") {
+  Ocean ocean;
+  ocean.learn_that_waiting_is_futile();
+  CHECK_FALSE(ocean.waits(ocean.lost_key()));
+  CHECK(ocean.waits(ocean.lost_key(), {.reach = Reach::automatic, .purpose = Purpose::rewrite}));
+  CHECK(ocean.waits(ocean.lost_key(), {.reach = Reach::everywhere}));
+}
+
+TEST_CASE("reach: `region` asks no other region, and `automatic` always asks a nearby one") {
+  Ocean zones{2ms};
+  zones.learn_that_waiting_is_futile();
+  CHECK(zones.waits(zones.lost_key()));
+  CHECK(zones.waits(zones.held_key(), load_of(0ms)));
+  const std::uint64_t before = zones.requests();
+  for (const Purpose purpose : {Purpose::fetch, Purpose::load, Purpose::rewrite})
+    CHECK_FALSE(zones.waits(zones.held_key(), {.reach = Reach::region, .purpose = purpose}));
+  CHECK(zones.requests() == before);
+}
+
+TEST_CASE("reach: background fetches follow the rule of fetches") {
+  Ocean ocean;
+  for (int i = 0; i < 100; ++i) {
+    ocean.wires.fetch(ocean.near, ocean.lost_key(),
+                      {.reach = Reach::automatic, .purpose = Purpose::background});
+    ocean.wires.run(100ms);
+  }
+  CHECK(ocean.requests() == 5 + 2);
+  CHECK(ocean.near.fetched.empty());
+}
+
+TEST_CASE("reach: a caller does not wait for the distant request of another caller of its key") {
+  Ocean ocean;
+  const std::string key = ocean.held_key();
+  ocean.wires.fetch(ocean.near, key, {.id = FetchId{1}, .reach = Reach::everywhere});
+  ocean.wires.fetch(ocean.near, key, {.id = FetchId{2}, .reach = Reach::region});
+  REQUIRE(ocean.near.fetched.size() == 1);
+  CHECK(ocean.near.fetched.back().id == FetchId{2});
+  ocean.wires.run(100ms);
+  REQUIRE(ocean.near.fetched.size() == 2);
+  CHECK(ocean.near.fetched.back().found);
+}
+
+TEST_CASE("reach: a key without a trace is awaited only from a region with four times the capacity") {
+  const std::size_t far_bytes = GENERATE(std::size_t{400} << 10, std::size_t{600} << 10);
+  Wires wires;
+  wires.latency = 40ms;
+  const auto sized = [](std::size_t bytes, std::string region) {
+    Setup setup = sharing(in_region(std::move(region)));
+    setup.store.capacity_bytes = bytes;
+    return setup;
+  };
+  Node& far = wires.add(sized(far_bytes, "far"));
+  Node& near = wires.add(joining({&far}, sized(64 << 10, "near")));
+  wires.add(joining({&far}, sized(64 << 10, "near")));
+  wires.run(10s);
+  for (int i = 0; i < 3'000; ++i) {
+    wires.set(far, std::to_string(i), "v");
+    if (i % 50 == 0) wires.run(500ms);
+  }
+  wires.run(30s);
+  int key = 0;
+  while (near.store->peek(near.store->hash(std::to_string(key))) ||
+         wires.get(far, std::to_string(key)) == "-")
+    REQUIRE(++key < 3'000);
+  wait_for_fetch(wires, near, std::to_string(key), automatic);
+  CHECK(near.fetched.back().found == (far_bytes >= std::size_t{4} * (128 << 10)));
+}
+
+TEST_CASE("joining: a fetch waits for the catch-up, and then knows whether the key exists") {
+  Wires wires;
+  wires.latency = 20ms;
+  Node& seed = wires.add();
+  wires.set(seed, "session", "Ada");
+  const bool exists = GENERATE(true, false);
+  Node& node = wires.add(joining({&seed}));
+  CHECK(node.engine->health(wires.now(node)).joining);
+  CHECK(wait_for_fetch(wires, node, exists ? "session" : "other", automatic) < 250ms);
+  CHECK(wires.get(node, "session") == "Ada");
+  CHECK(bool{node.fetched.back().record.block} == exists);
+}
+
+TEST_CASE("joining: a silent seed is awaited for fetch_timeout each time, until connect_timeout") {
+  Wires wires;
+  wires.silent = true;
+  Node& node = wires.add({.engine = {.seeds = {"10.9.9.9:7400"}}});
+  CHECK(wait_for_fetch(wires, node, "key", automatic) == 250ms);
+  wires.run(5s);
+  CHECK(wait_for_fetch(wires, node, "key", automatic) == 0ms);
+}
+
+TEST_CASE("joining: a node whose seeds refuse the connection, or that is its own seed, waits for nobody") {
+  const std::string seed = GENERATE("10.9.9.9:7400", "10.0.0.1:7400");
+  Wires wires;
+  Node& node = wires.add({.engine = {.seeds = {seed}}});
+  CHECK(wait_for_fetch(wires, node, "key", automatic) <= 15ms);
+  CHECK_FALSE(node.engine->health(wires.now(node)).joining);
+}
+
+}  // namespace
+}  // namespace geolru::gossip
