@@ -13,10 +13,14 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-from network import Network, region_of
+from network import ONE_WAY_SECONDS, Network, region_of
 
 # The limit of every wait. It is far above what any step needs, so that a busy machine does not fail the run.
 PATIENCE_SECONDS = 30
+
+AGED_CAPACITY_BYTES = 512 * 1024
+# Stubs older than 10 s may take an eighth of the capacity, and each takes at least 11 bytes.
+AGED_STUBS_MAX = AGED_CAPACITY_BYTES // 8 // 11
 
 
 class Failed(Exception):
@@ -42,6 +46,8 @@ class Setup:
     phase_seconds: float
     regions: int = 3
     options: dict[str, str] = dataclasses.field(default_factory=dict)  # Members of geolru::Options, as text.
+    # The nodes are small and full, they have forgotten stubs, and one has restarted; see aged.py.
+    is_aged: bool = False
 
 
 class Process:
@@ -107,7 +113,7 @@ class Cluster:
 
     # -- Steps of scenarios
 
-    def start(self, region: int, host: str | None = None) -> Process:
+    def start(self, region: int, host: str | None = None, is_stopped: bool = False) -> Process:
         """Starts a process, by default at a new address. Its seeds are the processes that are running."""
         self._started += 1
         host = host or f"127.0.{region}.{self._started}"
@@ -116,7 +122,10 @@ class Cluster:
         options = {"region": f"region-{region}", "name": host, "listen": f"{host}:{port}",
                    "seeds": ",".join(f"{other.host}:{port}" for other in self.processes),
                    "secret_file": self._folder / "secret", **self.setup.options}
-        service = {"id": self._started, "seed": self._seed, "host": host,
+        if self.setup.is_aged:
+            options["capacity_bytes"] = AGED_CAPACITY_BYTES
+        service = {"id": self._started, "seed": self._seed, "host": host, "is_stopped": is_stopped,
+                   "round_trip_ms": round(2000 * ONE_WAY_SECONDS),
                    "database": self._folder / "database", **dataclasses.asdict(self.setup.workload)}
         variables = {f"{prefix}_{name.upper()}": str(value)
                      for prefix, values in (("GEOLRU", options), ("SERVICE", service))
@@ -159,11 +168,15 @@ class Cluster:
         yield
         self.processes[0].ask("set_database_down", 0)
 
-    def ask_all(self, command: str) -> list[dict[str, int]]:
+    def ask_all(self, command: str, argument: int = 0) -> list[dict[str, int]]:
         """Lets all processes execute a command at the same time."""
         for process in self.processes:
-            process.send(command)
+            process.send(command, argument)
         return [process.receive() for process in self.processes]
+
+    def counter(self, name: str) -> int:
+        """Returns the sum of a counter of geolru::Stats over the running processes."""
+        return sum(counters[name] for counters in self.ask_all("counters"))
 
     def serve(self, phases: float = 1) -> None:
         """Lets the processes serve requests for a multiple of the setup's phase length."""
@@ -178,9 +191,22 @@ class Cluster:
     def warm_up(self) -> None:
         for _ in range(self.setup.nodes_per_region):
             for region in range(1, self.setup.regions + 1):
-                self.start(region)
+                self.start(region, is_stopped=self.setup.is_aged)
+        if self.setup.is_aged:
+            self._age()
         self.serve()
         self.report("start")
+
+    def _age(self) -> None:
+        keys = AGED_STUBS_MAX // len(self.processes)
+        self.ask_all("write_past", keys)
+        restarting = self.random.choice(self.processes)
+        self.stop(restarting)
+        self.start(restarting.region, restarting.host, is_stopped=True)
+        self.ask_all("write_past", keys // 2)
+        wait_for(lambda: all(node["stubs_dropped"] for node in self.ask_all("counters")),
+                 "the nodes do not forget stubs")
+        self.ask_all("start")
 
     def check(self, loads_per_ideal_max: float | None) -> None:
         """Stops the requests and checks the outcome. The checks compare counts, never speeds."""

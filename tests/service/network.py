@@ -5,6 +5,7 @@ those to other regions to 127.1.R.N, where the relay accepts them.
 """
 import asyncio
 import contextlib
+import pathlib
 import socket
 import threading
 from collections.abc import Coroutine
@@ -15,6 +16,14 @@ ONE_WAY_SECONDS = 0.04
 
 def region_of(host: str) -> int:
     return int(host.split(".")[2])
+
+
+def routing_variables(build: pathlib.Path, host: str) -> dict[str, str]:
+    """Returns the environment that routes the connections of any program as those of `host`."""
+    library = build.resolve() / "tests/service/librouting.so"
+    if not library.is_file():
+        raise FileNotFoundError(f"{library} is missing; build it with -Dtests=enabled")
+    return {"LD_PRELOAD": str(library), "SERVICE_HOST": host}
 
 
 class Network:

@@ -20,22 +20,23 @@ class Scenario:
     adjust: Callable[[Setup], Setup]
     # The ideal is one load for each version that is read anywhere. None: the loads are only reported.
     loads_per_ideal_max: float | None
+    needs_room: bool  # Whether it needs nodes that hold every entry, so that --aged leaves it out.
 
 
 SCENARIOS: dict[str, Scenario] = {}
 
 
 def scenario(short: bool = False, adjust: Callable[[Setup], Setup] = lambda setup: setup,
-             loads_per_ideal_max: float | None = 3.5) -> Callable[[Steps], Steps]:
+             loads_per_ideal_max: float | None = 3.5, needs_room: bool = False) -> Callable[[Steps], Steps]:
     def register(steps: Steps) -> Steps:
-        SCENARIOS[steps.__name__] = Scenario(steps, short, adjust, loads_per_ideal_max)
+        SCENARIOS[steps.__name__] = Scenario(steps, short, adjust, loads_per_ideal_max, needs_room)
         return steps
     return register
 
 
 def recover(cluster: Cluster) -> None:
     cluster.serve()
-    cluster.report("afterwards")
+    cluster.report(f"after {next(reversed(cluster.phases))}")
 
 
 @scenario()
@@ -83,6 +84,10 @@ def cut(cluster: Cluster) -> None:
         cluster.serve(2)
         cluster.report("cut")
     recover(cluster)
+
+
+def aged(setup: Setup) -> Setup:
+    return dataclasses.replace(setup, is_aged=True, nodes_per_region=3)
 
 
 def with_small_nodes(setup: Setup) -> Setup:
@@ -191,7 +196,7 @@ def with_light_load(setup: Setup) -> Setup:
     return dataclasses.replace(setup, workload=workload, phase_seconds=2)
 
 
-@scenario(adjust=with_light_load, loads_per_ideal_max=None)
+@scenario(adjust=with_light_load, loads_per_ideal_max=None, needs_room=True)
 def erase_tag(cluster: Cluster) -> None:
     """One `erase_tag` removes 100,000 entries (6,000 with --short) from each node at once, by one record."""
     entries = 20 * cluster.setup.workload.rows

@@ -5,6 +5,7 @@
 #include <geolru/cache.hpp>
 #include <geolru/config.hpp>
 
+#include <algorithm>
 #include <cmath>
 #include <csignal>
 #include <cstdlib>
@@ -41,6 +42,7 @@ struct Workload {
   unsigned reads_per_s = number("READS_PER_S");
   unsigned writes_per_s = number("WRITES_PER_S");
   milliseconds query_time{number("QUERY_MS")};
+  unsigned round_trip_ms = number("ROUND_TRIP_MS");
 };
 
 struct DatabaseDown : std::exception {};
@@ -51,6 +53,10 @@ thread_local bool has_queried = false;
 std::string key_of(std::size_t row) { return "row:" + std::to_string(row); }
 
 /// A value is its key, its version and padding, separated by spaces.
+std::string value_of(std::size_t row, std::uint64_t version) {
+  return key_of(row) + ' ' + std::to_string(version) + ' ' + std::string(200, '.');
+}
+
 std::optional<std::uint64_t> version_in(const Value& value, std::size_t row) {
   const std::string prefix = key_of(row) + ' ';
   if (!value.view().starts_with(prefix)) return std::nullopt;
@@ -64,16 +70,14 @@ class Service {
     // A readiness probe keeps requests away from a starting process in the same way.
     if (!cache_.wait_ready(std::chrono::seconds{30}))
       throw std::runtime_error{"the cache does not get ready"};
-    constexpr unsigned readers = 8;
-    for (unsigned i = 0; i < readers; ++i)
-      start_client(static_cast<double>(load_.reads_per_s) / readers, &Service::read_any);
-    if (load_.writes_per_s > 0) start_client(load_.writes_per_s, &Service::write_any);
+    if (variable("IS_STOPPED") != "True") start_clients();
   }
   ~Service() { stop_clients(); }
 
   Answer execute(const std::string& command, unsigned argument) {
     if (command == "report") return report();
     if (command == "audit") return audit();
+    if (command == "counters") return counters();
     if (command == "count_tagged") return tagged_.count();
     if (command == "await_tag_erase") return tagged_.await_erase();
     if (command == "set_tagged") {
@@ -84,6 +88,10 @@ class Service {
       database_.is_down = argument;
     } else if (command == "read_constant_rows") {
       for (std::size_t row = 0; row < load_.constant_rows; ++row) read(row);
+    } else if (command == "write_past") {
+      write_past(argument);
+    } else if (command == "start") {
+      start_clients();
     } else if (command == "stop") {
       stop_clients();
     } else if (command == "freeze") {
@@ -137,6 +145,14 @@ class Service {
     });
   }
 
+  void start_clients() {
+    constexpr unsigned readers = 8;
+    stopping_ = false;
+    for (unsigned i = 0; i < readers; ++i)
+      start_client(static_cast<double>(load_.reads_per_s) / readers, &Service::read_any);
+    if (load_.writes_per_s > 0) start_client(load_.writes_per_s, &Service::write_any);
+  }
+
   void stop_clients() {
     stopping_ = true;
     for (std::thread& client : std::exchange(clients_, {})) client.join();
@@ -153,7 +169,7 @@ class Service {
     if (exists && database_.rows[row].note_load(version)) ++figures_.ideal_loads;
     std::this_thread::sleep_for(load_.query_time);
     if (!exists) return std::nullopt;
-    return key_of(row) + ' ' + std::to_string(version) + ' ' + std::string(200, '.');
+    return value_of(row, version);
   }
 
   std::optional<Value> read(std::size_t row) {
@@ -166,10 +182,32 @@ class Service {
     return value;
   }
 
-  void read_any(std::mt19937_64& random) {
+  [[nodiscard]] std::size_t draw_row(std::mt19937_64& random) const {
     // Squaring makes the first rows the most popular ones.
     const double share = std::pow(std::uniform_real_distribution<double>{}(random), 2);
-    const auto row = static_cast<std::size_t>(share * load_.rows);
+    return static_cast<std::size_t>(share * load_.rows);
+  }
+
+  /// Leaves behind what a long service would: keys that nobody reads again, and after them the popular rows. No
+  /// process may commit meanwhile.
+  void write_past(unsigned keys) {
+    std::mt19937_64 random{load_.seed + load_.id + past_keys_};
+    for (unsigned i = 0; i < keys; ++i) {
+      cache_.set("past:" + std::to_string(load_.id) + ':' + std::to_string(past_keys_++),
+                 std::string(100, '.'), std::chrono::hours{1});
+      // A larger burst would overrun the streams of such small nodes.
+      if (i % 20 == 0) std::this_thread::sleep_for(milliseconds{10});
+    }
+    for (unsigned i = 0; i < std::min(keys, load_.rows); ++i) {
+      const std::size_t row = draw_row(random);
+      if (row >= std::max(load_.absent_rows, load_.constant_rows) && !cache_.contains(key_of(row)))
+        cache_.set(key_of(row), value_of(row, database_.rows[row].version()));
+      if (i % 20 == 0) std::this_thread::sleep_for(milliseconds{10});
+    }
+  }
+
+  void read_any(std::mt19937_64& random) {
+    const std::size_t row = draw_row(random);
     const std::uint64_t oldest_allowed = erased_here_[row];
     const unsigned freezes = freezes_;
     const std::uint64_t began = now_ms();
@@ -185,6 +223,7 @@ class Service {
     ++figures_.reads;
     // A read in a frozen process is slow through no fault of the cache.
     if (freezes % 2 == 0 && freezes == freezes_) raise_to(figures_.slowest_ms, took);
+    if (took >= load_.round_trip_ms) ++figures_.slow_reads;
     if (!value && row < load_.absent_rows) return;
 
     const auto version = value ? version_in(*value, row) : std::nullopt;
@@ -223,6 +262,7 @@ class Service {
             {"constant_loads", take(figures_.constant_loads)},
             {"constant_waits", take(figures_.constant_waits)},
             {"constant_failures", take(figures_.constant_failures)},
+            {"slow_reads", take(figures_.slow_reads)},
             {"stalest_ms", take(figures_.stalest_ms)},
             {"slowest_ms", take(figures_.slowest_ms)}};
   }
@@ -243,6 +283,13 @@ class Service {
             {"warm", cache_.health().warm}};
   }
 
+  [[nodiscard]] Answer counters() const {
+    const Stats stats = cache_.stats();
+    Answer answer;
+    for (const auto& [name, counter] : counter_names) answer.emplace_back(name, stats.*counter);
+    return answer;
+  }
+
   const Workload load_;
   Database& database_ = Database::open(variable("DATABASE"));
   Figures& figures_ = database_.figures;
@@ -253,6 +300,7 @@ class Service {
   std::atomic<unsigned> freezes_{0};    // Odd while the process is frozen.
   std::atomic<bool> stopping_{false};
   std::vector<std::thread> clients_;
+  unsigned past_keys_ = 0;
 };
 
 }  // namespace
