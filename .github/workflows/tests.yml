@@ -27,7 +27,7 @@ jobs:
     container: debian:${{ matrix.debian }}
     timeout-minutes: 30
     steps:
-      # Without git the action would fetch no history, and tests/compat builds an earlier commit.
+      # Without git the action would fetch no history, and tests/compat builds earlier commits.
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v5
         with:

@@ -1,26 +1,41 @@
-"""The command lines and commands of the release still work, and their JSON still has every key and type.
+"""The command lines and commands of the releases still work, and their JSON still has every key and type.
 
 Each line of the text files here runs with both versions. Today's answer may have more keys, but not fewer.
 """
+import functools
 import json
-import pathlib
 import re
 import subprocess
 
-import release
 from certificates import Authority
 from harness import case, eventually, expect, joined
 from processes import Node
+from release import RELEASES, TOP, V0_1, V0_2
 
-HERE = pathlib.Path(__file__).parent
+
+def for_each_release(claim):
+    """Registers a function of the world and a release as one case for each release."""
+    def register(function):
+        for release in RELEASES:
+            case(claim.format(release.version))(functools.partial(function, release=release))
+    return register
 
 
-def lines_of(name):
-    return [line for line in (HERE / name).read_text("utf-8").splitlines() if not line.startswith("#")]
+def lines_up_to(release, name):
+    """Returns the kept lines of a release, followed by those of the earlier releases."""
+    return [line for each in RELEASES[RELEASES.index(release)::-1] for line in each.lines_of(name)]
+
+
+def places_for(world):
+    """Creates the files that the kept lines name."""
+    authority, secrets = Authority(world.log_dir, "ca"), world.log_dir / "secrets"
+    files = authority.issue("a.cache")
+    secrets.write_text("0123456789abcdef\n", "utf-8")
+    return {"certificate": files.certificate, "key": files.key, "ca": authority.file, "secrets": secrets}
 
 
 def words_of(line, world, **places):
-    return [word.format(top=release.TOP, scratch=world.log_dir, **places) for word in line.split()]
+    return [word.format(top=TOP, scratch=world.log_dir, **places) for word in line.split()]
 
 
 def shape(value, path=""):
@@ -42,9 +57,9 @@ def run(build, tool, words, text=""):
                           timeout=300, check=False)
 
 
-def run_both(world, tool, words, text=""):
+def run_both(world, release, tool, words, text=""):
     """Returns the output of the release and today's, after comparing their exit statuses."""
-    released, today = (run(build, tool, words, text) for build in (release.BUILD, world.build))
+    released, today = (run(build, tool, words, text) for build in (release.build, world.build))
     what = f"{tool} {' '.join(words)}"
     expect(released.stdout, f"{what}: the release refuses this line: {released.stderr}")
     expect(today.stdout and today.returncode == released.returncode,
@@ -56,31 +71,31 @@ def flags_in(text):
     return set(re.findall(r"--[a-z][a-z-]*", text))
 
 
-@case("command lines: the kept lines use every flag and every command of the release")
-def _(world):
-    for tool, helps, kept in (("geolru-node", [["--help"]], "node_flags.txt"),
-                              ("geolru-sim", [["--help"], ["swarm", "--help"]], "sim_flags.txt")):
-        known = flags_in(" ".join(run(release.BUILD, tool, words).stdout for words in helps))
-        unused = known - flags_in(" ".join(lines_of(kept))) - {"--help", "--json"}
+@for_each_release("command lines: the kept lines use every flag and every command of {}")
+def _(world, release):
+    tools = [("geolru-node", [["--help"]], "node_flags.txt")]
+    if release is V0_1:
+        tools.append(("geolru-sim", [["--help"], ["swarm", "--help"]], "sim_flags.txt"))
+    for tool, helps, kept in tools:
+        known = flags_in(" ".join(run(release.build, tool, words).stdout for words in helps))
+        unused = known - flags_in(" ".join(lines_up_to(release, kept))) - {"--help", "--json"}
         expect(known and not unused, f"{kept} lacks {unused}")
-    usages = run(release.BUILD, "geolru-node", [], "help\n").stdout.partition("commands: ")[2]
+    usages = run(release.build, "geolru-node", [], "help\n").stdout.partition("commands: ")[2]
     commands = set(re.findall(r"(?:^|; )([a-z-]+)(?=[;:\n]| [A-Z\[])", usages))
-    unused = commands - {line.split()[0] for line in lines_of("node_commands.txt")}
+    unused = commands - {line.split()[0] for line in lines_up_to(release, "node_commands.txt")}
     expect(commands and not unused, f"node_commands.txt lacks {unused}")
 
 
-@case("command lines: geolru-node takes the release's flags")
-def _(world):
-    authority = Authority(world.log_dir, "ca")
-    files, peer = authority.issue("a.cache"), world.node("peer")
-    for line in lines_of("node_flags.txt"):
-        words = words_of(line, world, certificate=files.certificate, key=files.key, ca=authority.file,
-                         peer=peer.address)
-        released, today = run_both(world, "geolru-node", ["--json", *words], "quit\n")
+@for_each_release("command lines: geolru-node takes the flags of {}")
+def _(world, release):
+    places, peer = places_for(world), world.node("peer")
+    for line in lines_up_to(release, "node_flags.txt"):
+        words = words_of(line, world, peer=peer.address, **places)
+        released, today = run_both(world, release, "geolru-node", ["--json", *words], "quit\n")
         expect_shape(line, json.loads(released.splitlines()[0]), json.loads(today.splitlines()[0]))
 
 
-def answers_of(world, build):
+def answers_of(world, release, build):
     """Returns the answers to all kept commands, from a node that has a peer in another region."""
     binary = build / "demo/geolru-node"
     peer = Node(binary, "peer", "far", world.log_dir / "peer.log")
@@ -90,16 +105,17 @@ def answers_of(world, build):
     eventually(lambda: joined([node, peer]) and node.ask("staleness")["staleness_ms"], "nodes join", 30)
     peer.ask("watch probe 20ms")
     answers = []
-    for line in lines_of("node_commands.txt"):
+    for line in lines_up_to(release, "node_commands.txt"):
         if line == "latency":
             eventually(lambda: node.ask("latency")["latency"], "a mark of the peer arrives", 30)
         answers.append((line, node.ask(" ".join(words_of(line, world)), 60)))
     return answers
 
 
-@case("command lines: geolru-node answers the release's commands with the same keys")
-def _(world):
-    for (line, released), (_, today) in zip(answers_of(world, release.BUILD), answers_of(world, world.build)):
+@for_each_release("command lines: geolru-node answers the commands of {} with the same keys")
+def _(world, release):
+    answers = (answers_of(world, release, build) for build in (release.build, world.build))
+    for (line, released), (_, today) in zip(*answers):
         if line.startswith(("replay-s", "replay-w")):  # Their histograms are empty until a request is done.
             for answer in (released, today):
                 answer["get"]["buckets"].append([0, 0])
@@ -112,39 +128,47 @@ def _(world):
             expect(released.get(key) == today.get(key), f"{line}: {key} is {today.get(key)}")
 
 
-@case("command lines: geolru-node's plain answers are those of the release")
-def _(world):
+@for_each_release("command lines: geolru-node's plain answers are those of {}")
+def _(world, release):
     commands = "set key value\nget key\nget absent\nload other value\nerase key\ncount 1\nclear\nquit\n"
-    released, today = run_both(world, "geolru-node", ["--name", "node"], commands)
+    released, today = run_both(world, release, "geolru-node", ["--name", "node"], commands)
     expect(released == today, f"once:\n{released}\nnow:\n{today}")
 
 
-@case("command lines: geolru-sim takes the release's flags, and reports the same keys")
+@case("command lines: geolru-sim takes the releases' flags, and reports the same keys")
 def _(world):
     requests = (f"key{i % 7} 100 60 {i * 100}\n" for i in range(41))
     (world.log_dir / "trace.txt").write_text("".join(requests), "utf-8")
-    for line in lines_of("sim_flags.txt"):
-        released, today = run_both(world, "geolru-sim", words_of(line, world))
+    keys = set()
+    for line in V0_1.lines_of("sim_flags.txt"):
+        released, today = run_both(world, V0_1, "geolru-sim", words_of(line, world))
         if "--json" in line:
             expect_shape(line, json.loads(released), json.loads(today))
+            keys |= shape(json.loads(today))
         elif line == "--list-regions":
             expect(set(released.split()) <= set(today.split()), f"regions are missing in: {today}")
+    lost = set(V0_2.lines_of("sim_keys.txt")) - keys
+    expect(not lost, f"the JSON no longer has {sorted(lost)}")
+    for line in V0_2.lines_of("sim_flags.txt"):
+        today = run(world.build, "geolru-sim", words_of(line, world))
+        expect(today.returncode == 0, f"{line}: {today.stdout}{today.stderr}")
 
 
-@case("command lines: geolru-sim --with knows the release's names")
+@case("command lines: geolru-sim --with knows the releases' names")
 def _(world):
     def refusal(build, name):
         """A value that is no number ends the run at once, with another message than an unknown name."""
         return run(build, "geolru-sim", ["--seed", "3", "--with", f"{name}=x"]).stderr
 
-    names = refusal(release.BUILD, "unknown").partition("there are ")[2].split()
+    names = refusal(V0_1.build, "unknown").partition("there are ")[2].split()
     expect(names, "the release lists no names")
+    names += V0_2.lines_of("sim_names.txt")
     unknown = refusal(world.build, "unknown")
     lost = [name for name in names if refusal(world.build, name) == unknown.replace("unknown", name)]
     expect(not lost, f"it no longer knows {lost}")
 
 
-@case("command lines: demo/run has the release's flags")
-def _(world):
-    released, today = (flags_in(run(top, "run", ["--help"]).stdout) for top in (release.SOURCE, release.TOP))
+@for_each_release("command lines: demo/run has the flags of {}")
+def _(world, release):
+    released, today = (flags_in(run(top, "run", ["--help"]).stdout) for top in (release.source, TOP))
     expect(released and released <= today, f"it lacks {released - today}")

@@ -1,12 +1,14 @@
-"""Nodes of the release and today's nodes form one cluster, and neither rejects a frame of the other."""
+"""Nodes of the releases and today's nodes form one cluster, and neither rejects a frame of the other."""
 import itertools
 
-import release
 from certificates import Authority
+from command_lines import for_each_release
 from harness import case, eventually, expect, holds, joined, lacks, let_clocks_pass
 from processes import Node, ask_each
+from release import RELEASES, V0_1, V0_2
 
 PATIENCE = 30
+NEW = None  # Stands for today's build where a release is expected.
 SECURITY = {
     "plain": lambda world: [],
     "with a secret": lambda world: ["--secret", "a secret of more than sixteen bytes"],
@@ -21,10 +23,14 @@ def certificate_flags(authority):
     return authority.issue("node.cache").flags(authority.file)
 
 
+def name_of(version):
+    return version.version if version else "new"
+
+
 def start(world, version, region, flags=(), seeds=(), **how):
-    """Starts a node of the version `old` or `new`."""
-    build = {"old": release.BUILD, "new": world.build}[version]
-    name = f"{version}-{len(world.nodes)}"
+    """Starts a node of a release, or of today's build."""
+    build = version.build if version else world.build
+    name = f"{name_of(version)}-{len(world.nodes)}"
     flags = ["--log-level", "info", *flags, *(word for seed in seeds for word in ("--seed", seed.address))]
     node = Node(build / "demo/geolru-node", name, region, world.log_dir / f"{name}.log", flags,
                 ready_within=PATIENCE, **how)
@@ -91,7 +97,7 @@ def expect_no_rejections(nodes):
 
 
 def add_pair(dials, accepts, security, region):
-    @case(f"cluster: the {dials} node dials the {accepts} one in {region}, {security}")
+    @case(f"cluster: the {name_of(dials)} node dials the {name_of(accepts)} one in {region}, {security}")
     def _(world):
         flags = SECURITY[security](world)
         listener = start(world, accepts, "one region", flags)
@@ -101,7 +107,7 @@ def add_pair(dials, accepts, security, region):
 
 
 def add_upgrade(before, after):
-    @case(f"cluster: the entries survive when {after} nodes replace {before} ones, one by one")
+    @case(f"cluster: entries survive when {name_of(after)} nodes replace {name_of(before)} ones in turn")
     def _(world):
         nodes = [start(world, before, "eu")]
         nodes += [start(world, before, region, seeds=nodes) for region in ("eu", "us")]
@@ -117,28 +123,28 @@ def add_upgrade(before, after):
         expect_no_rejections(nodes)
 
 
-for first, second in itertools.permutations(("old", "new")):
+for first, second in (pair for each in RELEASES for pair in ((each, NEW), (NEW, each))):
     add_upgrade(first, second)
     for way, place in itertools.product(SECURITY, ("one region", "another region")):
         add_pair(first, second, way, place)
 
 
-@case("cluster: two regions with a node of each version relay each other's writes")
+@case("cluster: two regions with nodes of all versions relay each other's writes")
 def _(world):
     nodes = []
-    for region, version in (("eu", "old"), ("eu", "new"), ("us", "new"), ("us", "old")):
+    for region, version in itertools.product(("eu", "us"), (V0_1, NEW, V0_2)):
         nodes.append(start(world, version, region, seeds=nodes))
     replicate_both_ways(nodes)
 
 
 def counts_in_both_versions(nodes, counter):
-    return {node.name[:3] for node in nodes if node.ask("stats")[counter]} == {"old", "new"}
+    return len({node.name[:3] for node in nodes if node.ask("stats")[counter]}) == 2
 
 
-@case("cluster: full nodes of both versions fetch from each other and share their loads")
-def _(world):
+@for_each_release("cluster: full nodes of {} and new ones fetch from each other and share their loads")
+def _(world, release):
     nodes = []
-    for version in ("old", "new", "old", "new"):
+    for version in (release, NEW, release, NEW):
         nodes.append(start(world, version, "eu", ["--capacity-entries", "50"], nodes))
     eventually(lambda: joined(nodes), "the nodes find each other", PATIENCE)
     numbers = itertools.count()
@@ -165,11 +171,11 @@ def _(world):
     expect_no_rejections(nodes)
 
 
-@case("cluster: an old node gets only the stubs of tagged values, by streams, catch-ups, fetches and loads")
+@case("cluster: 0.1 gets only the stubs of tagged values, by streams, catch-ups, fetches and loads")
 def _(world):
-    new = start(world, "new", "eu")
+    new = start(world, NEW, "eu")
     new.ask("set-tagged caught-up tagged group")
-    old = start(world, "old", "eu", seeds=[new])
+    old = start(world, V0_1, "eu", seeds=[new])
     eventually(lambda: joined([new, old]), "the nodes find each other", PATIENCE)
     old.ask("set streamed plain")
     everywhere([new], lambda node: holds(node, "streamed", "plain"), "the value to overwrite")
@@ -188,11 +194,11 @@ def _(world):
     expect_no_rejections([new, old])
 
 
-@case("cluster: an old node relays the erase of a tag")
-def _(world):
-    old = start(world, "old", "eu")
+@for_each_release("cluster: a node of {} relays the erase of a tag")
+def _(world, release):
+    old = start(world, release, "eu")
     # Neither new node listens, so everything between them passes through the old one.
-    eraser, holder = (start(world, "new", region, seeds=[old], listen="") for region in ("us", "eu"))
+    eraser, holder = (start(world, NEW, region, seeds=[old], listen="") for region in ("us", "eu"))
     holder.ask("set-tagged erased value group")
     holder.ask("set-tagged kept value other")
     holder.ask("set last value")
@@ -201,3 +207,21 @@ def _(world):
     everywhere([holder], lambda node: lacks(node, "erased"), "the erase of the tag")
     expect(holds(holder, "kept", "value"), "an entry with another tag was erased")
     expect_no_rejections([old, eraser, holder])
+
+
+def add_hand_over(drains, takes):
+    @case(f"cluster: a {name_of(drains)} node hands tagged values over to a {name_of(takes)} one")
+    def _(world):
+        leaving = start(world, drains, "eu")
+        leaving.ask("fill 200 100 tagged- group")
+        staying = start(world, takes, "eu", seeds=[leaving])
+        eventually(lambda: staying.ask("health")["warm"], "the second node gets its share", PATIENCE)
+        expect(leaving.ask(f"drain {PATIENCE}s", 2 * PATIENCE)["drained"], "the hand-over does not end")
+        expect(count(staying, 200, "tagged-") == 200, "values are missing")
+        leaving.ask("erase-tag group")
+        everywhere([staying], lambda node: count(node, 200, "tagged-") == 0, "the erase of the tag")
+        expect_no_rejections([leaving, staying])
+
+
+add_hand_over(V0_2, NEW)
+add_hand_over(NEW, V0_2)

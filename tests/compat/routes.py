@@ -1,4 +1,4 @@
-"""The HTTP routes of the release still answer: those of a node's page, and of the example web_service."""
+"""The HTTP routes of the releases still answer: those of a node's page, and of the example web_service."""
 import concurrent.futures
 import contextlib
 import http.client
@@ -6,8 +6,7 @@ import json
 import os
 import subprocess
 
-import release
-from command_lines import expect_shape
+from command_lines import expect_shape, for_each_release
 from harness import Skipped, case, eventually, expect
 from own_network import take_own_network
 
@@ -30,10 +29,10 @@ def page_answers(build, lines):
             node.terminate()
 
 
-@case("routes: a node's page answers as in the release")
-def _(world):
+@for_each_release("routes: a node's page answers as in {}")
+def _(world, release):
     lines = ["GET /", "GET /state", "GET /why?key=greeting", "GET /why", "GET /absent", "POST /state"]
-    for line, released, today in zip(lines, *(page_answers(b, lines) for b in (release.BUILD, world.build))):
+    for line, released, today in zip(lines, *(page_answers(b, lines) for b in (release.build, world.build))):
         expect(today[0] == released[0], f"{line}: status {today[0]}, once {released[0]}")
         if line == "GET /":
             expect("<html" in today[1].lower(), f"{line}: no page")

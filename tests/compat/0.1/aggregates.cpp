@@ -1,4 +1,4 @@
-// tests/compat/programs/aggregates.cpp – uses every member of the structs, enums and macros of version 0.1.
+// tests/compat/0.1/aggregates.cpp – uses every member of the structs, enums and macros of version 0.1.
 // The structs are initialised by position, so a new member compiles and passes only if it comes last.
 #include <geolru/cache.hpp>
 #include <geolru/counters.hpp>
@@ -11,7 +11,7 @@
 #include <algorithm>
 #include <initializer_list>
 
-#include "expect.hpp"
+#include "../expect.hpp"
 
 #define COUNTER(name) \
   { #name, &Counters::name }

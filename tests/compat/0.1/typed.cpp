@@ -1,4 +1,4 @@
-// tests/compat/programs/typed.cpp – calls every function of geolru/typed.hpp and capnp.hpp of version 0.1.
+// tests/compat/0.1/typed.cpp – calls every function of geolru/typed.hpp and capnp.hpp of version 0.1.
 #include <geolru/capnp.hpp>
 #include <geolru/typed.hpp>
 
@@ -8,7 +8,7 @@
 #include <map>
 #include <new>
 
-#include "expect.hpp"
+#include "../expect.hpp"
 
 using namespace geolru;
 using namespace std::chrono_literals;

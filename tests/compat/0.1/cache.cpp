@@ -1,4 +1,4 @@
-// tests/compat/programs/cache.cpp – calls every function of geolru/cache.hpp, value.hpp and why.hpp of version 0.1.
+// tests/compat/0.1/cache.cpp – calls every function of geolru/cache.hpp, value.hpp and why.hpp of version 0.1.
 #include <geolru/cache.hpp>
 
 #include <array>
@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include <system_error>
 
-#include "expect.hpp"
+#include "../expect.hpp"
 
 using namespace geolru;
 using namespace std::chrono_literals;

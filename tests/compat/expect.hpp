@@ -1,4 +1,4 @@
-// tests/compat/programs/expect.hpp – the assertions of these programs, which use nothing but the public headers.
+// tests/compat/expect.hpp – the assertions of these programs, which use nothing but the public headers.
 #pragma once
 
 #include <chrono>
