@@ -1,5 +1,4 @@
-// server/command_line.cpp – see command_line.hpp. This is the only source that includes CLI11 and toml++,
-// which are slow to compile.
+// server/command_line.cpp – the only source that includes CLI11 and toml++, which are slow to compile.
 #include "server/command_line.hpp"
 
 #include <toml++/toml.h>

@@ -1,4 +1,3 @@
-// server/keyspace.cpp – see keyspace.hpp.
 #include "server/keyspace.hpp"
 
 #include <algorithm>

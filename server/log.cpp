@@ -1,4 +1,3 @@
-// server/log.cpp – see log.hpp.
 #include "server/log.hpp"
 
 #include <array>

@@ -1,4 +1,3 @@
-// server/node.cpp – see node.hpp.
 #include "server/node.hpp"
 
 #include "server/session.hpp"

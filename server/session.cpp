@@ -1,4 +1,3 @@
-// server/session.cpp – see session.hpp. The batches of GET and SET are in session_batches.cpp.
 #include "server/session.hpp"
 
 #include <limits>

@@ -1,5 +1,5 @@
-// server/session_batches.cpp – see session.hpp. Consecutive GETs or SETs of a pipeline become one call of the
-// cache, which overlaps the memory accesses of their keys and asks other nodes for all misses at once.
+// server/session_batches.cpp – turns consecutive GETs or SETs of a pipeline into one call of the cache, which
+// overlaps the memory accesses of their keys.
 #include <algorithm>
 
 #include "server/commands/table.hpp"

@@ -1,4 +1,3 @@
-// server/settings.cpp – see settings.hpp.
 #include "server/settings.hpp"
 
 #include <algorithm>

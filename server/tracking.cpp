@@ -1,4 +1,3 @@
-// server/tracking.cpp – see tracking.hpp.
 #include "server/tracking.hpp"
 
 #include <algorithm>

@@ -1,4 +1,3 @@
-// server/commands/table.cpp – see table.hpp.
 #include "server/commands/table.hpp"
 
 #include <algorithm>

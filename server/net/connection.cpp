@@ -1,4 +1,3 @@
-// server/net/connection.cpp – see connection.hpp.
 #include "server/net/connection.hpp"
 
 #include <sys/socket.h>

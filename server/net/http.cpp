@@ -1,4 +1,3 @@
-// server/net/http.cpp – see http.hpp.
 #include "server/net/http.hpp"
 
 #include <microhttpd.h>

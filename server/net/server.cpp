@@ -1,4 +1,3 @@
-// server/net/server.cpp – see server.hpp.
 #include "server/net/server.hpp"
 
 #include <sys/socket.h>

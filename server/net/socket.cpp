@@ -1,4 +1,3 @@
-// server/net/socket.cpp – see socket.hpp.
 #include "server/net/socket.hpp"
 
 #include <arpa/inet.h>

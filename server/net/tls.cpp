@@ -1,4 +1,3 @@
-// server/net/tls.cpp – see tls.hpp.
 #include "server/net/tls.hpp"
 
 #include <openssl/err.h>

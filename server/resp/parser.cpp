@@ -1,4 +1,3 @@
-// server/resp/parser.cpp – see parser.hpp.
 #include "server/resp/parser.hpp"
 
 #include <algorithm>

@@ -1,4 +1,3 @@
-// server/resp/words.cpp – see words.hpp.
 #include "server/resp/words.hpp"
 
 #include <charconv>
