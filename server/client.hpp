@@ -22,6 +22,9 @@ class CommandError : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+inline constexpr std::string_view wrong_type =
+    "WRONGTYPE Operation against a key holding the wrong kind of value";
+
 inline constexpr std::string_view invalidation_channel = "__redis__:invalidate";
 
 enum class TrackingMode : std::uint8_t { off, reads, opt_in, opt_out, broadcast };

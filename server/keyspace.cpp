@@ -1,35 +1,40 @@
 #include "server/keyspace.hpp"
 
-#include <algorithm>
+#include <optional>
 
 #include "server/databases.hpp"
 
 namespace geolru::server {
 
-Ms unix_time() { return std::chrono::floor<Ms>(std::chrono::system_clock::now().time_since_epoch()); }
+Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Options& options)
+    : cache_{cache},
+      tracking_{tracking},
+      rules_{.max_ttl = options.max_ttl, .standard_ttl = options.ttl.value_or(options.max_ttl)} {}
 
-std::optional<Expiry> Keyspace::expiry(std::string_view key) const {
-  const std::optional<Ms> left = cache_.ttl(key);
-  if (!left) return std::nullopt;
-  const Why why = cache_.why(key);
-  if (why.state != Why::State::served) return std::nullopt;
-  return Expiry{.at = std::chrono::floor<Ms>(why.expires.time_since_epoch()),
-                .left = *left,
-                .is_persistent = why.expires - why.written >= max_ttl_};
+void Keyspace::commit(Client& writer, const Drafts& drafts) {
+  for (const auto& [key, draft] : drafts)
+    if (draft.change() != Draft::Change::none) check_size("key", key.size(), key_bytes_max);
+  for (const auto& [key, draft] : drafts) commit(writer, key, draft);
 }
 
-void Keyspace::set(Client& writer, Entry entry, Lifetime lifetime, std::vector<std::string> tags) {
-  const std::string_view key = entry.first;
-  if (lifetime.is_over()) {
-    erase(writer, key);
-  } else if (lifetime.kind == Lifetime::Kind::kept) {
-    const auto replace = [&](std::optional<std::string_view>) {
-      return std::optional{std::string{entry.second}};
-    };
-    update(writer, key, lifetime, replace);
-  } else {
-    note_write(writer, cache_.set(key, entry.second, options_for(writer, lifetime, std::move(tags))), key);
-  }
+void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) {
+  if (draft.change() == Draft::Change::none) return;
+  if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
+  const std::string_view value = *draft.value(draft.type());
+  Lifetime lifetime = draft.lifetime();
+  const bool is_kept = lifetime.kind == Lifetime::Kind::kept;
+  if (draft.change() == Draft::Change::replaced && !is_kept)
+    return note_write(writer, cache_.set(key, value, options_for(writer, lifetime, draft.tags())), key);
+
+  if (is_kept && draft.expiry()->is_persistent) lifetime.kind = Lifetime::Kind::persistent;
+  SetOptions options = options_for(writer, lifetime, {});
+  options.tags.clear();  // The entry keeps its tags only if the options have none.
+  // A write of another node that has arrived since the command read the key counts as the later one.
+  const auto unless_overtaken = [&](std::optional<std::string_view> held) {
+    return held == draft.seen()->value.view() ? std::optional<std::string>{value} : std::nullopt;
+  };
+  if (const auto token = cache_.update(key, *draft.seen(), unless_overtaken, options))
+    note_write(writer, *token, key);
 }
 
 void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime) {
@@ -37,38 +42,6 @@ void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime
   if (!tracking_.is_active()) return;
   for (const Entry& entry : entries) tracking_.on_write(entry.first, writer);
 }
-
-bool Keyspace::update(Client& writer, std::string_view key, Lifetime lifetime, const Change& change) {
-  if (lifetime.kind == Lifetime::Kind::kept && expiry(key).value_or(Expiry{}).is_persistent)
-    lifetime.kind = Lifetime::Kind::persistent;
-  // An existing key keeps its tags only if the options have none, but a new key needs the tag of its
-  // database. So an attempt is made for one of the two cases, and is repeated for the other if the guess was
-  // wrong.
-  SetOptions options = options_for(writer, lifetime, {});
-  std::vector<std::string> other_tags = std::exchange(options.tags, {});
-  for (bool expects_value = true;; expects_value = !expects_value) {
-    bool is_expected = true;
-    const auto change_if_expected = [&](std::optional<std::string_view> held) {
-      is_expected = held.has_value() == expects_value;
-      return is_expected ? change(held) : std::nullopt;
-    };
-    const std::optional<WriteToken> token = cache_.update(key, change_if_expected, options);
-    if (token) note_write(writer, *token, key);
-    if (is_expected) return token.has_value();
-    options.tags.swap(other_tags);
-  }
-}
-
-bool Keyspace::change_lifetime(Client& writer, std::string_view key, Lifetime lifetime) {
-  if (lifetime.is_over()) {
-    erase(writer, key);
-    return true;
-  }
-  return update(writer, key, lifetime,
-                [](std::optional<std::string_view> value) { return std::optional<std::string>{value}; });
-}
-
-void Keyspace::erase(Client& writer, std::string_view key) { note_write(writer, cache_.erase(key), key); }
 
 void Keyspace::erase_tag(Client& writer, std::string_view tag) { writer.last_write = cache_.erase_tag(tag); }
 
@@ -82,9 +55,7 @@ SetOptions Keyspace::options_for(const Client& writer, Lifetime lifetime,
   SetOptions options;
   options.keep_ttl = lifetime.kind == Lifetime::Kind::kept;
   options.stale_if_error = Ms::zero();  // Only loaders can use an expired value, and clients have none.
-  if (lifetime.kind == Lifetime::Kind::persistent) options.ttl = max_ttl_;
-  if (lifetime.kind == Lifetime::Kind::limited)
-    options.ttl = std::min(lifetime.ttl, std::max(max_ttl_ - Ms{1}, Ms{1}));
+  if (!options.keep_ttl && lifetime.kind != Lifetime::Kind::standard) options.ttl = rules_.ttl_of(lifetime);
   options.tags = std::move(tags);
   if (writer.database != 0) options.tags.push_back(database_tag(writer.database));
   return options;

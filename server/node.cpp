@@ -11,7 +11,15 @@ Node::Node(Settings given)
                [this](ClientId id, std::optional<std::string_view> key) {
                  if (Session* session = find_session(id)) session->invalidate(key);
                }},
-      keyspace{cache, tracking, settings.cache.max_ttl} {}
+      keyspace{cache, tracking, settings.cache} {
+  metrics.loading.set(cache.health().joining);
+}
+
+void Node::check_loading() {
+  if (!is_loading() || cache.health().joining) return;
+  metrics.loading.set(0);
+  for (const auto& [id, session] : sessions) session->on_loaded();
+}
 
 Session* Node::find_session(ClientId id) const {
   const auto found = sessions.find(id);

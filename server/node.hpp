@@ -35,6 +35,7 @@ class Metric {
 
 struct Metrics {
   Metric clients;
+  Metric loading;  ///< 1 while commands on keys are held, because the node is joining its cluster.
   Metric connections;
   Metric connections_rejected;
   Metric clients_over_limit;
@@ -56,7 +57,6 @@ struct Workspace {
   std::deque<std::string> prefixed_keys;  ///< Backs `keys` outside database 0.
   std::vector<Entry> entries;
   std::vector<std::size_t> request_ends;
-  std::optional<Values> fetched_at_once;
 };
 
 /// The order of the members matters: threads of the cache, the watch and the jobs use the members above them.
@@ -67,10 +67,16 @@ struct Node {
   /// Returns null if the client has gone.
   [[nodiscard]] Session* find_session(ClientId id) const;
 
+  [[nodiscard]] bool is_loading() const { return metrics.loading.get() != 0; }
+  /// Ends the loading once the cache has joined, and wakes the sessions that were held.
+  void check_loading();
+
   Settings settings;
   const std::thread::id loop_thread = std::this_thread::get_id();
   const Ms started_at = unix_time();
-  Ms now{};  ///< The event loop's monotonic clock.
+  Ms now{};                             ///< The event loop's monotonic clock.
+  const bool* starting_call = nullptr;  ///< Lets Waits recognise a callback that runs within its call.
+  std::size_t fetched_value_bytes = std::size_t{32} << 10;  ///< The largest value of recent fetches.
   Metrics metrics;
   Workspace workspace;
   Mailbox mailbox;

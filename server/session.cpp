@@ -10,7 +10,6 @@ namespace geolru::server {
 namespace {
 
 constexpr std::size_t jobs_max = 1024;
-constexpr unsigned fetch_retries_max = 3;
 constexpr std::size_t arguments_max = std::size_t{1} << 20;
 constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
 
@@ -23,9 +22,22 @@ std::string error_text(const std::exception& problem) {
   return "ERR " + std::string{text.substr(text.starts_with(library) ? library.size() : 0)};
 }
 
+/// Returns the error for a command that may not run, or an empty string.
+std::string why_refused(const Command* command, Arguments arguments, const Client& client) {
+  if (command == nullptr) return why_unknown(arguments);
+  if (!command->accepts(arguments.size())) return wrong_arity(*command);
+  if (!client.is_authenticated && !command->has(Command::before_auth))
+    return "NOAUTH Authentication required.";
+  if (client.only_listens() && !command->has(Command::while_subscribed))
+    return "ERR Can't execute '" + std::string{command->name} +
+           "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+  return {};
+}
+
 }  // namespace
 
-Session::Session(Node& node, Transport& transport, ClientId id) : node_{node}, transport_{transport} {
+Session::Session(Node& node, Transport& transport, ClientId id)
+    : node_{node}, transport_{transport}, waits_{node, transport, id}, fetches_{node, waits_} {
   client.id = id;
   client.is_authenticated = node.settings.password.empty();
   client.connected_at = client.active_at = node.now;
@@ -44,22 +56,26 @@ std::size_t Session::held_bytes() const {
   return (transaction ? transaction->requests.size() : 0) + executing_.size() + invalidations_.size();
 }
 
+void Session::on_loaded() {
+  if (std::exchange(waits_for_loading_, false)) transport_.wake();
+}
+
 std::size_t Session::serve(std::string_view input, Buffer& out) {
   if (!job_reply_.empty()) out.append(std::exchange(job_reply_, {}).view());
-  std::size_t consumed = 0;
-  while (!is_waiting_ && !has_ended_ && out.size() < output_bytes_per_call) {
-    if (is_executing_transaction()) {
-      executing_.consume(serve_next(executing_.view(), out));
-      if (executing_.empty()) client.overrides_caching = false;
-      continue;
-    }
+  input_ = input;
+  while (!has_ended_ && out.size() < output_bytes_per_call) {
+    const bool is_queued = is_executing_transaction();
     // An invalidation must not overtake a value that was read before it, or the client would cache that
     // value.
-    if (!invalidations_.empty() && !fetched_) out.append(std::exchange(invalidations_, {}).view());
-    const std::size_t size = serve_next(input.substr(consumed), out);
+    if (!invalidations_.empty() && !is_queued && !fetches_.is_mid_read())
+      out.append(std::exchange(invalidations_, {}).view());
+    const std::size_t size = is_waiting() ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
     if (size == 0) break;
-    consumed += size;
+    is_queued ? executing_.consume(size) : input_.remove_prefix(size);
+    if (is_queued && executing_.empty()) client.overrides_caching = false;
+    fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
   }
+  const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
   if (consumed != 0) client.active_at = node_.now;
   return consumed;
 }
@@ -78,15 +94,12 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
 
   node_.workspace.keys.clear();
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
-  if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed) {
-    if (is_plain_get(request)) return serve_reads(input, out);
+  if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed &&
+      !node_.is_loading()) {
+    if (is_plain_get(request) && fetches_.can_read_strings()) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
   }
-  dispatch(request.arguments, out);
-  const bool waits_for_fetch = is_waiting_ && !node_.jobs.contains(client.id);
-  if (waits_for_fetch) return 0;
-  fetched_.reset();
-  fetch_retries_ = 0;
+  if (!dispatch(request, out)) return 0;
   if (!transaction && !is_executing_transaction() && client.last_command != "client|caching")
     client.overrides_caching = false;
   node_.metrics.commands.add();
@@ -101,44 +114,65 @@ RequestLimits Session::limits() const {
   return {.bytes = bytes, .arguments = arguments_max};
 }
 
-void Session::dispatch(std::span<const std::string_view> arguments, Buffer& out) {
-  Reply reply{out, client.protocol};
+Pipeline Session::pipeline_behind(std::size_t request_bytes) const {
+  const std::size_t input_bytes = is_executing_transaction() ? 0 : request_bytes;
+  return {.queued = executing_.view().substr(request_bytes - input_bytes),
+          .input = input_.substr(input_bytes),
+          .served_bytes = input_bytes,
+          .database = client.database,
+          .limits = limits()};
+}
+
+bool Session::dispatch(const Request& request, Buffer& out) {
+  const Arguments arguments = request.arguments;
   // A web page can make a browser send an HTTP request to this port, with commands in its body.
   if (is_word(arguments[0], "post") || is_word(arguments[0], "host:")) {
     violation_ = "it sent an HTTP request, but this port speaks the Redis protocol";
-    return end();
+    end();
+    return true;
   }
+  Reply reply{out, client.protocol};
   const Command* const command = find_command(arguments);
   client.last_command = command != nullptr ? command->name : "NULL";
-  if (command == nullptr) return reject(command, why_unknown(arguments), reply);
-  if (!command->accepts(arguments.size())) return reject(command, wrong_arity(*command), reply);
-  if (!client.is_authenticated && !command->has(Command::before_auth))
-    return reject(command, "NOAUTH Authentication required.", reply);
-  if (client.only_listens() && !command->has(Command::while_subscribed))
-    return reject(
-        command,
-        "ERR Can't execute '" + std::string{command->name} +
-            "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
-        reply);
-  if (transaction && !command->has(Command::never_queued)) {
+  if (const std::string refusal = why_refused(command, arguments, client); !refusal.empty()) {
+    reject(command, refusal, reply);
+  } else if (transaction && !command->has(Command::never_queued)) {
     Reply{transaction->requests, client.protocol}.bulks(arguments);
     ++transaction->count;
-    return reply.status("QUEUED");
+    reply.status("QUEUED");
+  } else {
+    return run(*command, request, out);
   }
-  run(*command, arguments, out);
+  return true;
 }
 
-void Session::run(const Command& command, std::span<const std::string_view> arguments, Buffer& out) {
+bool Session::run(const Command& command, const Request& request, Buffer& out) {
+  waits_for_loading_ = node_.is_loading() && (command.has(Command::reads) || command.has(Command::writes));
+  if (waits_for_loading_) return false;
   const std::size_t size_before = out.size();
   try {
-    collect_keys(command, arguments);
-    Call call{node_, *this, client, command, arguments, node_.workspace.keys, out, {out, client.protocol}};
+    collect_keys(command, request.arguments);
+    const Arguments keys = node_.workspace.keys;
+    Drafts drafts;
+    Call call{node_, *this,    client, command, request.arguments,
+              keys,  fetches_, drafts, out,     {out, client.protocol}};
+    const Pipeline rest = pipeline_behind(request.size);
+    if (command.has(Command::reads_strings) && fetches_.can_read_strings()) {
+      call.strings = fetches_.read_strings(keys, rest);
+      if (!call.strings) return false;
+    } else if (!fetches_.gather(keys, command.need_of(request.arguments), rest)) {
+      return false;
+    }
     command.handler(call);
+    node_.keyspace.commit(client, drafts);
   } catch (const std::exception& problem) {
+    if (waits_.is_waiting()) throw;  // The late answer would go to the next request, so the connection ends.
     out.truncate(size_before);
     Reply{out, client.protocol}.error(error_text(problem));
     node_.metrics.command_errors.add();
   }
+  fetches_.drop_strings();
+  return true;
 }
 
 void Session::reject(const Command* command, const std::string& error, Reply& reply) {
@@ -153,44 +187,17 @@ void Session::reject(const Command* command, const std::string& error, Reply& re
 }
 
 void Session::collect_keys(const Command& command, std::span<const std::string_view> arguments) {
-  if (command.key_step == 0) return;
   const bool is_tracked = command.has(Command::reads) && client.tracks_reads();
-  for (std::size_t i = 1; i < command.keys_end(arguments.size()); i += command.key_step) {
-    if (client.database == 0 && is_reserved(arguments[i]))
-      throw CommandError{R"(ERR keys that begin with "\xffgeolru:db" are reserved for databases 1 to 15)"};
-    node_.workspace.keys.push_back(stored_key(arguments[i]));
+  command.keys.for_each(arguments, [&](std::string_view key) {
+    check_not_reserved(key, client);
+    node_.workspace.keys.push_back(stored_key(key));
     if (is_tracked) node_.tracking.on_read(node_.workspace.keys.back(), client.id);
-  }
+  });
 }
 
 std::string_view Session::stored_key(std::string_view key) {
   if (client.database == 0) return key;
   return node_.workspace.prefixed_keys.emplace_back(database_prefix(client.database)).append(key);
-}
-
-const Values* Session::fetch(std::span<const std::string_view> keys) {
-  if (fetched_) return &*fetched_;
-  node_.cache.fetch_many_async(keys, [&node = node_, id = client.id](Values values) {
-    if (std::this_thread::get_id() == node.loop_thread) {
-      node.workspace.fetched_at_once = std::move(values);
-      return;
-    }
-    node.mailbox.post([&node, id, late = std::move(values)]() mutable {
-      Session* const session = node.find_session(id);
-      if (session == nullptr) return;
-      session->fetched_ = std::move(late);
-      session->resume();
-    });
-  });
-  fetched_.swap(node_.workspace.fetched_at_once);
-  is_waiting_ = !fetched_;
-  return fetched_ ? &*fetched_ : nullptr;
-}
-
-bool Session::retry_fetch() {
-  if (++fetch_retries_ > fetch_retries_max) return false;
-  fetched_.reset();
-  return true;
 }
 
 void Session::start_job(Job job) {
@@ -211,16 +218,12 @@ void Session::start_job(Job job) {
       Session* const session = node.find_session(id);
       if (session == nullptr) return;
       session->job_reply_ = std::move(*out);
-      session->resume();
+      session->has_job_ = false;
+      session->transport_.wake();
     });
   };
   node_.jobs.try_emplace(client.id, std::move(work));
-  is_waiting_ = true;
-}
-
-void Session::resume() {
-  is_waiting_ = false;
-  transport_.wake();
+  has_job_ = true;
 }
 
 void Session::execute_transaction() {

@@ -10,33 +10,17 @@
 #include <string_view>
 
 #include "server/client.hpp"
+#include "server/fetches.hpp"
 #include "server/node.hpp"
 #include "server/resp/buffer.hpp"
 #include "server/resp/parser.hpp"
 #include "server/resp/reply.hpp"
+#include "server/transport.hpp"
+#include "server/waits.hpp"
 
 namespace geolru::server {
 
 struct Command;
-
-/// The connection that carries a session.
-class Transport {
- public:
-  struct Info {
-    std::string peer;
-    std::string local;
-    int descriptor = -1;
-    std::size_t input_bytes = 0;
-    std::size_t output_bytes = 0;
-  };
-  [[nodiscard]] virtual Info info() const = 0;
-
-  /// Asks for a call of `Session::serve` before the loop next sleeps.
-  virtual void wake() = 0;
-
- protected:
-  ~Transport() = default;
-};
 
 /// The commands between MULTI and EXEC.
 struct Transaction {
@@ -63,14 +47,17 @@ class Session {
   /// number of bytes consumed. The next call must pass the other bytes again.
   [[nodiscard]] std::size_t serve(std::string_view input, Buffer& out);
 
-  /// The session waits for a fetch or a job, and will wake its transport.
-  [[nodiscard]] bool is_waiting() const { return is_waiting_; }
+  /// The session waits for other nodes or for a job, and will wake its transport.
+  [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || waits_for_loading_; }
   /// The connection should be closed once the output is sent.
   [[nodiscard]] bool has_ended() const { return has_ended_; }
   /// The violation of the protocol that ended the session, if any.
   [[nodiscard]] const std::string& violation() const { return violation_; }
   /// The size of queued commands and of invalidations that `serve` has not passed on yet.
   [[nodiscard]] std::size_t held_bytes() const;
+
+  /// Called when the node has joined its cluster.
+  void on_loaded();
 
   // -- For commands --------------------------------------------------------------------------------------
 
@@ -79,12 +66,6 @@ class Session {
 
   [[nodiscard]] const Transport& transport() const { return transport_; }
   [[nodiscard]] bool is_executing_transaction() const { return !executing_.empty(); }
-
-  /// Returns the values of `keys`, from other nodes if necessary. Null means that the session must wait. The
-  /// command then has to return without any effect, and is run again.
-  [[nodiscard]] const Values* fetch(std::span<const std::string_view> keys);
-  /// Makes the next call of `fetch` ask again. Returns false instead if the command has done so too often.
-  [[nodiscard]] bool retry_fetch();
 
   /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
   using Job = std::function<void(const std::stop_token&, Reply&)>;
@@ -104,23 +85,27 @@ class Session {
   std::size_t serve_reads(std::string_view input, Buffer& out);
   std::size_t serve_writes(std::string_view input, Buffer& out);
 
-  void dispatch(std::span<const std::string_view> arguments, Buffer& out);
-  void run(const Command& command, std::span<const std::string_view> arguments, Buffer& out);
+  // These return false if the request must wait, and be served again.
+  bool dispatch(const Request& request, Buffer& out);
+  bool run(const Command& command, const Request& request, Buffer& out);
+
   void reject(const Command* command, const std::string& error, Reply& reply);
   void collect_keys(const Command& command, std::span<const std::string_view> arguments);
   [[nodiscard]] std::string_view stored_key(std::string_view key);
   [[nodiscard]] RequestLimits limits() const;
   [[nodiscard]] bool peek(std::string_view input);
   void queue_invalidation(std::optional<std::string_view> key);
-  void resume();
+  [[nodiscard]] Pipeline pipeline_behind(std::size_t request_bytes) const;
 
   Node& node_;
   Transport& transport_;
   Parser parser_;
-  bool is_waiting_ = false;
+  Waits waits_;
+  Fetches fetches_;
+  std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
+  bool has_job_ = false;
+  bool waits_for_loading_ = false;
   bool has_ended_ = false;
-  unsigned fetch_retries_ = 0;     // Of the request that is served next.
-  std::optional<Values> fetched_;  // For the request that is served next.
   Buffer job_reply_;
   Buffer executing_;  // The requests of a transaction that EXEC has started.
   Buffer invalidations_;

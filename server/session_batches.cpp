@@ -8,9 +8,9 @@
 namespace geolru::server {
 namespace {
 
-constexpr std::size_t batch_requests_max = 64;
+constexpr std::size_t batch_writes_max = 64;
 
-/// A batch of reads ends early at this much output. Its remaining keys are read again later.
+/// A batch of reads ends early at this much output. Its remaining values wait for the next call.
 constexpr std::size_t batch_output_bytes_max = std::size_t{1} << 20;
 
 }  // namespace
@@ -23,7 +23,7 @@ bool Session::peek(std::string_view input) {
 
 std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
   Workspace& space = node_.workspace;
-  const std::size_t count_max = fetched_ ? fetched_->size() : batch_requests_max;
+  const std::size_t count_max = fetches_.strings_max();
   space.request_ends.clear();
   std::size_t end = 0;
   do {
@@ -34,8 +34,8 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
   if (client.tracks_reads())
     for (const std::string_view key : space.keys) node_.tracking.on_read(key, client.id);
 
-  const Values* const values = fetch(space.keys);
-  if (values == nullptr) return 0;
+  const std::optional<Fetches::Strings> values = fetches_.read_strings(space.keys, pipeline_behind(end));
+  if (!values) return 0;
   const std::size_t output_bytes_max = std::min(batch_output_bytes_max, node_.settings.max_buffer_bytes / 4);
   Reply reply{out, client.protocol};
   std::size_t served = 0;
@@ -45,7 +45,7 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
     value ? reply.bulk(value->view()) : reply.null();
     hits += value.has_value();
   } while (served < values->size() && out.size() < output_bytes_max);
-  fetched_.reset();
+  fetches_.drop_strings(served);
   node_.metrics.commands.add(served);
   node_.metrics.hits.add(hits);
   node_.metrics.misses.add(served - hits);
@@ -62,7 +62,7 @@ std::size_t Session::serve_writes(std::string_view input, Buffer& out) {
   for (std::optional<PlainSet> next = first; next && next->lifetime == first->lifetime;) {
     space.entries.emplace_back(stored_key(next->key), next->value);
     end += space.request.size;
-    if (space.entries.size() == batch_requests_max || !peek(input.substr(end))) break;
+    if (space.entries.size() == batch_writes_max || !peek(input.substr(end))) break;
     next = as_plain_set(space.request);
   }
   client.last_command = "set";

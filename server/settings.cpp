@@ -159,6 +159,8 @@ constexpr auto cache_help = std::to_array<SettingInfo>({
     {"gossip_interval", "TIME", "Interval of anti-entropy (1s)"},
     {"max_drift", "TIME", "How far clocks may differ; the same in the whole cluster (500ms)"},
     {"fetch_timeout", "TIME", "How long a miss waits for the node that holds the key (250ms)"},
+    {"reach", "REACH",
+     "Whether a miss waits for other regions: automatic (the default), region or everywhere"},
     {"secrets", "LIST", "Secrets that nodes need to join"},
     {"secret_file", "PATH", "File with one such secret a line"},
     {"tls_certificate", "PATH", "Certificate for links between nodes, instead of a secret"},

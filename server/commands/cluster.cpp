@@ -113,7 +113,7 @@ std::span<const Command> cluster_commands() {
   static constexpr auto commands = std::to_array<Command>({
       {"wait", 3, wait_for_regions},
       {"geolru.why", 2, [](Call& call) { call.reply.text(to_string(call.node.cache.why(call.keys[0]))); }, 0,
-       1},
+       one_key},
       {"geolru.members", 1, list_members},
       {"geolru.staleness", 1, report_staleness},
       {"geolru.health", 1, report_health},

@@ -66,7 +66,7 @@ void add_process(InfoText& info, const Node& node, const Stats& stats) {
     info.field("maxmemory_policy", "allkeys-lru");
   }
   if (info.section("Persistence")) {
-    info.field("loading", 0);
+    info.field("loading", node.metrics.loading.get());
     info.field("aof_enabled", 0);
   }
 }
@@ -84,12 +84,17 @@ void add_activity(InfoText& info, const Node& node, const Stats& stats) {
     info.field("keyspace_misses", node.metrics.misses.get());
     info.field("tracking_total_items", node.tracking.read_count());
     info.field("total_error_replies", node.metrics.command_errors.get());
+    info.field("geolru_remote_fetches", stats.remote_fetches);
+    info.field("geolru_remote_fetches_found", stats.remote_fetches_found);
+    info.field("geolru_fetch_wait_us", stats.fetch_wait_us);
   }
   if (info.section("Replication")) {
     info.field("role", "master");
     info.field("connected_slaves", 0);
     info.field("geolru_region", node.settings.cache.region);
     info.field("geolru_members", stats.members);
+    constexpr std::array reach_names{"automatic", "region", "everywhere"};
+    info.field("geolru_reach", reach_names.at(static_cast<std::size_t>(node.settings.cache.reach)));
   }
   if (rusage usage{}; info.section("CPU") && getrusage(RUSAGE_SELF, &usage) == 0) {
     const auto seconds = [](timeval t) {
@@ -161,7 +166,6 @@ std::vector<Command> top_level_commands() {
 }
 
 void describe_command(Reply& reply, const Command& command) {
-  const bool has_keys = command.key_step != 0;
   std::vector<std::string_view> flags;
   if (command.has(Command::writes)) flags.emplace_back("write");
   if (command.has(Command::reads)) flags.emplace_back("readonly");
@@ -171,9 +175,9 @@ void describe_command(Reply& reply, const Command& command) {
   reply.integer(command.arity);
   reply.set(flags.size());
   for (const std::string_view flag : flags) reply.status(flag);
-  reply.integer(has_keys);
-  reply.integer(command.has(Command::many_keys) ? -1 : int{has_keys});
-  reply.integer(command.key_step);
+  reply.integer(command.keys.first);
+  reply.integer(command.keys.last);
+  reply.integer(command.keys.step);
   reply.set(0);  // ACL categories.
   reply.set(0);  // Tips for cluster clients.
   reply.set(0);  // Key specifications.
@@ -208,12 +212,11 @@ void command_getkeys(Call& call) {
   const Arguments words = call.arguments.subspan(2);
   const Command* const command = find_command(words);
   if (command == nullptr) throw CommandError{"ERR Invalid command specified"};
-  if (command->key_step == 0) throw CommandError{"ERR The command has no key arguments"};
+  if (command->keys.first == 0) throw CommandError{"ERR The command has no key arguments"};
   if (!command->accepts(words.size()))
     throw CommandError{"ERR Invalid number of arguments specified for command"};
   std::vector<std::string_view> names;
-  for (std::size_t i = 1; i < command->keys_end(words.size()); i += command->key_step)
-    names.push_back(words[i]);
+  command->keys.for_each(words, [&](std::string_view key) { names.push_back(key); });
   call.reply.bulks(names);
 }
 

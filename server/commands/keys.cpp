@@ -13,53 +13,33 @@ constexpr std::int64_t seconds_unit = 1000;
 constexpr std::int64_t milliseconds_unit = 1;
 enum class Base { now, epoch };
 
-/// Returns whether this node lacks the key's value although no write has removed it.
-bool is_dropped(const Cache& cache, std::string_view key) {
-  const Why::State state = cache.why(key).state;
-  return state == Why::State::evicted || state == Why::State::turned_away || state == Why::State::without;
-}
-
-/// Replies with the number of keys that exist on any node, and calls `then(key)` after counting each key.
-template <typename Action>
-void count_existing(Call& call, Action then) {
-  const Cache& cache = call.node.cache;
-  const bool holds_all =
-      std::ranges::all_of(call.keys, [&](std::string_view key) { return cache.contains(key); });
-  const Values* const fetched = holds_all ? nullptr : call.session.fetch(call.keys);
-  if (!holds_all && fetched == nullptr) return;
+/// A key that only other nodes hold counts too.
+void del(Call& call) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < call.keys.size(); ++i) {
-    // On a full node, the later values of a fetch may have evicted the earlier ones.
-    const bool was_found = holds_all || (*fetched)[i];
-    count += cache.contains(call.keys[i]) || (was_found && is_dropped(cache, call.keys[i]));
-    then(call.keys[i]);
+    Draft& draft = call.draft(i);
+    const bool is_untouched = draft.change() == Draft::Change::none;
+    const KeyPresence presence = call.node.cache.presence(call.keys[i]);
+    const bool is_known = is_untouched && presence != KeyPresence::unknown;
+    count += is_known ? presence != KeyPresence::absent : draft.exists();
+    draft.erase();
   }
   call.reply.integer(count);
 }
 
-void del(Call& call) {
-  count_existing(call, [&](std::string_view key) { call.node.keyspace.erase(call.client, key); });
-}
-
 void exists(Call& call) {
-  count_existing(call, [](std::string_view) {});
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < call.keys.size(); ++i) count += call.draft(i).exists();
+  call.reply.integer(count);
 }
 
-void touch(Call& call) {
-  if (const Values* values = call.session.fetch(call.keys))
-    call.reply.integer(std::ranges::count_if(*values, [](const auto& value) { return value.has_value(); }));
-}
-
-void type(Call& call) {
-  if (call.gather_key()) call.reply.status(call.node.cache.contains(call.keys[0]) ? "string" : "none");
-}
+void type(Call& call) { call.reply.status(call.draft().exists() ? "string" : "none"); }
 
 // -- Expiry --------------------------------------------------------------------------------------------
 
 template <std::int64_t Unit, Base From>
 void report_expiry(Call& call) {
-  if (!call.gather_key()) return;
-  const std::optional<Expiry> expiry = call.node.keyspace.expiry(call.keys[0]);
+  const std::optional<Expiry> expiry = call.draft().expiry();
   if (!expiry) return call.reply.integer(-2);
   if (expiry->is_persistent) return call.reply.integer(-1);
   call.reply.integer(((From == Base::now ? expiry->left : expiry->at).count() + Unit / 2) / Unit);
@@ -104,20 +84,17 @@ void expire(Call& call) {
   if (__builtin_mul_overflow(call.integer(2), Unit, &at) ||
       __builtin_add_overflow(at, From == Base::now ? now.count() : 0, &at))
     throw CommandError{"ERR invalid expire time in '" + std::string{call.command.name} + "' command"};
-  if (!call.gather_key()) return;
-  Keyspace& keyspace = call.node.keyspace;
-  const std::optional<Expiry> old = keyspace.expiry(call.keys[0]);
-  const Lifetime lifetime{Lifetime::Kind::limited, std::max(Ms{at}, now) - now};
-  call.reply.integer(old && conditions.allow(*old, Ms{at}) &&
-                     keyspace.change_lifetime(call.client, call.keys[0], lifetime));
+  const std::optional<Expiry> old = call.draft().expiry();
+  const bool is_allowed = old && conditions.allow(*old, Ms{at});
+  if (is_allowed) call.draft().set_lifetime({Lifetime::Kind::limited, std::max(Ms{at}, now) - now});
+  call.reply.integer(is_allowed);
 }
 
 void persist(Call& call) {
-  if (!call.gather_key()) return;
-  Keyspace& keyspace = call.node.keyspace;
-  const std::optional<Expiry> old = keyspace.expiry(call.keys[0]);
-  call.reply.integer(old && !old->is_persistent &&
-                     keyspace.change_lifetime(call.client, call.keys[0], {Lifetime::Kind::persistent}));
+  const std::optional<Expiry> old = call.draft().expiry();
+  const bool has_ttl = old && !old->is_persistent;
+  if (has_ttl) call.draft().set_lifetime({Lifetime::Kind::persistent});
+  call.reply.integer(has_ttl);
 }
 
 // -- Listing -------------------------------------------------------------------------------------------
@@ -240,20 +217,20 @@ void flush(Call& call, unsigned database) {
 
 std::span<const Command> key_commands() {
   static constexpr auto commands = std::to_array<Command>({
-      {"del", -2, del, Command::writes | Command::many_keys, 1},
-      {"unlink", -2, del, Command::writes | Command::many_keys, 1},
-      {"exists", -2, exists, Command::reads | Command::many_keys, 1},
-      {"touch", -2, touch, Command::reads | Command::many_keys, 1},
-      {"type", 2, type, Command::reads, 1},
-      {"ttl", 2, report_expiry<seconds_unit, Base::now>, Command::reads, 1},
-      {"pttl", 2, report_expiry<milliseconds_unit, Base::now>, Command::reads, 1},
-      {"expiretime", 2, report_expiry<seconds_unit, Base::epoch>, Command::reads, 1},
-      {"pexpiretime", 2, report_expiry<milliseconds_unit, Base::epoch>, Command::reads, 1},
-      {"expire", -3, expire<seconds_unit, Base::now>, Command::writes, 1},
-      {"pexpire", -3, expire<milliseconds_unit, Base::now>, Command::writes, 1},
-      {"expireat", -3, expire<seconds_unit, Base::epoch>, Command::writes, 1},
-      {"pexpireat", -3, expire<milliseconds_unit, Base::epoch>, Command::writes, 1},
-      {"persist", 2, persist, Command::writes, 1},
+      {"del", -2, del, Command::writes, many_keys, Need::presence},
+      {"unlink", -2, del, Command::writes, many_keys, Need::presence},
+      {"exists", -2, exists, Command::reads, many_keys, Need::look},
+      {"touch", -2, exists, Command::reads, many_keys, Need::read},
+      {"type", 2, type, Command::reads, one_key, Need::look},
+      {"ttl", 2, report_expiry<seconds_unit, Base::now>, Command::reads, one_key, Need::look},
+      {"pttl", 2, report_expiry<milliseconds_unit, Base::now>, Command::reads, one_key, Need::look},
+      {"expiretime", 2, report_expiry<seconds_unit, Base::epoch>, Command::reads, one_key, Need::look},
+      {"pexpiretime", 2, report_expiry<milliseconds_unit, Base::epoch>, Command::reads, one_key, Need::look},
+      {"expire", -3, expire<seconds_unit, Base::now>, Command::writes, one_key, Need::rewrite},
+      {"pexpire", -3, expire<milliseconds_unit, Base::now>, Command::writes, one_key, Need::rewrite},
+      {"expireat", -3, expire<seconds_unit, Base::epoch>, Command::writes, one_key, Need::rewrite},
+      {"pexpireat", -3, expire<milliseconds_unit, Base::epoch>, Command::writes, one_key, Need::rewrite},
+      {"persist", 2, persist, Command::writes, one_key, Need::rewrite},
       {"scan", -2, scan, Command::reads},
       {"keys", 2, keys, Command::reads},
       {"dbsize", 1, dbsize, Command::reads},

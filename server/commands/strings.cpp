@@ -1,7 +1,4 @@
 // server/commands/strings.cpp – the commands that read and write values.
-//
-// All clients are served on one thread, so no other client of this server can write between a command's check
-// and its write. Another node can, and the later write then wins.
 #include <array>
 #include <limits>
 
@@ -86,63 +83,59 @@ void require_conditional_writes(const Call& call) {
         "one server only"};
 }
 
-void reply_value(Call& call, const std::optional<Value>& value) {
-  value ? call.reply.bulk(value->view()) : call.reply.null();
+void reply_value(Call& call, std::optional<std::string_view> value) {
+  value ? call.reply.bulk(*value) : call.reply.null();
   (value ? call.node.metrics.hits : call.node.metrics.misses).add();
 }
 
-/// Returns the current value after `gather_key`, without asking other nodes again.
-std::optional<Value> held_value(Call& call) {
-  return call.node.cache.contains(call.keys[0]) ? call.node.cache.get(call.keys[0]) : std::nullopt;
-}
-
-void get(Call& call) {
-  if (const Values* values = call.session.fetch(call.keys)) reply_value(call, values->front());
-}
+void get(Call& call) { reply_value(call, call.draft().value(Type::string)); }
 
 void mget(Call& call) {
-  const Values* const values = call.session.fetch(call.keys);
-  if (values == nullptr) return;
+  const auto value_of = [&](std::size_t i) -> std::optional<std::string_view> {
+    if (!call.strings)
+      return call.draft(i).type() == Type::string ? call.draft(i).value(Type::string) : std::nullopt;
+    const std::optional<Value>& value = (*call.strings)[i];
+    return value ? std::optional{value->view()} : std::nullopt;
+  };
   std::size_t bytes = 0;
-  for (const std::optional<Value>& value : *values) bytes += value ? value->size() : 0;
+  for (std::size_t i = 0; i < call.keys.size(); ++i) bytes += value_of(i).value_or("").size();
   if (bytes > call.node.settings.max_buffer_bytes)
     throw CommandError{"ERR the reply would exceed max_buffer_bytes; ask for fewer keys at a time"};
-  call.reply.array(values->size());
-  for (const std::optional<Value>& value : *values) reply_value(call, value);
+  call.reply.array(call.keys.size());
+  for (std::size_t i = 0; i < call.keys.size(); ++i) reply_value(call, value_of(i));
 }
 
-void string_length(Call& call) {
-  if (const Values* values = call.session.fetch(call.keys))
-    call.reply.integer(values->front() ? values->front()->size() : 0);
-}
+void string_length(Call& call) { call.reply.integer(call.draft().value(Type::string).value_or("").size()); }
 
 void getex(Call& call) {
   const StringOptions options = parse_options(call, OptionsOf::getex, 2, call.arguments.size());
-  if (!call.gather_key()) return;
-  const std::optional<Value> value = held_value(call);
-  if (value && options.lifetime != Lifetime::Kind::standard)
-    call.node.keyspace.change_lifetime(call.client, call.keys[0], lifetime_of(call, options));
-  reply_value(call, value);
+  Draft& draft = call.draft();
+  const bool is_changed = draft.value(Type::string) && options.lifetime != Lifetime::Kind::standard;
+  const Lifetime lifetime = is_changed ? lifetime_of(call, options) : Lifetime{};
+  get(call);
+  if (is_changed) draft.set_lifetime(lifetime);
 }
 
 void getdel(Call& call) {
   require_conditional_writes(call);
-  if (!call.gather_key()) return;
-  reply_value(call, held_value(call));
-  call.node.keyspace.erase(call.client, call.keys[0]);
+  get(call);
+  // After a miss, an erase could destroy a value that is on its way from another region.
+  if (call.draft().exists()) call.draft().erase();
 }
 
 void store(Call& call, std::string_view value, const StringOptions& options,
            std::vector<std::string> tags = {}) {
   const Lifetime lifetime = lifetime_of(call, options);
-  const bool is_conditional = options.only_if_absent || options.only_if_present || options.returns_old;
-  if (is_conditional) require_conditional_writes(call);
-  if ((is_conditional || lifetime.kind == Lifetime::Kind::kept) && !call.gather_key()) return;
-  const std::optional<Value> old = is_conditional ? held_value(call) : std::nullopt;
-  const bool is_refused = old ? options.only_if_absent : options.only_if_present;
-  if (!is_refused) call.node.keyspace.set(call.client, {call.keys[0], value}, lifetime, std::move(tags));
-  if (options.returns_old) return reply_value(call, old);
-  is_refused ? call.reply.null() : call.reply.ok();
+  if (options.only_if_absent || options.only_if_present || options.returns_old)
+    require_conditional_writes(call);
+  Draft& draft = call.draft();
+  const bool is_refused = draft.exists() ? options.only_if_absent : options.only_if_present;
+  if (options.returns_old) {
+    get(call);
+  } else {
+    is_refused ? call.reply.null() : call.reply.ok();
+  }
+  if (!is_refused) draft.replace(Type::string, std::string{value}, lifetime, std::move(tags));
 }
 
 void set(Call& call) {
@@ -170,9 +163,8 @@ void getset(Call& call) { store(call, call.arguments[2], {.returns_old = true});
 
 void setnx(Call& call) {
   require_conditional_writes(call);
-  if (!call.gather_key()) return;
-  const bool is_absent = !call.node.cache.contains(call.keys[0]);
-  if (is_absent) call.node.keyspace.set(call.client, {call.keys[0], call.arguments[2]}, {});
+  const bool is_absent = !call.draft().exists();
+  if (is_absent) call.draft().replace(Type::string, std::string{call.arguments[2]}, {});
   call.reply.integer(is_absent);
 }
 
@@ -188,16 +180,12 @@ void mset(Call& call) {
 
 void add(Call& call, std::int64_t amount) {
   require_conditional_writes(call);
-  if (!call.gather_key()) return;
+  const std::optional<std::int64_t> number = to_integer(call.draft().value(Type::string).value_or("0"));
+  if (!number) throw CommandError{not_an_integer};
   std::int64_t sum = 0;
-  call.node.keyspace.update(call.client, call.keys[0], {Lifetime::Kind::kept},
-                            [&](std::optional<std::string_view> old) {
-                              const std::optional<std::int64_t> number = to_integer(old.value_or("0"));
-                              if (!number) throw CommandError{not_an_integer};
-                              if (__builtin_add_overflow(*number, amount, &sum))
-                                throw CommandError{"ERR increment or decrement would overflow"};
-                              return std::optional{std::to_string(sum)};
-                            });
+  if (__builtin_add_overflow(*number, amount, &sum))
+    throw CommandError{"ERR increment or decrement would overflow"};
+  call.draft().amend(Type::string, std::to_string(sum));
   call.reply.integer(sum);
 }
 
@@ -211,14 +199,14 @@ void decrby(Call& call) {
 
 std::optional<PlainSet> as_plain_set(const Request& request) {
   // The limits are far below those at which a write fails. Other requests take the general path.
-  constexpr std::size_t value_bytes_max = std::size_t{64} << 10;
+  constexpr std::size_t plain_bytes_max = std::size_t{64} << 10;
   constexpr std::int64_t time_max = std::int64_t{1} << 40;
   const auto& words = request.arguments;
   const bool is_setex = words.size() == 4 && is_word(words[0], "setex");
   if (!is_setex && !((words.size() == 3 || words.size() == 5) && is_word(words[0], "set")))
     return std::nullopt;
   PlainSet plain{.key = words[1], .value = words[is_setex ? 3 : 2]};
-  if (!is_plain_key(plain.key) || plain.value.size() > value_bytes_max) return std::nullopt;
+  if (!is_plain_key(plain.key) || plain.value.size() > plain_bytes_max) return std::nullopt;
   if (words.size() == 3) return plain;
   const TimeOption* const time = is_setex ? &in_seconds : find_time_option(words[3]);
   const std::int64_t number = to_integer(words[is_setex ? 2 : 4]).value_or(0);
@@ -229,22 +217,22 @@ std::optional<PlainSet> as_plain_set(const Request& request) {
 
 std::span<const Command> string_commands() {
   static constexpr auto commands = std::to_array<Command>({
-      {"get", 2, get, Command::reads, 1},
-      {"mget", -2, mget, Command::reads | Command::many_keys, 1},
-      {"strlen", 2, string_length, Command::reads, 1},
-      {"getex", -2, getex, Command::writes, 1},
-      {"getdel", 2, getdel, Command::writes, 1},
-      {"getset", 3, getset, Command::writes, 1},
-      {"set", -3, set, Command::writes, 1},
-      {"geolru.set", -3, set_with_tags, Command::writes, 1},
-      {"setex", 4, setex, Command::writes, 1},
-      {"psetex", 4, psetex, Command::writes, 1},
-      {"setnx", 3, setnx, Command::writes, 1},
-      {"mset", -3, mset, Command::writes | Command::many_keys, 2},
-      {"incr", 2, [](Call& call) { add(call, 1); }, Command::writes, 1},
-      {"decr", 2, [](Call& call) { add(call, -1); }, Command::writes, 1},
-      {"incrby", 3, [](Call& call) { add(call, call.integer(2)); }, Command::writes, 1},
-      {"decrby", 3, decrby, Command::writes, 1},
+      {"get", 2, get, Command::reads, one_key, Need::read},
+      {"mget", -2, mget, Command::reads | Command::reads_strings, many_keys, Need::read},
+      {"strlen", 2, string_length, Command::reads, one_key, Need::read},
+      {"getex", -2, getex, Command::writes, one_key, Need::rewrite},
+      {"getdel", 2, getdel, Command::writes, one_key, Need::rewrite},
+      {"getset", 3, getset, Command::writes, one_key, Need::rewrite},
+      {"set", -3, set, Command::writes | Command::has_set_options, one_key, Need::rewrite},
+      {"geolru.set", -3, set_with_tags, Command::writes | Command::has_set_options, one_key, Need::rewrite},
+      {"setex", 4, setex, Command::writes, one_key},
+      {"psetex", 4, psetex, Command::writes, one_key},
+      {"setnx", 3, setnx, Command::writes, one_key, Need::rewrite},
+      {"mset", -3, mset, Command::writes, key_value_pairs},
+      {"incr", 2, [](Call& call) { add(call, 1); }, Command::writes, one_key, Need::rewrite},
+      {"decr", 2, [](Call& call) { add(call, -1); }, Command::writes, one_key, Need::rewrite},
+      {"incrby", 3, [](Call& call) { add(call, call.integer(2)); }, Command::writes, one_key, Need::rewrite},
+      {"decrby", 3, decrby, Command::writes, one_key, Need::rewrite},
   });
   return commands;
 }

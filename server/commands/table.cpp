@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "server/databases.hpp"
+
 namespace geolru::server {
 namespace {
 
@@ -36,14 +38,20 @@ bool has_subcommands(std::string_view name) {
 
 }  // namespace
 
-bool Call::gather_key() {
-  while (!node.cache.contains(keys[0])) {
-    const Values* const values = session.fetch(keys);
-    if (values == nullptr) return false;
-    // A fetched value that is no longer here was evicted or erased before the command could run again.
-    if (!values->front() || !session.retry_fetch()) break;
+Draft& Call::draft(std::size_t index) {
+  const std::string_view key = keys[index];
+  if (const auto found = drafts.find(key); found != drafts.end()) return found->second;
+  return drafts.try_emplace(std::string{key}, fetches.entry(key), node.keyspace.rules()).first->second;
+}
+
+Need Command::need_of(Arguments arguments) const {
+  if (!has(has_set_options)) return need;
+  for (const std::string_view word : arguments.subspan(3)) {
+    if (is_word(word, "tags")) break;
+    if (is_word(word, "nx") || is_word(word, "xx") || is_word(word, "get") || is_word(word, "keepttl"))
+      return need;
   }
-  return true;
+  return Need::nothing;
 }
 
 std::int64_t Call::integer(std::size_t index) const {
@@ -122,6 +130,11 @@ std::string why_unknown(Arguments arguments) {
 
 std::string wrong_arity(const Command& command) {
   return "ERR wrong number of arguments for '" + std::string{command.name} + "' command";
+}
+
+void check_not_reserved(std::string_view key, const Client& client) {
+  if (client.database == 0 && is_reserved(key))
+    throw CommandError{R"(ERR keys that begin with "\xffgeolru:db" are reserved for databases 1 to 15)"};
 }
 
 void check_printable(std::string_view text, const std::string& what) {

@@ -15,8 +15,8 @@ namespace geolru::server {
 
 using Arguments = std::span<const std::string_view>;
 
-/// One run of a command. The handler writes exactly one reply, throws, starts a job, or returns because it
-/// must wait for a fetch.
+/// One run of a command. The keys have been gathered as the command's `Need` says. The handler edits drafts,
+/// and then writes exactly one reply, throws or starts a job.
 struct Call {
   Node& node;
   Session& session;
@@ -24,36 +24,58 @@ struct Call {
   const Command& command;
   Arguments arguments;  ///< The command's name comes first.
   Arguments keys;       ///< The keys among the arguments, as they are stored.
+  const Fetches& fetches;
+  Drafts& drafts;
   Buffer& out;
   Reply reply;
+  std::optional<Fetches::Strings> strings;  ///< The values of the keys, if `reads_strings` could be used.
 
-  /// Brings the value of the command's only key to this node, if only other nodes hold it. Returns false if
-  /// the handler must return and wait.
-  [[nodiscard]] bool gather_key();
+  /// Returns the draft of one of `keys`.
+  [[nodiscard]] Draft& draft(std::size_t index = 0);
 
   /// Parses an argument. Throws Redis' error for a bad number.
   [[nodiscard]] std::int64_t integer(std::size_t index) const;
 };
 
+/// The positions of a command's keys among its arguments.
+struct KeyPositions {
+  int first = 0;  ///< 0: there are no keys.
+  int last = 0;   ///< -1: the keys go on to the last argument.
+  int step = 0;
+
+  /// The command must accept the number of `arguments`.
+  template <typename Visit>
+  void for_each(Arguments arguments, Visit visit) const {
+    if (first == 0) return;
+    const std::size_t end = last < 0 ? arguments.size() : static_cast<std::size_t>(last) + 1;
+    for (auto i = static_cast<std::size_t>(first); i < end; i += static_cast<std::size_t>(step))
+      visit(arguments[i]);
+  }
+};
+inline constexpr KeyPositions one_key{1, 1, 1};
+inline constexpr KeyPositions many_keys{1, -1, 1};
+inline constexpr KeyPositions key_value_pairs{1, -1, 2};
+
 struct Command {
   enum Flag : std::uint8_t {
-    reads = 1,             ///< Only reads, so that a tracking client may cache the reply.
-    writes = 2,            ///< May write.
-    many_keys = 4,         ///< The keys go on to the last argument.
-    before_auth = 8,       ///< Allowed before the client has authenticated.
-    never_queued = 16,     ///< Runs at once between MULTI and EXEC.
-    while_subscribed = 32  ///< Allowed for a RESP2 client that has subscribed.
+    reads = 1,              ///< Only reads, so that a tracking client may cache the reply.
+    writes = 2,             ///< May write.
+    reads_strings = 4,      ///< The handler can use `Call::strings`.
+    before_auth = 8,        ///< Allowed before the client has authenticated.
+    never_queued = 16,      ///< Runs at once between MULTI and EXEC.
+    while_subscribed = 32,  ///< Allowed for a RESP2 client that has subscribed.
+    has_set_options = 64,   ///< Needs nothing without one of the options NX, XX, GET and KEEPTTL.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
   int arity = 0;          ///< The number of arguments with the name; if negative, their least number.
   void (*handler)(Call&) = nullptr;
   unsigned flags = 0;
-  std::size_t key_step = 0;  ///< Distance between keys, which start at argument 1. 0: there are none.
+  KeyPositions keys = {};
+  Need need = Need::nothing;
 
   [[nodiscard]] bool has(Flag flag) const { return (flags & flag) != 0; }
-  /// Returns the index behind the last key, of `count` arguments.
-  [[nodiscard]] std::size_t keys_end(std::size_t count) const { return has(many_keys) ? count : 2; }
+  [[nodiscard]] Need need_of(Arguments arguments) const;
   [[nodiscard]] bool accepts(std::size_t count) const {
     return arity < 0 ? count >= static_cast<std::size_t>(-arity) : count == static_cast<std::size_t>(arity);
   }
@@ -90,6 +112,9 @@ inline constexpr const char* not_an_integer = "ERR value is not an integer or ou
 
 /// The version of Redis whose commands these are. Clients choose their features by it.
 inline constexpr std::string_view redis_version = "7.2.0";
+
+/// Throws if a client of database 0 names a key of another database.
+void check_not_reserved(std::string_view key, const Client& client);
 
 /// Throws Redis' error unless `text` may appear in CLIENT LIST. `what` begins the message.
 void check_printable(std::string_view text, const std::string& what);

@@ -13,8 +13,8 @@ namespace {
 
 /// A client with this many unsent bytes is not served until it has read some.
 constexpr std::size_t unsent_bytes_to_pause = std::size_t{4} << 20;
-/// While a session waits for another node, its socket is not read beyond this many bytes.
-constexpr std::size_t input_bytes_while_waiting = std::size_t{16} << 10;
+/// While a session waits, its socket is read up to this many bytes, for the next round of fetches to cover.
+constexpr std::size_t input_bytes_while_waiting = std::size_t{1} << 20;
 constexpr Ms stall_timeout{5'000};
 constexpr unsigned keep_alive_seconds = 300;
 
@@ -129,7 +129,8 @@ void Connection::serve(std::string_view fresh) {
     warn(in_quotes(session_->violation()));
   }
   if (session_->has_ended() || (is_idle && !takes_requests_)) return end_session();
-  set_reading(!session_->is_waiting() || input_.size() < input_bytes_while_waiting);
+  const std::size_t input_max = std::min(input_bytes_while_waiting, node.settings.max_buffer_bytes / 4);
+  set_reading(!session_->is_waiting() || input_.size() < input_max);
 }
 
 /// Returns true if all complete requests have been answered.

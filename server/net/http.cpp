@@ -25,6 +25,7 @@ struct MetricInfo {
 
 constexpr auto server_metrics = std::to_array<MetricInfo>({
     {"clients", &Metrics::clients, "Connected clients."},
+    {"loading", &Metrics::loading, "1 while commands on keys wait for the node to join its cluster."},
     {"connections_total", &Metrics::connections, "Connections accepted."},
     {"connections_rejected_total", &Metrics::connections_rejected, "Connections turned away at max_clients."},
     {"clients_over_limit_total", &Metrics::clients_over_limit, "Clients disconnected at max_buffer_bytes."},

@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::size_t read_buffer_bytes = std::size_t{64} << 10;
 constexpr std::uint64_t tick_ms = 250;
+constexpr std::uint64_t loading_tick_ms = 5;
 constexpr Ms stop_timeout{2'000};
 constexpr std::size_t warnings_per_second_max = 10;
 
@@ -68,6 +69,12 @@ Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsCo
   uv_timer_init(&loop_, &ticker_);
   uv_timer_start(
       &ticker_, [](uv_timer_t* timer) { server_of(timer).on_tick(); }, 0, tick_ms);
+  const auto on_loading_tick = [](uv_timer_t* timer) {
+    server_of(timer).node_.check_loading();
+    if (!server_of(timer).node_.is_loading()) uv_timer_stop(timer);
+  };
+  uv_timer_init(&loop_, &loading_ticker_);
+  uv_timer_start(&loading_ticker_, on_loading_tick, 0, loading_tick_ms);
   constexpr std::array numbers{SIGTERM, SIGINT, SIGHUP};
   for (std::size_t i = 0; i < numbers.size(); ++i) {
     const auto on_raised = [](uv_signal_t* signal, int number) { server_of(signal).on_signal(number); };

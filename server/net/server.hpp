@@ -89,6 +89,7 @@ class Server {
   uv_async_t bell_{};
   uv_prepare_t before_sleep_{};
   uv_timer_t ticker_{};
+  uv_timer_t loading_ticker_{};
   std::array<uv_signal_t, 3> signals_{};
   std::list<Listener> listeners_;
 

@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import re
+import select
 import shutil
 import signal
 import socket
@@ -87,6 +88,13 @@ class Client:
     def pipeline(self, commands):
         self.send(b"".join(encode(*words) for words in commands))
         return [self.read() for _ in commands]
+
+    def info(self, name):
+        return dict(line.split(":", 1) for line in self("INFO").decode().split() if ":" in line)[name]
+
+    def has_reply(self):
+        """Returns whether bytes wait in the socket. Use it only after all earlier replies were read."""
+        return bool(select.select([self.socket], [], [], 0)[0])
 
     def invalidated(self):
         """Waits for the next invalidation, and returns its keys; None stands for all."""
@@ -179,6 +187,10 @@ class Server:
             answer = refusal
         with answer:
             return answer.status, answer.read().decode()
+
+    def metric(self, name):
+        """Returns a sample of /metrics. The server needs the flag --http."""
+        return float(re.search(rf"^geolru_{name} (\S+)$", self.http("/metrics")[1], re.MULTILINE)[1])
 
     @contextlib.contextmanager
     def frozen(self):

@@ -50,6 +50,12 @@ def test_wait_counts_regions_and_blocks_only_its_client(regions, pair):
     assert [eu.read(), eu.read()] == [1, "PONG"]
 
 
+def test_a_getdel_that_misses_writes_nothing(pair):
+    eu = pair[0]
+    assert eu("GETDEL", "never written") is None
+    assert b"erased" not in eu("GEOLRU.WHY", "never written")
+
+
 def test_our_commands_show_the_cluster(pair):
     eu, us = pair
     replicated(eu, "SET", "a", 1)
@@ -103,6 +109,14 @@ def test_an_invalidation_never_lands_inside_a_reply(pair):
     replies = client.pipeline([["CLIENT", "TRACKING", "ON"], ["MULTI"], ["GET", "a"], ["SET", "a", 1],
                                ["DBSIZE"], ["EXEC"]])
     assert replies[-1] == [None, "OK", 1] and client.invalidated() == [b"a"]
+
+
+def test_an_invalidation_reaches_a_client_that_is_in_wait(pair):
+    eu, us = pair
+    eu.pipeline([["CLIENT", "TRACKING", "ON"], ["GET", "a"], ["SET", "b", 1]])
+    eu.send(encode("WAIT", 2, 0))
+    us("SET", "a", 1)
+    assert eu.invalidated() == [b"a"]
 
 
 def test_tracking_is_refused_where_it_could_not_work(regions):

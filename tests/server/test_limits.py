@@ -8,16 +8,12 @@ import pytest
 from harness import encode, eventually
 
 
-def statistic(client, name):
-    return int(dict(line.split(":", 1) for line in client("INFO").decode().split() if ":" in line)[name])
-
-
 def test_clients_beyond_the_limit_get_an_error(world):
     server = world.start("--max-clients", 2)
     first, second, third = (server.connect() for _ in range(3))
     assert third("PING") == "ERR max number of clients reached" and third.is_closed()
     second.close()
-    eventually(lambda: statistic(first, "connected_clients") == 1)
+    eventually(lambda: first.info("connected_clients") == "1")
     assert server.connect()("PING") == "PONG"
 
 
@@ -59,7 +55,7 @@ def test_a_client_that_never_reads_is_disconnected_at_its_limit(world):
     assert eventually(held) <= 256 << 10
     with contextlib.suppress(ConnectionError):
         deaf.send(encode("GET", "a") * 100_000)
-    eventually(lambda: statistic(other, "connected_clients") == 1)
+    eventually(lambda: other.info("connected_clients") == "1")
     assert "exceed max_buffer_bytes" in server.log()
 
 
@@ -100,11 +96,11 @@ def test_text_of_clients_is_escaped_in_the_log(server):
     assert "\x1b" not in server.log() and '"a\\"b"' in server.log()
 
 
-@pytest.mark.parametrize("queued", [0, 2000])
+@pytest.mark.parametrize("queued", [0, 80_000])
 def test_a_waiting_client_that_leaves_is_forgotten(server, queued):
     other, waiting = server.connect(), server.connect()
     waiting.send(encode("WAIT", 1, 0) + encode("PING") * queued)
-    eventually(lambda: statistic(other, "blocked_clients") == 1)
+    eventually(lambda: other.info("blocked_clients") == "1")
     waiting.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     waiting.close()
-    eventually(lambda: statistic(other, "blocked_clients") == 0)
+    eventually(lambda: other.info("blocked_clients") == "0")

@@ -1,0 +1,110 @@
+// server/draft.hpp – keys as a command sees them, with the changes that it has not committed yet. Loop-bound.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <geolru/entry.hpp>
+
+namespace geolru::server {
+
+using Ms = std::chrono::milliseconds;
+
+/// Returns the time since the Unix epoch.
+[[nodiscard]] Ms unix_time();
+
+/// The lifetime that a command gives a key.
+struct Lifetime {
+  enum class Kind : std::uint8_t {
+    standard,    ///< The cache's default TTL.
+    limited,     ///< `ttl`. Zero or less erases the key.
+    persistent,  ///< As long as the cache allows.
+    kept,        ///< That of the replaced value, whose tags stay too.
+  };
+  Kind kind = Kind::standard;
+  Ms ttl{};
+
+  friend bool operator==(const Lifetime&, const Lifetime&) = default;
+  [[nodiscard]] bool is_over() const { return kind == Kind::limited && ttl <= Ms::zero(); }
+};
+
+struct Expiry {
+  Ms at{};  ///< Since the Unix epoch.
+  Ms left{};
+  bool is_persistent = false;
+};
+
+/// Every entry of the cache expires, but clients rely on keys without a TTL: a rate limiter sends EXPIRE only
+/// if TTL answers -1. So an entry that was written with all of `max_ttl` counts as persistent, and a TTL that
+/// a client gives is kept below `max_ttl`.
+struct ExpiryRules {
+  Ms max_ttl{};
+  Ms standard_ttl{};
+
+  [[nodiscard]] Expiry expiry_of(const FetchedEntry& entry) const;
+  /// `lifetime` must not be `kept`.
+  [[nodiscard]] Ms ttl_of(Lifetime lifetime) const;
+};
+
+enum class Type : std::uint8_t { none, string, hash };
+
+inline constexpr std::size_t key_bytes_max = std::size_t{32} << 10;
+inline constexpr std::size_t value_bytes_max = std::size_t{8} << 20;
+
+/// Throws CommandError if the cache would refuse a key or value of this size.
+void check_size(std::string_view what, std::size_t bytes, std::size_t bytes_max);
+
+/// One key. A command reads and edits drafts only, and the Keyspace then commits the net change. So a command
+/// that fails writes nothing, and one whose key has changed meanwhile can run again.
+class Draft {
+ public:
+  enum class Change : std::uint8_t {
+    none,
+    lifetime,  ///< Only the expiry differs from that of `seen()`.
+    amended,   ///< The value derives from that of `seen()`, and the tags stay.
+    replaced,
+    erased,
+  };
+
+  Draft(std::optional<FetchedEntry> seen, ExpiryRules rules);
+
+  [[nodiscard]] Type type() const { return type_; }
+  [[nodiscard]] bool exists() const { return type_ != Type::none; }
+  /// Throws WRONGTYPE if the key has another type. The view is valid until the next change.
+  [[nodiscard]] std::optional<std::string_view> value(Type wanted) const;
+  [[nodiscard]] std::optional<Expiry> expiry() const;
+
+  void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
+  /// Changes the value, and keeps the expiry and tags. Creates a missing key.
+  void amend(Type type, std::string value);
+  /// The key must exist.
+  void set_lifetime(Lifetime lifetime);
+  void erase();
+
+  // -- For the commit ------------------------------------------------------------------------------------
+
+  [[nodiscard]] Change change() const { return change_; }
+  [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
+  [[nodiscard]] Lifetime lifetime() const { return lifetime_; }
+  [[nodiscard]] const std::vector<std::string>& tags() const { return tags_; }
+
+ private:
+  std::optional<FetchedEntry> seen_;
+  ExpiryRules rules_;
+  Change change_ = Change::none;
+  Type type_ = Type::none;
+  std::string value_;  // Unless the change is `none` or `lifetime`.
+  Lifetime lifetime_{Lifetime::Kind::kept};
+  std::vector<std::string> tags_;
+};
+
+/// The drafts of one command or script, by stored key.
+using Drafts = std::map<std::string, Draft, std::less<>>;
+
+}  // namespace geolru::server

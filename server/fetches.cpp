@@ -1,0 +1,147 @@
+#include "server/fetches.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace geolru::server {
+namespace {
+
+constexpr std::size_t batch_keys_max = 64;
+constexpr std::size_t round_keys_max = 1024;
+/// The values of a round share one `fetch_timeout`, so a round of large values has fewer keys.
+constexpr std::size_t round_bytes_wanted = std::size_t{8} << 20;
+
+/// The sizes of values are unknown until they arrive, so the size of a round follows recent values.
+std::size_t keys_per_round(const Node& node) {
+  const std::size_t value_bytes = std::max<std::size_t>(node.fetched_value_bytes, 1);
+  const std::size_t wanted = std::clamp(round_bytes_wanted / value_bytes, batch_keys_max, round_keys_max);
+  return std::clamp<std::size_t>(node.settings.max_buffer_bytes / value_bytes, 1, wanted);
+}
+
+FetchOptions fetch_options_for(Need need) {
+  if (need == Need::presence) return {.reach = Reach::region};
+  return {.rewrites = need == Need::rewrite};
+}
+
+}  // namespace
+
+bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
+  if (need == Need::nothing || std::exchange(has_asked_, true)) return true;
+  std::vector<Results::iterator> wanted;
+  for (const std::string_view key : keys)
+    if (!settle(key, need)) wanted.push_back(prepare(key, need));
+  ask(std::move(wanted), For::current_request);
+  if (!waits_.is_waiting()) return true;
+  look_ahead(keys, rest);
+  return false;
+}
+
+std::optional<FetchedEntry> Fetches::entry(std::string_view key) const {
+  const auto found = results_.find(key);
+  return found != results_.end() ? found->second.entry : node_.cache.peek(key);
+}
+
+/// Updates the key's result from what this node knows. Returns false if the cache must be asked, which also
+/// counts the hit or miss of a read.
+bool Fetches::settle(std::string_view key, Need need) {
+  const Cache& cache = node_.cache;
+  const auto found = results_.find(key);
+  const bool is_known = found != results_.end();
+  if (need == Need::presence) return is_known || cache.presence(key) != KeyPresence::unknown;
+  if (need >= Need::read && !is_known) return false;
+
+  Result& result = is_known ? found->second : results_[std::string{key}];
+  const bool needs_count = need >= Need::read && !std::exchange(result.is_unused, false);
+  if (std::optional<FetchedEntry> held = cache.peek(key)) {
+    result.entry = std::move(held);
+    return !needs_count;
+  }
+  if (result.entry && cache.is_current(*result.entry)) return true;
+  const bool was_missed = !std::exchange(result.entry, std::nullopt) && result.need >= need;
+  const KeyPresence presence = cache.presence(key);
+  return presence == KeyPresence::absent ? !needs_count : was_missed && presence == result.presence;
+}
+
+Fetches::Results::iterator Fetches::prepare(std::string_view key, Need need) {
+  return results_.insert_or_assign(std::string{key}, Result{.need = need}).first;
+}
+
+void Fetches::ask(std::vector<Results::iterator> wanted, For whom) {
+  if (wanted.empty()) return;
+  std::vector<EntryRequest> requests;
+  requests.reserve(wanted.size());
+  for (const Results::iterator each : wanted)
+    requests.push_back({each->first, fetch_options_for(each->second.need)});
+  using Entries = std::vector<std::optional<FetchedEntry>>;
+  waits_.start<Entries>(
+      [&](auto done) { node_.cache.fetch_entries_async(requests, std::move(done)); },
+      [this, whom, asked = std::move(wanted)](Entries entries) { take(asked, std::move(entries), whom); });
+}
+
+void Fetches::take(const std::vector<Results::iterator>& wanted,
+                   std::vector<std::optional<FetchedEntry>> entries, For whom) {
+  const bool is_ahead = whom == For::later_requests;
+  std::size_t bytes = 0;
+  std::size_t largest = 0;
+  for (std::size_t i = 0; i < wanted.size(); ++i) {
+    const std::size_t size = entries[i] ? entries[i]->value.size() : 0;
+    bytes += size;
+    largest = std::max(largest, size);
+    if (is_ahead && size != 0 && bytes > node_.settings.max_buffer_bytes) {
+      results_.erase(wanted[i]);
+      continue;
+    }
+    Result& result = wanted[i]->second;
+    result.entry = std::move(entries[i]);
+    result.is_unused = is_ahead;
+    if (!result.entry) result.presence = node_.cache.presence(wanted[i]->first);
+  }
+  if (is_ahead) node_.fetched_value_bytes = std::max(largest, node_.fetched_value_bytes / 4);
+}
+
+void Fetches::look_ahead(Keys current, const Pipeline& rest) {
+  // Of an earlier round, only the values stay that their requests have yet to use.
+  const std::set<std::string_view> needed_now{current.begin(), current.end()};
+  std::erase_if(results_, [&](const Results::value_type& each) {
+    return !needed_now.contains(each.first) && !(each.second.is_unused && each.second.entry);
+  });
+
+  const Forecast coming = forecast(rest, keys_per_round(node_));
+  has_round_ = true;
+  covered_bytes_ = rest.served_bytes + coming.input_bytes;
+  std::vector<Results::iterator> wanted;
+  for (const auto& [key, need] : coming.needs)
+    if (!results_.contains(key) && !settle(key, need)) wanted.push_back(prepare(key, need));
+  ask(std::move(wanted), For::later_requests);
+}
+
+std::size_t Fetches::strings_max() const {
+  return strings_.empty() ? std::min(batch_keys_max, keys_per_round(node_)) : unread_strings().size();
+}
+
+std::optional<Fetches::Strings> Fetches::read_strings(Keys keys, const Pipeline& rest) {
+  if (!strings_.empty()) return unread_strings();
+  has_asked_ = true;
+  waits_.start<Values>([&](auto done) { node_.cache.fetch_many_async(keys, std::move(done)); },
+                       [this](Values values) { strings_ = std::move(values); });
+  if (!strings_.empty()) return unread_strings();
+  look_ahead({}, rest);
+  return std::nullopt;
+}
+
+void Fetches::drop_strings(std::size_t count) {
+  for (; count != 0 && strings_read_ != strings_.size(); --count) strings_[strings_read_++].reset();
+  if (strings_read_ != strings_.size()) return;
+  strings_ = Values{};
+  strings_read_ = 0;
+}
+
+void Fetches::on_served(std::size_t input_bytes, bool is_executing_transaction) {
+  has_asked_ = false;
+  covered_bytes_ -= std::min(covered_bytes_, input_bytes);
+  has_round_ = has_round_ && (covered_bytes_ != 0 || is_executing_transaction);
+  if (!has_round_) results_.clear();
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,84 @@
+// server/fetches.hpp – brings the keys of one client's requests to this node. Loop-bound.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <limits>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <geolru/cache.hpp>
+
+#include "server/node.hpp"
+#include "server/pipeline.hpp"
+#include "server/waits.hpp"
+
+namespace geolru::server {
+
+/// When a request has to wait for another node, the keys of the requests behind it are fetched in the same
+/// round. The results are kept until those requests are served, because a full node may evict them sooner.
+///
+/// A result holds for the request that waited for it. A later request uses it only while it is still the
+/// key's latest write, so a client always sees its own writes. A round covers only requests that had arrived
+/// when it began, and keeps at most `max_buffer_bytes` for them.
+class Fetches {
+ public:
+  using Keys = std::span<const std::string_view>;
+  using Strings = std::span<const std::optional<Value>>;
+
+  Fetches(Node& node, Waits& waits) : node_{node}, waits_{waits} {}
+
+  /// Makes `entry` answer for the keys of the current request. Returns false if the session must wait, and
+  /// then call this again.
+  [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
+  /// Returns the entry of a gathered key, or else what this node holds.
+  [[nodiscard]] std::optional<FetchedEntry> entry(std::string_view key) const;
+
+  // A faster form for reads of strings, which needs no entries.
+  [[nodiscard]] bool can_read_strings() const { return !unread_strings().empty() || !has_round_; }
+  /// Maximum number of keys for the next `read_strings`, unless one request has more.
+  [[nodiscard]] std::size_t strings_max() const;
+  /// Returns the values of `keys`, or nullopt if the session must wait. Until `drop_strings` has dropped them
+  /// all, a call returns the remaining values.
+  [[nodiscard]] std::optional<Strings> read_strings(Keys keys, const Pipeline& rest);
+  void drop_strings(std::size_t count = std::numeric_limits<std::size_t>::max());
+
+  /// Whether a value may have been read for a reply that is not written yet.
+  [[nodiscard]] bool is_mid_read() const { return has_asked_ || !strings_.empty(); }
+
+  /// Called when requests are answered that took `input_bytes` of the client's bytes.
+  void on_served(std::size_t input_bytes, bool is_executing_transaction);
+
+ private:
+  struct Result {
+    std::optional<FetchedEntry> entry;
+    Need need = Need::nothing;                    ///< Of the fetch, if there was one.
+    KeyPresence presence = KeyPresence::unknown;  ///< When the fetch ended without an entry.
+    bool is_unused = false;                       ///< No request has used the fetch's hit or miss yet.
+  };
+  using Results = std::map<std::string, Result, std::less<>>;
+  enum class For : std::uint8_t { current_request, later_requests };
+
+  [[nodiscard]] Strings unread_strings() const { return Strings{strings_}.subspan(strings_read_); }
+  [[nodiscard]] bool settle(std::string_view key, Need need);
+  [[nodiscard]] Results::iterator prepare(std::string_view key, Need need);
+  void ask(std::vector<Results::iterator> wanted, For whom);
+  void take(const std::vector<Results::iterator>& wanted, std::vector<std::optional<FetchedEntry>> entries,
+            For whom);
+  void look_ahead(Keys current, const Pipeline& rest);
+
+  Node& node_;
+  Waits& waits_;
+  Results results_;
+  bool has_asked_ = false;  // For the current request.
+  bool has_round_ = false;
+  std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
+  Values strings_;
+  std::size_t strings_read_ = 0;
+};
+
+}  // namespace geolru::server
