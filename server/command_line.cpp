@@ -17,18 +17,13 @@
 
 #include <geolru/version.hpp>
 
+#include "server/environment.hpp"
 #include "server/log.hpp"
 #include "server/resp/words.hpp"
+#include "server/setting_names.hpp"
 
 namespace geolru::server {
 namespace {
-
-/// A second name for a flag or a key of the file.
-struct Alias {
-  std::string_view name;
-  std::string_view setting;
-};
-constexpr auto aliases = std::to_array<Alias>({{"seed", "seeds"}, {"capacity", "capacity_bytes"}});
 
 std::string with_separator(std::string name, char separator) {
   std::ranges::replace_if(
@@ -45,8 +40,11 @@ class ConfigFile {
     try {
       apply(toml::parse(read(), std::string_view{path_}), "");
     } catch (const toml::parse_error& problem) {
+      // The rest of a description quotes the file, which may hold a secret there.
+      std::string_view cause = problem.description();
+      cause = cause.substr(0, cause.find(cause.find(", saw") != std::string_view::npos ? ", saw" : "'"));
       refuse(problem.source(),
-             std::string{problem.description()} + R"( (the file is TOML, such as: max_ttl = "24h"))");
+             std::string{trimmed(cause)} + R"( (the file is TOML, such as: max_ttl = "24h"))");
     }
   }
 
@@ -95,7 +93,7 @@ class ConfigFile {
         apply(*inner, name + "_");
         continue;
       }
-      for (const Alias& alias : aliases)
+      for (const OtherName& alias : aliases)
         if (name == alias.name) name = alias.setting;
       if (!seen_.insert(name).second) refuse(node.source(), in_quotes(name) + " is set twice");
       try {
@@ -119,7 +117,7 @@ class ConfigFile {
 
 CLI::Option* add_flag_for(CLI::App& app, const SettingInfo& setting) {
   std::string names = "--" + with_separator(std::string{setting.name}, '-');
-  for (const Alias& alias : aliases)
+  for (const OtherName& alias : aliases)
     if (setting.name == alias.setting) names.append(",--").append(alias.name);
   CLI::Option* const flag = app.add_option(names)->description(std::string{setting.help});
   flag->type_name(std::string{setting.type})->group(setting.is_of_cache ? "Cache and cluster" : "Server");
@@ -127,26 +125,64 @@ CLI::Option* add_flag_for(CLI::App& app, const SettingInfo& setting) {
   return flag->take_all();
 }
 
+bool is_flag(const CLI::App& app, const std::string& word) {
+  return word.starts_with("--") || (word.starts_with('-') && app.get_option_no_throw(word) != nullptr);
+}
+
+/// Returns the arguments as CLI11 takes them, in reverse. By itself, CLI11 would take the next flag as a
+/// missing value, and would repeat in its errors what may be a secret.
+std::vector<std::string> checked_arguments(const CLI::App& app, const std::vector<std::string>& words) {
+  std::vector<std::string> checked;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const std::string& word = words[i];
+    if (word == "--" && i + 1 == words.size()) break;
+    const bool is_long = word.starts_with("--");
+    const std::string name = word.substr(0, is_long ? word.find_first_of("= :") : 2);
+    const CLI::Option* const flag = word.starts_with('-') ? app.get_option_no_throw(name) : nullptr;
+    if (flag == nullptr && !is_long)
+      throw std::invalid_argument{"argument " + std::to_string(i + 1) +
+                                  " belongs to no flag; put a value with spaces in quotes, and name a "
+                                  "configuration file with --config"};
+    if (flag == nullptr)
+      throw std::invalid_argument{"there is no flag " + in_quotes(name) + "; " +
+                                  advice_for(with_separator(name.substr(2), '_'))};
+    if (is_long && word.size() > name.size() && word[name.size()] != '=')
+      throw std::invalid_argument{"write " + name + "=VALUE, or pass the value as an argument of its own"};
+    const bool lacks_value = (word == name || word == name + "=") && flag->get_items_expected_max() > 0;
+    const bool has_next = i + 1 < words.size() && !is_flag(app, words[i + 1]);
+    checked.push_back(lacks_value ? name : word);
+    if (!lacks_value) continue;
+    if (has_next) {
+      checked.push_back(words[++i]);
+    } else if (flag->get_items_expected_min() > 0) {
+      if (word == name)
+        throw std::invalid_argument{name + " needs a value; for one that begins with dashes, write " + name +
+                                    "=VALUE"};
+      checked.emplace_back();
+    }
+  }
+  std::ranges::reverse(checked);
+  return checked;
+}
+
 }  // namespace
 
 std::optional<Invocation> read_invocation(int argc, char** argv) {
   Invocation invocation;
-  std::string path;
+  std::string path = config_path_from_environment();
   CLI::App app{"A geolru node that Redis clients can use.", "geolru-server"};
   app.footer(
       "Each setting is a flag (--max-clients), a variable (GEOLRU_MAX_CLIENTS) and a key of the TOML file\n"
       "(max_clients), in this order of precedence.");
   app.get_formatter()->column_width(38);
   app.set_version_flag("--version", "geolru-server " GEOLRU_VERSION);
-  app.add_option("-c,--config", path, "Configuration file in TOML")
-      ->type_name("PATH")
-      ->envname("GEOLRU_CONFIG");
+  app.add_option("-c,--config", path, "Configuration file in TOML (GEOLRU_CONFIG)")->type_name("PATH");
   app.add_flag("--check-config", invocation.only_checks,
                "Check the settings and the files they name, and exit");
   std::vector<std::pair<SettingInfo, CLI::Option*>> flags;
   for (const SettingInfo& setting : all_settings()) flags.emplace_back(setting, add_flag_for(app, setting));
   try {
-    app.parse(argc, argv);
+    app.parse(checked_arguments(app, {argv + 1, argv + argc}));
   } catch (const CLI::Success& request) {
     app.exit(request);
     return std::nullopt;

@@ -1,5 +1,8 @@
 // server/main.cpp – geolru-server: a geolru node that speaks the Redis protocol. docs/server.md is its
 // manual.
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <csignal>
 #include <cstdio>
 #include <initializer_list>
@@ -77,7 +80,24 @@ std::string in_terms_of_settings(std::string text) {
   return text;
 }
 
+/// An address that was written as a URL may hold a password.
+std::string without_credentials(std::string text) {
+  const std::size_t scheme = text.find("://");
+  const std::size_t end = text.rfind('@');
+  if (scheme != std::string::npos && end != std::string::npos && scheme < end)
+    text.replace(scheme + 3, end - scheme - 3, "...");
+  return text;
+}
+
+/// A socket or file must not get the number of a closed standard stream. The log would be written to it, and
+/// libuv aborts when it closes such a number.
+void open_standard_streams() {
+  for (int number = STDIN_FILENO; number <= STDERR_FILENO; ++number)
+    if (fcntl(number, F_GETFD) < 0) open("/dev/null", O_RDWR);
+}
+
 int run_program(int argc, char** argv) {
+  open_standard_streams();
   try {
     std::optional<Invocation> invocation = read_invocation(argc, argv);
     if (!invocation) return 0;
@@ -91,10 +111,10 @@ int run_program(int argc, char** argv) {
     }
     return 0;
   } catch (const std::invalid_argument& problem) {
-    log(LogLevel::error, in_terms_of_settings(problem.what()));
+    log(LogLevel::error, without_credentials(in_terms_of_settings(problem.what())));
     return exit_bad_settings;
   } catch (const std::exception& problem) {
-    log(LogLevel::error, in_terms_of_settings(problem.what()));
+    log(LogLevel::error, without_credentials(in_terms_of_settings(problem.what())));
     return exit_failure;
   }
 }

@@ -20,6 +20,7 @@ server_sources = files(
   'commands/subscription.cpp',
   'commands/table.cpp',
   'draft.cpp',
+  'environment.cpp',
   'fetches.cpp',
   'keyspace.cpp',
   'log.cpp',

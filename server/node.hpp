@@ -39,6 +39,7 @@ struct Metrics {
   Metric connections;
   Metric connections_rejected;
   Metric clients_over_limit;
+  Metric buffer_bytes;
   Metric protocol_errors;
   Metric authentication_failures;
   Metric commands;

@@ -1,12 +1,15 @@
 #include "server/settings.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <cerrno>
 #include <charconv>
-#include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
+#include <limits>
 #include <stdexcept>
 
 #include <geolru/config.hpp>
@@ -14,6 +17,7 @@
 #include "server/log.hpp"
 #include "server/net/socket.hpp"
 #include "server/resp/words.hpp"
+#include "server/setting_names.hpp"
 
 namespace geolru::server {
 namespace {
@@ -22,12 +26,6 @@ using Text = std::string_view;
 
 [[noreturn]] void refuse_value(Text text, Text wanted) {
   throw std::invalid_argument{in_quotes(text) + " is not " + std::string{wanted}};
-}
-
-Text trimmed(Text text) {
-  constexpr Text blanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
-  return text.substr(0, text.find_last_not_of(blanks) + 1);
 }
 
 unsigned read_number(Text text, unsigned least, unsigned most, Text wanted, int base = 10) {
@@ -115,6 +113,8 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
        if (t.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
        s.password_file = t;
      }},
+    {{"auth_timeout", "TIME", "Time that a client has to send the password; 0 is no limit (10s)"},
+     [](Settings& s, Text t) { s.auth_timeout = parse_duration(t); }},
     {{"client_tls_certificate", "PATH", "Certificate chain that the TLS port presents; SIGHUP reloads it"},
      [](Settings& s, Text t) { s.client_tls.certificate = t; }},
     {{"client_tls_key", "PATH", "Key of that certificate"},
@@ -127,6 +127,9 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      [](Settings& s, Text t) { s.max_request_bytes = read_limit(t); }},
     {{"max_buffer_bytes", "SIZE", "Maximum size of one client's waiting requests and unread replies (64MiB)"},
      [](Settings& s, Text t) { s.max_buffer_bytes = read_limit(t); }},
+    {{"max_total_buffer_bytes", "SIZE",
+      "The same for all clients together (four times the larger limit above)"},
+     [](Settings& s, Text t) { s.max_total_buffer_bytes = read_limit(t); }},
     {{"max_tracking_bytes", "SIZE", "Memory for the keys of CLIENT TRACKING (64MiB)"},
      [](Settings& s, Text t) { s.max_tracking_bytes = read_limit(t); }},
     {{"allow_flush", "BOOL", "Allow FLUSHDB and FLUSHALL, which reach the whole cluster (true)"},
@@ -183,14 +186,23 @@ SettingInfo find_setting(Text name) {
   const std::vector<SettingInfo> all = all_settings();
   const auto found = std::ranges::find(all, name, &SettingInfo::name);
   if (found != all.end()) return *found;
-  throw std::invalid_argument{"there is no setting " + in_quotes(name) + "; --help lists the settings"};
+  throw std::invalid_argument{"there is no setting " + in_quotes(name) + "; " + advice_for(name)};
+}
+
+/// People put a secret where the path of its file belongs. So the error shows only a path whose folder exists.
+void check_readable(Text setting, const std::string& path) {
+  if (path.empty() || access(path.c_str(), R_OK) == 0) return;
+  const int cause = errno;
+  std::error_code ignored;
+  const bool is_path = cause == EACCES || is_directory(std::filesystem::path{path}.parent_path(), ignored);
+  throw std::invalid_argument{std::string{setting} + ": cannot read " +
+                              (is_path ? in_quotes(path) : "the file") + ": " + std::strerror(cause) +
+                              (is_path ? "" : " (the file is missing, or the value is not a path)")};
 }
 
 std::string read_password(const std::string& path) {
+  check_readable("password_file", path);
   std::ifstream file{path};
-  if (!file)
-    throw std::invalid_argument{"password_file: cannot read " + in_quotes(path) + ": " +
-                                std::strerror(errno)};
   std::string line;
   std::getline(file, line);
   constexpr Text byte_order_mark = "\xef\xbb\xbf";
@@ -207,6 +219,7 @@ void check_tls(const Settings& settings) {
     throw std::invalid_argument{"tls_port needs client_tls_certificate and client_tls_key"};
   if (!settings.tls_port && !(files.certificate.empty() && files.key.empty() && files.ca.empty()))
     throw std::invalid_argument{"the client_tls settings have no effect without tls_port; set that too"};
+  check_readable("client_tls_key", files.key);
 }
 
 void check_exposure(const Settings& settings) {
@@ -241,6 +254,11 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
   if (info.type != "LIST" && values.size() != 1)
     throw std::invalid_argument{std::string{name} + " takes one value, not a list"};
   if (name == "secrets") {  // A secret may contain the separators of a list.
+    if (std::ranges::any_of(values, [](Text secret) { return secret.find(',') != Text::npos; }))
+      log(LogLevel::warning,
+          "secrets: a value with a comma counts as one secret, unlike in GEOLRU_SECRETS; for several "
+          "secrets, "
+          "repeat the flag or write a TOML array");
     settings.cache.secrets.assign(values.begin(), values.end());
     return;
   }
@@ -256,22 +274,6 @@ void assign(Settings& settings, Text name, std::span<const std::string> values) 
   }
 }
 
-void assign_from_environment(Settings& settings) {
-  settings.cache = options_from_env(std::move(settings.cache));
-  for (const OwnSetting& each : own_settings) {
-    const std::string variable = "GEOLRU_" + to_upper(each.info.name);
-    const char* const value = std::getenv(variable.c_str());
-    if (value == nullptr || trimmed(value).empty()) continue;
-    // Kubernetes sets GEOLRU_PORT to such a URL in every pod if a service is called "geolru".
-    if (each.info.type == "PORT" && Text{value}.starts_with("tcp://")) continue;
-    try {
-      each.set(settings, trimmed(value));
-    } catch (const std::invalid_argument& problem) {
-      throw std::invalid_argument{variable + ": " + problem.what()};
-    }
-  }
-}
-
 void complete(Settings& settings) {
   if (!settings.password_file.empty()) {
     if (!settings.password.empty()) throw std::invalid_argument{"set password or password_file, not both"};
@@ -279,6 +281,12 @@ void complete(Settings& settings) {
   }
   if (!settings.port && !settings.tls_port && settings.unix_socket.empty())
     throw std::invalid_argument{"no client could connect; set port, tls_port or unix_socket"};
+  if (settings.max_total_buffer_bytes == 0) {
+    const std::size_t each = std::max(settings.max_buffer_bytes, settings.max_request_bytes);
+    settings.max_total_buffer_bytes = 4 * std::min(each, std::numeric_limits<std::size_t>::max() / 4);
+  }
+  check_readable("secret_file", settings.cache.secret_file);
+  check_readable("tls_key", settings.cache.tls.key);
   check_tls(settings);
   check_exposure(settings);
   if (!settings.unix_socket.empty()) check_socket_path(settings.unix_socket);

@@ -34,11 +34,13 @@ struct Settings {
 
   std::string password;
   std::string password_file;
+  std::chrono::milliseconds auth_timeout{10'000};
   TlsFiles client_tls;
 
   std::size_t max_clients = 10'000;
   std::size_t max_request_bytes = std::size_t{32} << 20;
   std::size_t max_buffer_bytes = std::size_t{64} << 20;
+  std::size_t max_total_buffer_bytes = 0;  ///< 0: `complete` derives it from the two limits above.
   std::size_t max_tracking_bytes = std::size_t{64} << 20;
 
   bool allow_flush = true;
@@ -60,9 +62,6 @@ struct SettingInfo {
 /// Replaces a setting. Only a list takes any number of values other than one. Throws std::invalid_argument,
 /// which names the setting, if it is unknown or a value cannot be parsed.
 void assign(Settings& settings, std::string_view name, std::span<const std::string> values);
-
-/// Replaces the settings that have a `GEOLRU_` variable. Throws like `assign`.
-void assign_from_environment(Settings& settings);
 
 /// Reads the password file, and checks the settings against each other. Throws std::invalid_argument.
 void complete(Settings& settings);

@@ -15,6 +15,8 @@ namespace {
 constexpr std::size_t unsent_bytes_to_pause = std::size_t{4} << 20;
 /// While a session waits, its socket is read up to this many bytes, for the next round of fetches to cover.
 constexpr std::size_t input_bytes_while_waiting = std::size_t{1} << 20;
+/// A client without the password may have this many bytes of requests and replies waiting.
+constexpr std::size_t unauthenticated_bytes_max = std::size_t{16} << 10;
 constexpr Ms stall_timeout{5'000};
 constexpr unsigned keep_alive_seconds = 300;
 
@@ -36,11 +38,25 @@ void Connection::guarded(Step step) {
   try {
     server_.update_clock();
     step();
+    count_buffers();
   } catch (const std::exception& problem) {
     warn(problem.what());
     static_cast<void>(writing_.empty() && try_write(output_.view()) != 0);  // A TLS alert may be waiting.
     close();
   }
+}
+
+void Connection::count_buffers() {
+  const bool is_open = uv_is_closing(&socket_.handle) == 0;
+  const std::size_t bytes =
+      is_open ? input_.size() + unsent_bytes() + (session_ ? session_->held_bytes() : 0) : 0;
+  if (bytes != counted_bytes_) server_.on_buffers_changed(std::exchange(counted_bytes_, bytes), bytes);
+}
+
+void Connection::drop(const std::string& why) {
+  server_.node().metrics.clients_over_limit.add();
+  warn(why);
+  close();
 }
 
 void Connection::accept(uv_stream_t& listener, const TlsContext* tls) {
@@ -113,6 +129,9 @@ void Connection::serve(std::string_view fresh) {
   const bool is_idle = serve_requests(fresh);
   if (uv_is_closing(&socket_.handle) != 0) return;
   Node& node = server_.node();
+  if (!session_->client.is_authenticated && input_.size() + unsent_bytes() > unauthenticated_bytes_max &&
+      !session_->has_ended())
+    return drop("it has not sent the password, and does not read its replies");
   // One request and one reply may go beyond the limit, so that it does not limit the size of values.
   const std::size_t counted_input = is_idle ? 0 : input_.size();
   const std::size_t counted_output = std::min(unsent_bytes(), node.settings.max_buffer_bytes / 2);
@@ -137,7 +156,9 @@ void Connection::serve(std::string_view fresh) {
 bool Connection::serve_requests(std::string_view fresh) {
   if (!input_.empty()) input_.append(std::exchange(fresh, {}));
   const std::size_t unsent_max =
-      std::min(unsent_bytes_to_pause, server_.node().settings.max_buffer_bytes / 4);
+      server_.is_short_of_buffers() || !session_->client.is_authenticated
+          ? 1
+          : std::min(unsent_bytes_to_pause, server_.node().settings.max_buffer_bytes / 4);
   Buffer& replies = server_.replies();
   bool has_more = true;
   while (has_more && unsent_bytes() < unsent_max && uv_is_closing(&socket_.handle) == 0) {
@@ -223,10 +244,25 @@ void Connection::on_tick() {
   // Reading pauses while the session waits, which may be for ever. Only a read shows that the client has
   // left.
   if (!is_reading_ && has_peer_hung_up(descriptor())) set_reading(true);
+  check_authentication();
   if (!deadline_) return;
   const std::size_t queued = uv_stream_get_write_queue_size(&socket_.stream);
   if (queued != std::exchange(queued_at_last_tick_, queued)) restart_deadline();
   if (server_.node().now > *deadline_ || (is_shut_down_ && server_.is_stopping())) close();
+}
+
+void Connection::check_authentication() {
+  const Node& node = server_.node();
+  if (!session_ || session_->client.is_authenticated) return unauthenticated_since_.reset();
+  if (!unauthenticated_since_) unauthenticated_since_ = node.now;
+  if (node.settings.auth_timeout == Ms::zero() ||
+      node.now - *unauthenticated_since_ < node.settings.auth_timeout)
+    return;
+  guarded([&] {
+    warn("it has not sent the password within auth_timeout");
+    send("-NOAUTH closing the connection: no password within auth_timeout\r\n");
+    end_session();
+  });
 }
 
 void Connection::restart_deadline() { deadline_ = server_.node().now + stall_timeout; }
@@ -254,6 +290,7 @@ void Connection::close() {
     const Connection& self = connection_of(handle->data);
     self.server_.on_closed(self.id_);
   });
+  count_buffers();
 }
 
 void Connection::warn(const std::string& why) {

@@ -55,6 +55,12 @@ class Connection final : private Transport {
   /// Closes at once. The server destroys the connection later, when libuv has let go of it.
   void close();
 
+  /// Closes at once, because the client holds too much memory.
+  void drop(const std::string& why);
+
+  /// The size of the waiting requests and unread replies. It is 0 once the connection closes.
+  [[nodiscard]] std::size_t counted_bytes() const { return counted_bytes_; }
+
  private:
   [[nodiscard]] Info info() const override;
   void wake() override;
@@ -73,6 +79,8 @@ class Connection final : private Transport {
   void shut_down_if_sent();
   void set_reading(bool wanted);
   void restart_deadline();
+  void check_authentication();
+  void count_buffers();
   void warn(const std::string& why);
   [[nodiscard]] int descriptor() const;
   [[nodiscard]] std::size_t unsent_bytes() const { return writing_.size() + output_.size(); }
@@ -94,7 +102,9 @@ class Connection final : private Transport {
   bool has_peer_finished_ = false;
   bool is_shut_down_ = false;
   std::optional<Ms> deadline_;  // Of the TLS handshake, or of the next progress while the connection ends.
+  std::optional<Ms> unauthenticated_since_;
   std::size_t queued_at_last_tick_ = 0;
+  std::size_t counted_bytes_ = 0;
 };
 
 }  // namespace geolru::server

@@ -1,6 +1,7 @@
 #include "server/net/http.hpp"
 
 #include <microhttpd.h>
+#include <sys/socket.h>
 
 #include <array>
 #include <sstream>
@@ -14,7 +15,9 @@ namespace geolru::server {
 namespace {
 
 constexpr std::chrono::seconds loop_silence_max{10};
-constexpr unsigned http_connections_max = 32;
+constexpr unsigned http_connections_max = 64;
+/// Beyond this number, each new connection ends the oldest. So idle ones never keep a probe waiting.
+constexpr std::size_t http_connections_kept = 48;
 constexpr unsigned http_idle_seconds_max = 10;
 
 struct MetricInfo {
@@ -28,7 +31,9 @@ constexpr auto server_metrics = std::to_array<MetricInfo>({
     {"loading", &Metrics::loading, "1 while commands on keys wait for the node to join its cluster."},
     {"connections_total", &Metrics::connections, "Connections accepted."},
     {"connections_rejected_total", &Metrics::connections_rejected, "Connections turned away at max_clients."},
-    {"clients_over_limit_total", &Metrics::clients_over_limit, "Clients disconnected at max_buffer_bytes."},
+    {"clients_over_limit_total", &Metrics::clients_over_limit,
+     "Clients disconnected at a limit of their buffers."},
+    {"buffer_bytes", &Metrics::buffer_bytes, "Waiting requests and unread replies of all clients."},
     {"protocol_errors_total", &Metrics::protocol_errors, "Clients disconnected for a malformed request."},
     {"authentication_failures_total", &Metrics::authentication_failures, "Wrong passwords or user names."},
     {"commands_total", &Metrics::commands, "Commands served."},
@@ -55,6 +60,19 @@ MHD_Result on_http_request(void* probes, MHD_Connection* connection, const char*
   } catch (const std::exception&) {
     return MHD_NO;
   }
+}
+
+void on_http_connection(void* sockets, MHD_Connection* connection, void**,
+                        MHD_ConnectionNotificationCode event) {
+  auto& open = *static_cast<std::vector<int>*>(sockets);
+  const int socket = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+  std::erase(open, socket);
+  if (event != MHD_CONNECTION_NOTIFY_STARTED) return;
+  if (open.size() == http_connections_kept) {
+    shutdown(open.front(), SHUT_RDWR);
+    open.erase(open.begin());
+  }
+  open.push_back(socket);
 }
 
 }  // namespace
@@ -93,10 +111,12 @@ std::string Probes::metrics() const {
 
 HttpServer::HttpServer(Socket socket, Probes& probes) : daemon_{nullptr, MHD_stop_daemon} {
   const std::string address = local_address(socket.get());
-  daemon_.reset(MHD_start_daemon(MHD_USE_AUTO_INTERNAL_THREAD | MHD_USE_ITC, 0, nullptr, nullptr,
-                                 on_http_request, &probes, MHD_OPTION_LISTEN_SOCKET, socket.release(),
-                                 MHD_OPTION_CONNECTION_LIMIT, http_connections_max,
-                                 MHD_OPTION_CONNECTION_TIMEOUT, http_idle_seconds_max, MHD_OPTION_END));
+  connections_->reserve(http_connections_kept);
+  daemon_.reset(
+      MHD_start_daemon(MHD_USE_AUTO_INTERNAL_THREAD | MHD_USE_ITC, 0, nullptr, nullptr, on_http_request,
+                       &probes, MHD_OPTION_LISTEN_SOCKET, socket.release(), MHD_OPTION_CONNECTION_LIMIT,
+                       http_connections_max, MHD_OPTION_CONNECTION_TIMEOUT, http_idle_seconds_max,
+                       MHD_OPTION_NOTIFY_CONNECTION, on_http_connection, connections_.get(), MHD_OPTION_END));
   if (!daemon_) throw std::runtime_error{"cannot serve HTTP on " + address};
   log(LogLevel::info, "listening for HTTP on " + address);
 }

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/net/socket.hpp"
 #include "server/node.hpp"
@@ -49,6 +50,8 @@ class HttpServer {
   HttpServer(Socket socket, Probes& probes);
 
  private:
+  // The sockets of the connections, oldest first. Only the daemon's thread uses them.
+  std::unique_ptr<std::vector<int>> connections_ = std::make_unique<std::vector<int>>();
   std::unique_ptr<MHD_Daemon, void (*)(MHD_Daemon*)> daemon_;
 };
 

@@ -143,6 +143,18 @@ void Server::on_closed(ClientId id) {
   if (is_stopping() && connections_.empty()) uv_stop(&loop_);
 }
 
+void Server::on_buffers_changed(std::size_t old_bytes, std::size_t new_bytes) {
+  Metric& total = node_.metrics.buffer_bytes;
+  total.set(total.get() - old_bytes + new_bytes);
+  const std::size_t bytes_max = node_.settings.max_total_buffer_bytes;
+  while (new_bytes > old_bytes && total.get() > bytes_max) {
+    const auto size_of = [](const auto& each) { return each.second.counted_bytes(); };
+    std::ranges::max_element(connections_, {}, size_of)
+        ->second.drop("all clients' buffers exceed max_total_buffer_bytes (" + std::to_string(bytes_max) +
+                      "), and its own are the largest");
+  }
+}
+
 void Server::serve_woken() {
   // A connection that is served may wake others.
   while (!woken_.empty()) {

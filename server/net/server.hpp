@@ -63,6 +63,13 @@ class Server {
   void wake(ClientId id) { woken_.push_back(id); }
   void on_closed(ClientId id);
 
+  /// Drops the clients with the largest buffers while all together exceed `max_total_buffer_bytes`.
+  void on_buffers_changed(std::size_t old_bytes, std::size_t new_bytes);
+  /// Whether connections should produce replies only as fast as their clients read them.
+  [[nodiscard]] bool is_short_of_buffers() const {
+    return node_.metrics.buffer_bytes.get() > node_.settings.max_total_buffer_bytes / 4;
+  }
+
   /// Logs a warning about a client, unless there have been many within the last second.
   void warn(const std::string& text);
 

@@ -1,9 +1,11 @@
 #include "server/net/tls.hpp"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 
 #include <cstring>
+#include <memory>
 #include <stdexcept>
 
 #include "server/log.hpp"
@@ -25,6 +27,28 @@ void require_loaded(int result, const std::string& setting, const std::string& p
     throw std::invalid_argument{setting + ": cannot use " + in_quotes(path) + ": " + take_tls_error()};
 }
 
+void use_key(SSL_CTX* context, const TlsFiles& files) {
+  const auto refuse = [&](const std::string& why) {
+    ERR_clear_error();
+    throw std::invalid_argument{"client_tls_key: " + in_quotes(files.key) + " " + why};
+  };
+  const std::unique_ptr<BIO, decltype(&BIO_free)> file{BIO_new_file(files.key.c_str(), "r"), BIO_free};
+  require_loaded(file != nullptr, "client_tls_key", files.key);
+  // By default, OpenSSL would ask for the password of an encrypted key on the terminal.
+  bool is_encrypted = false;
+  const auto on_password = [](char*, int, int, void* flag) {
+    *static_cast<bool*>(flag) = true;
+    return -1;
+  };
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key{
+      PEM_read_bio_PrivateKey(file.get(), nullptr, on_password, &is_encrypted), EVP_PKEY_free};
+  if (is_encrypted) refuse("is encrypted; remove its passphrase with `openssl pkey`");
+  if (!key) refuse("holds no private key in PEM form");
+  if (X509_check_private_key(SSL_CTX_get0_certificate(context), key.get()) != 1)
+    refuse("does not match the certificate in " + in_quotes(files.certificate));
+  require_loaded(SSL_CTX_use_PrivateKey(context, key.get()), "client_tls_key", files.key);
+}
+
 }  // namespace
 
 TlsContext::TlsContext(const TlsFiles& files) : context_{SSL_CTX_new(TLS_server_method()), SSL_CTX_free} {
@@ -36,13 +60,9 @@ TlsContext::TlsContext(const TlsFiles& files) : context_{SSL_CTX_new(TLS_server_
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(context, 0);
-  // An encrypted key is an error. By default, OpenSSL would ask for its password on the terminal.
-  SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
   require_loaded(SSL_CTX_use_certificate_chain_file(context, files.certificate.c_str()),
                  "client_tls_certificate", files.certificate);
-  require_loaded(SSL_CTX_use_PrivateKey_file(context, files.key.c_str(), SSL_FILETYPE_PEM), "client_tls_key",
-                 files.key);
-  require_loaded(SSL_CTX_check_private_key(context), "client_tls_key", files.key);
+  use_key(context, files);
   if (files.ca.empty()) return;
   require_loaded(SSL_CTX_load_verify_file(context, files.ca.c_str()), "client_tls_ca", files.ca);
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);

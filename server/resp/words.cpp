@@ -48,6 +48,12 @@ std::string to_upper(std::string_view text) {
   return upper;
 }
 
+std::string_view trimmed(std::string_view text) {
+  constexpr std::string_view blanks = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
 std::optional<std::int64_t> to_integer(std::string_view text) {
   if (text.empty() || (text.size() > 1 && (text[0] == '0' || text.starts_with("-0")))) return std::nullopt;
   std::int64_t number = 0;

@@ -13,6 +13,8 @@ namespace geolru::server {
 [[nodiscard]] std::string to_lower(std::string_view text);
 [[nodiscard]] std::string to_upper(std::string_view text);
 
+[[nodiscard]] std::string_view trimmed(std::string_view text);
+
 /// Returns whether `argument` is `lower_case` in any case.
 [[nodiscard]] inline bool is_word(std::string_view argument, std::string_view lower_case) {
   return std::equal(argument.begin(), argument.end(), lower_case.begin(), lower_case.end(),

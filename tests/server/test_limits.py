@@ -104,3 +104,35 @@ def test_a_waiting_client_that_leaves_is_forgotten(server, queued):
     waiting.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     waiting.close()
     eventually(lambda: other.info("blocked_clients") == "0")
+
+
+def test_the_largest_buffers_go_when_all_clients_together_hold_too_much(world):
+    server = world.start("--max-total-buffer-bytes", "1MiB", "--http", "any")
+    start = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$900000\r\n"
+    large, small = server.connect(), server.connect()
+    large.send(start + b"x" * 800_000)
+    eventually(lambda: server.metric("server_buffer_bytes") > 800_000)
+    small.send(start + b"x" * 300_000)
+    assert large.is_closed() and "max_total_buffer_bytes" in server.log()
+    small.send(b"x" * 600_000 + b"\r\n")
+    assert small.read() == "OK"
+    eventually(lambda: server.metric("server_buffer_bytes") == 0)
+
+
+def test_a_client_without_the_password_may_not_pile_up_requests(world):
+    server = world.start("--password", "sesame", "--auth-timeout", 0)
+    stranger = server.connect()
+    with pytest.raises(ConnectionError):
+        for _ in range(50):
+            stranger.send(encode("GET", "a") * 50_000)
+    assert "has not sent the password" in server.log()
+    assert server.connect().pipeline([["AUTH", "sesame"]] + [["GET", "a"]] * 5000) == ["OK"] + [None] * 5000
+
+
+def test_a_client_has_a_short_time_to_send_the_password(world):
+    server = world.start("--password", "sesame", "--auth-timeout", "1s")
+    known = server.connect()
+    assert known("AUTH", "sesame") == "OK"
+    stranger = server.connect()
+    assert "auth_timeout" in stranger.read() and stranger.is_closed()
+    assert known("PING") == "PONG"

@@ -1,12 +1,14 @@
 """Configuration, listeners, authentication, HTTP and signals."""
+import os
 import pathlib
 import signal
+import socket
 import ssl
 import subprocess
 
 import pytest
 
-from harness import clean_environment, eventually
+from harness import Client, clean_environment, eventually
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 
@@ -49,6 +51,67 @@ def test_check_config_accepts_valid_settings_and_names_a_bad_variable(world):
     assert world.check("--bind", "*", "--password", "x", "--insecure", "--seed=a:1", "--seed=b:1")[0] == 0
     assert "GEOLRU_MAX_CLIENTS" in world.check(environment={"GEOLRU_MAX_CLIENTS": "many"})[1]
     assert "--nothing" in world.check("--nothing")[1]
+
+
+@pytest.mark.parametrize("flags, message", [
+    (["--password=", "--allow-flush=false"], "empty"), (["--password", "--allow-flush=false"], "needs a value"),
+    (["--region", "--insecure"], "needs a value"), (["--name", "-c", "x"], "needs a value"),
+    (["--password"], "needs a value"), (["--password", "--hunter2"], "--password=VALUE"),
+    (["--requirepass", "hunter2"], "password or password_file"), (["--requirepass=hunter2"], "password_file"),
+    (["--maxmemory", "1gb"], "capacity_bytes"), (["--pasword=hunter2"], "--pasword"),
+    (["--password hunter2"], "--password=VALUE"), (["--password", "open", "hunter2"], "argument 4"),
+    (["-a", "hunter2"], "argument 2"), (["--password-file", "hunter2"], "not a path"),
+    (["--secret-file", "hunter2/x"], "not a path"), (["--password-file", "/no-such-file"], "/no-such-file"),
+    (["--bind", "redis://:hunter2@localhost"], "without a port"),
+    (["--seed", "redis://me:hunter2@localhost:1"], "seed"),
+], ids=str)
+def test_a_bad_command_line_is_explained_without_its_secrets(world, flags, message):
+    status, output = world.check(*flags)
+    assert status == 2 and message in output and "hunter2" not in output, output
+
+
+@pytest.mark.parametrize("line", ["password = tropic4711", "password = 99999999999999994711", 'password = "a"4711',
+                                  'requirepass = "4711"'])
+def test_an_error_in_the_file_does_not_quote_its_secrets(world, line):
+    (world.folder / "bad.toml").write_text(line)
+    status, output = world.check("--config", world.folder / "bad.toml")
+    assert status == 2 and ":1: " in output, output
+    assert not any(part in output.partition(":1: ")[2] for part in ("4711", "'4", "'tro")), output
+
+
+def test_values_may_be_empty_or_begin_with_dashes(world):
+    client = world.start("--snapshot-dir=", "--password=--open", "--name", "-x").connect()
+    assert client("AUTH", "--open") == "OK"
+
+
+def test_variables_take_aliases_and_the_quotes_of_an_environment_file(world):
+    server = world.start(environment={"GEOLRU_CAPACITY": '"5MiB"', "GEOLRU_MAX_CLIENTS": "'12'",
+                                      "GEOLRU_SNAPSHOT_DIR": f'"{world.folder}/snapshots"', "GEOLRU_TTL": '""'})
+    assert server.connect(3)("CONFIG", "GET", "maxclients", "maxmemory") == {
+        "maxclients": b"12", "maxmemory": b"%d" % (5 << 20)}
+    assert (world.folder / "snapshots").is_dir() and "warning" not in server.log()
+
+
+def test_a_setting_whose_meaning_may_surprise_gets_a_warning(world):
+    server = world.start("--secrets", "hunter2-is-the-first,hunter2-is-the-second", environment={
+        "GEOLRU_PASSWORD": '"hunter2"', "GEOLRU_REGION": '"eu"', "GEOLRU_MAXMEMORY": "1gb"})
+    assert server.connect()("AUTH", '"hunter2"') == "OK"
+    for part in ("GEOLRU_PASSWORD begins", "GEOLRU_REGION begins", "capacity_bytes", "counts as one secret"):
+        assert part in server.log()
+    assert "hunter2" not in server.log()
+
+
+def test_closed_standard_streams_do_not_spoil_the_stop(world):
+    path = world.folder / "socket"
+    with subprocess.Popen([world.program, "--port", "off", "--unix-socket", path, "--snapshot-dir",
+                           world.folder / "kept"], env=clean_environment(),
+                          preexec_fn=lambda: os.closerange(0, 3)) as process:
+        try:
+            eventually(path.exists)
+            assert Client(path)("SET", "a", 1) == "OK"
+        finally:
+            process.terminate()
+    assert process.returncode == 0 and os.listdir(world.folder / "kept") == ["snapshot"]
 
 
 def test_an_address_may_be_named_twice(world):
@@ -156,6 +219,32 @@ def test_client_certificates_replace_the_password(world):
     for identity in (None, unknown):
         with pytest.raises((OSError, EOFError)):
             connect_by_tls(server, certificate, identity)("PING")
+
+
+@pytest.mark.parametrize("command, message", [
+    (["genpkey", "-algorithm", "ED25519"], "does not match"),
+    (["genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"], "does not match"),
+    (["genpkey", "-algorithm", "ED25519", "-aes256", "-pass", "pass:sesame"], "is encrypted"),
+    (["rand", "-hex", "8"], "no private key"),
+], ids=["other type", "other key", "encrypted", "no key"])
+def test_an_unusable_tls_key_is_named_as_such(world, command, message):
+    certificate, key = certify(world.folder, "server")
+    key.write_bytes(subprocess.run(["openssl", *command], check=True, capture_output=True).stdout)
+    status, output = world.check("--tls-port", "any", "--client-tls-certificate", certificate,
+                                 "--client-tls-key", key)
+    assert status == 2 and message in output, output
+
+
+def test_idle_http_connections_make_room_for_a_probe(world):
+    server = world.start("--http", "any")
+    idle = [socket.create_connection(("127.0.0.1", server.port_for("HTTP")), 60) for _ in range(200)]
+    assert server.http("/healthz")[0] == 200
+    # These are still open, so the probe has not waited for idle connections to time out.
+    for each in idle[-40:]:
+        each.sendall(b"GET /healthz HTTP/1.0\r\n\r\n")
+        assert b" 200 " in each.recv(100)
+    for each in idle:
+        each.close()
 
 
 def test_http_serves_metrics_and_probes(world):
