@@ -65,9 +65,10 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
   input_ = input;
   while (!has_ended_ && out.size() < output_bytes_per_call) {
     const bool is_queued = is_executing_transaction();
+    is_mid_array_ = is_queued || (is_mid_array_ && has_job_);
     // An invalidation must not overtake a value that was read before it, or the client would cache that
     // value.
-    if (!invalidations_.empty() && !is_queued && !fetches_.is_mid_read())
+    if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read())
       out.append(std::exchange(invalidations_, {}).view());
     const std::size_t size = is_waiting() ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
     if (size == 0) break;

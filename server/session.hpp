@@ -104,6 +104,7 @@ class Session {
   Fetches fetches_;
   std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
   bool has_job_ = false;
+  bool is_mid_array_ = false;  // The reply of EXEC still lacks elements.
   bool waits_for_loading_ = false;
   bool has_ended_ = false;
   Buffer job_reply_;

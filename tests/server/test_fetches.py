@@ -15,7 +15,8 @@ class Cluster:
     """A small server, and a large one in the same region or another."""
 
     def __init__(self, world, region, *flags):
-        self.large = world.start("--region", region, "--listen", "127.0.0.1:0", "--capacity", "256MiB")
+        self.large = world.start("--region", region, "--listen", "127.0.0.1:0", "--capacity", "256MiB",
+                                 "--fetch-timeout", "1m")
         self.small = world.start("--region", "eu", "--listen", "127.0.0.1:0", *SMALL, *flags,
                                  "--seed", self.large.node_address())
         self.small.wait_for_links(1)
@@ -94,13 +95,15 @@ def test_a_pipeline_sees_its_own_writes_and_does_not_fetch_what_it_overwrites(re
     a, b, c, d = regions.evicted(4, 5)
     commands = [["GET", a], ["INCR", b], ["INCR", b], ["DEL", b], ["GET", b], ["SET", c, 1], ["GET", c],
                 ["MULTI"], ["GET", d], ["DISCARD"]]
-    assert regions.replies_after_one_round(commands, 2) == [b"5", 6, 7, 1, None, "OK", b"1", "OK", "QUEUED", "OK"]
+    assert regions.replies_after_one_round(commands, 2) == [
+        b"5", 6, 7, 1, None, "OK", b"1", "OK", "QUEUED", "OK"]
 
 
 def test_counters_keep_their_value_and_expiry_although_their_own_round_evicts_them(regions):
     counters, large = regions.evicted(20, 5000, "EX", 1000), regions.evicted(100, b"x" * 30_000)
-    replies = regions.replies_after_one_round(
-        [["TTL", counters[0]]] + [["STRLEN", key] for key in large] + [["INCR", key] for key in counters], 120)
+    commands = [["TTL", counters[0]], *(["STRLEN", key] for key in large),
+                *(["INCR", key] for key in counters)]
+    replies = regions.replies_after_one_round(commands, 120)
     assert replies[1:] == [30_000] * 100 + [5001] * 20
     assert all(900 < left <= 1000 for left in regions.client.pipeline([["TTL", key] for key in counters]))
 
@@ -112,7 +115,8 @@ def test_a_pipeline_moves_each_value_once_and_counts_each_get_once(world, betwee
     keys = cluster.evicted(64, value)
 
     def counts():
-        return [cluster.small.metric(f"{name}_total") for name in ("bytes_in", "hits", "misses", "server_hits")]
+        names = ("bytes_in", "hits", "misses", "server_hits")
+        return [cluster.small.metric(f"{name}_total") for name in names]
     before = counts()
     replies = cluster.client.pipeline([words for key in keys for words in (["GET", key], *between)])
     assert replies.count(value) == 64
@@ -146,7 +150,8 @@ def test_a_starting_server_holds_commands_on_keys_until_it_has_joined(world):
         for client, words in zip(clients, commands):
             client.send(encode(*words))
         eventually(lambda: other("CLIENT", "LIST").count(b"flags=b") == len(clients))
-        assert other("PING") == "PONG" and other.info("loading") == "1" and server.metric("server_loading") == 1
+        assert other("PING") == "PONG" and other.info("loading") == "1"
+        assert server.metric("server_loading") == 1
         assert not any(client.has_reply() for client in clients)
     assert [client.read() for client in clients] == [b"Ada", 5001, None, [b"session"]]
     assert other.info("loading") == "0"

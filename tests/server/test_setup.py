@@ -54,7 +54,8 @@ def test_check_config_accepts_valid_settings_and_names_a_bad_variable(world):
 
 
 @pytest.mark.parametrize("flags, message", [
-    (["--password=", "--allow-flush=false"], "empty"), (["--password", "--allow-flush=false"], "needs a value"),
+    (["--password=", "--allow-flush=false"], "empty"),
+    (["--password", "--allow-flush=false"], "needs a value"),
     (["--region", "--insecure"], "needs a value"), (["--name", "-c", "x"], "needs a value"),
     (["--password"], "needs a value"), (["--password", "--hunter2"], "--password=VALUE"),
     (["--requirepass", "hunter2"], "password or password_file"), (["--requirepass=hunter2"], "password_file"),
@@ -70,8 +71,8 @@ def test_a_bad_command_line_is_explained_without_its_secrets(world, flags, messa
     assert status == 2 and message in output and "hunter2" not in output, output
 
 
-@pytest.mark.parametrize("line", ["password = tropic4711", "password = 99999999999999994711", 'password = "a"4711',
-                                  'requirepass = "4711"'])
+@pytest.mark.parametrize("line", ["password = tropic4711", "password = 99999999999999994711",
+                                  'password = "a"4711', 'requirepass = "4711"'])
 def test_an_error_in_the_file_does_not_quote_its_secrets(world, line):
     (world.folder / "bad.toml").write_text(line)
     status, output = world.check("--config", world.folder / "bad.toml")
@@ -86,7 +87,8 @@ def test_values_may_be_empty_or_begin_with_dashes(world):
 
 def test_variables_take_aliases_and_the_quotes_of_an_environment_file(world):
     server = world.start(environment={"GEOLRU_CAPACITY": '"5MiB"', "GEOLRU_MAX_CLIENTS": "'12'",
-                                      "GEOLRU_SNAPSHOT_DIR": f'"{world.folder}/snapshots"', "GEOLRU_TTL": '""'})
+                                      "GEOLRU_SNAPSHOT_DIR": f'"{world.folder}/snapshots"',
+                                      "GEOLRU_TTL": '""'})
     assert server.connect(3)("CONFIG", "GET", "maxclients", "maxmemory") == {
         "maxclients": b"12", "maxmemory": b"%d" % (5 << 20)}
     assert (world.folder / "snapshots").is_dir() and "warning" not in server.log()
