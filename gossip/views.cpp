@@ -168,7 +168,7 @@ std::string_view Engine::check() const {
       holds(s.links.check()) && holds(s.links.origins().check()) && holds(s.outbox.check(s.links)) &&
       holds(s.cluster.watermarks.check()) && holds(s.cluster.membership.check()) &&
       holds(s.cluster.dialer.check()) && holds(s.replication.replica.check()) &&
-      holds(s.replication.catch_up_client.check()) && holds(s.replication.transfers.check()) &&
+      holds(s.replication.catch_up_client.resync().check()) && holds(s.replication.transfers.check()) &&
       holds(s.leases.check()) && holds(s.fetcher.check()) && holds(s.replication.auditor.check()) &&
       holds(s.store.check());
   return holds_all ? std::string_view{} : violated;

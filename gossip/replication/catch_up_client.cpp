@@ -8,12 +8,12 @@ namespace geolru::gossip {
 void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   region_source_.on_neighbour_sends(now, link);
   if (!digest.resumes) {
-    requests_[link].current = CatchUp{.resync = resyncs_with(link),
+    requests_[link].current = CatchUp{.resync = resync_.runs_with(link),
                                       .relayed = link.relays(),
                                       .watermarks = link.progress.watermarks().sorted(),
                                       .first_gc_horizons = link.progress.gc_horizons()};
     requests_[link].current->heard = {link.peer().origin, now.steady, digest.testimony};
-    if (resyncs_with(link)) forget_confirmed();
+    if (resync_.runs_with(link)) resync_.on_scan_restarted();
   } else if (requests_[link].resumed_from && digest.requests == requests_[link].count) {
     // Keep the watermarks from when the catch-up first began. The sender's current ones may include newer
     // writes that its scan will not send, because they lie in the part of the store already scanned.
@@ -58,7 +58,7 @@ void CatchUpClient::note_resume_token(Link& link, const ReceivedRecords& receive
   const bool is_promised = state.current && state.current->stream == received.stream;
   if (!is_promised || received.resume_token.empty() || state.current->resync != received.resync) return;
   state.current->resume_token = received.resume_token;
-  if (received.resync && resyncs_with(link) && !resync_->ending) confirm_up_to_token();
+  if (received.resync && resync_.runs_with(link)) resync_.on_resume_token();
 }
 
 void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
@@ -86,26 +86,26 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
   // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous stream did.
   // The cause probably persists: for example, two clocks disagree, or a relaying peer is so short of memory
   // that it forgets writes before it has forwarded them.
-  const bool was_useless = link.streams.in_stream() < link.streams.announced_stream() || resyncs_with(link);
+  const bool was_useless = link.streams.in_stream() < link.streams.announced_stream() || resync_.runs_with(link);
   const SteadyMs stopped_before = std::exchange(requests_[link].stopped_at, now.steady);
   if (was_useless || now.steady < stopped_before + timing::stops_apart) back_off(now, link);
-  if (resyncs_with(link)) suspend_resync(now);
+  if (resync_.runs_with(link)) resync_.suspend(now);
   link.streams.on_announced(0);
 }
 
 void CatchUpClient::forget(Now now, Link& link) {
-  if (resyncs_with(link)) suspend_resync(now);
+  if (resync_.runs_with(link)) resync_.suspend(now);
   claim_source(now, link, Ms{0});
   keep_catch_up(now, link);
 }
 
 void CatchUpClient::start_over() {
   cut_off_.clear();
-  abandon_resync();
+  resync_.abandon();
 }
 
 void CatchUpClient::on_role_changed(Now now, Link& link) {
-  if (resyncs_with(link)) return;
+  if (resync_.runs_with(link)) return;
   if (link.roles.peer_role() == Role::none) {
     link.streams.on_inbound_ended();
   } else if (link.streams.in() != Link::In::unrequested) {
@@ -146,7 +146,7 @@ bool CatchUpClient::wants_no_push(Now now, const Link& link) const {
 
 void CatchUpClient::request_if_due(Now now) {
   if (!std::exchange(is_due_, false)) return;
-  expire_suspended_resync(now);
+  resync_.expire_if_due(now);
   Link* least = nullptr;  // Of the peers that offer a resync, the one that would drop the fewest values.
   Hlc least_behind;
   for (Link& link : links_) {
@@ -159,27 +159,53 @@ void CatchUpClient::request_if_due(Now now) {
       state.behind_since.reset();
       state.resyncs = 0;
       if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
-      if (awaits_resync_with(link)) abandon_resync();  // Other peers have delivered the missed writes.
+      if (resync_.awaits(link)) resync_.abandon();  // Other peers have delivered the missed writes.
       if (now.steady < state.not_before || is_deferred(now, link)) continue;
       state.deferred_at.reset();
       request(now, link, Request::catch_up);
-    } else if (awaits_resync_with(link) && is_unrequested && !link.progress.is_quarantined() &&
+    } else if (resync_.awaits(link) && is_unrequested && !link.progress.is_quarantined() &&
                now.steady >= state.not_before) {
-      resume_resync(now, link);
+      resync_.resume(now, link);
+      request(now, link, Request::resync);
     } else if (is_resync_due(now, link) && (least == nullptr || behind < least_behind)) {
       least = &link;
       least_behind = behind;
     }
   }
-  if (least != nullptr && !resync_ && (ever_caught_up_ || !has_other_source(now, *least)))
+  if (least != nullptr && !resync_.is_running() && (ever_caught_up_ || !has_other_source(now, *least)))
     begin_resync(now, *least, least_behind);
+}
+
+void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
+  if (!resync_.begin(now, link, behind)) return;  // A later round tries again.
+  requests_[link].current.reset();
+  cut_off_.erase(link.peer().origin);
+  request(now, link, Request::resync);
+}
+
+void CatchUpClient::drop_some_unconfirmed(Now now) {
+  const std::optional<Resync::Ended> ended = resync_.drop_some(now);
+  if (!ended) return;
+  ever_caught_up_ = true;
+  Link* link = links_.find(ended->with);
+  if (link != nullptr) {
+    // If this node is still behind the same peer, the next resync would probably fail in the same way.
+    back_off(now, *link);
+    ++requests_[*link].resyncs;
+  }
+  if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
+  replica_.advance_watermarks(now, ended->promised.watermarks);
+  on_watermarks_adopted(now, ended->promised.heard);
+  if (link != nullptr && link->streams.in_stream() == ended->promised.stream &&
+      link->streams.in() == Link::In::requested)
+    complete_catch_up(now, *link, link->streams.is_relay_requested());
 }
 
 /// A testimony counts only at the end of a catch-up. So a node announces a change of its testimony to its
 /// unconfirmed peers, and they request another catch-up, which is short.
 void CatchUpClient::exchange_testimony(Now now, Link& link) {
   if (restoration_.take_news_for(link)) digests_.send_note(link, Request::nothing);
-  if (link.streams.in() == Link::In::live && !resync_ && restoration_.take_request_to(now, link))
+  if (link.streams.in() == Link::In::live && !resync_.is_running() && restoration_.take_request_to(now, link))
     request(now, link, Request::catch_up);
 }
 
@@ -191,7 +217,7 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   // An unconfirmed peer would confirm none of its restored values, so give it time to be confirmed first.
   if (restoration_.is_unconfirmed(link) && now.steady - *state.behind_since < timing::behind_before_resync)
     return false;
-  const bool has_resynced = now.steady - resynced_at_ < 2 * timing::behind_before_resync;
+  const bool has_resynced = now.steady - resync_.last_ended_at() < 2 * timing::behind_before_resync;
   const bool has_waited = !ever_caught_up_ ||
                           now.steady - *state.behind_since >= timing::behind_before_resync ||
                           (!has_resynced && !may_hear_from_others(link));
@@ -253,7 +279,7 @@ void CatchUpClient::request(Now now, Link& link, Request what) {
 
 void CatchUpClient::request_again(Now now, Link& link) {
   if (link.streams.in() == Link::In::requested)
-    send_request(now, link, resyncs_with(link) ? Request::resync : Request::catch_up);
+    send_request(now, link, resync_.runs_with(link) ? Request::resync : Request::catch_up);
 }
 
 void CatchUpClient::send_request(Now now, Link& link, Request what) {
@@ -265,7 +291,7 @@ void CatchUpClient::send_request(Now now, Link& link, Request what) {
                        (state.current->relayed || !link.streams.is_relay_requested());
   if (!resumes) state.current.reset();
   Digest digest = digests_.without_rows(link, what);
-  if (what == Request::resync) digest.resync_up_to = resync_->up_to;
+  if (what == Request::resync) digest.resync_up_to = resync_.up_to();
   if (resumes) digest.resume_token = state.current->resume_token;
   state.resumed_from = state.current;
   ++state.count;

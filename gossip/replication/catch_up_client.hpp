@@ -1,8 +1,5 @@
 // gossip/replication/catch_up_client.hpp – requests catch-ups from peers, and a resync where a peer has
 // forgotten writes that this node lacks. Not thread-safe: the engine serialises all calls.
-//
-// Two rules pace the requests. A request that failed is retried after a back-off. A large catch-up is taken
-// from one source at a time, so that the same data does not arrive from every peer.
 #pragma once
 
 #include <map>
@@ -10,23 +7,15 @@
 
 #include "gossip/link/context.hpp"
 #include "gossip/replication/region_source.hpp"
+#include "gossip/replication/resync.hpp"
 #include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
 
-/// The receiver's state of one catch-up. The catch-up can resume on a later link to the same sender.
-struct CatchUp {
-  std::uint32_t stream = 0;
-  bool resync = false;
-  bool relayed = false;      ///< This node has relayed the records to its region.
-  Stamps watermarks;         ///< The sender's watermarks when the catch-up first began; adopted at its end.
-  Stamps first_gc_horizons;  ///< The sender's initial GC horizons; a resync adopts them as watermarks.
-  Stamps gc_horizons;        ///< The sender's highest GC horizons so far. A resync's end adopts them.
-  ResumeToken resume_token;  ///< The scan's position after the last fully accepted message.
-  SteadyMs lost_at{};        ///< When the last link on which the catch-up made progress was lost.
-  std::optional<Restoration::Heard> heard = {};  ///< The sender's testimony when the catch-up first began.
-};
-
+/// Each link has at most one request outstanding, and one catch-up under way. A catch-up raises no watermark
+/// before its end. Two rules pace the requests: a request that failed is retried after a back-off, and a large
+/// catch-up is taken from one source at a time, so that the same data does not arrive from every peer. A
+/// resync costs values, so it begins only when no peer is expected to deliver the missed writes.
 class CatchUpClient : Component {
  public:
   CatchUpClient(Context& context, Digests& digests, Replica& replica, const Watermarks& watermarks,
@@ -37,7 +26,8 @@ class CatchUpClient : Component {
         watermarks_{watermarks},
         sender_{sender},
         restoration_{restoration},
-        region_source_{context, digests} {}
+        region_source_{context, digests},
+        resync_{context, replica} {}
 
   void schedule_requests() { is_due_ = true; }
   /// Sends the requests for catch-ups and resyncs that are allowed now, if schedule_requests() was called.
@@ -88,23 +78,9 @@ class CatchUpClient : Component {
 
   // -- The resync under way --------------------------------------------------------------------------
 
-  [[nodiscard]] bool is_resyncing() const { return resync_.has_value(); }
-  [[nodiscard]] bool resyncs_with(const Link& link) const { return resync_ && resync_->with == link.id; }
-  [[nodiscard]] bool ends_resync_with(const Link& link) const {
-    return resyncs_with(link) && resync_->ending;
-  }
-  /// Returns the tag to put on each entry that the peer confirms it also holds. When the resync ends, old
-  /// values without such a tag are dropped.
-  [[nodiscard]] crdt::Confirming confirming() const { return resync_->confirming; }
-  /// Called when all records of the resync have arrived. Starts dropping old values that the peer lacks.
-  void begin_ending(Now now, CatchUp promised, std::uint32_t stream);
-  /// Keeps watermarks that arrive while unconfirmed values are being dropped, and applies them afterwards.
-  void advance_at_end(const Stamps& watermarks) { learn_stamps(resync_->ending->watermarks, watermarks); }
-  [[nodiscard]] std::string_view check() const {
-    return !resync_ || !resync_->ending || timers_.runs(Timer::resync) ? std::string_view{}
-                                                                       : "a resync that ends goes on";
-  }
-  /// Drops a bounded number of unconfirmed values. The last call advances the watermarks and ends the resync.
+  [[nodiscard]] Resync& resync() { return resync_; }
+  [[nodiscard]] const Resync& resync() const { return resync_; }
+  /// Called while the resync is ending. Drops some unconfirmed values, and at last advances the watermarks.
   void drop_some_unconfirmed(Now now);
 
  private:
@@ -126,27 +102,6 @@ class CatchUpClient : Component {
     SteadyMs until{};
   };
 
-  struct Resync {
-    Origin peer = Origin::none;
-    std::string peer_name, peer_region;  // For the log, since the link may be gone by the end.
-    SteadyMs begun_at{};
-    LinkId with{};                     // Empty while the link to the peer is lost.
-    SteadyMs lost_at{};                // When the last link on which the resync made progress was lost.
-    bool has_advanced = false;         // The current link has delivered a resume token.
-    Hlc up_to;                         // The peer confirms the entries with stamps up to here.
-    crdt::ConfirmingRanges confirmed;  // Tags of the entries confirmed before the last resume token.
-    crdt::Confirming confirming{};     // Tag of the entries confirmed since the last resume token.
-    struct Ending {
-      std::uint32_t stream = 0;
-      Stamps watermarks, gc_horizons;
-      Hlc unsafe_up_to;  // Unconfirmed values up to this stamp are dropped.
-      crdt::ScanPoint at;
-      std::uint64_t dropped = 0;  // Number of values dropped so far.
-      std::optional<Restoration::Heard> heard = {};
-    };
-    std::optional<Ending> ending;  // Set while values are being dropped. Timer::resync then runs.
-  };
-
   void exchange_testimony(Now now, Link& link);
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
   [[nodiscard]] bool is_resync_due(Now now, const Link& link);
@@ -161,15 +116,6 @@ class CatchUpClient : Component {
   void send_request(Now now, Link& link, Request what);
   void keep_catch_up(Now now, Link& link);
   void begin_resync(Now now, Link& link, Hlc behind);
-  [[nodiscard]] Hlc settled(Now now) const;
-  void resume_resync(Now now, Link& link);
-  [[nodiscard]] bool awaits_resync_with(const Link& link) const;
-  void log_dropped(Now now, std::uint64_t values);
-  void confirm_up_to_token();
-  void forget_confirmed();
-  void suspend_resync(Now now);
-  void expire_suspended_resync(Now now);
-  void abandon_resync();
 
   Digests& digests_;
   Replica& replica_;
@@ -177,12 +123,11 @@ class CatchUpClient : Component {
   Sender& sender_;
   Restoration& restoration_;
   RegionSource region_source_;
+  Resync resync_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
   Source source_;
-  SteadyMs resynced_at_{};             // When the last resync ended.
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.
-  std::optional<Resync> resync_;
   PerLink<CatchUpRequest> requests_{links_};
 };
 

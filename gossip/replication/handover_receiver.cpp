@@ -19,8 +19,8 @@ void HandoverReceiver::pump_if_due(Now now) {
   }
   // Offers are judged by the versions that a catch-up brings. A resync drops the values that one peer lacks,
   // so this node asks again afterwards: the other neighbours may still hold those values.
-  const bool may_ask = catch_up_client_.ever_caught_up() && !catch_up_client_.is_resyncing();
-  if (catch_up_client_.is_resyncing()) held_ = {};
+  const bool may_ask = catch_up_client_.ever_caught_up() && !catch_up_client_.resync().is_running();
+  if (catch_up_client_.resync().is_running()) held_ = {};
   const bool has_changed = may_ask != asking_since_.has_value();
   if (!std::exchange(is_due_, false) && !has_changed) return;
   if (has_changed) asking_since_ = may_ask ? std::optional{now.steady} : std::nullopt;

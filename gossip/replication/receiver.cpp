@@ -113,7 +113,7 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
   }
   const bool is_live = received.early || link.streams.in() == Link::In::live;
   crdt::ApplyRules rules = replica_.rules_for(link, received.late);
-  if (received.resync && catch_up_client_.resyncs_with(link)) rules.confirms = catch_up_client_.confirming();
+  if (received.resync && resync_.runs_with(link)) rules.confirms = resync_.confirming();
   const crdt::Provenance in_bulk = received.resync ? crdt::Provenance::resynced : crdt::Provenance::caught_up;
   if (rules.relay) sender_.schedule_relay();
   for (std::size_t i = 0; i < received.records.size(); ++i) {
@@ -170,7 +170,7 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   // The watermarks that end a resync include writes that the peer has forgotten and never sent. They are safe
   // only if this node drops the values that those writes may have replaced, as it does in its own resync. So
   // ignore them unless this node is running that resync.
-  if (heartbeat.resync && (!promised || !promised->resync || !catch_up_client_.resyncs_with(link))) {
+  if (heartbeat.resync && (!promised || !promised->resync || !resync_.runs_with(link))) {
     if (promised) catch_up_client_.discard_catch_up(link);
     return;
   }
@@ -195,10 +195,11 @@ void Receiver::take_watermarks(Now now, Link& link, const Heartbeat& heartbeat) 
   if (!heartbeat.complete && !heartbeat.watermarks.empty()) link.progress.on_streamed(heartbeat.watermarks);
   if (heartbeat.resync) {
     promised->watermarks = std::move(watermarks);
-    return catch_up_client_.begin_ending(now, std::move(*promised), heartbeat.stream);
+    resync_.begin_ending(std::move(*promised));
+    return catch_up_client_.drop_some_unconfirmed(now);
   }
   // While a resync is still dropping unconfirmed values, new watermarks wait for its end.
-  if (catch_up_client_.ends_resync_with(link)) return catch_up_client_.advance_at_end(watermarks);
+  if (resync_.ends_with(link)) return resync_.advance_at_end(watermarks);
   // Call this before advance_watermarks(): it reads the old watermark as the point where relaying began.
   if (heartbeat.complete && link.relays()) sender_.begin_relaying(link);
   replica_.advance_watermarks(now, watermarks);

@@ -22,6 +22,9 @@ struct ProtocolError {
 struct OriginConflict {};
 using Verdict = std::variant<Ok, ProtocolError, OriginConflict>;
 
+/// A watermark rises only after the records that it covers are merged: at the end of a catch-up that this node
+/// accepted, or by a heartbeat of the stream that followed it. After a refusal, the rest of that stream is
+/// skipped. Every record passes the clock's check and the rules of Replica before it reaches the store.
 class Receiver : Component {
  public:
   Receiver(Context& context, ClusterState& cluster, Replica& replica, Digests& digests, Sender& sender,
@@ -32,6 +35,7 @@ class Receiver : Component {
         digests_{digests},
         sender_{sender},
         catch_up_client_{catch_up_client},
+        resync_{catch_up_client.resync()},
         transfers_{transfers} {}
 
   [[nodiscard]] Verdict on_digest(Now now, Link& link, const Digest& digest);
@@ -70,6 +74,7 @@ class Receiver : Component {
   Digests& digests_;
   Sender& sender_;
   CatchUpClient& catch_up_client_;
+  Resync& resync_;
   Transfers& transfers_;
   std::deque<Refusal> refusals_;  // Oldest first. Invariant: one per key, and at most limits::refusals_max.
   std::uint64_t heartbeats_ = 0;

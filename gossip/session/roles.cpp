@@ -56,7 +56,7 @@ void Sessions::drop_if_unneeded(Now now, Link& link) {
       link.roles.role() != Role::none || link.roles.peer_role() != Role::none ||
       link.streams.out() != Link::Out::idle || replication_.sender.awaits_push_answer(link) ||
       replication_.catch_up_client.is_receiving(link) || replication_.transfers.is_busy(now, link) ||
-      replication_.catch_up_client.resyncs_with(link) || link.progress.is_quarantined() ||
+      replication_.catch_up_client.resync().runs_with(link) || link.progress.is_quarantined() ||
       cluster_.clock_watch.is_wrong();
   if (is_needed) link.activity.on_needed(now.steady);
   if (now.steady - link.activity.needed_at() < timing::unneeded_max) return;

@@ -86,7 +86,7 @@ DEFENCES = [
     ("attack: packing that unfolds", [(DECODE, "const std::size_t words_max = unfolds_to_at_most(payload.size()) / word;", "const std::size_t words_max = 1 << 30;")],
      ["wire hostile: a packed message"]),
     ("attack: digests that lie",
-     [("gossip/replication/catch_up_resync.cpp", "if (!store_.clock().admit(gc_horizon, now.wall))",
+     [("gossip/replication/resync.cpp", "if (!store_.clock().admit(gc_horizon, now.wall))",
        "if (false)"),
       ("gossip/replication/receiver.cpp", "if (!store_.clock().admit(gc_horizon, now.wall))", "if (false)")],
      ["gossip hostile peer: a digest that claims"]),
