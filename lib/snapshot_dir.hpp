@@ -16,7 +16,7 @@
 
 #include "crdt/mutex.hpp"
 #include "gossip/snapshot/snapshot.hpp"
-#include "gossip/transport/socket.hpp"
+#include "gossip/transport/net/socket.hpp"
 
 namespace geolru {
 

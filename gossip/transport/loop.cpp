@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "crdt/mutex.hpp"
-#include "gossip/transport/driver.hpp"
-#include "gossip/transport/local_driver.hpp"
+#include "gossip/transport/driver/driver.hpp"
+#include "gossip/transport/driver/local_driver.hpp"
 #include "gossip/transport/signals.hpp"
 
 namespace geolru::gossip {

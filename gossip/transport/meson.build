@@ -1,32 +1,32 @@
 transport_sources = files(
-  'connection.cpp',
-  'driver.cpp',
-  'driver_outputs.cpp',
-  'driver_tls.cpp',
   'housekeeper.cpp',
-  'listener.cpp',
-  'local_driver.cpp',
-  'log_thread.cpp',
   'loop.cpp',
   'node_clock.cpp',
   'open_files.cpp',
-  'pem_file.cpp',
-  'resolver.cpp',
-  'secrets.cpp',
-  'shared_port.cpp',
-  'socket.cpp',
-  'text_file.cpp',
-  'tls_context.cpp',
-  'tls_link.cpp',
-  'write_poller.cpp',
+  'tls/pem_file.cpp',
+  'tls/secrets.cpp',
+  'tls/text_file.cpp',
+  'tls/tls_context.cpp',
+  'tls/tls_link.cpp',
+  'net/connection.cpp',
+  'net/listener.cpp',
+  'net/resolver.cpp',
+  'net/socket.cpp',
+  'driver/driver.cpp',
+  'driver/driver_outputs.cpp',
+  'driver/driver_tls.cpp',
+  'driver/local_driver.cpp',
+  'driver/log_thread.cpp',
+  'driver/shared_port.cpp',
+  'driver/write_poller.cpp',
 )
 
 # libuv's and Linux's headers define the structs of TCP differently, so this source cannot join the unity build.
-congestion_lib = static_library('congestion', 'congestion.cpp', include_directories : root_inc,
+congestion_lib = static_library('congestion', 'net/congestion.cpp', include_directories : root_inc,
   implicit_include_directories : false, pic : true, override_options : 'unity=off')
 
 # libuv and OpenSSL end here.
-transport_lib = static_library('transport', transport_sources, objects : congestion_lib.extract_objects('congestion.cpp'),
+transport_lib = static_library('transport', transport_sources, objects : congestion_lib.extract_objects('net/congestion.cpp'),
   dependencies : [engine_dep, openssl_dep, threads_dep, uv_dep], include_directories : root_inc,
   implicit_include_directories : false, pic : true, override_options : archive_options[transport_sources.length()])
 

@@ -9,8 +9,8 @@
 #include <new>
 #include <string>
 
-#include "gossip/transport/log_thread.hpp"
-#include "gossip/transport/resolver.hpp"
+#include "gossip/transport/driver/log_thread.hpp"
+#include "gossip/transport/net/resolver.hpp"
 #include "tests/gossip/transport_nodes.hpp"
 
 namespace {

@@ -3,8 +3,8 @@
 #include <fstream>
 #include <string>
 
-#include "gossip/transport/secrets.hpp"
-#include "gossip/transport/tls_link.hpp"
+#include "gossip/transport/tls/secrets.hpp"
+#include "gossip/transport/tls/tls_link.hpp"
 #include "tests/gossip/transport_nodes.hpp"
 
 using namespace geolru::gossip;

@@ -7,8 +7,8 @@
 #include <stdexcept>
 #include <string>
 
-#include "gossip/transport/pem_file.hpp"
-#include "gossip/transport/tls_context.hpp"
+#include "gossip/transport/tls/pem_file.hpp"
+#include "gossip/transport/tls/tls_context.hpp"
 #include "tests/gossip/transport_nodes.hpp"
 
 using namespace geolru::gossip;

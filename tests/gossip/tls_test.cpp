@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "gossip/transport/bounds.hpp"
-#include "gossip/transport/socket.hpp"
-#include "gossip/transport/tls_context.hpp"
-#include "gossip/transport/tls_link.hpp"
+#include "gossip/transport/net/socket.hpp"
+#include "gossip/transport/tls/tls_context.hpp"
+#include "gossip/transport/tls/tls_link.hpp"
 #include "tests/gossip/transport_nodes.hpp"
 
 using namespace geolru::gossip;

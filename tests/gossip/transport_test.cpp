@@ -8,7 +8,7 @@
 #include <system_error>
 #include <thread>
 
-#include "gossip/transport/driver.hpp"
+#include "gossip/transport/driver/driver.hpp"
 #include "tests/gossip/transport_nodes.hpp"
 
 using namespace geolru;

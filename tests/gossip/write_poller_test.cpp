@@ -1,4 +1,4 @@
-#include "gossip/transport/write_poller.hpp"
+#include "gossip/transport/driver/write_poller.hpp"
 
 #include <poll.h>
 

@@ -2,9 +2,9 @@
 stands there, what stands there instead), and the tests that each have to fail: a suite, and how the name of a case begins.
 """
 
-CONTEXT = "gossip/transport/tls_context.cpp"
-LINK = "gossip/transport/tls_link.cpp"
-SHAKING = "gossip/transport/driver_tls.cpp"
+CONTEXT = "gossip/transport/tls/tls_context.cpp"
+LINK = "gossip/transport/tls/tls_link.cpp"
+SHAKING = "gossip/transport/driver/driver_tls.cpp"
 DECODE = "gossip/wire/decode.cpp"
 
 DERIVE = "PreSharedKey derive_key(std::string_view secret, std::string_view cluster) {\n"

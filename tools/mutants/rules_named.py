@@ -83,10 +83,10 @@ BY_NAMED_TESTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [("lib/setup.cpp", "placement_secret = draw_unique()", "placement_secret = 1")],
      ["lib options: each cache places"]),
     ("secrets: a refusal moves on to the next spelling",
-     [("gossip/transport/tls_context.cpp", "  ++refusals_[address];\n", "  refusals_[address] = 0;\n")],
+     [("gossip/transport/tls/tls_context.cpp", "  ++refusals_[address];\n", "  refusals_[address] = 0;\n")],
      ["transport secrets: a node that is refused", "transport secrets: each address"]),
     ("secrets: a line end does not make another secret",
-     [("gossip/transport/secrets.cpp", "if (trimmed.size() < limits::secret_bytes_min) return spellings;",
+     [("gossip/transport/tls/secrets.cpp", "if (trimmed.size() < limits::secret_bytes_min) return spellings;",
        "return spellings;")],
      ["transport secrets: a line end"]),
 ]

@@ -1,0 +1,370 @@
+#include "gossip/transport/driver/driver.hpp"
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "gossip/core/address.hpp"
+
+namespace geolru::gossip::transport {
+
+namespace {
+
+/// Returns the address that peers should dial: `configured`, with port 0 replaced by `port`. If `configured`
+/// is empty, returns ":port", and each peer fills in the host from which it sees this node connect.
+std::string advertised(const std::string& configured, std::uint16_t port) {
+  if (configured.empty()) return gossip::to_address("", port);
+  const auto parsed = parse_host_port(configured);
+  return parsed && parsed->port == 0 ? gossip::to_address(parsed->host, port) : configured;
+}
+
+void describe_socket(Engine& engine, const Connection& connection) {
+  engine.bound_to(connection.link(), connection.local());
+  engine.sends_by(connection.link(), connection.congestion());
+}
+
+}  // namespace
+
+Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
+    : log_thread_{std::move(options.log)},
+      clock_{clock},
+      allows_plain_{options.security.insecure},
+      tls_{options.security.is_plain()
+               ? nullptr
+               : std::make_unique<TlsContext>(options.security, options.engine.cluster)},
+      waker_{std::make_shared<Waker>(loop_.get())},
+      upkeep_{store},
+      open_buffer_(tls_ ? opened_bytes_max : 0) {
+  // If construction fails, close the waker's libuv handle explicitly. The Waker's destructor may run too late
+  // for that, because a resolver thread may share ownership of the Waker.
+  try {
+    if (!options.listen.empty()) {
+      auto [socket, taken] = open_port(options);
+      check_listening(options.listen, socket);
+      if (const auto bound = parse_host_port(local_address(socket.get()))) port_ = bound->port;
+      options.engine.advertise = advertised(options.engine.advertise, port_);
+      const auto paused = [this](const std::string& problem) {
+        input([&](Engine& engine, Now now) { engine.starved(now, problem); });
+      };
+      const Listener::Events events{
+          .accepted = std::bind_front(&Driver::accept, this), .paused = paused, .now = steady_now};
+      listener_ = std::make_unique<Listener>(loop_.get(), std::move(socket), events);
+      if (!taken.empty()) standby_ = std::make_unique<Standby>(loop_.get(), std::move(taken), events);
+    }
+    write_poller_.emplace(loop_.get(), *waker_);
+    timer_ = make_handle(uv_timer_init, "uv_timer_init", this, loop_.get());
+    prepare_ = make_handle(uv_prepare_init, "uv_prepare_init", this, loop_.get());
+    uv_prepare_start(prepare_.get(),
+                     [](uv_prepare_t* handle) { static_cast<Driver*>(handle->data)->turn(); });
+    resolver_ = std::make_unique<Resolver>([waker = waker_] { waker->wake(); });
+    if (options.before_start) options.before_start(options.engine);
+    engine_ = std::make_unique<Engine>(std::move(options.engine), store, clock_.read());
+    is_joining_ = engine_->is_joining(clock_.read());
+    note_input();
+    if (!tls_ && allows_plain_) {
+      warn(Topic::insecure, {},
+           Words{"links are neither encrypted nor proven (Options::insecure): whoever reaches this node may "
+                 "read and write everything"});
+    }
+  } catch (...) {
+    waker_->close();
+    throw;
+  }
+}
+
+Driver::~Driver() { shut_down(); }
+
+// -- Any thread --------------------------------------------------------------------------------------------
+
+void Driver::with_engine(const std::function<void(Engine&, Now)>& call) {
+  bool due = false;
+  {
+    const crdt::Lock lock{engine_mutex_};
+    call(*engine_, clock_.read());
+    note_input();
+    due = !closed_ && (engine_->has_output() || deadline_ < armed_for_);
+  }
+  if (due) waker_->wake();
+}
+
+std::size_t Driver::fetch(std::span<const FetchRequest> requests) {
+  if (is_alone()) return 0;
+  {
+    const crdt::Lock lock{fetch_mutex_};
+    requests = requests.first(std::min(requests.size(), limits::fetches_max - to_fetch_.size()));
+    to_fetch_.insert(to_fetch_.end(), requests.begin(), requests.end());
+  }
+  if (!requests.empty()) waker_->wake();
+  return requests.size();
+}
+
+/// Ends this node's lease on loading a key, which may send the loaded value to a peer. A failed allocation
+/// could lose that message, so it is handled as on the loop thread: all connections are dropped.
+void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept {
+  const auto end = [&](Engine& engine, Now now) {
+    guarded([&] { engine.end_claim(now, hash, id, result); });
+  };
+  with_engine(std::cref(end));
+  if (failed_) waker_->wake();
+}
+
+void Driver::leave(Ms flush_for) {
+  {
+    const crdt::Lock lock{engine_mutex_};
+    if (leave_by_) return;
+    const auto now = clock_.read();
+    leave_by_ = now.steady + flush_for;
+    try {
+      engine_->leave(now, flush_for);
+    } catch (const std::bad_alloc&) {  // The node stops without a goodbye, which peers treat as a crash.
+      leave_by_ = now.steady;
+      failed_ = true;
+    }
+    note_input();
+  }
+  waker_->wake();
+}
+
+// -- The loop thread ---------------------------------------------------------------------------------------
+
+void Driver::run() {
+  uv_run(loop_.get(), UV_RUN_DEFAULT);
+  shut_down();
+}
+
+void Driver::shut_down() {
+  clock_.end_reviews();
+  {
+    const crdt::Lock lock{engine_mutex_};
+    closed_ = true;
+    note_input();
+  }
+  resolver_.reset();
+  listener_.reset();
+  standby_.reset();
+  connections_.clear();
+  waker_->close();
+  write_poller_.reset();
+  timer_.reset();
+  prepare_.reset();
+  loop_.finish();
+}
+
+/// Called after every input to the engine. Records when the engine must next be woken. If the event loop has
+/// ended, also discards the engine's outputs, because nothing would perform them.
+void Driver::note_input() {
+  while (closed_ && engine_->poll()) {
+  }
+  deadline_ = engine_->deadline();
+}
+
+Connection* Driver::find(LinkId link) const {
+  const auto found = connections_.find(link);
+  return found == connections_.end() ? nullptr : found->second.get();
+}
+
+void Driver::turn() noexcept {
+  ++turns_;
+  if (std::exchange(busy_, false)) std::this_thread::sleep_for(busy_pause);
+  guarded([this] { check_clock(); });
+  const auto now = clock_.read();
+  if (failed_.exchange(false)) guarded([this] { drop_all("out of memory"); });
+  guarded([&] { do_turn(now); });
+  is_alone_.store(connections_.empty(), std::memory_order_relaxed);
+  if (is_joining()) {
+    const crdt::Lock lock{engine_mutex_};
+    is_joining_.store(engine_->is_joining(now), std::memory_order_release);
+  }
+  write_poller_->on_turn(std::chrono::steady_clock::now(), std::exchange(found_writes_, false),
+                         !connections_.empty());
+  guarded([&] {
+    if (is_done(now.steady)) uv_stop(loop_.get());
+  });
+  arm(now.steady);
+}
+
+void Driver::do_turn(Now now) {
+  for (const auto link : std::exchange(paused_, {})) {
+    if (Connection* connection = find(link)) connection->resume_reading();
+  }
+  if (listener_) listener_->resume(now.steady);
+  advance_handshakes(now);
+  run_engine(now);
+  perform_outputs();
+  close_delivered(now.steady);
+  tune_congestion(now.steady);
+  upkeep_.run(now);
+  if (std::exchange(progressed_, false)) progress_notice_();
+}
+
+/// Checks whether the system clock has jumped, which may adjust the node's wall clock. Runs first in each
+/// iteration of the event loop, so that the node's clock is not adjusted in the middle of an iteration.
+void Driver::check_clock() {
+  const SteadyMs steady = steady_now();
+  if (!clock_.is_due(steady)) return;
+  const crdt::Lock lock{engine_mutex_};
+  const auto step = clock_.on_tick(steady, engine_->peers_clock(clock_.read()));
+  if (!step) return;
+  engine_->clock_stepped(clock_.read(), *step);
+  note_input();
+}
+
+void Driver::run_engine(Now now) {
+  const Waker::Calls calls = waker_->take();
+  found_writes_ = calls.writes;
+  const bool woken = calls.wake || calls.writes;
+  if (woken) upkeep_.on_change(now.steady);
+  for (const auto& answer : resolver_->take()) {
+    input(
+        [&](Engine& engine, Now at) { engine.resolved(at, answer.seed, answer.addresses, answer.problem); });
+  }
+  std::vector<FetchRequest> to_fetch;
+  if (woken) {
+    const crdt::Lock lock{fetch_mutex_};
+    to_fetch.swap(to_fetch_);
+  }
+  const crdt::Lock lock{engine_mutex_};
+  if (!woken && now.steady < deadline_) return;
+  if (!to_fetch.empty()) engine_->fetch(clock_.read(), to_fetch);
+  if (woken && expedite_due_.exchange(false, std::memory_order_relaxed)) engine_->expedite(clock_.read());
+  engine_->wake(clock_.read());
+  busy_ = engine_->changes_found() >= busy_writes;
+  note_input();
+}
+
+/// Sets the loop's only timer to the earliest time at which any work is due.
+void Driver::arm(SteadyMs now) {
+  auto next = std::min(upkeep_.due(), now + crdt::Ms{60'000});
+  if (listener_ && listener_->resume_at()) next = std::min(next, *listener_->resume_at());
+  if (!disconnected_.empty() || failed_) next = std::min(next, now + disconnect_check);
+  if (!to_flush_.empty() || !paused_.empty() || !events_.empty() || !outputs_.empty() ||
+      !handshakes_due_.empty())
+    next = now;
+  next = std::min(next, log_book_.due());
+  {
+    const crdt::Lock lock{engine_mutex_};
+    if (engine_->has_output()) next = now;
+    if (leave_by_) next = std::min(next, *leave_by_);
+    next = armed_for_ = std::min(next, deadline_);
+  }
+  uv_update_time(loop_.get());
+  const auto wait = std::max(next - steady_now(), Ms{0});
+  uv_timer_start(
+      timer_.get(), [](uv_timer_t*) {}, static_cast<std::uint64_t>(wait.count()), 0);
+}
+
+bool Driver::is_done(SteadyMs now) {
+  {
+    const crdt::Lock lock{engine_mutex_};
+    if (!leave_by_) return false;
+    if (now >= *leave_by_) return true;
+    // Wait for pending outputs too: another thread's leave() may have just queued the goodbye messages.
+    if (!engine_->gone() || engine_->has_output() || !outputs_.empty()) return false;
+  }
+  if (!std::exchange(is_draining_, true)) {
+    listener_.reset();
+    standby_.reset();
+    for (const auto& [link, connection] : connections_) disconnect(link, now + disconnect_max);
+    close_delivered(now);
+  }
+  return connections_.empty();
+}
+
+/// Periodically switches connections with a long round trip to BBR congestion control. Checking only on
+/// connect is not enough: if the first packets were lost, the round trip is still unknown then.
+void Driver::tune_congestion(SteadyMs now) {
+  if (now < next_tuning_) return;
+  next_tuning_ = now + round_trip_check;
+  for (const auto& [link, connection] : connections_) {
+    if (!connection->tune_congestion()) continue;
+    input([id = link, name = connection->congestion()](Engine& engine, Now) { engine.sends_by(id, name); });
+  }
+}
+
+void Driver::drop_all(const std::string& reason) {
+  to_flush_.clear();
+  paused_.clear();
+  handshakes_due_.clear();
+  disconnected_.clear();
+  report_events();
+  // Erase a connection only after the engine has been told. If telling the engine runs out of memory, the
+  // connection is still in the map, and the next call of drop_all() tries again.
+  for (auto each = connections_.begin(); each != connections_.end(); each = connections_.erase(each))
+    input([&](Engine& engine, Now now) { engine.disconnected(now, each->first, reason); });
+}
+
+// -- Connection events -------------------------------------------------------------------------------------
+
+void Driver::accept(FileDescriptor socket, const Address& remote) {
+  guarded([&] {
+    auto connection = Connection::adopt(loop_.get(), *this, make_byte_link(TlsRole::accepts, remote),
+                                        std::move(socket), remote);
+    if (!connection) return;
+    LinkId link{};
+    input([&](Engine& engine, Now now) { link = engine.accepted(now, remote); });
+    connection->start(link);
+    connection->tune_congestion();
+    input([&](Engine& engine, Now) { describe_socket(engine, *connection); });
+    connections_.insert_or_assign(link, std::move(connection));
+  });
+}
+
+void Driver::connected(Connection& connection) {
+  guarded([&] {
+    silent_closes_.forget(connection.remote());
+    connection.tune_congestion();
+    input([&](Engine& engine, Now now) {
+      describe_socket(engine, connection);
+      engine.connected(now, connection.link());
+    });
+  });
+}
+
+void Driver::received(Connection& connection, std::span<const std::byte> bytes) {
+  guarded([&] {
+    upkeep_.on_change(steady_now());
+    const auto link = connection.link();
+    auto& reader = connection.reader();
+    if (!reader.error().empty()) return;  // An earlier call told the engine, which will disconnect.
+    reader.feed(bytes);
+    const crdt::Lock lock{engine_mutex_};
+    const auto now = clock_.read();
+    engine_->heard(now, link);
+    const std::uint64_t acknowledgements = engine_->acknowledgements();
+    while (const auto payload = reader.next()) {
+      engine_->receive(now, link, *payload);
+      note_input();
+      if (engine_->established(link)) reader.admit_frames_up_to(limits::frame_bytes_max);
+    }
+    progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
+    if (reader.error().empty()) return;
+    if (reader.error() == FrameReader::speaks_tls)
+      warn(Topic::tls_failed, host_of(connection.remote()),
+           Words{"link with ", connection.remote(), ": ", FrameReader::speaks_tls});
+    engine_->garbled(now, link, reader.error());
+    note_input();
+  });
+}
+
+void Driver::read_paused(Connection& connection) {
+  guarded([&] { paused_.push_back(connection.link()); });
+}
+
+void Driver::taken(Connection& connection, std::size_t bytes) {
+  guarded([&] {
+    events_.emplace_back(Taken{connection.link(), bytes});
+    to_flush_.push_back(connection.link());
+  });
+}
+
+void Driver::lost(Connection& connection, const char* reason) {
+  guarded([&] {
+    const ConnectionPtr closing = std::move(connections_.extract(connection.link()).mapped());
+    if (closing->is_disconnecting()) return;
+    note_unfinished(*closing, reason);
+    note_closed_by_peer(*closing);
+    input([&](Engine& engine, Now now) { engine.disconnected(now, closing->link(), reason); });
+  });
+}
+
+}  // namespace geolru::gossip::transport

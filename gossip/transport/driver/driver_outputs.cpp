@@ -1,0 +1,107 @@
+// gossip/transport/driver/driver_outputs.cpp – performs the engine's outputs.
+#include <utility>
+
+#include "gossip/core/address.hpp"
+#include "gossip/transport/driver/driver.hpp"
+
+namespace geolru::gossip::transport {
+
+/// Passes queued socket events to the engine, and then carries out the engine's requests, such as sends. Each
+/// can cause more of the other, so this repeats, but at most `rounds_per_turn_max` times. Remaining work
+/// waits for the event loop's next iteration, so that the sockets are polled in between.
+void Driver::perform_outputs() {
+  for (int round = 0; round < rounds_per_turn_max; ++round) {
+    report_events();
+    if (!take_outputs() && to_flush_.empty()) return;
+    while (!outputs_.empty()) {
+      auto output = std::move(outputs_.front());
+      outputs_.pop_front();
+      std::visit([this](auto& each) { perform(each); }, output);
+    }
+    flush_links();
+  }
+}
+
+bool Driver::take_outputs() {
+  if (!outputs_.empty()) return true;  // Left over from a batch that ran out of memory.
+  const crdt::Lock lock{engine_mutex_};
+  // A failed allocation may have lost outgoing writes. Send nothing more, because the next heartbeat would
+  // tell the peer that it has received those writes.
+  if (failed_) return false;
+  engine_->poll(outputs_);
+  return !outputs_.empty();
+}
+
+void Driver::report_events() {
+  if (events_.empty()) return;
+  const auto events = std::exchange(events_, {});
+  const crdt::Lock lock{engine_mutex_};
+  const Now now = clock_.read();
+  for (const auto& event : events) {
+    if (const auto* taken = std::get_if<Taken>(&event)) engine_->sent(now, taken->link, taken->bytes);
+    if (const auto* lost = std::get_if<Lost>(&event)) engine_->disconnected(now, lost->link, lost->reason);
+    note_input();
+  }
+}
+
+void Driver::perform(Dial& dial) {
+  std::string error;
+  // Gossip and DNS can supply any address, so a node without TLS checks here that it dials only loopback.
+  if (!tls_ && !allows_plain_ && !is_loopback(dial.address)) {
+    events_.emplace_back(
+        Lost{dial.link, "it is beyond loopback, and this node has neither secrets nor TLS files"});
+    return;
+  }
+  auto connection = Connection::dial(loop_.get(), *this, make_byte_link(TlsRole::dials, dial.address),
+                                     dial.link, dial.address, error);
+  if (connection) {
+    connections_.insert_or_assign(dial.link, std::move(connection));
+  } else {
+    events_.emplace_back(Lost{dial.link, std::move(error)});
+  }
+}
+
+void Driver::perform(Send& send) {
+  Connection* connection = find(send.link);
+  if (connection == nullptr) return;
+  connection->send(std::move(send.frame));
+  if (to_flush_.empty() || to_flush_.back() != send.link) to_flush_.push_back(send.link);
+}
+
+void Driver::disconnect(LinkId link, SteadyMs give_up_at) {
+  Connection* connection = find(link);
+  if (connection == nullptr || connection->is_disconnecting()) return;
+  bool is_leaving = false;
+  {
+    const crdt::Lock lock{engine_mutex_};
+    is_leaving = leave_by_.has_value();
+  }
+  if (!is_leaving) note_unfinished(*connection, "no handshake in time");
+  connection->disconnect(give_up_at);
+  disconnected_.push_back(link);
+}
+
+void Driver::flush_links() {
+  for (const auto link : std::exchange(to_flush_, {})) {
+    Connection* connection = find(link);
+    if (connection == nullptr) continue;
+    const auto flushed = connection->flush();
+    const bool is_reported = !connection->is_disconnecting();
+    if (is_reported && flushed.taken > 0) events_.emplace_back(Taken{link, flushed.taken});
+    if (flushed.again) to_flush_.push_back(link);
+    if (flushed.error == 0) continue;
+    connections_.erase(link);
+    if (is_reported) events_.emplace_back(Lost{link, uv_strerror(flushed.error)});
+  }
+}
+
+void Driver::close_delivered(SteadyMs now) {
+  std::erase_if(disconnected_, [&](LinkId link) {
+    const Connection* connection = find(link);
+    if (connection != nullptr && !connection->delivered() && now < connection->give_up_at()) return false;
+    connections_.erase(link);
+    return true;
+  });
+}
+
+}  // namespace geolru::gossip::transport

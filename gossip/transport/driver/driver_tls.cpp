@@ -1,0 +1,142 @@
+// gossip/transport/driver/driver_tls.cpp – the TLS handshakes of connections.
+#include <stdexcept>
+#include <utility>
+
+#include "gossip/core/address.hpp"
+#include "gossip/transport/driver/driver.hpp"
+
+namespace geolru::gossip::transport {
+
+namespace {
+
+const char* disconnect_reason(TlsFailure failure) {
+  switch (failure) {
+    case TlsFailure::secret:
+      return "it has not the secret";
+    case TlsFailure::certificate:
+      return "its certificate is refused";
+    case TlsFailure::malformed:
+      return "its bytes are no TLS 1.3, or were changed";
+    case TlsFailure::refused:
+      return "it refuses this node";
+    case TlsFailure::unfinished:
+      break;
+  }
+  return "closed by the peer";
+}
+
+}  // namespace
+
+ByteLink Driver::make_byte_link(TlsRole role, const Address& remote) {
+  if (!tls_) return PlainLink{};
+  return TlsLink{*tls_, role, tls_->spelling_for(remote)};
+}
+
+/// Throws if other machines could reach `socket` without TLS, unless Options::insecure allows that. Checks
+/// the bound address instead of `listen`, because a host name may resolve to any interface.
+void Driver::check_listening(const std::string& listen, const FileDescriptor& socket) const {
+  if (tls_ || allows_plain_ || is_loopback(local_address(socket.get()))) return;
+  throw std::invalid_argument{"geolru: Options::listen is \"" + listen +
+                              "\", which others can reach, and links would be plain; set Options::secrets or "
+                              "Options::tls, or Options::insecure if that is meant"};
+}
+
+TlsStats Driver::tls_stats() const {
+  const auto of = [this](TlsFailure kind) { return tls_failures_[static_cast<std::size_t>(kind)].load(); };
+  TlsStats stats;
+  stats.tls_handshakes = handshakes_.load(std::memory_order_relaxed);
+  stats.tls_wrong_secret = of(TlsFailure::secret);
+  stats.tls_wrong_certificate = of(TlsFailure::certificate);
+  stats.tls_malformed = of(TlsFailure::malformed);
+  stats.tls_refused_by_peers = of(TlsFailure::refused);
+  stats.tls_unfinished = of(TlsFailure::unfinished);
+  stats.steps_in_turn = steps_in_turn_.load(std::memory_order_relaxed);
+  return stats;
+}
+
+/// Advances pending TLS handshakes, oldest first. The number of steps is limited, because one step can take
+/// as long as handling 1,000 messages. Also logs summaries of rate-limited warnings, and failed reloads of
+/// the credential files.
+void Driver::advance_handshakes(Now now) {
+  std::vector<Log> folded;
+  log_book_.on_tick(now.steady, is_draining_, folded);
+  for (Log& line : folded) perform(line);
+  int steps = 0;
+  for (; steps < handshake_steps_per_turn_max && !handshakes_due_.empty(); ++steps) {
+    const LinkId link = handshakes_due_.front();
+    handshakes_due_.pop_front();
+    Connection* connection = find(link);
+    if (connection == nullptr || !connection->is_handshaking()) continue;
+    if (const auto problem = connection->advance_handshake()) {
+      failed(*connection, *problem);
+      continue;
+    }
+    to_flush_.push_back(link);
+    connection = find(link);  // advance_handshake() runs callbacks, which may destroy the connection.
+    if (connection != nullptr && !connection->is_handshaking()) ++handshakes_;
+  }
+  if (steps > steps_in_turn_) steps_in_turn_ = steps;
+  if (!tls_) return;
+  if (const auto problem = tls_->take_problem())
+    warn(Topic::tls_files, {},
+         Words{tls_->has_secrets()
+                   ? Words{"the secret file was not read again, the previous secrets stay in use: "}
+                   : Words{"the TLS files were not read again, those before stay in use: "},
+               std::string_view{*problem}});
+}
+
+void Driver::handshake_due(Connection& connection) {
+  guarded([&] { handshakes_due_.push_back(connection.link()); });
+}
+
+void Driver::failed(Connection& connection, const TlsProblem& problem) {
+  guarded([&] {
+    const ConnectionPtr closing = std::move(connections_.extract(connection.link()).mapped());
+    if (closing->is_disconnecting()) return;
+    if (closing->is_handshaking() || problem.failure != TlsFailure::unfinished)
+      report_failure(*closing, problem);
+    if (closing->is_handshaking() && closing->is_dialled() && problem.failure == TlsFailure::refused)
+      tls_->on_refused(closing->remote());
+    static_cast<void>(closing->flush());  // Sends the TLS alert if the socket accepts it at once.
+    input([&](Engine& engine, Now now) {
+      engine.disconnected(now, closing->link(), disconnect_reason(problem.failure));
+    });
+  });
+}
+
+/// Counts a connection that ends during its TLS handshake, and logs it. An accepted connection that sent
+/// nothing is not logged, because it may be a health probe.
+void Driver::note_unfinished(const Connection& connection, const char* reason) {
+  if (!connection.is_handshaking()) return;
+  if (!connection.is_dialled() && !connection.has_received()) return count(TlsFailure::unfinished);
+  const Words words{"it was not finished: ", std::string_view{reason}};
+  report_failure(connection, {TlsFailure::unfinished, words});
+}
+
+/// Logs the likely cause if the peer keeps closing connections without answering the ClientHello.
+void Driver::note_closed_by_peer(const Connection& connection) {
+  if (!connection.is_dialled()) return;
+  const Address& remote = connection.remote();
+  if (!connection.is_handshaking() || connection.has_received()) return silent_closes_.forget(remote);
+  if (!silent_closes_.note(steady_now(), remote)) return;
+  warn(Topic::tls_failed, remote,
+       Words{remote,
+             " keeps closing connections without answering the TLS handshake; perhaps it has neither secrets "
+             "nor certificates, or is a proxy with no node behind it"});
+}
+
+void Driver::report_failure(const Connection& connection, const TlsProblem& problem) {
+  count(problem.failure);
+  const Address& remote = connection.remote();
+  warn(Topic::tls_failed, host_of(remote),
+       Words{connection.is_handshaking() ? Words{"TLS handshake with "} : Words{"TLS link with "}, remote,
+             ": ", problem.reason});
+}
+
+void Driver::warn(Topic topic, std::string_view subject, const Words& words) {
+  std::vector<Log> lines;
+  log_book_.add(steady_now(), Severity::warning, topic, subject, words, lines);
+  for (Log& line : lines) perform(line);
+}
+
+}  // namespace geolru::gossip::transport

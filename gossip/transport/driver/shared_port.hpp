@@ -1,0 +1,43 @@
+// gossip/transport/driver/shared_port.hpp – lets the processes of one host use the same `listen` address.
+// The first process binds the port. Each later one listens on a free port, joins through the shared port, and
+// stands by to take it over, so that other nodes' seeds keep working. Only the loop thread uses a Standby.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "gossip/transport/loop.hpp"
+#include "gossip/transport/net/handle.hpp"
+#include "gossip/transport/net/listener.hpp"
+#include "gossip/transport/net/socket.hpp"
+
+namespace geolru::gossip::transport {
+
+struct OpenedPort {
+  FileDescriptor socket;
+  std::string taken;  ///< The numeric address that another process holds, or empty if this one got it.
+};
+
+/// Listens at `options.listen`. If that port is in use and `options.share_port` is set, listens on a free
+/// port instead, adds the shared port to the seeds, and makes the node advertise the free port. Throws like
+/// listen_at().
+[[nodiscard]] OpenedPort open_port(LoopOptions& options);
+
+/// Retries to bind an address, and accepts connections there once it has succeeded. The node keeps
+/// advertising its own port, so peers treat the address like a load balancer in front of the node.
+class Standby {
+ public:
+  /// Throws std::system_error.
+  Standby(uv_loop_t* loop, std::string address, Listener::Events events);
+
+ private:
+  void on_timer() noexcept;
+
+  uv_loop_t* const loop_;
+  const std::string address_;
+  const Listener::Events events_;
+  Handle<uv_timer_t> timer_;
+  std::unique_ptr<Listener> listener_;  // Null until the address is free.
+};
+
+}  // namespace geolru::gossip::transport

@@ -1,0 +1,225 @@
+#include "gossip/transport/net/connection.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "gossip/core/address.hpp"
+#include "gossip/transport/open_files.hpp"
+
+namespace geolru::gossip::transport {
+
+namespace {
+
+constexpr unsigned keepalive_s = 30;
+
+const char* reason_of(int error) { return error == UV_EOF ? "closed by the peer" : uv_strerror(error); }
+
+}  // namespace
+
+void CloseConnection::operator()(Connection* connection) const { connection->close(); }
+
+ConnectionPtr Connection::make(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+                               const Address& remote) {
+  std::unique_ptr<Connection> made{new Connection{owner, std::move(bytes), remote}};
+  check_uv(uv_tcp_init(loop, &made->tcp_), "uv_tcp_init");
+  made->tcp_.data = made->connect_.data = made->write_.data = made.get();
+  return ConnectionPtr{made.release()};
+}
+
+ConnectionPtr Connection::dial(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes, LinkId link,
+                               const Address& address, std::string& error) {
+  const auto parsed = parse_host_port(address);
+  const auto numeric = parsed ? look_up(parsed->host, parsed->port, true) : Lookup{};
+  if (numeric.addresses.empty() || parsed->host.empty() || parsed->port == 0) {
+    error = "not an address that can be dialled";
+    return nullptr;
+  }
+  auto made = make(loop, owner, std::move(bytes), address);
+  made->link_ = link;
+  made->is_dialled_ = true;
+  int result = 0;
+  {
+    const OpenFiles::Change change;
+    result = uv_tcp_connect(&made->connect_, &made->tcp_, numeric.addresses.front().get(), on_connect);
+    change.opened(made->file());
+  }
+  if (result >= 0) return made;
+  error = reason_of(result);
+  return nullptr;
+}
+
+ConnectionPtr Connection::adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+                                FileDescriptor socket, const Address& remote) {
+  auto made = make(loop, owner, std::move(bytes), remote);
+  if (uv_tcp_open(&made->tcp_, socket.get()) < 0) return nullptr;
+  static_cast<void>(socket.release());
+  return made;
+}
+
+void Connection::start(LinkId link) {
+  link_ = link;
+  const bool is_open = std::visit([](const auto& bytes) { return bytes.is_open(); }, bytes_);
+  state_ = is_open ? State::open : State::handshaking;
+  // flush() already batches frames, so Nagle's algorithm would only delay replication.
+  uv_tcp_nodelay(&tcp_, 1);
+  uv_tcp_keepalive(&tcp_, 1, keepalive_s);
+  uv_read_start(stream(), on_alloc, on_read);
+  if (!is_open && is_dialled_) owner_.handshake_due(*this);
+}
+
+bool Connection::has_received() const {
+  const auto* tls = std::get_if<TlsLink>(&bytes_);
+  return tls == nullptr || tls->was_fed();
+}
+
+std::optional<TlsProblem> Connection::advance_handshake() {
+  auto* tls = std::get_if<TlsLink>(&bytes_);
+  if (tls == nullptr || state_ != State::handshaking) return std::nullopt;
+  if (auto problem = tls->advance_handshake()) return problem;
+  uv_read_start(stream(), on_alloc, on_read);
+  if (!tls->is_open()) return std::nullopt;
+  state_ = State::open;
+  if (is_dialled_) owner_.connected(*this);
+  deliver({});
+  return std::nullopt;
+}
+
+bool Connection::tune_congestion() {
+  if (is_tuned_ || !is_active()) return false;
+  is_tuned_ = transport::tune_congestion(file());
+  return is_tuned_;
+}
+
+void Connection::resume_reading() {
+  if (state_ == State::open) uv_read_start(stream(), on_alloc, on_read);
+}
+
+void Connection::send(Frame frame) {
+  if (state_ == State::open && !frame->empty()) queue_.push(std::move(frame));
+}
+
+WriteBuffers Connection::next_buffers() {
+  return std::visit([this](auto& bytes) { return bytes.next(queue_); }, bytes_);
+}
+
+std::size_t Connection::on_written(std::size_t wire_bytes) {
+  return std::visit([&](auto& bytes) { return bytes.on_written(queue_, wire_bytes); }, bytes_);
+}
+
+bool Connection::has_output() const {
+  return std::visit([this](const auto& bytes) { return bytes.has_output(queue_); }, bytes_);
+}
+
+Connection::Flushed Connection::flush() {
+  Flushed flushed;
+  if (state_ == State::dialling || state_ == State::closed) return flushed;
+  std::size_t written = 0;
+  while (in_flight_ == 0 && has_output()) {
+    flushed.again = written >= written_per_turn_max;
+    if (flushed.again) return flushed;
+    auto batch = next_buffers();
+    if (batch.count == 0) return flushed;
+    const int result = uv_try_write(stream(), batch.buffers.data(), batch.count);
+    if (result < 0 && result != UV_EAGAIN) {
+      flushed.error = result;
+      return flushed;
+    }
+    const auto taken = static_cast<std::size_t>(std::max(result, 0));
+    flushed.taken += on_written(taken);
+    written += taken;
+    if (taken == batch.bytes) continue;
+
+    batch = next_buffers();
+    flushed.error = uv_write(&write_, stream(), batch.buffers.data(), batch.count, on_write);
+    if (flushed.error < 0) return flushed;
+    in_flight_ = batch.bytes;
+  }
+  return flushed;
+}
+
+void Connection::disconnect(SteadyMs give_up_at) {
+  // If the connection was never established, there is no output to wait for. Waiting could even last until
+  // the timeout, because the kernel counts the SYN of a refused connection as unacknowledged forever.
+  const bool has_begun = state_ != State::dialling;
+  if (!has_begun) queue_.clear();
+  if (is_active()) uv_read_stop(stream());
+  state_ = State::disconnecting;
+  give_up_at_ = has_begun ? give_up_at : SteadyMs{};
+}
+
+bool Connection::delivered() const {
+  if (in_flight_ > 0 || has_output()) return false;
+  return file() < 0 || all_acknowledged(file());
+}
+
+int Connection::file() const {
+  uv_os_fd_t fd = -1;
+  return uv_fileno(reinterpret_cast<const uv_handle_t*>(&tcp_), &fd) == 0 ? fd : -1;
+}
+
+void Connection::close() {
+  state_ = State::closed;
+  const OpenFiles::Change change;
+  change.closed(file());
+  uv_close(reinterpret_cast<uv_handle_t*>(&tcp_), [](uv_handle_t* handle) { delete &of(handle->data); });
+}
+
+void Connection::on_connect(uv_connect_t* request, int status) {
+  auto& self = of(request->data);
+  if (self.state_ != State::dialling) return;
+  if (status < 0) return self.owner_.lost(self, reason_of(status));
+  self.start(self.link_);
+  if (self.state_ == State::open) self.owner_.connected(self);
+}
+
+void Connection::on_alloc(uv_handle_t* handle, std::size_t, uv_buf_t* buffer) {
+  auto& self = of(handle->data);
+  auto space = self.owner_.read_buffer();
+  if (self.state_ == State::handshaking) space = space.first(handshake_read_bytes);
+  *buffer = uv_buf_init(space.data(), static_cast<unsigned>(space.size()));
+}
+
+void Connection::on_read(uv_stream_t* stream, ssize_t bytes, const uv_buf_t* buffer) {
+  auto& self = of(stream->data);
+  if (!self.is_active() || bytes == 0) return;
+  if (bytes < 0) return self.owner_.lost(self, reason_of(static_cast<int>(bytes)));
+  try {
+    self.read(std::as_bytes(std::span{buffer->base, static_cast<std::size_t>(bytes)}));
+  } catch (...) {  // Exceptions must not pass through libuv. The owner's callbacks do not throw.
+    self.owner_.lost(self, "out of memory");
+  }
+}
+
+void Connection::read(std::span<const std::byte> wire) {
+  // The peer is not yet authenticated, so read no more until advance_handshake() has processed these bytes.
+  if (state_ == State::handshaking) {
+    uv_read_stop(stream());
+    std::get<TlsLink>(bytes_).feed(wire);
+    owner_.handshake_due(*this);
+    return;
+  }
+  if (std::exchange(reads_turn_, owner_.turns()) != owner_.turns()) reads_ = 0;
+  if (++reads_ == reads_per_turn_max) {
+    uv_read_stop(stream());
+    owner_.read_paused(*this);
+  }
+  deliver(wire);
+}
+
+void Connection::deliver(std::span<const std::byte> wire) {
+  const auto opened = std::visit([&](auto& bytes) { return bytes.open(wire, owner_.open_buffer()); }, bytes_);
+  if (!wire.empty() || !opened.empty()) owner_.received(*this, opened);
+  const auto* tls = std::get_if<TlsLink>(&bytes_);
+  if (tls != nullptr && tls->problem()) owner_.failed(*this, TlsProblem{*tls->problem()});
+}
+
+void Connection::on_write(uv_write_t* request, int status) {
+  auto& self = of(request->data);
+  const auto written = std::exchange(self.in_flight_, 0);
+  if (self.state_ == State::closed) return;
+  if (status < 0) return self.owner_.lost(self, reason_of(status));
+  self.owner_.taken(self, self.on_written(written));
+}
+
+}  // namespace geolru::gossip::transport

@@ -1,0 +1,144 @@
+// gossip/transport/net/connection.hpp – one TCP connection, plain or TLS. Received bytes go to the owner at
+// once, and outgoing frames are queued and written in batches. Not thread-safe: only the loop thread uses it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "gossip/transport/bounds.hpp"
+#include "gossip/transport/net/byte_link.hpp"
+#include "gossip/transport/net/congestion.hpp"
+#include "gossip/transport/net/handle.hpp"
+#include "gossip/transport/net/socket.hpp"
+
+namespace geolru::gossip::transport {
+
+class Connection;
+
+/// Receives the events of connections. The owner may release the connection during any of these calls.
+class ConnectionOwner {
+ public:
+  virtual void connected(Connection& connection) = 0;
+  /// Asks the owner to call advance_handshake(), in this turn of the loop or a later one.
+  virtual void handshake_due(Connection& connection) = 0;
+  /// Called with received plaintext. `bytes` is empty if only part of a TLS record has arrived.
+  virtual void received(Connection& connection, std::span<const std::byte> bytes) = 0;
+  /// Called when a connection stops reading because it has read `reads_per_turn_max` times in this iteration
+  /// of the event loop. The owner must call resume_reading() in the next iteration.
+  virtual void read_paused(Connection& connection) = 0;
+  /// Called when the socket has accepted `bytes` more plaintext bytes of the queued frames.
+  virtual void taken(Connection& connection, std::size_t bytes) = 0;
+  virtual void lost(Connection& connection, const char* reason) = 0;
+  /// Called when the TLS handshake fails, or when TLS reports an error or a shutdown on an open connection.
+  virtual void failed(Connection& connection, const TlsProblem& problem) = 0;
+  virtual std::span<char> read_buffer() = 0;
+  virtual std::span<std::byte> open_buffer() = 0;
+  /// Returns a counter that increases with each iteration of the event loop.
+  [[nodiscard]] virtual std::uint64_t turns() const = 0;
+
+ protected:
+  ~ConnectionOwner() = default;
+};
+
+/// Deleter that closes a connection. Callbacks stop at once; the memory is freed when libuv has closed it.
+struct CloseConnection {
+  void operator()(Connection* connection) const;
+};
+using ConnectionPtr = std::unique_ptr<Connection, CloseConnection>;
+
+class Connection {
+ public:
+  /// Starts connecting; the owner later gets connected(), lost() or failed(). On an immediate failure,
+  /// returns null and sets `error`.
+  [[nodiscard]] static ConnectionPtr dial(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+                                          LinkId link, const Address& address, std::string& error);
+  /// Wraps an accepted socket. The caller must then call start(). Returns null if libuv rejects the socket.
+  [[nodiscard]] static ConnectionPtr adopt(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+                                           FileDescriptor socket, const Address& remote);
+
+  void start(LinkId link);
+  void resume_reading();
+
+  /// Runs one step of the TLS handshake; call flush() afterwards. After the last step, calls the owner's
+  /// connected() if the connection was dialled, and received() if data came with the handshake.
+  [[nodiscard]] std::optional<TlsProblem> advance_handshake();
+  [[nodiscard]] bool is_handshaking() const { return state_ == State::handshaking; }
+  /// Returns true if the peer has sent any byte of a TLS handshake, and always for a plain connection.
+  [[nodiscard]] bool has_received() const;
+
+  void send(Frame frame);
+
+  struct Flushed {
+    std::size_t taken = 0;  ///< Plaintext bytes written. ConnectionOwner::taken() is not called for them.
+    bool again = false;     ///< The write limit of this turn was reached, so the caller must flush again.
+    int error = 0;
+  };
+  /// Writes queued frames until the socket is full or `written_per_turn_max` is reached.
+  [[nodiscard]] Flushed flush();
+
+  /// Starts a graceful close: stops reading, but keeps writing the queued frames. The owner must destroy the
+  /// connection once delivered() is true, or at `give_up_at` at the latest.
+  void disconnect(SteadyMs give_up_at);
+  /// Returns true if the peer's kernel has acknowledged all output, or never will.
+  [[nodiscard]] bool delivered() const;
+  [[nodiscard]] bool is_disconnecting() const { return state_ == State::disconnecting; }
+  [[nodiscard]] SteadyMs give_up_at() const { return give_up_at_; }
+
+  /// Switches to BBR congestion control if the round trip is long. Returns true if this call requested BBR.
+  bool tune_congestion();
+  [[nodiscard]] std::string congestion() const { return congestion_of(file()); }
+
+  [[nodiscard]] LinkId link() const { return link_; }
+  [[nodiscard]] const Address& remote() const { return remote_; }
+  [[nodiscard]] Address local() const { return local_address(file()); }
+  [[nodiscard]] bool is_dialled() const { return is_dialled_; }
+  [[nodiscard]] FrameReader& reader() { return reader_; }
+
+ private:
+  friend CloseConnection;
+  enum class State { dialling, handshaking, open, disconnecting, closed };
+
+  Connection(ConnectionOwner& owner, ByteLink bytes, Address remote)
+      : owner_{owner}, bytes_{std::move(bytes)}, remote_{std::move(remote)} {}
+  [[nodiscard]] static ConnectionPtr make(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
+                                          const Address& remote);
+  [[nodiscard]] WriteBuffers next_buffers();
+  [[nodiscard]] std::size_t on_written(std::size_t wire_bytes);
+  [[nodiscard]] bool has_output() const;
+  [[nodiscard]] int file() const;  // Returns -1 if there is no socket.
+  [[nodiscard]] bool is_active() const { return state_ == State::open || state_ == State::handshaking; }
+  void read(std::span<const std::byte> wire);
+  void deliver(std::span<const std::byte> wire);
+  void close();
+
+  [[nodiscard]] uv_stream_t* stream() { return reinterpret_cast<uv_stream_t*>(&tcp_); }
+  static Connection& of(void* data) { return *static_cast<Connection*>(data); }
+  static void on_connect(uv_connect_t* request, int status);
+  static void on_alloc(uv_handle_t* handle, std::size_t, uv_buf_t* buffer);
+  static void on_read(uv_stream_t* stream, ssize_t bytes, const uv_buf_t* buffer);
+  static void on_write(uv_write_t* request, int status);
+
+  ConnectionOwner& owner_;
+  ByteLink bytes_;
+  const Address remote_;
+  bool is_dialled_ = false;
+  LinkId link_{};
+  State state_ = State::dialling;
+  FrameReader reader_;
+  int reads_ = 0;  // Number of reads during the loop turn `reads_turn_`.
+  std::uint64_t reads_turn_ = 0;
+  SteadyMs give_up_at_{};
+  bool is_tuned_ = false;  // The kernel has been asked to use BBR congestion control.
+
+  OutQueue queue_;             // Outgoing frames that have yet to be encrypted or written.
+  std::size_t in_flight_ = 0;  // Wire bytes of the pending uv_write().
+
+  uv_tcp_t tcp_{};
+  uv_connect_t connect_{};
+  uv_write_t write_{};
+};
+
+}  // namespace geolru::gossip::transport

@@ -1,0 +1,71 @@
+#include "gossip/transport/net/listener.hpp"
+
+#include <cerrno>
+
+#include "gossip/transport/bounds.hpp"
+
+namespace geolru::gossip::transport {
+
+Listener::Listener(uv_loop_t* loop, FileDescriptor socket, Events events)
+    : socket_{std::move(socket)},
+      events_{std::move(events)},
+      poll_{make_handle(uv_poll_init, "uv_poll_init", this, loop, socket_.get())} {
+  start();
+}
+
+// libuv requires that polling stops before the descriptor is closed.
+Listener::~Listener() { uv_poll_stop(poll_.get()); }
+
+void Listener::start() {
+  // Exceptions must not pass through libuv. Only a failed allocation can throw here.
+  uv_poll_start(poll_.get(), UV_READABLE, [](uv_poll_t* handle, int, int) {
+    auto& self = *static_cast<Listener*>(handle->data);
+    try {
+      self.readable();
+    } catch (...) {
+      self.stop();
+    }
+  });
+}
+
+void Listener::readable() {
+  int failures = 0;
+  for (int i = 0; i < accepts_per_turn_max; ++i) {
+    auto accepted = accept_one(socket_);
+    switch (accepted.error) {
+      case 0:
+        starved_ = false;
+        events_.accepted(std::move(accepted.socket), accepted.remote);
+        break;
+      case EAGAIN:
+        return;
+      case EMFILE:
+      case ENFILE:
+      case ENOBUFS:
+      case ENOMEM:
+        pause(accepted.error);
+        return;
+      default:  // The error may affect only one connection, so pause only if every attempt fails.
+        if (++failures == accepts_per_turn_max) pause(accepted.error);
+        break;
+    }
+  }
+}
+
+void Listener::stop() {
+  uv_poll_stop(poll_.get());
+  resume_at_ = events_.now() + accept_pause;
+}
+
+void Listener::pause(int error) {
+  stop();
+  if (!std::exchange(starved_, true)) events_.paused(std::generic_category().message(error));
+}
+
+void Listener::resume(SteadyMs now) {
+  if (!resume_at_ || now < *resume_at_) return;
+  resume_at_.reset();
+  start();
+}
+
+}  // namespace geolru::gossip::transport

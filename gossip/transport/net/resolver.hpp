@@ -1,0 +1,47 @@
+// gossip/transport/net/resolver.hpp – resolves seed names without blocking. Only the loop thread calls it.
+// It uses its own threads, because a lookup cannot be cancelled and may take half a minute. On libuv's small
+// thread pool, that would delay close() and any application that shares the pool.
+#pragma once
+
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gossip/engine.hpp"
+
+namespace geolru::gossip::transport {
+
+/// The result of resolving a seed: either its addresses, or the reason why there are none.
+struct Answer {
+  std::string seed;
+  std::vector<Address> addresses;
+  std::string problem;
+  SteadyMs began{};  ///< When a thread started the DNS lookup.
+};
+
+class Resolver {
+ public:
+  /// `answered` is called, on any thread, when take() has a new answer. A lookup thread may keep the function
+  /// object alive after the Resolver has been destroyed.
+  explicit Resolver(std::function<void()> answered);
+  /// Abandons the lookups in progress. Their threads keep the library loaded until they end.
+  ~Resolver();
+  Resolver(const Resolver&) = delete;
+  Resolver& operator=(const Resolver&) = delete;
+
+  /// Starts resolving `seed` ("host:port"); an IP address is answered at once. A lookup may hang, so callers
+  /// should retry. While it hangs, retries are ignored until an exponential back-off has elapsed.
+  void look_up(SteadyMs now, std::string seed);
+
+  [[nodiscard]] std::list<Answer> take();
+
+ private:
+  struct Shared;
+  static void serve(const std::shared_ptr<Shared>& shared);
+
+  std::shared_ptr<Shared> shared_;
+};
+
+}  // namespace geolru::gossip::transport

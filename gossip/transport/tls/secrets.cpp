@@ -1,0 +1,50 @@
+#include "gossip/transport/tls/secrets.hpp"
+
+#include <algorithm>
+
+#include "crdt/limits.hpp"
+#include "crdt/text.hpp"
+
+namespace geolru::gossip::transport {
+
+std::vector<std::string> read_secrets(const TextFile& file) {
+  const std::string advice = "; write one secret a line, as `openssl rand -base64 32` prints it";
+  const WipedText read = file.read();
+  const std::string& content = read.text;
+  // Reject binary files: any newline bytes in one would split it into secrets that the operator never chose.
+  const auto is_binary = [](unsigned char c) { return c < 0x20 && c != '\n' && c != '\t'; };
+  if (std::ranges::any_of(content, is_binary)) file.refuse("is not text" + advice);
+  // Reject PEM files. Each line becomes a secret, and anyone could guess the "-----BEGIN" line.
+  if (content.find("-----BEGIN ") != std::string::npos) file.refuse("is a PEM file" + advice);
+
+  std::vector<std::string> secrets;
+  std::string_view rest = content;
+  for (std::size_t number = 1; !rest.empty(); ++number) {
+    const std::string_view line = text::take_line(rest);
+    if (line.empty() || line.starts_with('#')) continue;
+    if (line.size() < limits::secret_bytes_min || line.size() > limits::secret_bytes_max) {
+      file.refuse("has " + std::to_string(line.size()) + " bytes in line " + std::to_string(number) +
+                  ", but a secret has " + std::to_string(limits::secret_bytes_min) + " to " +
+                  std::to_string(limits::secret_bytes_max) + advice);
+    }
+    secrets.emplace_back(line);
+  }
+  if (secrets.empty()) file.refuse("holds no secret (lines that start with # are comments)" + advice);
+  if (secrets.size() > limits::secrets_max) {
+    file.refuse("holds " + std::to_string(secrets.size()) + " secrets; keep at most " +
+                std::to_string(limits::secrets_max));
+  }
+  return secrets;
+}
+
+std::vector<std::string> spellings_of(std::string_view secret) {
+  std::vector<std::string> spellings{std::string{secret}};
+  const std::string trimmed{text::trim(secret)};
+  if (trimmed.size() < limits::secret_bytes_min) return spellings;
+  for (const char* line_end : {"", "\n", "\r\n"}) {
+    if (trimmed + line_end != secret) spellings.push_back(trimmed + line_end);
+  }
+  return spellings;
+}
+
+}  // namespace geolru::gossip::transport

@@ -1,0 +1,72 @@
+// gossip/transport/tls/tls_link.hpp – one TLS 1.3 connection over memory buffers, without I/O. Not
+// thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "gossip/core/log_book.hpp"
+#include "gossip/transport/out_queue.hpp"
+#include "gossip/transport/tls/clear_messages.hpp"
+#include "gossip/transport/tls/tls_context.hpp"
+
+namespace geolru::gossip::transport {
+
+struct TlsProblem {
+  TlsFailure failure;
+  Words reason;
+};
+
+class TlsLink {
+ public:
+  /// `context` must outlive the link. No OpenSSL state is allocated before the first advance_handshake().
+  /// `spelling` selects the variant of the secret that a client offers; see TlsContext::spelling_for().
+  TlsLink(TlsContext& context, TlsRole role, std::size_t spelling = 0)
+      : context_{&context}, role_{role}, spelling_{spelling} {}
+
+  [[nodiscard]] bool is_open() const { return is_open_; }
+  /// Buffers received handshake bytes for the next advance_handshake().
+  void feed(std::span<const std::byte> wire) { fed_.insert(fed_.end(), wire.begin(), wire.end()); }
+  [[nodiscard]] bool was_fed() const { return !fed_.empty() || handshake_bytes_ > 0; }
+  /// Runs one step of the handshake, which may compute a signature. If it succeeds but is_open() is still
+  /// false, feed() more input. Send the output of next() even on failure: it may hold a TLS alert.
+  [[nodiscard]] std::optional<TlsProblem> advance_handshake();
+
+  // See byte_link.hpp for the documentation of next(), on_written() and has_output().
+  [[nodiscard]] WriteBuffers next(OutQueue& queue);
+  [[nodiscard]] std::size_t on_written(OutQueue& queue, std::size_t wire_bytes);
+  [[nodiscard]] bool has_output(const OutQueue& queue) const;
+  /// Decrypts received bytes. If problem() is set afterwards, the link delivers no more data.
+  [[nodiscard]] std::span<const std::byte> open(std::span<const std::byte> wire, std::span<std::byte> space);
+  [[nodiscard]] const std::optional<TlsProblem>& problem() const { return problem_; }
+
+ private:
+  void begin();
+  [[nodiscard]] bool is_authenticated() const;
+  [[nodiscard]] TlsProblem explain() const;
+  void seal(OutQueue& queue);
+
+  TlsContext* context_;
+  TlsRole role_;
+  std::size_t spelling_;
+  std::unique_ptr<TlsFindings> findings_;  // On the heap, because OpenSSL keeps its address.
+  SslPtr ssl_;
+  BIO* in_ = nullptr;  // `ssl_` owns `in_` and `out_`.
+  BIO* out_ = nullptr;
+  bool is_open_ = false;
+  bool has_received_data_ = false;  // The peer has sent application data.
+  std::vector<std::byte> fed_;
+  std::size_t handshake_bytes_ = 0;  // Bytes received during the handshake.
+  ClearMessages clear_messages_;
+  std::uint64_t records_ = 0;  // Records encrypted with the current key.
+
+  std::vector<std::byte> sealed_;   // Encrypted output. It must not move while libuv is writing it.
+  std::size_t sealed_written_ = 0;  // Bytes of `sealed_` that have been written.
+  std::size_t sealed_plain_ = 0;    // Plaintext bytes that `sealed_` carries.
+  std::optional<TlsProblem> problem_;
+};
+
+}  // namespace geolru::gossip::transport
