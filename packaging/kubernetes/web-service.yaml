@@ -85,17 +85,14 @@ spec:
                 secretKeyRef:
                   name: web-service
                   key: secret
-            - name: POD_IP
-              valueFrom:
-                fieldRef:
-                  fieldPath: status.podIP
-            # The address that other pods dial. With IPv6, write "[$(POD_IP)]:7400".
-            - name: GEOLRU_ADVERTISE
-              value: "$(POD_IP):7400"
             - name: GEOLRU_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            # The address that other pods dial. The name outlives the pod's IP address, so a restarted pod replaces its
+            # predecessor at once. Pods of a Deployment, or with peers in another Kubernetes cluster, use status.podIP.
+            - name: GEOLRU_ADVERTISE
+              value: "$(GEOLRU_NAME).web-service-cache:7400"
             # A folder inside the volume, which the cache creates and only its user can read.
             - name: GEOLRU_SNAPSHOT_DIR
               value: /cache/snapshot
