@@ -177,7 +177,7 @@ std::string Transcript::describe(const gossip::Digest& d) const {
 }
 
 std::string Transcript::describe(const gossip::Heartbeat& c) const {
-  std::string text = "close, stream " + std::to_string(c.stream);
+  std::string text = "heartbeat, stream " + std::to_string(c.stream);
   if (c.complete) text += ", complete";
   if (c.resync) text += ", resync";
   for (const auto& [o, hlc] : c.watermarks) text += ", " + origin(o) + ' ' + short_stamp(hlc);
