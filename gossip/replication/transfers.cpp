@@ -1,5 +1,3 @@
-// gossip/replication/transfers.cpp – see transfers.hpp. A stream or a fetch delivers the record of a large
-// value without the value. The receiver stores a stub, pulls the chunks, and then gives the stub its value.
 #include "gossip/replication/transfers.hpp"
 
 #include <algorithm>

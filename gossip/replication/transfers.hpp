@@ -13,6 +13,9 @@
 
 namespace geolru::gossip {
 
+/// A stream or a fetch delivers the record of a large value without the value. The receiver stores a stub,
+/// pulls the chunks, and then gives the stub its value. A key has at most one transfer, for the version of its
+/// stub, and a link runs at most one at a time.
 class Transfers : Component {
  public:
   /// `on_over` is called with the key of each transfer that has completed or been abandoned.

@@ -1,4 +1,3 @@
-// gossip/wire/withhold.cpp – see withhold.hpp.
 #include "gossip/wire/withhold.hpp"
 
 #include <algorithm>
