@@ -48,7 +48,6 @@ std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_dra
   bool all_know_identities = true;
   for (const auto& [origin, link] : links_.established()) {
     if (!is_live_neighbour(now, *link) || (!members.empty() && members.back().origin == origin)) continue;
-    if (link->peer().version < protocol_version_of_owners) continue;
     if (!with_draining && links_.with(origin)->roles.is_draining()) continue;
     const Member* member = membership_.find(origin);
     members.push_back(

@@ -1,4 +1,4 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 6.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 7.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
 # Times are hybrid logical times (48 bits of milliseconds since 1970, then a 16-bit counter) unless they are

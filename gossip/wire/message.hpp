@@ -29,10 +29,8 @@ using ResumeToken = std::vector<std::byte>;
 
 /// The newest and the oldest protocol version that this node speaks. Any change that an old node could
 /// misread needs a new version.
-inline constexpr std::uint32_t protocol_version = 6;
-inline constexpr std::uint32_t protocol_version_lowest = 4;
-/// The first version with key owners. Older peers are only asked for exact, known versions of a key.
-inline constexpr std::uint32_t protocol_version_of_owners = 5;
+inline constexpr std::uint32_t protocol_version = 7;
+inline constexpr std::uint32_t protocol_version_lowest = 5;
 /// The first protocol version in which lease messages (Claim) have sequence numbers and loader results.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
 /// The first protocol version with Receipt, WatermarkRequest and the `early` flag of Records.
