@@ -1,4 +1,4 @@
-// lib/cache.cpp – see geolru/cache.hpp. The read path is in cache_read.cpp.
+// lib/cache.cpp – the construction of a Cache, and its writing calls. The read path is in cache_read.cpp.
 #include <geolru/cache.hpp>
 
 #include <stdexcept>
@@ -6,8 +6,8 @@
 
 #include "crdt/limits.hpp"
 #include "lib/cache_impl.hpp"
+#include "lib/config/setup.hpp"
 #include "lib/inspect.hpp"
-#include "lib/setup.hpp"
 
 namespace geolru {
 namespace {

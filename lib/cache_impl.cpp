@@ -1,4 +1,4 @@
-// lib/cache_impl.cpp – see cache_impl.hpp: construction and closing.
+// lib/cache_impl.cpp – constructs the parts of a Cache, and closes them.
 #include "lib/cache_impl.hpp"
 
 #include <algorithm>

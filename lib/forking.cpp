@@ -1,4 +1,3 @@
-// lib/forking.cpp – see forking.hpp.
 #include "lib/forking.hpp"
 
 #include <pthread.h>
@@ -14,7 +13,7 @@
 #include "crdt/mutex.hpp"
 #include "gossip/transport/housekeeper.hpp"
 #include "gossip/transport/open_files.hpp"
-#include "lib/flights.hpp"
+#include "lib/load/flights.hpp"
 
 namespace geolru {
 namespace {

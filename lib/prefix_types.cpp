@@ -1,4 +1,3 @@
-// lib/prefix_types.cpp – see prefix_types.hpp.
 #include "lib/prefix_types.hpp"
 
 #include <array>

@@ -1,4 +1,3 @@
-// lib/snapshot_dir.cpp – see snapshot_dir.hpp.
 #include "lib/snapshot_dir.hpp"
 
 #include <fcntl.h>
@@ -14,7 +13,7 @@
 
 #include "crdt/text.hpp"
 #include "gossip/transport/open_files.hpp"
-#include "lib/setup.hpp"
+#include "lib/config/setup.hpp"
 
 namespace geolru {
 namespace {

@@ -1,4 +1,3 @@
-// lib/value.cpp – see geolru/value.hpp.
 #include <geolru/value.hpp>
 
 #include "crdt/memory/block.hpp"

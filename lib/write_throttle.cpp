@@ -1,4 +1,3 @@
-// lib/write_throttle.cpp – see write_throttle.hpp.
 #include "lib/write_throttle.hpp"
 
 #include <algorithm>

@@ -8,7 +8,7 @@
 #include <stdexcept>
 
 #include "crdt/text.hpp"
-#include "lib/option_table.hpp"
+#include "lib/config/option_table.hpp"
 
 namespace geolru::demo {
 namespace {

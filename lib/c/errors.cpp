@@ -1,4 +1,3 @@
-// lib/c/errors.cpp – see errors.hpp.
 #include "lib/c/errors.hpp"
 
 #include <cstdlib>

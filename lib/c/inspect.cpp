@@ -5,7 +5,7 @@
 
 #include "crdt/text.hpp"
 #include "lib/c/report.hpp"
-#include "lib/metric_table.hpp"
+#include "lib/observe/metric_table.hpp"
 
 namespace geolru::c_api {
 namespace {

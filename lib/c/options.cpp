@@ -9,7 +9,7 @@
 
 #include "crdt/text.hpp"
 #include "lib/c/handles.hpp"
-#include "lib/option_table.hpp"
+#include "lib/config/option_table.hpp"
 
 struct geolru_clock {
   std::shared_ptr<geolru::ManualClock> clock = std::make_shared<geolru::ManualClock>();

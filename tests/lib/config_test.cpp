@@ -8,8 +8,8 @@
 #include <string>
 
 #include "crdt/units.hpp"
-#include "lib/option_table.hpp"
-#include "lib/setup.hpp"
+#include "lib/config/option_table.hpp"
+#include "lib/config/setup.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 

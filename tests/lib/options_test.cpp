@@ -10,7 +10,7 @@
 #include <system_error>
 #include <vector>
 
-#include "lib/setup.hpp"
+#include "lib/config/setup.hpp"
 #include "tests/lib/support.hpp"
 #include "tests/support/catch.hpp"
 

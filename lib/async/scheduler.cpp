@@ -1,0 +1,184 @@
+#include "lib/async/scheduler.hpp"
+
+#include <unistd.h>
+
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "gossip/transport/signals.hpp"
+
+namespace geolru {
+
+/// Records, for its lifetime, that the calling thread polls a job. The lock is released meanwhile.
+class Scheduler::Polling {
+ public:
+  Polling(Scheduler& scheduler, bool is_needed, crdt::WaitableLock& lock) NOT_CHECKED : scheduler_{scheduler},
+                                                                                        is_needed_{is_needed},
+                                                                                        lock_{lock} {
+    ++scheduler_.polling_;
+    lock_.unlock();
+  }
+  ~Polling() NOT_CHECKED {
+    innermost_ = outer_;
+    if (scheduler_.is_inherited()) return;
+    lock_.lock();
+    --scheduler_.polling_;
+    if (scheduler_.is_stopping_) scheduler_.changed_.notify_all();
+  }
+  Polling(const Polling&) = delete;
+  Polling& operator=(const Polling&) = delete;
+
+  /// Returns how many jobs of `scheduler` the calling thread is polling, one within another.
+  [[nodiscard]] static std::size_t on_this_thread(const Scheduler& scheduler) {
+    std::size_t count = 0;
+    for (const Polling* each = innermost_; each != nullptr; each = each->outer_)
+      count += &each->scheduler_ == &scheduler ? 1 : 0;
+    return count;
+  }
+
+  [[nodiscard]] static bool is_this_thread_needed() {
+    for (const Polling* each = innermost_; each != nullptr; each = each->outer_) {
+      if (each->is_needed_) return true;
+    }
+    return false;
+  }
+
+ private:
+  static inline constinit thread_local const Polling* innermost_ = nullptr;
+
+  Scheduler& scheduler_;
+  const bool is_needed_;  // The other jobs depend on this thread.
+  crdt::WaitableLock& lock_;
+  const Polling* const outer_ = std::exchange(innermost_, this);
+};
+
+Scheduler::Scheduler(std::size_t threads_max, std::size_t jobs_max)
+    : threads_max_{threads_max}, jobs_max_{jobs_max}, process_{::getpid()} {}
+
+bool Scheduler::depends_on_this_thread() { return Polling::is_this_thread_needed(); }
+
+bool Scheduler::is_inherited() const { return ::getpid() != process_; }
+
+void Scheduler::start_here(const std::shared_ptr<Job>& job) {
+  crdt::WaitableLock lock{mutex_};
+  add(job, no_deadline);
+  static_cast<void>(run(*job, lock));
+}
+
+void Scheduler::start_in_background(const std::shared_ptr<Job>& job) {
+  const crdt::Lock lock{mutex_};
+  if (threads_.size() <= polling_ + agenda_.size()) add_thread();
+  add(job, gossip::steady_now());
+  changed_.notify_one();
+}
+
+void Scheduler::add(const std::shared_ptr<Job>& job, gossip::SteadyMs due) {
+  if (is_stopping_) throw std::logic_error{"geolru: the cache is being destroyed, and starts no more calls"};
+  if (agenda_.size() + polling_ >= jobs_max_) {
+    throw std::length_error{"geolru: " + std::to_string(jobs_max_) +
+                            " asynchronous calls are under way; wait for some of them, and check that every "
+                            "loader fulfils its promise"};
+  }
+  job->place_ = agenda_.emplace(due, job);
+  job->state_ = Job::State::parked;
+}
+
+void Scheduler::park(Agenda::node_type node, gossip::SteadyMs due) {
+  Job& job = *node.mapped();
+  node.key() = due;
+  job.place_ = agenda_.insert(std::move(node));
+  job.state_ = Job::State::parked;
+  if (due != no_deadline && job.place_ == agenda_.begin()) changed_.notify_all();
+}
+
+/// Does nothing if there are `threads_max_` threads.
+void Scheduler::add_thread() {
+  if (is_stopping_ || threads_.size() >= threads_max_) return;
+  const gossip::transport::SignalsBlocked blocked;
+  threads_.emplace_back([self = shared_from_this()] { self->work(); });
+}
+
+/// Polls a parked job until it finishes or has to wait. Returns false, without the lock, if the job forked
+/// and this is the child.
+bool Scheduler::run(Job& job, crdt::WaitableLock& lock) {
+  Agenda::node_type node = agenda_.extract(job.place_);
+  for (;;) {
+    const bool is_cancelled = is_stopping_;
+    const bool is_only_thread =
+        threads_max_ == 1 && !threads_.empty() && threads_.front().get_id() == std::this_thread::get_id();
+    job.state_ = Job::State::polling;
+    Poll next;
+    {
+      const Polling polling{*this, is_cancelled || is_only_thread, lock};
+      next = job.poll(is_cancelled);
+      if (!next) node = {};  // The job's destructor may run code of the application, so it gets no lock.
+    }
+    if (is_inherited()) return false;
+    if (!next) return true;
+    if (job.state_ == Job::State::polling_and_woken) continue;
+    park(std::move(node), *next);
+    return true;
+  }
+}
+
+void Scheduler::work() {
+  crdt::WaitableLock lock{mutex_};
+  while (!is_stopping_) {
+    const gossip::SteadyMs due = agenda_.empty() ? no_deadline : agenda_.begin()->first;
+    const crdt::Ms left = std::min(due - gossip::steady_now(), wait_max);
+    if (left > crdt::Ms::zero()) {
+      lock.wait_for(changed_, left, [&]() REQUIRES(mutex_) {
+        return is_stopping_ || (!agenda_.empty() && agenda_.begin()->first < due);
+      });
+    } else if (!run(*agenda_.begin()->second, lock)) {
+      return;  // This ends the forked child, which has no other thread.
+    }
+  }
+}
+
+void Scheduler::stop() {
+  std::vector<std::thread> threads;
+  {
+    const std::size_t own = Polling::on_this_thread(*this);
+    crdt::WaitableLock lock{mutex_};
+    is_stopping_ = true;
+    changed_.notify_all();
+    for (;;) {
+      lock.wait(changed_, [&]() REQUIRES(mutex_) { return !agenda_.empty() || polling_ == own; });
+      if (agenda_.empty()) break;
+      if (!run(*agenda_.begin()->second, lock)) return;
+    }
+    threads.swap(threads_);
+  }
+  for (std::thread& thread : threads) {
+    if (thread.get_id() == std::this_thread::get_id()) {
+      thread.detach();
+    } else {
+      thread.join();
+    }
+  }
+}
+
+void Scheduler::Job::wake() noexcept {
+  Scheduler& scheduler = *scheduler_;
+  const gossip::SteadyMs now = gossip::steady_now();
+  const crdt::Lock lock{scheduler.mutex_};
+  if (state_ == State::polling) state_ = State::polling_and_woken;
+  if (state_ == State::parked && place_->first > now) scheduler.park(scheduler.agenda_.extract(place_), now);
+}
+
+void Scheduler::Job::poll_here() {
+  Scheduler& scheduler = *scheduler_;
+  crdt::WaitableLock lock{scheduler.mutex_};
+  if (state_ == State::polling) state_ = State::polling_and_woken;
+  if (state_ == State::parked) static_cast<void>(scheduler.run(*this, lock));
+}
+
+void Scheduler::Job::require_thread() {
+  Scheduler& scheduler = *scheduler_;
+  const crdt::Lock lock{scheduler.mutex_};
+  if (scheduler.threads_.empty()) scheduler.add_thread();
+}
+
+}  // namespace geolru

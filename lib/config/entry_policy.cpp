@@ -1,0 +1,91 @@
+#include "lib/config/entry_policy.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <string>
+
+#include "crdt/mix.hpp"
+#include "lib/tags.hpp"
+
+namespace geolru {
+namespace {
+
+[[noreturn]] void refuse_set_option(const char* member, crdt::Ms value, const std::string& remedy) {
+  throw std::invalid_argument{std::string{"geolru: SetOptions::"} + member + " is " +
+                              std::to_string(value.count()) + " ms; " + remedy};
+}
+
+/// A positive duration stays positive, because `share` is below 1.
+crdt::Ms shortened(crdt::Ms duration, double share) {
+  return duration - crdt::Ms{static_cast<crdt::Ms::rep>(static_cast<double>(duration.count()) * share)};
+}
+
+}  // namespace
+
+EntryPolicy::EntryPolicy(const Options& options, const crdt::Store& store, std::uint64_t seed)
+    : store_{store},
+      max_ttl_{options.max_ttl},
+      ttl_{options.ttl.value_or(options.max_ttl)},
+      stale_if_error_{options.stale_if_error},
+      empty_ttl_{options.empty_ttl},
+      refresh_after_{options.refresh_after},
+      jitter_{options.ttl_jitter},
+      is_plain_{jitter_ == 0 && stale_if_error_ == crdt::Ms::zero()},
+      draws_{seed} {}
+
+void EntryPolicy::check_times(const SetOptions& options) const {
+  constexpr crdt::Ms zero{};
+  if (options.ttl && *options.ttl <= zero)
+    refuse_set_option("ttl", *options.ttl, "make it positive, or erase the key");
+  if (options.refresh_after && *options.refresh_after <= zero)
+    refuse_set_option("refresh_after", *options.refresh_after, "make it positive, or leave it unset");
+  if (options.empty_ttl && *options.empty_ttl < zero)
+    refuse_set_option("empty_ttl", *options.empty_ttl, "set it to 0 or more");
+  if (options.stale_if_error && (*options.stale_if_error < zero || *options.stale_if_error >= max_ttl_)) {
+    refuse_set_option("stale_if_error", *options.stale_if_error,
+                      "set it to 0 or more, and below Options::max_ttl, which is " +
+                          std::to_string(max_ttl_.count()) + " ms");
+  }
+}
+
+crdt::Tags EntryPolicy::tags_of(const SetOptions& options) const {
+  crdt::Tags tags;
+  add_tags(tags, store_, options.tags);
+  return tags;
+}
+
+/// `refresh_after` applies unless `options` have their own.
+EntryTerms EntryPolicy::for_value(const SetOptions& options, std::optional<crdt::Ms> refresh_after) const {
+  const crdt::Ms stale_for = stale_period_of(options);
+  const crdt::Ms ttl = std::min(options.ttl.value_or(ttl_), max_ttl_ - stale_for);
+  const double share = draw_jitter();
+  EntryTerms terms{shortened(ttl, share), {.tags = tags_of(options), .stale_for = stale_for}};
+  if (options.refresh_after) refresh_after = options.refresh_after;
+  if (refresh_after && *refresh_after < ttl)
+    terms.attributes.refresh_after = shortened(*refresh_after, share);
+  return terms;
+}
+
+EntryTerms EntryPolicy::for_empty_load(const SetOptions& options) const {
+  return {shortened(std::min(options.empty_ttl.value_or(empty_ttl_), max_ttl_), draw_jitter()),
+          {.tags = tags_of(options), .is_absent = true}};
+}
+
+/// Returns a uniform share from 0 up to, but not including, `jitter_`.
+double EntryPolicy::draw_jitter() const {
+  if (jitter_ == 0) return 0;
+  const std::uint64_t bits = crdt::mix(draws_.fetch_add(1, std::memory_order_relaxed));
+  return jitter_ * static_cast<double>(bits >> 32) * 0x1p-32;
+}
+
+void inherit_options(SetOptions& loaded, const SetOptions& call) {
+  if (!loaded.ttl) loaded.ttl = call.ttl;
+  if (!loaded.refresh_after) loaded.refresh_after = call.refresh_after;
+  if (!loaded.stale_if_error) loaded.stale_if_error = call.stale_if_error;
+  loaded.empty_ttl.reset();
+  for (const std::string& tag : call.tags) {
+    if (std::ranges::find(loaded.tags, tag) == loaded.tags.end()) loaded.tags.push_back(tag);
+  }
+}
+
+}  // namespace geolru

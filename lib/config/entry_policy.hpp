@@ -1,0 +1,67 @@
+// lib/config/entry_policy.hpp – combines the options of a cache with those of one write or load. Thread-safe.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <optional>
+
+#include <geolru/options.hpp>
+
+#include "crdt/store/store.hpp"
+
+namespace geolru {
+
+/// How one new entry is stored.
+struct EntryTerms {
+  crdt::Ms ttl{};
+  crdt::EntryOptions attributes = {};
+};
+
+class EntryPolicy {
+ public:
+  /// `options` must be valid. `seed` starts the random numbers of the jitter.
+  EntryPolicy(const Options& options, const crdt::Store& store, std::uint64_t seed);
+
+  /// Throws std::invalid_argument, which names the fault and the remedy.
+  void check(const SetOptions& options) const {
+    if (options.ttl || options.refresh_after || options.stale_if_error || options.empty_ttl)
+      check_times(options);
+    if (options.tags.size() > crdt::Tags::size_max) static_cast<void>(tags_of(options));
+  }
+
+  /// These take checked options. Each call draws a new jitter.
+  [[nodiscard]] EntryTerms for_set(const SetOptions& options) const {
+    if (is_plain_ && !options.refresh_after && !options.stale_if_error && options.tags.empty()) [[likely]]
+      return {std::min(options.ttl.value_or(ttl_), max_ttl_)};
+    return for_value(options, std::nullopt);
+  }
+  [[nodiscard]] EntryTerms for_load(const SetOptions& options) const {
+    return for_value(options, refresh_after_);
+  }
+  /// The TTL is zero if a loader's nullopt is not remembered.
+  [[nodiscard]] EntryTerms for_empty_load(const SetOptions& options) const;
+
+  [[nodiscard]] crdt::Tags tags_of(const SetOptions& options) const;
+  [[nodiscard]] crdt::Ms stale_period_of(const SetOptions& options) const {
+    return options.stale_if_error.value_or(stale_if_error_);
+  }
+
+ private:
+  void check_times(const SetOptions& options) const;
+  [[nodiscard]] EntryTerms for_value(const SetOptions& options, std::optional<crdt::Ms> refresh_after) const;
+  [[nodiscard]] double draw_jitter() const;
+
+  const crdt::Store& store_;
+  const crdt::Ms max_ttl_, ttl_, stale_if_error_, empty_ttl_;
+  const std::optional<crdt::Ms> refresh_after_;
+  const double jitter_;
+  const bool is_plain_;  // The defaults change nothing about a `set`.
+  // On a cache line of its own, because writers change it and readers use the members above.
+  alignas(64) mutable std::atomic<std::uint64_t> draws_;
+};
+
+/// Completes the options that a loader returned with those of its call. See `Loaded::options`.
+void inherit_options(SetOptions& loaded, const SetOptions& call);
+
+}  // namespace geolru

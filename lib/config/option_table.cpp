@@ -1,0 +1,161 @@
+// lib/config/option_table.cpp – implements option_table.hpp and <geolru/config.hpp>.
+#include "lib/config/option_table.hpp"
+
+#include <geolru/config.hpp>
+
+#include <cstdlib>
+#include <stdexcept>
+
+#include "crdt/text.hpp"
+#include "crdt/units.hpp"
+
+namespace geolru {
+namespace {
+
+bool parse_boolean(std::string_view input) {
+  const std::string word = text::lower(text::trim(input));
+  if (word == "true" || word == "yes" || word == "on" || word == "1") return true;
+  if (word == "false" || word == "no" || word == "off" || word == "0") return false;
+  throw std::invalid_argument{text::quote(input) + " is not a boolean; write true or false"};
+}
+
+Eviction parse_eviction(std::string_view input) {
+  const std::string word = text::lower(text::trim(input));
+  if (word == "lru") return Eviction::lru;
+  if (word == "sieve") return Eviction::sieve;
+  if (word == "s3fifo" || word == "s3-fifo") return Eviction::s3fifo;
+  throw std::invalid_argument{text::quote(input) + " is not an eviction policy; write lru, sieve or s3fifo"};
+}
+
+/// Parses "0.1" or "10%".
+double parse_share(std::string_view input) {
+  const std::string_view trimmed = text::trim(input);
+  if (trimmed.ends_with('%')) return text::parse_number(trimmed.substr(0, trimmed.size() - 1), "share") / 100;
+  return text::parse_number(input, "share");
+}
+
+std::size_t parse_whole(std::string_view input) { return text::parse_count(input); }
+std::string verbatim(std::string_view input) { return std::string{input}; }
+std::vector<std::string> parse_addresses(std::string_view input) { return text::split_list(input); }
+
+/// Secrets and the names in certificates may contain spaces.
+std::vector<std::string> parse_phrases(std::string_view input) { return text::split_list(input, ",\r\n"); }
+
+template <auto member, auto parse>
+void assign(Options& options, std::string_view input) {
+  options.*member = parse(input);
+}
+
+template <auto member, auto parse>
+void assign_tls(Options& options, std::string_view input) {
+  options.tls.*member = parse(input);
+}
+
+constexpr OptionSetter option_setters[] = {
+    {"capacity_bytes", assign<&Options::capacity_bytes, parse_size>},
+    {"capacity_entries", assign<&Options::capacity_entries, parse_whole>},
+    {"ttl", assign<&Options::ttl, parse_duration>},
+    {"max_ttl", assign<&Options::max_ttl, parse_duration>},
+    {"cluster", assign<&Options::cluster, verbatim>},
+    {"region", assign<&Options::region, verbatim>},
+    {"name", assign<&Options::name, verbatim>},
+    {"listen", assign<&Options::listen, verbatim>},
+    {"advertise", assign<&Options::advertise, verbatim>},
+    {"seeds", assign<&Options::seeds, parse_addresses>},
+    {"connect_timeout", assign<&Options::connect_timeout, parse_duration>},
+    {"gossip_interval", assign<&Options::gossip_interval, parse_duration>},
+    {"max_drift", assign<&Options::max_drift, parse_duration>},
+    {"fetch_timeout", assign<&Options::fetch_timeout, parse_duration>},
+    {"eviction", assign<&Options::eviction, parse_eviction>},
+    {"secrets", assign<&Options::secrets, parse_phrases>},
+    {"tls_certificate", assign_tls<&TlsFiles::certificate, verbatim>},
+    {"tls_key", assign_tls<&TlsFiles::key, verbatim>},
+    {"tls_ca", assign_tls<&TlsFiles::ca, verbatim>},
+    {"tls_allow", assign_tls<&TlsFiles::allow, parse_phrases>},
+    {"insecure", assign<&Options::insecure, parse_boolean>},
+    {"copies", assign<&Options::copies, parse_whole>},
+    {"load_wait", assign<&Options::load_wait, parse_duration>},
+    {"secret_file", assign<&Options::secret_file, verbatim>},
+    {"refresh_after", assign<&Options::refresh_after, parse_duration>},
+    {"stale_if_error", assign<&Options::stale_if_error, parse_duration>},
+    {"empty_ttl", assign<&Options::empty_ttl, parse_duration>},
+    {"ttl_jitter", assign<&Options::ttl_jitter, parse_share>},
+    {"share_port", assign<&Options::share_port, parse_boolean>},
+    {"snapshot_dir", assign<&Options::snapshot_dir, verbatim>},
+    {"snapshot_max_age", assign<&Options::snapshot_max_age, parse_duration>},
+    {"serve_unconfirmed_snapshot", assign<&Options::serve_unconfirmed_snapshot, parse_boolean>},
+    {"reach", assign<&Options::reach, parse_reach>},
+};
+
+/// Runs a setter, and puts `source` in front of its error message.
+void set_from(std::string_view source, const OptionSetter& setter, Options& options, std::string_view input) {
+  try {
+    setter.set(options, input);
+  } catch (const std::invalid_argument& error) {
+    throw std::invalid_argument{"geolru: " + std::string{source} + ": " + error.what()};
+  }
+}
+
+std::string variable_of(std::string_view option) {
+  std::string variable = "GEOLRU_";
+  for (const char c : option) variable += c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+  return variable;
+}
+
+std::optional<std::string> read_variable(const std::string& variable) {
+  const char* const value = ::secure_getenv(variable.c_str());
+  if (value == nullptr || text::trim(value).empty()) return std::nullopt;
+  return value;
+}
+
+}  // namespace
+
+std::size_t parse_size(std::string_view text) { return text::parse_size(text); }
+
+std::chrono::milliseconds parse_duration(std::string_view text) { return text::parse_milliseconds(text); }
+
+Reach parse_reach(std::string_view text) {
+  const std::string word = text::lower(text::trim(text));
+  if (word == "automatic" || word == "auto") return Reach::automatic;
+  if (word == "region") return Reach::region;
+  if (word == "everywhere") return Reach::everywhere;
+  throw std::invalid_argument{text::quote(text) + " is not a reach; write automatic, region or everywhere"};
+}
+
+std::span<const OptionSetter> option_table() { return option_setters; }
+
+const OptionSetter& find_option(std::string_view name) {
+  std::string known;
+  for (const OptionSetter& setter : option_table()) {
+    if (setter.name == name) return setter;
+    known.append(known.empty() ? "" : ", ").append(setter.name);
+  }
+  throw std::invalid_argument{"geolru: " + text::quote(name) + " is not an option; the options are " + known};
+}
+
+void set_option(Options& options, std::string_view name, std::string_view text) {
+  set_from(name, find_option(name), options, text);
+}
+
+std::vector<std::string_view> option_names() {
+  std::vector<std::string_view> names;
+  names.reserve(option_table().size());
+  for (const OptionSetter& setter : option_table()) names.push_back(setter.name);
+  return names;
+}
+
+std::optional<std::string> secret_from_env() { return read_variable("GEOLRU_SECRET"); }
+
+Options options_from_env(Options defaults) {
+  for (const OptionSetter& setter : option_table()) {
+    const std::string variable = variable_of(setter.name);
+    if (const auto value = read_variable(variable)) set_from(variable, setter, defaults, text::trim(*value));
+  }
+  if (const auto secret = secret_from_env()) {
+    if (!read_variable("GEOLRU_SECRETS")) defaults.secrets.clear();
+    defaults.secrets.insert(defaults.secrets.begin(), *secret);
+  }
+  return defaults;
+}
+
+}  // namespace geolru

@@ -1,0 +1,34 @@
+// lib/config/option_table.hpp – sets options by name from text, for the environment, command lines and bindings.
+// Thread-safe.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include <geolru/config.hpp>
+
+namespace geolru {
+
+struct OptionSetter {
+  /// The name of the member of Options. Members of `Options::tls` have the prefix "tls_".
+  std::string_view name;
+
+  /// Replaces the member's value. Throws std::invalid_argument, and changes nothing, if the text cannot be
+  /// parsed. Names, paths and addresses are taken as they are, and no range is checked: the constructor of
+  /// Cache does that.
+  void (*set)(Options& options, std::string_view text);
+};
+
+/// Returns one setter for each member of Options that is not a callback.
+[[nodiscard]] std::span<const OptionSetter> option_table();
+
+/// Returns the setter called `name`. Throws std::invalid_argument, which lists the known names, if there is
+/// none.
+[[nodiscard]] const OptionSetter& find_option(std::string_view name);
+
+/// Returns the value of `GEOLRU_SECRET` as it is, unless the variable is unset or blank.
+[[nodiscard]] std::optional<std::string> secret_from_env();
+
+}  // namespace geolru

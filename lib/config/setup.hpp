@@ -1,0 +1,24 @@
+// lib/config/setup.hpp – checks the user's options and translates them for the layers below.
+// Together with the clocks in cache.cpp the only place that asks the system for entropy and names.
+#pragma once
+
+#include <geolru/options.hpp>
+
+#include "crdt/store/options.hpp"
+#include "gossip/transport/loop.hpp"
+
+namespace geolru {
+
+struct Setup {
+  crdt::Origin origin{};
+  crdt::StoreOptions store;
+  gossip::LoopOptions loop;
+};
+
+/// Throws std::invalid_argument, which names the fault and the remedy.
+[[nodiscard]] Setup prepare(const Options& given);
+
+/// 64 random bits, unique to this start of a cache; never 0.
+[[nodiscard]] std::uint64_t draw_unique();
+
+}  // namespace geolru

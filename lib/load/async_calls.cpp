@@ -1,0 +1,338 @@
+// A job releases everything of the cache before it calls `done`, and touches nothing of the cache afterwards.
+// So `done` may destroy the cache.
+#include "lib/load/async_calls.hpp"
+
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "gossip/transport/notice.hpp"
+#include "lib/forking.hpp"
+#include "lib/load/fetching.hpp"
+
+namespace geolru {
+
+class AsyncFetch final : public Scheduler::Job {
+ public:
+  /// `misses` point into `values`.
+  AsyncFetch(AsyncCalls& calls, std::vector<Miss> misses, std::vector<std::optional<Value>> values,
+             FetchManyCallback done)
+      : Job{*calls.callbacks_},
+        calls_{calls},
+        misses_{std::move(misses)},
+        values_{std::move(values)},
+        done_{std::move(done)} {
+    keys_.reserve(misses_.size());
+    for (Miss& miss : misses_) miss.key = keys_.emplace_back(miss.key);
+    require_thread();
+  }
+
+ private:
+  Poll poll(bool is_cancelled) override {
+    try {
+      if (const Poll until = is_cancelled ? finished : advance()) return until;
+    } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the remaining keys are misses.
+    }
+    fetching_.reset();
+    turn_.reset();
+    deliver(std::exchange(done_, {}), std::exchange(values_, {}));
+    return finished;
+  }
+
+  Poll advance() {
+    if (!turn_) turn_.emplace(calls_.fetch_turns_, misses_.size(), *this);
+    if (!turn_->is_granted()) return no_deadline;
+    if (!fetching_) fetching_.emplace(calls_.loader_, misses_, Fetching::Then::returns, *this);
+    return fetching_->poll();
+  }
+
+  AsyncCalls& calls_;
+  std::vector<std::string> keys_;
+  std::vector<Miss> misses_;
+  std::vector<std::optional<Value>> values_;
+  FetchManyCallback done_;
+  std::optional<Turns::Turn> turn_;
+  std::optional<Fetching> fetching_;
+};
+
+namespace {
+
+/// Calls `done` for a load that goes on.
+class EarlyDelivery final : public Scheduler::Job {
+ public:
+  EarlyDelivery(Scheduler& scheduler, Value stale, LoadCallback& done)
+      : Job{scheduler}, stale_{std::move(stale)}, done_{std::move(done)} {}
+
+  /// Returns the callback of a job that could not be started.
+  [[nodiscard]] LoadCallback take_back() { return std::move(done_); }
+
+ private:
+  Poll poll(bool) override {
+    deliver(std::exchange(done_, {}), std::move(stale_), nullptr);
+    return finished;
+  }
+
+  Value stale_;
+  LoadCallback done_;
+};
+
+/// Runs a refresh with a blocking loader.
+class BlockingRefresh final : public Scheduler::Job {
+ public:
+  BlockingRefresh(Scheduler& scheduler, Loader& loader, Refreshes::Attempt attempt,
+                  const Loader::LoadOne& source)
+      : Job{scheduler}, loader_{loader}, attempt_{std::move(attempt)}, source_{source} {}
+
+ private:
+  Poll poll(bool is_cancelled) override {
+    if (is_cancelled) return finished;
+    std::optional<Value> result;
+    const Miss miss{attempt_.held().key(), &result};
+    try {
+      loader_.refresh({miss, std::move(attempt_)}, source_, {});
+    } catch (...) {  // A refresh throws only in a forked child, and when its thread ends.
+      if (is_thread_ending()) throw;
+    }
+    return finished;
+  }
+
+  Loader& loader_;
+  Refreshes::Attempt attempt_;
+  const Loader::LoadOne& source_;
+};
+
+}  // namespace
+
+/// The part of an asynchronous load that its promise uses. It may outlive the cache.
+class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Scheduler::Job {
+ public:
+  /// Without a value and an error, the source has no value.
+  struct Reply {
+    std::optional<Loaded> loaded = std::nullopt;
+    std::exception_ptr error = nullptr;
+    bool is_dropped = false;  ///< The promise was destroyed without being fulfilled.
+  };
+
+  using Job::Job;
+
+  void receive(Reply reply) {
+    if (is_inherited()) return;
+    reply_ = std::move(reply);
+    has_reply_.store(true, std::memory_order_release);
+    poll_here();
+  }
+
+ protected:
+  /// Returns null until the promise is fulfilled or dropped.
+  [[nodiscard]] Reply* reply() { return has_reply_.load(std::memory_order_acquire) ? &reply_ : nullptr; }
+
+ private:
+  Reply reply_;
+  std::atomic<bool> has_reply_{false};
+};
+
+class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_from_this<AsyncLoad> {
+ public:
+  AsyncLoad(AsyncCalls& calls, std::string_view key, const Value* rejected, AsyncLoader source,
+            LoadCallback done, SetOptions options, std::optional<Refreshes::Attempt> refresh = std::nullopt)
+      : Receiver{*calls.callbacks_},
+        calls_{calls},
+        key_{key},
+        rejected_{rejected ? std::optional{*rejected} : std::nullopt},
+        options_{std::move(options)},
+        source_{std::move(source)},
+        done_{std::move(done)} {
+    load_.emplace(calls.loader_, Miss{key_, &value_, rejected_ ? &*rejected_ : nullptr}, options_, *this,
+                  std::move(refresh));
+  }
+
+ private:
+  enum class Phase : std::uint8_t { joining, following, asking, loading };
+
+  Poll poll(bool is_cancelled) override {
+    try {
+      // A cancelled call takes a result that is there, but begins nothing.
+      const bool may_advance = !is_cancelled || phase_ == Phase::following || phase_ == Phase::loading;
+      const Poll until = may_advance ? advance() : no_deadline;
+      if (until && !is_cancelled) return until;
+      if (until) throw std::runtime_error{"geolru: the cache was destroyed before the load ended"};
+    } catch (...) {
+      load_->fail(current_error());
+      if (is_thread_ending()) {
+        finish();
+        throw;
+      }
+    }
+    finish();
+    return finished;
+  }
+
+  Poll advance() {
+    if (phase_ == Phase::following) {
+      if (const Poll until = load_->follows() ? load_->follow() : finished) return until;
+      if (!load_->must_join()) return finished;
+      phase_ = Phase::joining;
+      wake();
+      return no_deadline;
+    }
+    if (phase_ == Phase::joining) {
+      if (const Poll until = load_->is_refresh() ? in_turn(&KeyLoad::claim_refresh) : finished) return until;
+      join();
+      if (phase_ == Phase::following) return advance();
+    }
+    if (phase_ == Phase::asking) {
+      if (const Poll until = load_->is_refresh() ? finished : in_turn(&KeyLoad::ask_other_nodes))
+        return until;
+      if (!load_->leads()) return finished;
+      call_source();
+    }
+    return reply() != nullptr ? take_reply() : await_reply();
+  }
+
+  void join() {
+    if (load_->must_join()) load_->join(Flights::Sharing::any);
+    phase_ = load_->leads() ? Phase::asking : Phase::following;
+    if (!load_->follows()) return;
+    if (load_->deadline() == no_deadline && Leading::is_loader_of(load_->flight())) refuse_own_key();
+    require_thread();
+  }
+
+  /// Polls a step that waits for other nodes, once it is the call's turn.
+  Poll in_turn(Poll (KeyLoad::*step)()) {
+    if (!turn_) {
+      if (!calls_.loader_.may_fetch()) return finished;
+      require_thread();
+      turn_.emplace(calls_.claim_turns_, 1, *this);
+    }
+    if (!turn_->is_granted()) return no_deadline;
+    if (const Poll until = ((*load_).*step)()) return until;
+    turn_.reset();
+    return finished;
+  }
+
+  void call_source() {
+    phase_ = Phase::loading;
+    Leading leading;
+    leading.add(load_->flight());
+    load_->begin_loader();
+    try {
+      source_(key_, LoadPromise{shared_from_this()});
+    } catch (...) {
+      // The exception has usually dropped the promise, and says more than that. A fulfilled promise stands.
+      if (is_thread_ending() || reply() == nullptr || reply()->is_dropped) throw;
+    }
+    if (is_inherited()) refuse_inherited();
+  }
+
+  /// After `wait_at_most`, the caller gets a stale value if there is one, and the load goes on without it.
+  Poll await_reply() {
+    if (!done_ || !load_->may_take_stale() || load_->deadline() == no_deadline) return no_deadline;
+    require_thread();
+    if (gossip::steady_now() < load_->deadline()) return load_->deadline();
+    if (std::optional<Value> stale = load_->take_stale()) {
+      const auto delivery = std::make_shared<EarlyDelivery>(*calls_.callbacks_, *std::move(stale), done_);
+      try {
+        calls_.callbacks_->start_in_background(delivery);
+        load_->note_caller_served();
+      } catch (const std::exception&) {
+        done_ = delivery->take_back();
+      }
+    }
+    return no_deadline;
+  }
+
+  Poll take_reply() {
+    Reply* const given = reply();
+    if (given->is_dropped) {
+      throw std::runtime_error{
+          "geolru: the loader dropped its LoadPromise; call set_value or set_exception on every path"};
+    }
+    if (given->error) std::rethrow_exception(given->error);
+    load_->accept(std::move(given->loaded));
+    load_->store();
+    return finished;
+  }
+
+  void finish() {
+    std::exception_ptr error = load_->error();
+    load_.reset();
+    if (is_inherited()) return;
+    turn_.reset();
+    rejected_.reset();
+    const AsyncLoader source = std::move(source_);  // Like `done`, it may own the cache.
+    const Leading of_no_flight;
+    deliver(std::exchange(done_, {}), std::exchange(value_, std::nullopt), std::move(error));
+  }
+
+  AsyncCalls& calls_;
+  const std::string key_;
+  std::optional<Value> rejected_;
+  const SetOptions options_;
+  AsyncLoader source_;
+  LoadCallback done_;
+
+  Phase phase_ = Phase::joining;
+  std::optional<Value> value_;
+  std::optional<Turns::Turn> turn_;
+  std::optional<KeyLoad> load_;
+};
+
+void AsyncCalls::fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values,
+                       FetchManyCallback done) {
+  std::erase_if(misses, [this](const Miss& miss) { return !loader_.is_worth_fetching(miss); });
+  if (misses.empty()) return deliver(done, std::move(values));
+  callbacks_->start_here(
+      std::make_shared<AsyncFetch>(*this, std::move(misses), std::move(values), std::move(done)));
+}
+
+void AsyncCalls::load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
+                      SetOptions options) {
+  callbacks_->start_here(std::make_shared<AsyncLoad>(*this, key, rejected, std::move(source), std::move(done),
+                                                     std::move(options)));
+}
+
+void AsyncCalls::refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept {
+  gossip::transport::call_and_ignore_exceptions([&] {
+    const std::string_view key = attempt.held().key();
+    callbacks_->start_in_background(std::make_shared<AsyncLoad>(
+        *this, key, nullptr, std::move(source), LoadCallback{}, std::move(options), std::move(attempt)));
+  });
+}
+
+void AsyncCalls::refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept {
+  gossip::transport::call_and_ignore_exceptions([&] {
+    refreshers_->start_in_background(
+        std::make_shared<BlockingRefresh>(*refreshers_, loader_, std::move(attempt), source));
+  });
+}
+
+// -- LoadPromise -------------------------------------------------------------------------------------
+
+LoadPromise& LoadPromise::operator=(LoadPromise&& other) noexcept {
+  LoadPromise dropped{std::move(other)};
+  load_.swap(dropped.load_);
+  return *this;
+}
+
+LoadPromise::~LoadPromise() {
+  if (load_) take()->receive({.is_dropped = true});
+}
+
+std::shared_ptr<LoadPromise::Receiver> LoadPromise::take() {
+  if (!load_) throw std::logic_error{"geolru: this LoadPromise was already fulfilled, or was moved from"};
+  return std::move(load_);
+}
+
+void LoadPromise::set_value(std::optional<std::string> value) {
+  set_loaded(value ? std::optional{Loaded{*std::move(value)}} : std::nullopt);
+}
+
+void LoadPromise::set_loaded(std::optional<Loaded> loaded) { take()->receive({.loaded = std::move(loaded)}); }
+
+void LoadPromise::set_exception(std::exception_ptr error) {
+  if (!error)
+    throw std::invalid_argument{"geolru: LoadPromise::set_exception was given a null exception_ptr"};
+  take()->receive({.error = std::move(error)});
+}
+
+}  // namespace geolru

@@ -1,0 +1,75 @@
+// lib/load/async_calls.hpp – runs the fetches and loads that no caller waits for, and calls their callbacks.
+// Thread-safe.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include <geolru/async.hpp>
+
+#include "lib/async/scheduler.hpp"
+#include "lib/async/turns.hpp"
+#include "lib/load/key_load.hpp"
+#include "lib/load/loader.hpp"
+
+namespace geolru {
+
+/// Maximum number of asynchronous calls of one cache that are under way. Further calls throw.
+inline constexpr std::size_t async_calls_max = std::size_t{1} << 20;
+/// Maximum numbers of keys for which asynchronous fetches and loads wait for other nodes at the same time.
+/// Further calls queue, because the engine reports a key as missing once it runs `fetches_max` fetches.
+/// Fetches have their own queue, since a load may wait as long as another node's loader runs.
+inline constexpr std::size_t async_fetches_max = crdt::limits::fetches_max / 2;
+inline constexpr std::size_t async_claims_max = crdt::limits::fetches_max / 4;
+
+/// Maximum number of threads that refresh values with `Options::loader`.
+inline constexpr std::size_t refresh_threads_max = 8;
+
+class AsyncCalls {
+ public:
+  explicit AsyncCalls(Loader& loader) : loader_{loader} {}
+
+  /// Fetches `misses`, which point into `values`, and passes all values to `done`.
+  void fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values, FetchManyCallback done);
+  /// Loads a key that was missed. A stored value that equals `rejected`, which may be null, counts as absent.
+  void load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
+            SetOptions options);
+
+  /// These refresh a value in the background. Without memory or a thread for that, the value stays as it is.
+  /// A blocking `source` must outlive this object.
+  void refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept;
+  void refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept;
+
+  /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
+  void stop() {
+    loader_.stop_logging();
+    callbacks_->stop();  // First, because a refresh may be waiting for an asynchronous load.
+    refreshers_->stop();
+  }
+
+ private:
+  friend class AsyncFetch;
+  friend class AsyncLoad;
+
+  Loader& loader_;
+  Turns fetch_turns_{async_fetches_max};
+  Turns claim_turns_{async_claims_max};
+  const std::shared_ptr<Scheduler> callbacks_ = std::make_shared<Scheduler>(1, async_calls_max);
+  const std::shared_ptr<Scheduler> refreshers_ =
+      std::make_shared<Scheduler>(refresh_threads_max, refreshes_max);
+};
+
+/// Calls a `done` callback. Its exceptions are dropped, since in general there is no caller to handle them.
+template <typename... Args, typename... Results>
+void deliver(const Callback<Args...>& done, Results&&... results) {
+  try {
+    if (done) done(std::forward<Results>(results)...);
+  } catch (...) {
+    if (is_thread_ending()) throw;
+  }
+}
+
+}  // namespace geolru

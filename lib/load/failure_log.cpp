@@ -1,0 +1,27 @@
+#include "lib/load/failure_log.hpp"
+
+#include <string_view>
+
+#include "gossip/transport/notice.hpp"
+
+namespace geolru {
+
+void FailureLog::note(const std::exception_ptr& error) noexcept {
+  const crdt::WallMs now = clock_.now();
+  crdt::WallMs due = next_line_at_;
+  if (now < due) return;
+  gossip::transport::call_and_ignore_exceptions([&] {
+    try {
+      std::rethrow_exception(error);
+    } catch (const std::exception& caught) {
+      const std::string_view message = caught.what();
+      if (message.empty() || !next_line_at_.compare_exchange_strong(due, now + interval)) return;
+      const gossip::Words line{
+          "a load failed, so an older value is served (see loads_failed; logged once a minute): ",
+          gossip::Quoted{message}};
+      loop_.log({gossip::Severity::warning, line.text()});
+    }
+  });
+}
+
+}  // namespace geolru

@@ -1,0 +1,32 @@
+// lib/load/failure_log.hpp – logs the exceptions of loads that their caller does not receive, because a held value
+// is served instead. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <exception>
+
+#include "gossip/transport/loop.hpp"
+#include "gossip/transport/node_clock.hpp"
+
+namespace geolru {
+
+class FailureLog {
+ public:
+  /// Minimum time between two lines. While a database is down, every load fails.
+  static constexpr crdt::Ms interval{60'000};
+
+  /// The constructor does not use its arguments.
+  FailureLog(gossip::Loop& loop, gossip::NodeClock& clock) : loop_{loop}, clock_{clock} {}
+
+  /// Logs the message of `error`. Ignores an exception without a message.
+  void note(const std::exception_ptr& error) noexcept;
+  /// Logs nothing from now on.
+  void mute() { next_line_at_ = crdt::WallMs::max(); }
+
+ private:
+  gossip::Loop& loop_;
+  gossip::NodeClock& clock_;
+  std::atomic<crdt::WallMs> next_line_at_{};
+};
+
+}  // namespace geolru

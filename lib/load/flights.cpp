@@ -1,0 +1,163 @@
+#include "lib/load/flights.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <type_traits>
+#include <utility>
+
+namespace geolru {
+namespace {
+
+// Neither has a destructor, so the library can be unloaded while threads that used it are running.
+constinit crdt::Mutex waits_mutex;  // Guards Flight::waits_for_ of all flights.
+constinit thread_local const Leading* innermost = nullptr;
+static_assert(std::is_trivially_destructible_v<crdt::Mutex>);
+
+}  // namespace
+
+Leading::Leading() : outer_{innermost} { innermost = this; }
+
+Leading::~Leading() { innermost = outer_; }
+
+template <typename Visit>
+void Waiting::for_each_led(Visit visit) {
+  for (const Leading* leading = innermost; leading != nullptr; leading = leading->outer_) {
+    for (Flight* led = leading->first_; led != nullptr; led = led->next_led_) visit(*led);
+  }
+}
+
+bool Leading::includes(const Flight& flight) {
+  bool is_led = false;
+  Waiting::for_each_led([&](const Flight& led) { is_led = is_led || &led == &flight; });
+  return is_led;
+}
+
+bool Leading::is_loader_of(const Flight& flight) {
+  for (const Leading* each = innermost; each != nullptr && each->first_ != nullptr; each = each->outer_) {
+    for (const Flight* led = each->first_; led != nullptr; led = led->next_led_) {
+      if (led == &flight) return true;
+    }
+  }
+  return false;
+}
+
+void refuse_own_key() {
+  throw std::logic_error{
+      "geolru: a loader loads its own key again, itself or by way of other threads' loaders, and would "
+      "wait for itself for ever; let it get the value from its source, or load another key"};
+}
+
+// A thread that leads no flight cannot be part of a cycle, and records nothing.
+Waiting::Waiting(const Flight& flight) {
+  if (innermost == nullptr) return;
+  const crdt::Lock lock{waits_mutex};
+  // Every flight in the chain is alive, because the leader of the previous one waits for it.
+  for (const Flight* next = &flight; next != nullptr; next = next->waits_for_) {
+    if (Leading::includes(*next)) refuse_own_key();
+  }
+  for_each_led([&](Flight& led) { led.waits_for_ = &flight; });
+}
+
+Waiting::~Waiting() {
+  if (innermost == nullptr) return;
+  const crdt::Lock lock{waits_mutex};
+  for_each_led([](Flight& led) { led.waits_for_ = nullptr; });
+}
+
+Flight::Follower::Follower(Flight& flight, Waker& waker) : flight_{&flight} {
+  const crdt::Lock lock{flight.mutex_};
+  place_ = flight.followers_.insert(flight.followers_.end(), &waker);
+}
+
+Flight::Follower::~Follower() {
+  if (flight_ == nullptr) return;
+  const crdt::Lock lock{flight_->mutex_};
+  flight_->followers_.erase(place_);
+}
+
+std::optional<Flight::Outcome> Flight::outcome() {
+  const crdt::Lock lock{mutex_};
+  return outcome_;
+}
+
+void Flights::before_fork() NOT_CHECKED { waits_mutex.lock(); }
+void Flights::after_fork() NOT_CHECKED { waits_mutex.unlock(); }
+
+Flights::Seat Flights::join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now) {
+  Part& part = part_of(miss.key);
+  const crdt::Lock lock{part.mutex};
+  if (auto flight = current(part, miss.key, tags);
+      flight && (sharing == Sharing::any || Leading::includes(*flight)))
+    return {.flight = std::move(flight)};
+  Seat seat;
+  if (find_or_begin(miss, now, seat)) begin(part, miss.key, tags, seat);
+  return seat;
+}
+
+Flights::Seat Flights::begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now) {
+  Part& part = part_of(key);
+  const crdt::Lock lock{part.mutex};
+  if (current(part, key, tags)) return {};
+  Seat seat{.load = store_.begin_load(key, now)};
+  begin(part, key, tags, seat);
+  return seat;
+}
+
+/// Returns the newest flight of a key, unless a write has overtaken it. An erase of a tag does so if the
+/// leader or the new caller names that tag.
+std::shared_ptr<Flight> Flights::current(Part& part, std::string_view key, const crdt::Tags& tags) {
+  const auto newest = part.flights.find(key);
+  if (newest == part.flights.end()) return nullptr;
+  const Flight& flight = *newest->second;
+  if (store_.is_tag_erased_since(flight.load_, flight.tags_) ||
+      store_.is_tag_erased_since(flight.load_, tags))
+    return nullptr;
+  return store_.is_current(flight.load_) ? newest->second : nullptr;
+}
+
+/// Makes a flight for the load in `seat`.
+void Flights::begin(Part& part, std::string_view key, const crdt::Tags& tags, Seat& seat) {
+  seat.flight = std::make_shared<Flight>();
+  seat.flight->load_ = seat.load->begun();
+  seat.flight->tags_ = tags;
+  seat.leads = true;
+  // An overtaken flight continues for the callers that have already joined it.
+  part.flights.insert_or_assign(std::string{key}, seat.flight);
+}
+
+bool Flights::restart(const Miss& miss, crdt::WallMs now, Seat& seat) {
+  const crdt::Lock lock{part_of(miss.key).mutex};
+  if (!find_or_begin(miss, now, seat)) return false;
+  seat.flight->load_ = seat.load->begun();
+  return true;
+}
+
+/// Begins a load and puts it into `seat`. Returns false if it has filled in the stored value instead.
+bool Flights::find_or_begin(const Miss& miss, crdt::WallMs now, Seat& seat) {
+  const auto rejected = miss.rejected ? std::optional{miss.rejected->view()} : std::nullopt;
+  auto found = store_.find_or_begin_load(miss.key, rejected, now);
+  if (const auto* held = std::get_if<crdt::BlockRef>(&found)) {
+    miss.fill(**held);
+    return false;
+  }
+  seat.load = std::get<crdt::Load>(std::move(found));
+  return true;
+}
+
+void Flights::end(std::string_view key, Seat& seat, Flight::Outcome outcome) {
+  {
+    Part& part = part_of(key);
+    const crdt::Lock lock{part.mutex};
+    outcome.load = seat.flight->load_;
+    const auto newest = part.flights.find(key);
+    if (newest != part.flights.end() && newest->second == seat.flight) part.flights.erase(newest);
+  }
+  seat.leads = false;
+  seat.load.reset();
+  Flight& flight = *seat.flight;
+  const crdt::Lock lock{flight.mutex_};
+  flight.outcome_ = std::move(outcome);
+  for (Waker* follower : flight.followers_) follower->wake();
+}
+
+}  // namespace geolru

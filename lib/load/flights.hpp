@@ -1,0 +1,181 @@
+// lib/load/flights.hpp – lets the callers that miss the same key share one load, called a flight. The first caller
+// leads the flight and the others follow it. Thread-safe; no lock is held while a loader runs.
+//
+// A caller joins a flight only while the store says that no write has overtaken it. So no caller gets a
+// result that was loaded before a write which this node had applied when the call began, however that write
+// arrived.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <exception>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+
+#include <geolru/value.hpp>
+
+#include "crdt/mutex.hpp"
+#include "crdt/store/store.hpp"
+#include "lib/async/wakeup.hpp"
+#include "lib/load/miss.hpp"
+
+namespace geolru {
+
+/// The load of one key, as its followers see it.
+class Flight {
+ public:
+  struct Outcome {
+    std::optional<Value> value = std::nullopt;
+    std::exception_ptr error = nullptr;
+    std::optional<crdt::Tags> tags = std::nullopt;  ///< Of the result. Unset if this node did not load it.
+    bool is_abandoned = false;                      ///< The leader left without a result.
+    crdt::Load::Begun load = {};                    ///< Set by `Flights::end`.
+  };
+
+  /// Has a waker woken when the flight ends. The flight must outlive this object.
+  class Follower {
+   public:
+    Follower(Flight& flight, Waker& waker);
+    ~Follower();
+    Follower(const Follower&) = delete;
+    Follower& operator=(const Follower&) = delete;
+
+    /// Called in a forked child, which must not take the flight's lock.
+    void abandon() { flight_ = nullptr; }
+
+   private:
+    Flight* flight_;
+    std::list<Waker*>::iterator place_;
+  };
+
+  /// Returns nullopt until the flight has ended.
+  [[nodiscard]] std::optional<Outcome> outcome();
+
+ private:
+  friend class Flights;
+  friend class Leading;
+  friend class Waiting;
+
+  // The leader's load, and the tags that its call names. Guarded by the mutex of the flight's part of
+  // Flights.
+  crdt::Load::Begun load_;
+  crdt::Tags tags_;
+  // The flight that the leader waits for. Guarded by the process's lock for waits.
+  const Flight* waits_for_ = nullptr;
+  Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
+
+  crdt::Mutex mutex_;
+  std::list<Waker*> followers_ GUARDED_BY(mutex_);
+  std::optional<Outcome> outcome_ GUARDED_BY(mutex_);
+};
+
+/// Records, for its lifetime, the flights whose loader the calling thread runs. Waiting uses these
+/// records to detect deadlocks. They cover the whole process, since a loader may use other caches.
+class Leading {
+ public:
+  Leading();
+  ~Leading();
+  Leading(const Leading&) = delete;
+  Leading& operator=(const Leading&) = delete;
+
+  /// The flight must outlive this object.
+  void add(Flight& flight) { flight.next_led_ = std::exchange(first_, &flight); }
+
+  /// Returns whether the calling thread runs the loader of `flight`.
+  [[nodiscard]] static bool includes(const Flight& flight);
+  /// The same, but looks no further out than a Leading without flights. That marks a callback, which is no
+  /// part of the loader that happens to run it by fulfilling a promise.
+  [[nodiscard]] static bool is_loader_of(const Flight& flight);
+
+ private:
+  friend class Waiting;
+  Flight* first_ = nullptr;
+  const Leading* const outer_;  // The enclosing load of this thread, or null.
+};
+
+/// Records, for its lifetime, that the flights which the calling thread leads wait for another flight.
+class Waiting {
+ public:
+  /// Throws std::logic_error if the wait would never end, because the leader of `flight` waits for the
+  /// calling thread, directly or through other flights.
+  explicit Waiting(const Flight& flight);
+  ~Waiting();
+  Waiting(const Waiting&) = delete;
+  Waiting& operator=(const Waiting&) = delete;
+
+ private:
+  friend class Leading;
+  template <typename Visit>
+  static void for_each_led(Visit visit);
+};
+
+/// Throws the std::logic_error of a loader that waits for itself.
+[[noreturn]] void refuse_own_key();
+
+/// The flights of one cache.
+class Flights {
+ public:
+  explicit Flights(crdt::Store& store) : store_{store} {}
+
+  /// The forking thread calls these around a fork.
+  static void before_fork();
+  static void after_fork();
+
+  /// One caller's part in a flight.
+  struct Seat {
+    std::shared_ptr<Flight> flight = nullptr;       ///< Null if no load is needed.
+    bool leads = false;                             ///< The caller has yet to call `end`.
+    std::optional<crdt::Load> load = std::nullopt;  ///< The leader's load in the store.
+  };
+
+  /// Which flights a caller follows.
+  enum class Sharing : std::uint8_t {
+    any,
+    /// Only those whose loader the calling thread runs, where Waiting then reports the cycle. For a blocking
+    /// call on the callback thread, which any other flight may need in order to end.
+    own_only,
+  };
+
+  /// Joins the flight of the key, or begins one. If the store has a value that `miss` accepts by now, no
+  /// flight begins, and the value is filled in instead.
+  [[nodiscard]] Seat join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now);
+  /// Begins a flight whatever the store holds, for a refresh. Returns an empty seat if the key has a flight.
+  [[nodiscard]] Seat begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now);
+  /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew.
+  /// Returns false, and fills in the value instead, if the store has one that `miss` accepts.
+  [[nodiscard]] bool restart(const Miss& miss, crdt::WallMs now, Seat& seat);
+  /// Ends a flight, and wakes its followers. The leader stores the result first, so that later callers find
+  /// it.
+  void end(std::string_view key, Seat& seat, Flight::Outcome outcome);
+
+ private:
+  struct KeyHasher {
+    using is_transparent = void;
+    std::size_t operator()(std::string_view key) const { return std::hash<std::string_view>{}(key); }
+  };
+
+  struct alignas(64) Part {
+    crdt::Mutex mutex;  // Taken before the lock of a store's shard.
+    /// The newest flight of each key.
+    std::unordered_map<std::string, std::shared_ptr<Flight>, KeyHasher, std::equal_to<>> flights
+        GUARDED_BY(mutex);
+  };
+
+  [[nodiscard]] Part& part_of(std::string_view key) {
+    return in_flight_[KeyHasher{}(key) % in_flight_.size()];
+  }
+  [[nodiscard]] std::shared_ptr<Flight> current(Part& part, std::string_view key, const crdt::Tags& tags)
+      REQUIRES(part.mutex);
+  static void begin(Part& part, std::string_view key, const crdt::Tags& tags, Seat& seat)
+      REQUIRES(part.mutex);
+  [[nodiscard]] bool find_or_begin(const Miss& miss, crdt::WallMs now, Seat& seat);
+
+  crdt::Store& store_;
+  std::array<Part, 16> in_flight_;
+};
+
+}  // namespace geolru

@@ -1,0 +1,306 @@
+#include "lib/load/key_load.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+namespace geolru {
+
+using Answer = gossip::Claimed::Answer;
+using ResultKind = gossip::LoadResult::Kind;
+
+std::exception_ptr current_error() noexcept {
+  if (std::exception_ptr error = std::current_exception()) return error;
+  try {
+    throw std::runtime_error{"geolru: the thread that ran the loader ended before the loader returned"};
+  } catch (...) {
+    return std::current_exception();
+  }
+}
+
+KeyLoad::KeyLoad(Loader& loader, const Miss& miss, const SetOptions& options, Waker& waker,
+                 std::optional<Refreshes::Attempt> refresh)
+    : loader_{loader},
+      miss_{miss.key, miss.value, miss.rejected, {.reach = options.reach}},
+      options_{options},
+      waker_{waker},
+      deadline_{deadline_after(options.wait_at_most)},
+      tag_erases_{loader.cache_.store.tag_erases()},
+      refresh_{std::move(refresh)} {}
+
+KeyLoad::~KeyLoad() {
+  if (!loader_.cache_.inherited) return;
+  if (seat_.load) seat_.load->abandon();
+  if (follower_) follower_->abandon();
+}
+
+void KeyLoad::join(Flights::Sharing sharing) {
+  const Loader::Parts& cache = loader_.cache_;
+  phase_ = Phase::joined;
+  const crdt::Tags tags = cache.policy.tags_of(options_);
+  if (refresh_) {
+    if (!loader_.is_closed() && refresh_->is_needed())
+      seat_ = loader_.flights_.begin_unless_running(miss_.key, tags, cache.clock.now());
+    if (!leads()) end_lease({});
+    return;
+  }
+  if (is_known_absent()) return;
+  seat_ = loader_.flights_.join(miss_, tags, sharing, cache.clock.now());
+  if (!seat_.flight || seat_.leads) return;
+  follower_.emplace(*seat_.flight, waker_);
+  ++loader_.loads_shared_;
+}
+
+/// Returns whether the store remembers that the source has no value. Takes no lock, and counts as a use of
+/// that entry or of a stale one, so that eviction keeps those which are asked for.
+bool KeyLoad::is_known_absent() const {
+  const Loader::Parts& cache = loader_.cache_;
+  const crdt::BlockRef held = cache.store.get_held(miss_.key, cache.clock.now());
+  return held && held->is_absent();
+}
+
+// -- Asking other nodes ------------------------------------------------------------------------------
+
+Poll KeyLoad::claim_refresh() {
+  if (!claim_wait_) {
+    if (!loader_.may_fetch() || !loader_.cache_.store.shares_keys()) return finished;
+    claim_lease();
+  }
+  std::optional<gossip::Claimed> claimed;
+  const Poll until = await_lease(claimed);
+  if (until && !is_lease_taken_) return until;
+  if (!until && (claimed->answer == Answer::granted || claimed->answer == Answer::alone)) return finished;
+  end_lease({});
+  phase_ = Phase::ended;
+  return finished;
+}
+
+Poll KeyLoad::ask_other_nodes() {
+  if (phase_ == Phase::joined) {
+    if (refresh_ || !loader_.may_fetch()) return finished;
+    phase_ = Phase::asking;
+    if (loader_.cache_.store.shares_keys()) {
+      claim_lease();
+    } else {
+      fetching_.emplace(loader_, std::span{&miss_, 1}, Fetching::Then::loads, waker_);
+    }
+  }
+  if (claim_wait_) {
+    std::optional<gossip::Claimed> claimed;
+    if (const Poll until = await_lease(claimed)) {
+      if (is_lease_taken_ && gossip::steady_now() < deadline_) return std::min(*until, deadline_);
+      return gives_way() ? finished : until;
+    }
+    on_claimed(*claimed);
+  }
+  if (fetching_) {
+    if (const Poll until = fetching_->poll()) return until;
+    fetching_.reset();
+  }
+  // The load begins anew, so that writes during the wait for other nodes do not void it.
+  if (leads() && (*miss_.value || !loader_.flights_.restart(miss_, loader_.cache_.clock.now(), seat_)))
+    complete();
+  return finished;
+}
+
+void KeyLoad::claim_lease() {
+  const gossip::ClaimId id{++loader_.last_claim_};
+  claim_wait_.emplace(loader_.claims_, id, waker_);
+  claim_ = id;
+  claimed_at_ = gossip::steady_now();
+  step_.emplace();
+  is_lease_taken_ = false;
+  const bool reports_taken = refresh_ || deadline_ != no_deadline;
+  loader_.cache_.loop.claim(loader_.cache_.store.hash(miss_.key), id, reports_taken);
+}
+
+/// Sets `answer` when it finishes.
+Poll KeyLoad::await_lease(std::optional<gossip::Claimed>& answer) {
+  answer = claim_wait_->take_answer();
+  if (answer && answer->answer == Answer::taken) {
+    is_lease_taken_ = true;
+    answer.reset();
+  }
+  // The engine answers within `load_wait`, unless the loop thread is held up.
+  const gossip::SteadyMs give_up_at = claimed_at_ + loader_.load_wait_ + loader_.fetch_timeout_;
+  if (!answer && loader_.may_fetch() && gossip::steady_now() < give_up_at) return give_up_at;
+  claim_wait_.reset();
+  loader_.note_wait(*step_);
+  if (answer && answer->answer != Answer::granted) claim_.reset();
+  if (!answer) answer = gossip::Claimed{.answer = Answer::alone};
+  return finished;
+}
+
+/// Called once the deadline is over. If another node's loader runs and there is a stale value, takes that,
+/// and leaves the flight's followers to begin again.
+bool KeyLoad::gives_way() {
+  if (!is_lease_taken_ || !(*miss_.value = take_stale())) return false;
+  end_lease({});
+  loader_.flights_.end(miss_.key, seat_, {.is_abandoned = true});
+  return true;
+}
+
+void KeyLoad::on_claimed(const gossip::Claimed& claimed) {
+  if (claimed.answer == Answer::shared) {
+    // A stored value comes from the write that overtook the shared load, or from a later load.
+    if (loader_.take_stored(miss_) || !claimed.value) return complete();
+    if (miss_.accepts(*claimed.value)) {
+      miss_.fill(*claimed.value);
+      return complete();
+    }
+  }
+  // The fetch of the previous loader found no fresh value, but this node may need a stale one.
+  if (claimed.was_fetched && loader_.cache_.policy.stale_period_of(options_) == crdt::Ms::zero()) return;
+  // `load_wait` limits the wait for the lease and the fetch together.
+  const bool is_limited = loader_.load_wait_ != crdt::Ms::zero();
+  fetching_.emplace(loader_, std::span{&miss_, 1}, Fetching::Then::loads, waker_,
+                    is_limited ? claimed_at_ + loader_.load_wait_ : no_deadline);
+}
+
+/// Tells the region how the load ended, or withdraws a claim that was not answered.
+void KeyLoad::end_lease(const gossip::LoadResult& result) noexcept {
+  claim_wait_.reset();
+  if (const auto id = std::exchange(claim_, std::nullopt))
+    loader_.cache_.loop.end_claim(loader_.cache_.store.hash(miss_.key), *id, result);
+}
+
+// -- Loading -----------------------------------------------------------------------------------------
+
+void KeyLoad::begin_loader() {
+  phase_ = Phase::loading;
+  step_.emplace();
+  ++loader_.loads_;
+  if (refresh_) ++loader_.loads_refreshing_;
+}
+
+void KeyLoad::accept(std::optional<Loaded> loaded) {
+  loaded_ = std::move(loaded);
+  if (!loaded_) return;
+  if (loaded_->value.size() > crdt::limits::value_bytes_max) {
+    throw std::length_error{"geolru: the loader returned " + std::to_string(loaded_->value.size()) +
+                            " bytes; a value has at most " + std::to_string(crdt::limits::value_bytes_max)};
+  }
+  inherit_options(loaded_->options, options_);
+  loader_.cache_.policy.check(loaded_->options);
+}
+
+void KeyLoad::store() {
+  loader_.load_time_.add(step_->elapsed());
+  if (!loaded_) return store_nothing();
+  const EntryTerms terms = with_held_tags(loader_.cache_.policy.for_load(loaded_->options));
+  crdt::BlockRef block = write(loaded_->value, terms);
+  if (!block) {
+    ++loader_.loads_not_stored_;
+    block = crdt::BlockRef{crdt::Block::make({}, loaded_->value)};
+  }
+  loaded_.reset();
+  miss_.fill(*block);
+  complete({ResultKind::value, std::move(block)}, terms.attributes.tags);
+}
+
+/// A refresh that names no tags keeps those of the held entry. `Options::loader` cannot name any, and must
+/// not take an entry out of the reach of `erase_tag`.
+EntryTerms KeyLoad::with_held_tags(EntryTerms terms) const {
+  if (refresh_ && terms.attributes.tags.empty()) terms.attributes.tags = refresh_->held().attributes().tags();
+  return terms;
+}
+
+/// Returns the new entry, or null if it was not stored.
+crdt::BlockRef KeyLoad::write(std::string_view value, const EntryTerms& terms) {
+  const Loader::Parts& cache = loader_.cache_;
+  const WriteThrottle::Permit permit{cache.throttle, miss_.key.size() + value.size()};
+  auto written = cache.store.finish_load(*std::move(seat_.load), miss_.key, value, terms.ttl,
+                                         cache.clock.now(), terms.attributes);
+  if (!written) return {};
+  cache.on_write(*written);
+  return std::move(written->block);
+}
+
+/// Remembers that the source has no value. Without an `empty_ttl`, only ends a value that would otherwise be
+/// served again: one that was being refreshed, or a stale one.
+void KeyLoad::store_nothing() {
+  const Loader::Parts& cache = loader_.cache_;
+  const EntryTerms terms = with_held_tags(cache.policy.for_empty_load(options_));
+  if (terms.ttl != crdt::Ms::zero()) {
+    static_cast<void>(write({}, terms));
+  } else if (refresh_ || is_held_stale()) {
+    const auto written = cache.store.finish_load_empty(*std::move(seat_.load), miss_.key, cache.clock.now());
+    if (written) cache.on_write(*written);
+  }
+  ++loader_.loads_empty_;
+  miss_.value->reset();
+  complete({.kind = ResultKind::nothing}, terms.attributes.tags);
+}
+
+void KeyLoad::complete(const gossip::LoadResult& result, const std::optional<crdt::Tags>& tags) {
+  // The lease ends first. Otherwise the next caller would find it held by this node, and load outside the
+  // rounds.
+  end_lease(result);
+  loader_.flights_.end(miss_.key, seat_, {.value = *miss_.value, .tags = tags});
+}
+
+void KeyLoad::fail(const std::exception_ptr& error) {
+  error_ = error;
+  if (loader_.cache_.inherited) return;
+  const bool was_loading = std::exchange(phase_, Phase::ended) == Phase::loading;
+  follower_.reset();
+  fetching_.reset();
+  if (was_loading) ++loader_.loads_failed_;
+  end_lease({.kind = was_loading ? ResultKind::failed : ResultKind::none});
+  if (leads()) loader_.flights_.end(miss_.key, seat_, {.error = error});
+  if (!is_caller_served_ && !(*miss_.value = take_stale())) return;
+  error_ = nullptr;
+  if (was_loading) loader_.failure_log_.note(error);
+}
+
+bool KeyLoad::is_held_stale() const {
+  const Loader::Parts& cache = loader_.cache_;
+  const crdt::WallMs now = cache.clock.now();
+  const crdt::BlockRef held = cache.store.get_held(miss_.key, now);
+  return held && held->fresh_until() <= cache.store.clock().now(now);
+}
+
+/// Returns the held entry if it has a stale period, whether or not that has begun.
+crdt::BlockRef KeyLoad::find_stale() const {
+  if (options_.stale_if_error == crdt::Ms::zero()) return {};
+  crdt::BlockRef held = loader_.cache_.store.get_held(miss_.key, loader_.cache_.clock.now());
+  if (!held || held->is_absent() || held->fresh_until() == held->expires() || !miss_.accepts(*held))
+    return {};
+  return held;
+}
+
+std::optional<Value> KeyLoad::take_stale() {
+  const crdt::BlockRef held = find_stale();
+  if (!held) return std::nullopt;
+  ++loader_.stale_served_;
+  return std::optional<Value>{std::in_place, *held, held->value()};
+}
+
+// -- Following ---------------------------------------------------------------------------------------
+
+Poll KeyLoad::follow() {
+  std::optional<Flight::Outcome> outcome = seat_.flight->outcome();
+  if (!outcome && gossip::steady_now() < deadline_) return deadline_;
+  follower_.reset();
+  if (!outcome) {
+    if (!loader_.take_stored(miss_)) *miss_.value = take_stale();
+  } else if (outcome->error) {
+    fail(outcome->error);
+  } else if (may_take(*outcome)) {
+    *miss_.value = std::move(outcome->value);
+  } else {
+    phase_ = Phase::missed;
+  }
+  return finished;
+}
+
+/// A loader may add a tag that was erased after its load began. A call that began after that erase must not
+/// take the result. The next flight begins after the call, so this refuses one result at most.
+bool KeyLoad::may_take(const Flight::Outcome& outcome) const {
+  if (outcome.is_abandoned) return false;
+  if (tag_erases_ <= outcome.load.tag_erases) return true;
+  return outcome.tags && !loader_.cache_.store.is_tag_erased_since(outcome.load, *outcome.tags);
+}
+
+}  // namespace geolru

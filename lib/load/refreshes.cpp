@@ -1,0 +1,61 @@
+#include "lib/load/refreshes.hpp"
+
+#include <algorithm>
+
+namespace geolru {
+
+Refreshes::Attempt::~Attempt() {
+  if (held_ && !refreshes_.inherited_) refreshes_.end(*this);
+}
+
+bool Refreshes::Attempt::is_needed() const {
+  const crdt::BlockRef served = refreshes_.store_.get_unused(held_->key(), refreshes_.clock_.now());
+  return served && served->as_of() == held_->as_of();
+}
+
+std::optional<Refreshes::Attempt> Refreshes::try_begin(const crdt::Block& hit) {
+  if (hit.refresh_at() == crdt::WallMs::max()) return std::nullopt;
+  const crdt::WallMs now = clock_.now();
+  if (store_.clock().now(now) < hit.refresh_at()) return std::nullopt;
+  // A load within `max_drift` of the entry's write would expire within `max_drift` too (see crdt::Load).
+  if (store_.options().replicated && now <= hit.as_of().ms() + store_.options().max_drift)
+    return std::nullopt;
+
+  const crdt::KeyHash hash = store_.hash(hit.key());
+  const crdt::Lock lock{mutex_};
+  if (!keys_.contains(hash) && !make_room(now)) return std::nullopt;
+  State& state = keys_[hash];
+  if (state.is_running) return std::nullopt;
+  if (state.as_of != hit.as_of()) state = {.as_of = hit.as_of()};
+  if (now < state.retry_at) return std::nullopt;
+  state.is_running = true;
+  return Attempt{*this, hit};
+}
+
+/// Returns whether another key fits. A full table forgets the keys whose back-off is over.
+bool Refreshes::make_room(crdt::WallMs now) {
+  if (keys_.size() >= refreshes_max && now >= prune_at_) {
+    prune_at_ = now + refresh_retry_min;
+    std::erase_if(keys_,
+                  [now](const auto& key) { return !key.second.is_running && key.second.retry_at <= now; });
+  }
+  return keys_.size() < refreshes_max;
+}
+
+void Refreshes::end(const Attempt& attempt) {
+  const bool backs_off = attempt.is_needed();
+  const crdt::KeyHash hash = store_.hash(attempt.held().key());
+  const crdt::WallMs now = clock_.now();
+  const crdt::Lock lock{mutex_};
+  const auto key = keys_.find(hash);
+  if (!backs_off) {
+    keys_.erase(key);
+    return;
+  }
+  State& state = key->second;
+  state.is_running = false;
+  state.retry_at = now + state.delay;
+  state.delay = std::min(2 * state.delay, refresh_retry_max);
+}
+
+}  // namespace geolru

@@ -1,0 +1,70 @@
+// lib/load/refreshes.hpp – decides which hit starts the refresh of an ageing value (`Options::refresh_after`): one
+// at a time for each key, with exponential back-off while the value stays the same. Thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <unordered_map>
+
+#include "crdt/mutex.hpp"
+#include "crdt/store/store.hpp"
+#include "gossip/transport/node_clock.hpp"
+
+namespace geolru {
+
+/// Maximum number of keys whose refresh runs or backs off. Other values are served without a refresh.
+inline constexpr std::size_t refreshes_max = 16'384;
+inline constexpr crdt::Ms refresh_retry_min{100};
+inline constexpr crdt::Ms refresh_retry_max{10'000};
+
+class Refreshes {
+ public:
+  /// The permission to refresh one entry. Destroying it ends the attempt, and starts the back-off unless the
+  /// entry has been replaced.
+  class Attempt {
+   public:
+    Attempt(Attempt&& other) noexcept = default;
+    ~Attempt();
+
+    /// The entry that is refreshed.
+    [[nodiscard]] const crdt::Block& held() const { return *held_; }
+    /// Returns whether the store still serves that entry.
+    [[nodiscard]] bool is_needed() const;
+
+   private:
+    friend class Refreshes;
+    Attempt(Refreshes& refreshes, const crdt::Block& held)
+        : refreshes_{refreshes}, held_{crdt::BlockRef::share(&held)} {}
+
+    Refreshes& refreshes_;
+    crdt::BlockRef held_;  // Null after a move.
+  };
+
+  /// `inherited` is true in a forked child. The constructor does not use its arguments.
+  Refreshes(crdt::Store& store, gossip::NodeClock& clock, const bool& inherited)
+      : store_{store}, clock_{clock}, inherited_{inherited} {}
+
+  /// Called for a hit. Returns nullopt unless the entry is due and the caller should refresh it.
+  [[nodiscard]] std::optional<Attempt> try_begin(const crdt::Block& hit);
+
+ private:
+  struct State {
+    crdt::Hlc as_of;  // Identifies the entry. A new entry of the key starts without a back-off.
+    bool is_running = false;
+    crdt::WallMs retry_at{};
+    crdt::Ms delay = refresh_retry_min;
+  };
+
+  [[nodiscard]] bool make_room(crdt::WallMs now) REQUIRES(mutex_);
+  void end(const Attempt& attempt);
+
+  crdt::Store& store_;
+  gossip::NodeClock& clock_;
+  const bool& inherited_;
+
+  crdt::AdaptiveMutex mutex_;
+  std::unordered_map<crdt::KeyHash, State> keys_ GUARDED_BY(mutex_);
+  crdt::WallMs prune_at_ GUARDED_BY(mutex_){};
+};
+
+}  // namespace geolru

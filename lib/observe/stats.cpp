@@ -1,0 +1,131 @@
+// lib/observe/stats.cpp – statistics, members and staleness of a Cache; see geolru/cache.hpp.
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include <geolru/cache.hpp>
+
+#include "crdt/hexadecimal.hpp"
+#include "lib/cache_impl.hpp"
+
+namespace geolru {
+namespace {
+
+bool is_alive(gossip::Liveness liveness) {
+  return liveness == gossip::Liveness::alive || liveness == gossip::Liveness::suspect;
+}
+
+MemberState to_state(gossip::Liveness liveness) {
+  switch (liveness) {
+    case gossip::Liveness::alive:
+      return MemberState::alive;
+    case gossip::Liveness::suspect:
+      return MemberState::suspect;
+    case gossip::Liveness::unreachable:
+      return MemberState::unreachable;
+    case gossip::Liveness::left:
+      break;
+  }
+  return MemberState::left;
+}
+
+Member to_member(gossip::MemberView&& view) {
+  return {.name = std::move(view.name),
+          .region = std::move(view.region),
+          .address = std::move(view.address),
+          .self = view.self,
+          .alive = is_alive(view.liveness),
+          .suspect = view.liveness == gossip::Liveness::suspect,
+          .linked = view.linked,
+          .round_trip = view.round_trip,
+          .lag = view.lag.value_or(crdt::Ms{0}),
+          .congestion = std::move(view.congestion),
+          .clock_offset = view.clock_offset,
+          .held_back = view.held_back,
+          .origin = to_hexadecimal(view.origin),
+          .since = std::chrono::system_clock::time_point{view.since.time_since_epoch()},
+          .state = to_state(view.liveness),
+          .lag_known = view.lag.has_value()};
+}
+
+void add(Stats& stats, const crdt::StoreStats& store, crdt::WallMs now) {
+  static_cast<StoreCounters&>(stats) = store;
+  stats.entries = store.live;
+  stats.stubs = store.stubs;
+  stats.bytes = store.bytes;
+  stats.capacity_bytes = store.capacity_bytes;
+  stats.resident_bytes = store.resident_bytes;
+  stats.reserve_bytes = store.reserve_bytes;
+  stats.pinned_bytes = store.pinned_bytes;
+  if (store.horizon != crdt::WallMs{}) stats.stub_horizon = std::max(now - store.horizon, crdt::Ms::zero());
+}
+
+}  // namespace
+
+std::string to_hexadecimal(crdt::Origin origin) {
+  std::string digits;
+  crdt::append_hexadecimal(digits, static_cast<std::uint64_t>(origin));
+  return digits;
+}
+
+std::vector<Staleness> Cache::staleness() const {
+  std::map<std::string, gossip::RegionStaleness> ages;
+  if (!impl().closed.load(std::memory_order_acquire)) {
+    impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { ages = engine.staleness(now); });
+  }
+  std::vector<Staleness> regions;
+  regions.reserve(ages.size());
+  for (auto& [region, behind] : ages)
+    regions.push_back({.region = region, .age = behind.age, .age_of_all = behind.age_of_all});
+  return regions;
+}
+
+std::vector<Member> Cache::members() const {
+  if (impl().closed.load(std::memory_order_acquire)) {
+    return {{.name = impl().name, .region = impl().region, .self = true, .lag_known = true}};
+  }
+  std::vector<gossip::MemberView> views;
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { views = engine.members(now); });
+  std::vector<Member> members;
+  members.reserve(views.size());
+  for (gossip::MemberView& view : views) members.push_back(to_member(std::move(view)));
+  return members;
+}
+
+Health Cache::health() const {
+  Health health{.ready = true, .caught_up = true, .warm = true};
+  if (!impl().replicated || impl().closed.load(std::memory_order_acquire)) return health;
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
+  // The engine sees a failed TLS handshake only as a connection that has ended.
+  const TlsCounters tls = impl().loop.tls_stats();
+  const auto isolated = std::ranges::find(health.problems, "seed_unreachable", &Problem::code);
+  if (isolated != health.problems.end() &&
+      tls.tls_wrong_secret + tls.tls_wrong_certificate + tls.tls_refused_by_peers != 0) {
+    health.problems.insert(
+        isolated, {.code = "refused",
+                   .text = "TLS handshakes have been refused; check that all nodes have the same cluster "
+                           "name, and the same secret or certificates of one CA"});
+  }
+  return health;
+}
+
+Stats Cache::stats() const {
+  Stats stats;
+  stats.origin = to_hexadecimal(impl().store.self());
+  add(stats, impl().store.stats(), impl().clock.now());
+  stats.writes_delayed = impl().throttle.delayed();
+  impl().loader.add_counters(stats);
+  static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
+  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now) {
+    static_cast<ReplicationCounters&>(stats) = engine.stats();
+    stats.clock_offset = engine.clock_offset();
+    stats.clock_is_wrong = engine.clock_is_wrong();
+    stats.clocks_apart = engine.clocks_apart();
+  });
+  const std::vector<Member> known = members();
+  stats.members = static_cast<std::size_t>(std::ranges::count_if(known, &Member::alive));
+  stats.members_linked = static_cast<std::size_t>(std::ranges::count_if(known, &Member::linked));
+  return stats;
+}
+
+}  // namespace geolru
