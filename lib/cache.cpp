@@ -33,8 +33,7 @@ Cache::Cache(Options options) {
   // destroyed.
   impl_->fork_registration.emplace(
       [](void* cache) {
-        Impl* const impl = static_cast<Cache*>(cache)->impl_.release();
-        impl->inherited = true;
+        [[maybe_unused]] const Impl* const abandoned = static_cast<Cache*>(cache)->impl_.release();
       },
       this);
 }
@@ -105,7 +104,7 @@ std::optional<WriteToken> Cache::update_with(
   impl().policy.check(options);
   for (;; fetched = nullptr) {
     crdt::BlockRef held = impl().store.get_unused(key, impl().clock.now());
-    if (!held && fetched != nullptr && fetched->has_key(key) && impl().loader.is_latest(*fetched))
+    if (!held && fetched != nullptr && fetched->has_key(key) && impl().values.is_latest(*fetched))
       held = crdt::BlockRef::share(fetched);
     const std::optional<std::string> value = change(held ? std::optional{held->value()} : std::nullopt);
     if (!value) return std::nullopt;

@@ -67,7 +67,7 @@ void Cache::fetch_entries_async(std::span<const EntryRequest> requests, FetchEnt
 KeyPresence Cache::presence(std::string_view key) const {
   if (contains(key)) return KeyPresence::held;
   Impl& cache = impl();
-  if (!cache.loader.has_peers_to_ask()) return KeyPresence::absent;
+  if (!cache.peers.has_any()) return KeyPresence::absent;
   const std::optional<crdt::Version> wanted = cache.store.wanted(cache.store.hash(key), cache.clock.now());
   if (wanted && *wanted != crdt::Version{}) return KeyPresence::elsewhere;
   if (contains(key)) return KeyPresence::held;  // The value arrived between the two look-ups.
@@ -75,7 +75,7 @@ KeyPresence Cache::presence(std::string_view key) const {
 }
 
 bool Cache::is_current(const FetchedEntry& entry) const {
-  return entry.block && impl().loader.is_latest(*entry.block);
+  return entry.block && impl().values.is_latest(*entry.block);
 }
 
 std::uint64_t Cache::tag_hash(std::string_view tag) const {

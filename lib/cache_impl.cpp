@@ -40,17 +40,21 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
             setup.store.max_drift, elapsed_by(options.clock)},
       store{setup.store, setup.origin},
       policy{options, store, draw_unique()},
-      loader{{store, clock, loop, throttle, policy, inherited,
-              [this](const crdt::Written& written) { wrote(written); }},
-             replicated ? options.fetch_timeout : crdt::Ms::zero(),
-             options.load_wait,
-             options.reach},
+      peers{store,
+            clock,
+            loop,
+            {.fetch_timeout = replicated ? options.fetch_timeout : crdt::Ms::zero(),
+             .load_wait = options.load_wait,
+             .reach = options.reach}},
+      loader{
+          {store, clock, throttle, policy, peers, [this](const crdt::Written& written) { wrote(written); }},
+          loop},
       loop{with_restore(std::move(setup.loop)), store, clock} {
   log_snapshot_lines();
   if (!replicated) return;
   loop.on_progress([this] { note_progress(); });
-  loop.on_fetch_ended([this](const gossip::FetchEnded& ended) { loader.on_fetch_ended(ended); });
-  loop.on_claimed([this](const gossip::Claimed& claimed) { loader.on_claimed(claimed); });
+  loop.on_fetch_ended([this](const gossip::FetchEnded& ended) { peers.on_fetch_ended(ended); });
+  loop.on_claimed([this](const gossip::Claimed& claimed) { peers.on_claimed(claimed); });
 }
 
 /// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses
@@ -95,7 +99,7 @@ void Cache::Impl::close() {
     if (!closed.load(std::memory_order_relaxed)) {
       loop.close(flush_for);
       closed.store(true, std::memory_order_release);
-      loader.close();
+      peers.close();
       note_progress();
       save_snapshot();
     }

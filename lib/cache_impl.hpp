@@ -140,13 +140,14 @@ struct GEOLRU_HIDDEN Cache::Impl {
   Watchers watchers{store, clock};
   WriteThrottle throttle{store};
   const EntryPolicy policy;
+  const HeldValues values{store, clock};
+  Peers peers;
   Loader loader;
   AsyncCalls async{loader};
   PrefixTypes prefix_types;
   std::atomic<bool> closed{false};
   std::atomic<std::uint32_t> writes_after_close{0};
 
-  bool inherited = false;  // True in a forked child, which must not touch any other member.
   std::optional<ForkRegistration> fork_registration;
 
   crdt::Mutex close_mutex;  // held while closing

@@ -66,7 +66,7 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
     check_key(key);
     loader.load({key, &value}, default_loader, {});
   } else {
-    loader.fetch_in_background(key);
+    peers.fetch_in_background(key);
   }
   return value;
 }
@@ -190,6 +190,6 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   return values;
 }
 
-void Cache::note_decode_miss(bool was_hit) { impl().loader.note_decode_miss(was_hit); }
+void Cache::note_decode_miss(bool was_hit) { impl().loader.counts().note_decode_miss(was_hit); }
 
 }  // namespace geolru

@@ -25,6 +25,7 @@ constinit ForkRegistration* first GUARDED_BY(mutex) = nullptr;
 // them.
 constinit ForkRegistration* inherited GUARDED_BY(mutex) = nullptr;
 constinit std::atomic<std::uint64_t> registrations_made{0};
+constinit std::atomic<std::uint64_t> forks{0};  // Rises in each child, and never in the parent.
 
 }  // namespace
 
@@ -77,6 +78,7 @@ void ForkRegistration::after_in_parent() NOT_CHECKED {
 }
 
 void ForkRegistration::after_in_child() NOT_CHECKED {
+  ++forks;
   gossip::transport::Chore::after_fork(true);
   gossip::transport::OpenFiles::after_fork(true);
   crdt::Arena::after_fork_in_child();
@@ -89,6 +91,8 @@ void ForkRegistration::after_in_child() NOT_CHECKED {
   }
   mutex.unlock();
 }
+
+std::uint64_t HomeProcess::forks_since_start() { return forks.load(std::memory_order_relaxed); }
 
 void refuse_inherited() {
   throw std::logic_error{

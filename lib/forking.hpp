@@ -40,6 +40,18 @@ class ForkRegistration {
   ForkRegistration** place_ = nullptr;  // Invariant: `*place_ == this`.
 };
 
+/// Remembers the process in which an object was made.
+class HomeProcess {
+ public:
+  /// Returns true in a forked child, where the object's threads do not exist and its locks may be held for ever.
+  [[nodiscard]] bool is_inherited() const { return forks_ != forks_since_start(); }
+
+ private:
+  [[nodiscard]] static std::uint64_t forks_since_start();
+
+  std::uint64_t forks_ = forks_since_start();
+};
+
 /// Throws the std::logic_error that a call on a parent's cache gets in a forked child.
 [[noreturn]] void refuse_inherited();
 

@@ -25,6 +25,7 @@ lib_sources = files(
   'load/flights.cpp',
   'load/key_load.cpp',
   'load/loader.cpp',
+  'load/peers.cpp',
   'load/refreshes.cpp',
   'observe/cache_observe.cpp',
   'observe/log.cpp',

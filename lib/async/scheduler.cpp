@@ -1,7 +1,5 @@
 #include "lib/async/scheduler.hpp"
 
-#include <unistd.h>
-
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -54,11 +52,9 @@ class Scheduler::Polling {
 };
 
 Scheduler::Scheduler(std::size_t threads_max, std::size_t jobs_max)
-    : threads_max_{threads_max}, jobs_max_{jobs_max}, process_{::getpid()} {}
+    : threads_max_{threads_max}, jobs_max_{jobs_max} {}
 
 bool Scheduler::depends_on_this_thread() { return Polling::is_this_thread_needed(); }
-
-bool Scheduler::is_inherited() const { return ::getpid() != process_; }
 
 void Scheduler::start_here(const std::shared_ptr<Job>& job) {
   crdt::WaitableLock lock{mutex_};

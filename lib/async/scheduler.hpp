@@ -11,6 +11,7 @@
 
 #include "crdt/mutex.hpp"
 #include "lib/async/wakeup.hpp"
+#include "lib/forking.hpp"
 
 namespace geolru {
 
@@ -37,8 +38,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   /// thread of its scheduler, or it is cancelling the jobs.
   [[nodiscard]] static bool depends_on_this_thread();
 
-  /// Returns true in a forked child, where the scheduler's locks and threads belong to the parent.
-  [[nodiscard]] bool is_inherited() const;
+  [[nodiscard]] bool is_inherited() const { return home_.is_inherited(); }
 
  private:
   /// The jobs that are not being polled, by the time of their next poll. Moving a job allocates nothing.
@@ -52,7 +52,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   void work();
 
   const std::size_t threads_max_, jobs_max_;
-  const int process_;
+  const HomeProcess home_;
 
   crdt::Mutex mutex_;
   std::condition_variable changed_;

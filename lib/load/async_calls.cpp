@@ -42,7 +42,8 @@ class AsyncFetch final : public Scheduler::Job {
   Poll advance() {
     if (!turn_) turn_.emplace(calls_.fetch_turns_, misses_.size(), *this);
     if (!turn_->is_granted()) return no_deadline;
-    if (!fetching_) fetching_.emplace(calls_.loader_, misses_, Fetching::Then::returns, *this);
+    if (!fetching_)
+      fetching_.emplace(calls_.loader_.context().peers, misses_, Fetching::Then::returns, *this);
     return fetching_->poll();
   }
 
@@ -142,8 +143,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
         options_{std::move(options)},
         source_{std::move(source)},
         done_{std::move(done)} {
-    load_.emplace(calls.loader_, Miss{key_, &value_, rejected_ ? &*rejected_ : nullptr}, options_, *this,
-                  std::move(refresh));
+    load_.emplace(calls.loader_.context(), Miss{key_, &value_, rejected_ ? &*rejected_ : nullptr}, options_,
+                  *this, std::move(refresh));
   }
 
  private:
@@ -200,7 +201,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   /// Polls a step that waits for other nodes, once it is the call's turn.
   Poll in_turn(Poll (KeyLoad::*step)()) {
     if (!turn_) {
-      if (!calls_.loader_.may_fetch()) return finished;
+      if (!calls_.loader_.context().peers.may_ask()) return finished;
       require_thread();
       turn_.emplace(calls_.claim_turns_, 1, *this);
     }
@@ -279,7 +280,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
 
 void AsyncCalls::fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values,
                        FetchManyCallback done) {
-  std::erase_if(misses, [this](const Miss& miss) { return !loader_.is_worth_fetching(miss); });
+  std::erase_if(misses,
+                [this](const Miss& miss) { return !loader_.context().peers.is_worth_fetching(miss); });
   if (misses.empty()) return deliver(done, std::move(values));
   callbacks_->start_here(
       std::make_shared<AsyncFetch>(*this, std::move(misses), std::move(values), std::move(done)));

@@ -45,7 +45,7 @@ class AsyncCalls {
 
   /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
   void stop() {
-    loader_.stop_logging();
+    loader_.context().failure_log.mute();  // The loads that end now need no warning.
     callbacks_->stop();  // First, because a refresh may be waiting for an asynchronous load.
     refreshers_->stop();
   }

@@ -15,7 +15,7 @@ class FailureLog {
   /// Minimum time between two lines. While a database is down, every load fails.
   static constexpr crdt::Ms interval{60'000};
 
-  /// The constructor does not use its arguments.
+  /// Only stores the references, so their objects may be constructed later.
   FailureLog(gossip::Loop& loop, gossip::NodeClock& clock) : loop_{loop}, clock_{clock} {}
 
   /// Logs the message of `error`. Ignores an exception without a message.

@@ -5,12 +5,12 @@
 
 namespace geolru {
 
-Fetching::Fetching(Loader& loader, std::span<const Miss> misses, Then then, Waker& waker,
+Fetching::Fetching(Peers& peers, std::span<const Miss> misses, Then then, Waker& waker,
                    gossip::SteadyMs deadline)
-    : loader_{loader},
+    : peers_{peers},
       then_{then},
       waker_{waker},
-      deadline_{std::min(deadline, deadline_after(loader.fetch_timeout_))} {
+      deadline_{std::min(deadline, deadline_after(peers.limits().fetch_timeout))} {
   begin_round(misses);
 }
 
@@ -18,25 +18,15 @@ Fetching::Fetching(Loader& loader, std::span<const Miss> misses, Then then, Wake
 void Fetching::begin_round(std::span<const Miss> misses) {
   std::vector<gossip::FetchRequest> wanted;
   for (const Miss& miss : misses) {
-    if (!loader_.is_worth_fetching(miss)) continue;
-    wanted.push_back(request_for(miss));
-    requests_.emplace_back(miss, loader_.fetches_, wanted.back().id, waker_);
+    if (!peers_.is_worth_fetching(miss)) continue;
+    wanted.push_back(peers_.request_for(miss, then_ == Then::loads));
+    requests_.emplace_back(miss, peers_.fetch_waits(), wanted.back().id, waker_);
   }
-  const std::size_t asked = wanted.empty() ? 0 : loader_.cache_.loop.fetch(wanted);
+  const std::size_t asked = wanted.empty() ? 0 : peers_.fetch(wanted);
   for (; requests_.size() > asked; requests_.pop_back()) {
     if (asked != 0) not_asked_.push_back(requests_.back().miss);
   }
   std::ranges::reverse(not_asked_);
-}
-
-gossip::FetchRequest Fetching::request_for(const Miss& miss) const {
-  using Purpose = gossip::FetchRequest::Purpose;
-  const Purpose of_fetch = miss.options.rewrites ? Purpose::rewrite : Purpose::fetch;
-  return {.hash = loader_.cache_.store.hash(miss.key),
-          .id = gossip::FetchId{++loader_.last_fetch_},
-          .reach = to_engine(miss.options.reach.value_or(loader_.reach_)),
-          .purpose = then_ == Then::loads ? Purpose::load : of_fetch,
-          .load_time = loader_.load_time_.average()};
 }
 
 Poll Fetching::poll() {
@@ -46,7 +36,7 @@ Poll Fetching::poll() {
     take_result(requests_.front());
     requests_.pop_front();
     if (requests_.empty() && has_time) begin_round(std::exchange(not_asked_, {}));
-    if (requests_.empty()) loader_.note_wait(began_);
+    if (requests_.empty()) peers_.note_wait(began_);
   }
   return finished;
 }
@@ -55,11 +45,11 @@ Poll Fetching::poll() {
 /// longer stored, as long as its stub is the key's latest write.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
-  if (loader_.take_stored(miss)) return;
+  if (peers_.held().take(miss)) return;
   const std::optional<crdt::Outgoing> fetched = request.wait.take_answer();
   if (!fetched || !fetched->block) return;
   const crdt::Block& entry = *fetched->block;
-  if (entry.has_key(miss.key) && miss.accepts(entry) && loader_.is_latest(entry)) miss.fill(entry);
+  if (entry.has_key(miss.key) && miss.accepts(entry) && peers_.held().is_latest(entry)) miss.fill(entry);
 }
 
 }  // namespace geolru

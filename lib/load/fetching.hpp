@@ -7,14 +7,9 @@
 #include <span>
 #include <vector>
 
-#include "lib/load/loader.hpp"
+#include "lib/load/peers.hpp"
 
 namespace geolru {
-
-static_assert(static_cast<int>(Reach::automatic) == static_cast<int>(gossip::Reach::automatic) &&
-              static_cast<int>(Reach::region) == static_cast<int>(gossip::Reach::region) &&
-              static_cast<int>(Reach::everywhere) == static_cast<int>(gossip::Reach::everywhere));
-[[nodiscard]] inline gossip::Reach to_engine(Reach reach) { return static_cast<gossip::Reach>(reach); }
 
 class Fetching {
  public:
@@ -22,27 +17,24 @@ class Fetching {
   enum class Then : std::uint8_t { returns, loads };
 
   /// Sends the first requests. The fetch ends after `fetch_timeout`, or at `deadline` if that is earlier.
-  Fetching(Loader& loader, std::span<const Miss> misses, Then then, Waker& waker,
+  Fetching(Peers& peers, std::span<const Miss> misses, Then then, Waker& waker,
            gossip::SteadyMs deadline = no_deadline);
 
   /// Fills in the values that have come.
   [[nodiscard]] Poll poll();
 
  private:
-  using FetchWaits = Waits<gossip::FetchId, crdt::Outgoing>;
-
   struct Request {
-    Request(const Miss& wanted, FetchWaits& waits, gossip::FetchId id, Waker& waker)
+    Request(const Miss& wanted, Peers::FetchWaits& waits, gossip::FetchId id, Waker& waker)
         : miss{wanted}, wait{waits, id, waker} {}
     Miss miss;
-    FetchWaits::Wait wait;
+    Peers::FetchWaits::Wait wait;
   };
 
   void begin_round(std::span<const Miss> misses);
-  [[nodiscard]] gossip::FetchRequest request_for(const Miss& miss) const;
   void take_result(Request& request);
 
-  Loader& loader_;
+  Peers& peers_;
   const Then then_;
   const Stopwatch began_;
   Waker& waker_;

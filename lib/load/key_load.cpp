@@ -19,44 +19,42 @@ std::exception_ptr current_error() noexcept {
   }
 }
 
-KeyLoad::KeyLoad(Loader& loader, const Miss& miss, const SetOptions& options, Waker& waker,
+KeyLoad::KeyLoad(LoadContext& context, const Miss& miss, const SetOptions& options, Waker& waker,
                  std::optional<Refreshes::Attempt> refresh)
-    : loader_{loader},
+    : context_{context},
       miss_{miss.key, miss.value, miss.rejected, {.reach = options.reach}},
       options_{options},
       waker_{waker},
       deadline_{deadline_after(options.wait_at_most)},
-      tag_erases_{loader.cache_.store.tag_erases()},
+      tag_erases_{context.store.tag_erases()},
       refresh_{std::move(refresh)} {}
 
 KeyLoad::~KeyLoad() {
-  if (!loader_.cache_.inherited) return;
+  if (!context_.home.is_inherited()) return;
   if (seat_.load) seat_.load->abandon();
   if (follower_) follower_->abandon();
 }
 
 void KeyLoad::join(Flights::Sharing sharing) {
-  const Loader::Parts& cache = loader_.cache_;
   phase_ = Phase::joined;
-  const crdt::Tags tags = cache.policy.tags_of(options_);
+  const crdt::Tags tags = context_.policy.tags_of(options_);
   if (refresh_) {
-    if (!loader_.is_closed() && refresh_->is_needed())
-      seat_ = loader_.flights_.begin_unless_running(miss_.key, tags, cache.clock.now());
+    if (!context_.peers.is_closed() && refresh_->is_needed())
+      seat_ = context_.flights.begin_unless_running(miss_.key, tags, context_.clock.now());
     if (!leads()) end_lease({});
     return;
   }
   if (is_known_absent()) return;
-  seat_ = loader_.flights_.join(miss_, tags, sharing, cache.clock.now());
+  seat_ = context_.flights.join(miss_, tags, sharing, context_.clock.now());
   if (!seat_.flight || seat_.leads) return;
   follower_.emplace(*seat_.flight, waker_);
-  ++loader_.loads_shared_;
+  context_.counts.count(&LoadCounters::loads_shared);
 }
 
 /// Returns whether the store remembers that the source has no value. Takes no lock, and counts as a use of
 /// that entry or of a stale one, so that eviction keeps those which are asked for.
 bool KeyLoad::is_known_absent() const {
-  const Loader::Parts& cache = loader_.cache_;
-  const crdt::BlockRef held = cache.store.get_held(miss_.key, cache.clock.now());
+  const crdt::BlockRef held = context_.store.get_held(miss_.key, context_.clock.now());
   return held && held->is_absent();
 }
 
@@ -64,7 +62,7 @@ bool KeyLoad::is_known_absent() const {
 
 Poll KeyLoad::claim_refresh() {
   if (!claim_wait_) {
-    if (!loader_.may_fetch() || !loader_.cache_.store.shares_keys()) return finished;
+    if (!context_.peers.may_ask() || !context_.store.shares_keys()) return finished;
     claim_lease();
   }
   std::optional<gossip::Claimed> claimed;
@@ -78,12 +76,12 @@ Poll KeyLoad::claim_refresh() {
 
 Poll KeyLoad::ask_other_nodes() {
   if (phase_ == Phase::joined) {
-    if (refresh_ || !loader_.may_fetch()) return finished;
+    if (refresh_ || !context_.peers.may_ask()) return finished;
     phase_ = Phase::asking;
-    if (loader_.cache_.store.shares_keys()) {
+    if (context_.store.shares_keys()) {
       claim_lease();
     } else {
-      fetching_.emplace(loader_, std::span{&miss_, 1}, Fetching::Then::loads, waker_);
+      fetching_.emplace(context_.peers, std::span{&miss_, 1}, Fetching::Then::loads, waker_);
     }
   }
   if (claim_wait_) {
@@ -99,20 +97,16 @@ Poll KeyLoad::ask_other_nodes() {
     fetching_.reset();
   }
   // The load begins anew, so that writes during the wait for other nodes do not void it.
-  if (leads() && (*miss_.value || !loader_.flights_.restart(miss_, loader_.cache_.clock.now(), seat_)))
-    complete();
+  if (leads() && (*miss_.value || !context_.flights.restart(miss_, context_.clock.now(), seat_))) complete();
   return finished;
 }
 
 void KeyLoad::claim_lease() {
-  const gossip::ClaimId id{++loader_.last_claim_};
-  claim_wait_.emplace(loader_.claims_, id, waker_);
-  claim_ = id;
   claimed_at_ = gossip::steady_now();
   step_.emplace();
   is_lease_taken_ = false;
   const bool reports_taken = refresh_ || deadline_ != no_deadline;
-  loader_.cache_.loop.claim(loader_.cache_.store.hash(miss_.key), id, reports_taken);
+  claim_ = context_.peers.claim(miss_.key, reports_taken, claim_wait_, waker_);
 }
 
 /// Sets `answer` when it finishes.
@@ -123,10 +117,11 @@ Poll KeyLoad::await_lease(std::optional<gossip::Claimed>& answer) {
     answer.reset();
   }
   // The engine answers within `load_wait`, unless the loop thread is held up.
-  const gossip::SteadyMs give_up_at = claimed_at_ + loader_.load_wait_ + loader_.fetch_timeout_;
-  if (!answer && loader_.may_fetch() && gossip::steady_now() < give_up_at) return give_up_at;
+  const gossip::SteadyMs give_up_at =
+      claimed_at_ + context_.peers.limits().load_wait + context_.peers.limits().fetch_timeout;
+  if (!answer && context_.peers.may_ask() && gossip::steady_now() < give_up_at) return give_up_at;
   claim_wait_.reset();
-  loader_.note_wait(*step_);
+  context_.peers.note_wait(*step_);
   if (answer && answer->answer != Answer::granted) claim_.reset();
   if (!answer) answer = gossip::Claimed{.answer = Answer::alone};
   return finished;
@@ -137,32 +132,31 @@ Poll KeyLoad::await_lease(std::optional<gossip::Claimed>& answer) {
 bool KeyLoad::gives_way() {
   if (!is_lease_taken_ || !(*miss_.value = take_stale())) return false;
   end_lease({});
-  loader_.flights_.end(miss_.key, seat_, {.is_abandoned = true});
+  context_.flights.end(miss_.key, seat_, {.is_abandoned = true});
   return true;
 }
 
 void KeyLoad::on_claimed(const gossip::Claimed& claimed) {
   if (claimed.answer == Answer::shared) {
     // A stored value comes from the write that overtook the shared load, or from a later load.
-    if (loader_.take_stored(miss_) || !claimed.value) return complete();
+    if (context_.peers.held().take(miss_) || !claimed.value) return complete();
     if (miss_.accepts(*claimed.value)) {
       miss_.fill(*claimed.value);
       return complete();
     }
   }
   // The fetch of the previous loader found no fresh value, but this node may need a stale one.
-  if (claimed.was_fetched && loader_.cache_.policy.stale_period_of(options_) == crdt::Ms::zero()) return;
+  if (claimed.was_fetched && context_.policy.stale_period_of(options_) == crdt::Ms::zero()) return;
   // `load_wait` limits the wait for the lease and the fetch together.
-  const bool is_limited = loader_.load_wait_ != crdt::Ms::zero();
-  fetching_.emplace(loader_, std::span{&miss_, 1}, Fetching::Then::loads, waker_,
-                    is_limited ? claimed_at_ + loader_.load_wait_ : no_deadline);
+  const bool is_limited = context_.peers.limits().load_wait != crdt::Ms::zero();
+  fetching_.emplace(context_.peers, std::span{&miss_, 1}, Fetching::Then::loads, waker_,
+                    is_limited ? claimed_at_ + context_.peers.limits().load_wait : no_deadline);
 }
 
 /// Tells the region how the load ended, or withdraws a claim that was not answered.
 void KeyLoad::end_lease(const gossip::LoadResult& result) noexcept {
   claim_wait_.reset();
-  if (const auto id = std::exchange(claim_, std::nullopt))
-    loader_.cache_.loop.end_claim(loader_.cache_.store.hash(miss_.key), *id, result);
+  if (const auto id = std::exchange(claim_, std::nullopt)) context_.peers.end_claim(miss_.key, *id, result);
 }
 
 // -- Loading -----------------------------------------------------------------------------------------
@@ -170,8 +164,8 @@ void KeyLoad::end_lease(const gossip::LoadResult& result) noexcept {
 void KeyLoad::begin_loader() {
   phase_ = Phase::loading;
   step_.emplace();
-  ++loader_.loads_;
-  if (refresh_) ++loader_.loads_refreshing_;
+  context_.counts.count(&LoadCounters::loads);
+  if (refresh_) context_.counts.count(&LoadCounters::loads_refreshing);
 }
 
 void KeyLoad::accept(std::optional<Loaded> loaded) {
@@ -182,16 +176,16 @@ void KeyLoad::accept(std::optional<Loaded> loaded) {
                             " bytes; a value has at most " + std::to_string(crdt::limits::value_bytes_max)};
   }
   inherit_options(loaded_->options, options_);
-  loader_.cache_.policy.check(loaded_->options);
+  context_.policy.check(loaded_->options);
 }
 
 void KeyLoad::store() {
-  loader_.load_time_.add(step_->elapsed());
+  context_.peers.note_load(*step_);
   if (!loaded_) return store_nothing();
-  const EntryTerms terms = with_held_tags(loader_.cache_.policy.for_load(loaded_->options));
+  const EntryTerms terms = with_held_tags(context_.policy.for_load(loaded_->options));
   crdt::BlockRef block = write(loaded_->value, terms);
   if (!block) {
-    ++loader_.loads_not_stored_;
+    context_.counts.count(&LoadCounters::loads_not_stored);
     block = crdt::BlockRef{crdt::Block::make({}, loaded_->value)};
   }
   loaded_.reset();
@@ -208,27 +202,26 @@ EntryTerms KeyLoad::with_held_tags(EntryTerms terms) const {
 
 /// Returns the new entry, or null if it was not stored.
 crdt::BlockRef KeyLoad::write(std::string_view value, const EntryTerms& terms) {
-  const Loader::Parts& cache = loader_.cache_;
-  const WriteThrottle::Permit permit{cache.throttle, miss_.key.size() + value.size()};
-  auto written = cache.store.finish_load(*std::move(seat_.load), miss_.key, value, terms.ttl,
-                                         cache.clock.now(), terms.attributes);
+  const WriteThrottle::Permit permit{context_.throttle, miss_.key.size() + value.size()};
+  auto written = context_.store.finish_load(*std::move(seat_.load), miss_.key, value, terms.ttl,
+                                            context_.clock.now(), terms.attributes);
   if (!written) return {};
-  cache.on_write(*written);
+  context_.on_write(*written);
   return std::move(written->block);
 }
 
 /// Remembers that the source has no value. Without an `empty_ttl`, only ends a value that would otherwise be
 /// served again: one that was being refreshed, or a stale one.
 void KeyLoad::store_nothing() {
-  const Loader::Parts& cache = loader_.cache_;
-  const EntryTerms terms = with_held_tags(cache.policy.for_empty_load(options_));
+  const EntryTerms terms = with_held_tags(context_.policy.for_empty_load(options_));
   if (terms.ttl != crdt::Ms::zero()) {
     static_cast<void>(write({}, terms));
   } else if (refresh_ || is_held_stale()) {
-    const auto written = cache.store.finish_load_empty(*std::move(seat_.load), miss_.key, cache.clock.now());
-    if (written) cache.on_write(*written);
+    const auto written =
+        context_.store.finish_load_empty(*std::move(seat_.load), miss_.key, context_.clock.now());
+    if (written) context_.on_write(*written);
   }
-  ++loader_.loads_empty_;
+  context_.counts.count(&LoadCounters::loads_empty);
   miss_.value->reset();
   complete({.kind = ResultKind::nothing}, terms.attributes.tags);
 }
@@ -237,34 +230,33 @@ void KeyLoad::complete(const gossip::LoadResult& result, const std::optional<crd
   // The lease ends first. Otherwise the next caller would find it held by this node, and load outside the
   // rounds.
   end_lease(result);
-  loader_.flights_.end(miss_.key, seat_, {.value = *miss_.value, .tags = tags});
+  context_.flights.end(miss_.key, seat_, {.value = *miss_.value, .tags = tags});
 }
 
 void KeyLoad::fail(const std::exception_ptr& error) {
   error_ = error;
-  if (loader_.cache_.inherited) return;
+  if (context_.home.is_inherited()) return;
   const bool was_loading = std::exchange(phase_, Phase::ended) == Phase::loading;
   follower_.reset();
   fetching_.reset();
-  if (was_loading) ++loader_.loads_failed_;
+  if (was_loading) context_.counts.count(&LoadCounters::loads_failed);
   end_lease({.kind = was_loading ? ResultKind::failed : ResultKind::none});
-  if (leads()) loader_.flights_.end(miss_.key, seat_, {.error = error});
+  if (leads()) context_.flights.end(miss_.key, seat_, {.error = error});
   if (!is_caller_served_ && !(*miss_.value = take_stale())) return;
   error_ = nullptr;
-  if (was_loading) loader_.failure_log_.note(error);
+  if (was_loading) context_.failure_log.note(error);
 }
 
 bool KeyLoad::is_held_stale() const {
-  const Loader::Parts& cache = loader_.cache_;
-  const crdt::WallMs now = cache.clock.now();
-  const crdt::BlockRef held = cache.store.get_held(miss_.key, now);
-  return held && held->fresh_until() <= cache.store.clock().now(now);
+  const crdt::WallMs now = context_.clock.now();
+  const crdt::BlockRef held = context_.store.get_held(miss_.key, now);
+  return held && held->fresh_until() <= context_.store.clock().now(now);
 }
 
 /// Returns the held entry if it has a stale period, whether or not that has begun.
 crdt::BlockRef KeyLoad::find_stale() const {
   if (options_.stale_if_error == crdt::Ms::zero()) return {};
-  crdt::BlockRef held = loader_.cache_.store.get_held(miss_.key, loader_.cache_.clock.now());
+  crdt::BlockRef held = context_.store.get_held(miss_.key, context_.clock.now());
   if (!held || held->is_absent() || held->fresh_until() == held->expires() || !miss_.accepts(*held))
     return {};
   return held;
@@ -273,7 +265,7 @@ crdt::BlockRef KeyLoad::find_stale() const {
 std::optional<Value> KeyLoad::take_stale() {
   const crdt::BlockRef held = find_stale();
   if (!held) return std::nullopt;
-  ++loader_.stale_served_;
+  context_.counts.count(&LoadCounters::stale_served);
   return std::optional<Value>{std::in_place, *held, held->value()};
 }
 
@@ -284,7 +276,7 @@ Poll KeyLoad::follow() {
   if (!outcome && gossip::steady_now() < deadline_) return deadline_;
   follower_.reset();
   if (!outcome) {
-    if (!loader_.take_stored(miss_)) *miss_.value = take_stale();
+    if (!context_.peers.held().take(miss_)) *miss_.value = take_stale();
   } else if (outcome->error) {
     fail(outcome->error);
   } else if (may_take(*outcome)) {
@@ -300,7 +292,7 @@ Poll KeyLoad::follow() {
 bool KeyLoad::may_take(const Flight::Outcome& outcome) const {
   if (outcome.is_abandoned) return false;
   if (tag_erases_ <= outcome.load.tag_erases) return true;
-  return outcome.tags && !loader_.cache_.store.is_tag_erased_since(outcome.load, *outcome.tags);
+  return outcome.tags && !context_.store.is_tag_erased_since(outcome.load, *outcome.tags);
 }
 
 }  // namespace geolru

@@ -14,14 +14,15 @@
 #include <optional>
 
 #include "lib/load/fetching.hpp"
-#include "lib/load/loader.hpp"
+#include "lib/load/load_context.hpp"
+#include "lib/load/refreshes.hpp"
 
 namespace geolru {
 
 class KeyLoad {
  public:
   /// All arguments but `miss` itself must outlive this object. With `refresh`, the miss has the held value.
-  KeyLoad(Loader& loader, const Miss& miss, const SetOptions& options, Waker& waker,
+  KeyLoad(LoadContext& context, const Miss& miss, const SetOptions& options, Waker& waker,
           std::optional<Refreshes::Attempt> refresh = std::nullopt);
   /// If the loader forked and this is the child, abandons the parent's load without touching the store.
   ~KeyLoad();
@@ -86,7 +87,7 @@ class KeyLoad {
   void complete(const gossip::LoadResult& result = {}, const std::optional<crdt::Tags>& tags = std::nullopt);
   [[nodiscard]] bool may_take(const Flight::Outcome& outcome) const;
 
-  Loader& loader_;
+  LoadContext& context_;
   const Miss miss_;
   const SetOptions& options_;
   Waker& waker_;
@@ -102,7 +103,7 @@ class KeyLoad {
   gossip::SteadyMs claimed_at_{};
   std::optional<Stopwatch> step_;  // Times the wait for the lease, and later the loader.
   bool is_lease_taken_ = false;    // The owner has said that another node holds the lease.
-  std::optional<Waits<gossip::ClaimId, gossip::Claimed>::Wait> claim_wait_;
+  std::optional<Peers::ClaimWaits::Wait> claim_wait_;
   std::optional<Fetching> fetching_;
   std::optional<Loaded> loaded_;
   std::exception_ptr error_;

@@ -47,22 +47,15 @@ void distribute(std::span<KeyLoad* const> loads, std::vector<std::pair<std::stri
 
 }  // namespace
 
-Loader::Loader(Parts parts, crdt::Ms fetch_timeout, crdt::Ms load_wait, Reach reach)
-    : cache_{std::move(parts)},
-      fetch_timeout_{fetch_timeout},
-      load_wait_{load_wait},
-      reach_{reach},
-      flights_{cache_.store} {}
-
 void Loader::load(const Miss& miss, const LoadOne& loader, const SetOptions& options) {
   Sleeper sleeper;
-  KeyLoad load{*this, miss, options, sleeper};
+  KeyLoad load{context_, miss, options, sleeper};
   while (load.must_join()) run(load, loader, options, sleeper);
 }
 
 void Loader::refresh(DueHit hit, const LoadOne& loader, const SetOptions& options) {
   Sleeper sleeper;
-  KeyLoad load{*this, hit.miss, options, sleeper, std::move(hit.attempt)};
+  KeyLoad load{context_, hit.miss, options, sleeper, std::move(hit.attempt)};
   run(load, loader, options, sleeper);
 }
 
@@ -77,7 +70,7 @@ void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options
       leading.add(load.flight());
       load.begin_loader();
       std::optional<Loaded> loaded = loader(load.key());
-      if (cache_.inherited) refuse_inherited();
+      if (context_.home.is_inherited()) refuse_inherited();
       load.accept(std::move(loaded));
       load.store();
     }
@@ -92,13 +85,13 @@ void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options
 void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, const LoadMany& loader,
                        const SetOptions& options) {
   Sleeper sleeper;
-  Fetching fetching{*this, misses, Fetching::Then::loads, sleeper};
+  Fetching fetching{context_.peers, misses, Fetching::Then::loads, sleeper};
   sleeper.block_on([&] { return fetching.poll(); });
   std::list<KeyLoad> loads;
   for (const Miss& miss : misses) {
-    if (!*miss.value) loads.emplace_back(*this, miss, options, sleeper);
+    if (!*miss.value) loads.emplace_back(context_, miss, options, sleeper);
   }
-  for (DueHit& hit : due) loads.emplace_back(*this, hit.miss, options, sleeper, std::move(hit.attempt));
+  for (DueHit& hit : due) loads.emplace_back(context_, hit.miss, options, sleeper, std::move(hit.attempt));
   for (bool is_first = true; !loads.empty(); is_first = false) {
     for (auto next = loads.begin(); next != loads.end();) {
       std::vector<KeyLoad*> group;
@@ -136,7 +129,7 @@ void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader,
     if (led.empty()) return;
     for (KeyLoad* load : led) load->begin_loader();
     auto loaded = loader(keys);
-    if (cache_.inherited) refuse_inherited();
+    if (context_.home.is_inherited()) refuse_inherited();
     distribute(led, std::move(loaded));
     for (KeyLoad* load : led) load->store();
   } catch (...) {
@@ -150,81 +143,10 @@ void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader,
 }
 
 void Loader::fetch(std::span<const Miss> misses) {
-  if (!may_fetch()) return;
+  if (!context_.peers.may_ask()) return;
   Sleeper sleeper;
-  Fetching fetching{*this, misses, Fetching::Then::returns, sleeper};
+  Fetching fetching{context_.peers, misses, Fetching::Then::returns, sleeper};
   sleeper.block_on([&] { return fetching.poll(); });
-}
-
-void Loader::fetch_in_background(std::string_view key) {
-  if (!has_peers_to_ask()) return;
-  const crdt::KeyHash hash = cache_.store.hash(key);
-  if (!cache_.store.may_be_wanted(hash, cache_.clock.now())) return;
-  const gossip::FetchRequest request{
-      .hash = hash, .reach = to_engine(reach_), .purpose = gossip::FetchRequest::Purpose::background};
-  if (fetch_rate_limiter_.may_ask(hash, gossip::steady_now())) cache_.loop.fetch({&request, 1});
-}
-
-bool Loader::may_fetch() const { return fetch_timeout_ != crdt::Ms::zero() && !is_closed(); }
-
-bool Loader::is_worth_fetching(const Miss& miss) {
-  if (!has_peers_to_ask()) return false;
-  if (cache_.loop.is_joining() || cache_.store.wanted(cache_.store.hash(miss.key), cache_.clock.now()))
-    return true;
-  take_stored(miss);
-  return false;
-}
-
-/// Fills in the stored value, without counting another hit or use. Returns false if there is none that the
-/// caller accepts.
-bool Loader::take_stored(const Miss& miss) {
-  const crdt::BlockRef held = cache_.store.get_unused(miss.key, cache_.clock.now());
-  if (!held || !miss.accepts(*held)) return false;
-  miss.fill(*held);
-  return true;
-}
-
-bool Loader::is_latest(const crdt::Block& entry) const {
-  crdt::Store& store = cache_.store;
-  const crdt::WallMs wall = cache_.clock.now();
-  const std::optional<crdt::Outgoing> latest = store.peek(store.hash(entry.key()));
-  if (!latest || latest->meta.deleted || latest->meta.as_of != entry.as_of()) return false;
-  // Writes of two nodes can have the same time.
-  if (latest->block && latest->block->value() != entry.value()) return false;
-  return store.serves({latest->meta, crdt::BlockRef::share(&entry)}, wall) &&
-         entry.fresh_until() > store.clock().now(wall);
-}
-
-void Loader::close() {
-  closed_.store(true, std::memory_order_release);
-  fetches_.end_all();
-  claims_.end_all();
-}
-
-void Loader::note_decode_miss(bool was_hit) {
-  ++decode_misses_;
-  if (was_hit) ++undecodable_hits_;
-}
-
-void Loader::add_counters(Counters& counters) {
-  static_cast<LoadCounters&>(counters) = {.loads = loads_,
-                                          .loads_empty = loads_empty_,
-                                          .loads_failed = loads_failed_,
-                                          .loads_shared = loads_shared_,
-                                          .decode_misses = decode_misses_,
-                                          .loads_not_stored = loads_not_stored_,
-                                          .loads_refreshing = loads_refreshing_,
-                                          .stale_served = stale_served_,
-                                          .fetch_wait_us = fetch_wait_us_};
-  const std::uint64_t undecodable = undecodable_hits_;
-  counters.misses += undecodable;
-  // A read is a hit until its value has failed to decode. A counter must not fall, so a hit that was reported
-  // stays.
-  const std::uint64_t hits = counters.hits - std::min(counters.hits, undecodable);
-  std::uint64_t reported = hits_reported_;
-  while (reported < hits && !hits_reported_.compare_exchange_weak(reported, hits)) {
-  }
-  counters.hits = std::max(reported, hits);
 }
 
 }  // namespace geolru

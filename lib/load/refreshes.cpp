@@ -5,7 +5,7 @@
 namespace geolru {
 
 Refreshes::Attempt::~Attempt() {
-  if (held_ && !refreshes_.inherited_) refreshes_.end(*this);
+  if (held_ && !refreshes_.home_.is_inherited()) refreshes_.end(*this);
 }
 
 bool Refreshes::Attempt::is_needed() const {

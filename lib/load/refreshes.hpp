@@ -9,6 +9,7 @@
 #include "crdt/mutex.hpp"
 #include "crdt/store/store.hpp"
 #include "gossip/transport/node_clock.hpp"
+#include "lib/forking.hpp"
 
 namespace geolru {
 
@@ -40,9 +41,8 @@ class Refreshes {
     crdt::BlockRef held_;  // Null after a move.
   };
 
-  /// `inherited` is true in a forked child. The constructor does not use its arguments.
-  Refreshes(crdt::Store& store, gossip::NodeClock& clock, const bool& inherited)
-      : store_{store}, clock_{clock}, inherited_{inherited} {}
+  /// Only stores the references, so their objects may be constructed later.
+  Refreshes(crdt::Store& store, gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
 
   /// Called for a hit. Returns nullopt unless the entry is due and the caller should refresh it.
   [[nodiscard]] std::optional<Attempt> try_begin(const crdt::Block& hit);
@@ -60,7 +60,7 @@ class Refreshes {
 
   crdt::Store& store_;
   gossip::NodeClock& clock_;
-  const bool& inherited_;
+  const HomeProcess home_;
 
   crdt::AdaptiveMutex mutex_;
   std::unordered_map<crdt::KeyHash, State> keys_ GUARDED_BY(mutex_);

@@ -114,7 +114,8 @@ Stats Cache::stats() const {
   stats.origin = to_hexadecimal(impl().store.self());
   add(stats, impl().store.stats(), impl().clock.now());
   stats.writes_delayed = impl().throttle.delayed();
-  impl().loader.add_counters(stats);
+  impl().loader.counts().add_to(stats);
+  stats.fetch_wait_us = impl().peers.waited_us();
   static_cast<TlsCounters&>(stats) = impl().loop.tls_stats();
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now) {
     static_cast<ReplicationCounters&>(stats) = engine.stats();

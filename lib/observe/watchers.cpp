@@ -1,7 +1,5 @@
 #include "lib/observe/watchers.hpp"
 
-#include <unistd.h>
-
 #include <new>
 #include <utility>
 
@@ -60,12 +58,7 @@ void Subscription::reset() noexcept {
 // -- Watcher -----------------------------------------------------------------------------------------
 
 Watcher::Watcher(Watch watch, Callback callback, Hooks hooks)
-    : watch_{std::move(watch)},
-      callback_{std::move(callback)},
-      hooks_{std::move(hooks)},
-      process_{::getpid()} {}
-
-bool Watcher::is_inherited() const { return ::getpid() != process_; }
+    : watch_{std::move(watch)}, callback_{std::move(callback)}, hooks_{std::move(hooks)} {}
 
 void Watcher::start() {
   const crdt::Lock lock{thread_mutex_};

@@ -20,6 +20,7 @@
 #include "crdt/mutex.hpp"
 #include "crdt/store/store.hpp"
 #include "gossip/transport/node_clock.hpp"
+#include "lib/forking.hpp"
 
 namespace geolru {
 
@@ -53,8 +54,7 @@ class Watcher {
   void stop() noexcept;
 
   [[nodiscard]] bool has_ended() const { return has_ended_.load(std::memory_order_acquire); }
-  /// Returns true in a forked child, where the thread does not exist and the locks may be held forever.
-  [[nodiscard]] bool is_inherited() const;
+  [[nodiscard]] bool is_inherited() const { return home_.is_inherited(); }
 
  private:
   [[nodiscard]] bool selects(const crdt::Change& change) const;
@@ -65,7 +65,7 @@ class Watcher {
   const Watch watch_;
   Callback callback_;
   const Hooks hooks_;
-  const pid_t process_;
+  const HomeProcess home_;
   std::chrono::steady_clock::time_point next_sweep_;  // Only the thread uses it.
 
   crdt::Mutex mutex_;

@@ -1,0 +1,39 @@
+// lib/load/held_values.hpp – looks at the entries of this node on behalf of a call that has already counted
+// its hit or miss. Thread-safe.
+#pragma once
+
+#include "crdt/store/store.hpp"
+#include "gossip/transport/node_clock.hpp"
+#include "lib/load/miss.hpp"
+
+namespace geolru {
+
+class HeldValues {
+ public:
+  HeldValues(crdt::Store& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+
+  /// Fills in the stored value. Returns false if there is none that the caller accepts.
+  bool take(const Miss& miss) const {
+    const crdt::BlockRef held = store_.get_unused(miss.key, clock_.now());
+    if (!held || !miss.accepts(*held)) return false;
+    miss.fill(*held);
+    return true;
+  }
+
+  /// Returns whether an entry, which may have been evicted, is fresh and the latest write of its key.
+  [[nodiscard]] bool is_latest(const crdt::Block& entry) const {
+    const crdt::WallMs wall = clock_.now();
+    const std::optional<crdt::Outgoing> latest = store_.peek(store_.hash(entry.key()));
+    if (!latest || latest->meta.deleted || latest->meta.as_of != entry.as_of()) return false;
+    // Writes of two nodes can have the same time.
+    if (latest->block && latest->block->value() != entry.value()) return false;
+    return store_.serves({latest->meta, crdt::BlockRef::share(&entry)}, wall) &&
+           entry.fresh_until() > store_.clock().now(wall);
+  }
+
+ private:
+  crdt::Store& store_;
+  const gossip::NodeClock& clock_;
+};
+
+}  // namespace geolru

@@ -1,0 +1,36 @@
+// lib/load/load_context.hpp – the objects that all loads of one cache share. Thread-safe.
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "lib/config/entry_policy.hpp"
+#include "lib/forking.hpp"
+#include "lib/load/failure_log.hpp"
+#include "lib/load/flights.hpp"
+#include "lib/load/load_counts.hpp"
+#include "lib/load/peers.hpp"
+#include "lib/write_throttle.hpp"
+
+namespace geolru {
+
+/// The parts of the cache that loads use. They need not be constructed before a LoadContext is.
+struct LoadParts {
+  crdt::Store& store;
+  gossip::NodeClock& clock;
+  WriteThrottle& throttle;
+  const EntryPolicy& policy;
+  Peers& peers;
+  std::function<void(const crdt::Written&)> on_write;  ///< Called after a loaded value was stored.
+};
+
+struct LoadContext : LoadParts {
+  LoadContext(LoadParts parts, gossip::Loop& loop) : LoadParts{std::move(parts)}, failure_log{loop, clock} {}
+
+  const HomeProcess home;
+  Flights flights{store};
+  FailureLog failure_log;
+  LoadCounts counts;
+};
+
+}  // namespace geolru
