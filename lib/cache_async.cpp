@@ -50,21 +50,35 @@ void Cache::get_or_load_async(std::string_view key, AsyncLoader loader, LoadCall
   load_async(key, std::move(loader), std::move(done), std::move(options), nullptr, nullptr);
 }
 
+void Cache::get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
+                              SetOptions options, RefreshMode refresh) {
+  impl().load_async({key, std::move(loader), std::move(options), refresh}, nullptr, std::move(done));
+}
+
 void Cache::load_async(std::string_view key, AsyncLoader loader, LoadCallback done, SetOptions options,
                        const Value* rejected, bool* hit) {
-  Impl& cache = impl();
-  if (!loader) throw std::invalid_argument{"geolru: get_or_load_async was given an empty loader"};
-  cache.policy.check(options);
+  impl().load_async({key, std::move(loader), std::move(options), RefreshMode::background, rejected}, hit,
+                    [then = std::move(done)](LoadReport report) {
+                      deliver(then, std::move(report.value), std::move(report.error));
+                    });
+}
+
+/// `done` is called as it is for a hit, and is wrapped in a Callback, which allocates, only for a miss.
+template <typename Done>
+void Cache::Impl::load_async(AsyncCalls::Load&& load, bool* hit, Done done) {
+  if (!load.source) throw std::invalid_argument{"geolru: get_or_load_async was given an empty loader"};
+  policy.check(load.options);
   std::optional<Refreshes::Attempt> due;
-  std::optional<Value> value = rejected ? std::nullopt : cache.find(key, &due);
+  const bool must_load = load.rejected != nullptr || load.refresh == RefreshMode::now;
+  std::optional<Value> value = must_load ? std::nullopt : find(load.key, &due);
   if (hit != nullptr) *hit = value.has_value();
-  if (due) {
-    cache.async.refresh(*std::move(due), std::move(loader), std::move(options));
-    return deliver(done, std::move(value), nullptr);
+  if (!value || (due && load.refresh == RefreshMode::in_call)) {
+    check_key(load.key);
+    return async.load(std::move(load), LoadReportCallback{std::move(done)}, std::move(due));
   }
-  if (value) return deliver(done, std::move(value), nullptr);
-  check_key(key);
-  cache.async.load(key, rejected, std::move(loader), std::move(done), std::move(options));
+  const auto outcome = due ? LoadReport::Outcome::refresh_due : LoadReport::Outcome::hit;
+  if (due) async.refresh(*std::move(due), std::move(load.source), std::move(load.options));
+  deliver(done, LoadReport{.outcome = outcome, .value = std::move(value)});
 }
 
 }  // namespace geolru

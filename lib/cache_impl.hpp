@@ -70,6 +70,9 @@ struct GEOLRU_HIDDEN Cache::Impl {
   [[nodiscard]] std::optional<Value> get_missed(std::string_view key);
   /// Returns nullopt for a null block, and for one which records that the source has no value.
   [[nodiscard]] std::optional<FetchedEntry> to_entry(crdt::BlockRef block);
+  /// Defined in cache_async.cpp, which alone uses it. `done` takes a LoadReport.
+  template <typename Done>
+  void load_async(AsyncCalls::Load&& load, bool* hit, Done done);
   /// Defined in cache_read.cpp, which alone uses it.
   [[nodiscard]] const crdt::Block* find_block(const crdt::EpochDomain::Guard& reading, std::string_view key);
 

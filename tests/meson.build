@@ -180,6 +180,7 @@ lib_tests = files(
   'lib/health_test.cpp',
   'lib/load_many_test.cpp',
   'lib/load_options_test.cpp',
+  'lib/load_report_test.cpp',
   'lib/load_test.cpp',
   'lib/local_test.cpp',
   'lib/metrics_test.cpp',

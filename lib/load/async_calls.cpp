@@ -61,20 +61,21 @@ namespace {
 /// Calls `done` for a load that goes on.
 class EarlyDelivery final : public Scheduler::Job {
  public:
-  EarlyDelivery(Scheduler& scheduler, Value stale, LoadCallback& done)
+  EarlyDelivery(Scheduler& scheduler, Value stale, LoadReportCallback& done)
       : Job{scheduler}, stale_{std::move(stale)}, done_{std::move(done)} {}
 
   /// Returns the callback of a job that could not be started.
-  [[nodiscard]] LoadCallback take_back() { return std::move(done_); }
+  [[nodiscard]] LoadReportCallback take_back() { return std::move(done_); }
 
  private:
   Poll poll(bool) override {
-    deliver(std::exchange(done_, {}), std::move(stale_), nullptr);
+    deliver(std::exchange(done_, {}),
+            LoadReport{.outcome = LoadReport::Outcome::stale, .value = std::move(stale_)});
     return finished;
   }
 
   Value stale_;
-  LoadCallback done_;
+  LoadReportCallback done_;
 };
 
 /// Runs a refresh with a blocking loader.
@@ -112,6 +113,7 @@ class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Sched
     std::optional<Loaded> loaded = std::nullopt;
     std::exception_ptr error = nullptr;
     bool is_dropped = false;  ///< The promise was destroyed without being fulfilled.
+    bool is_abandoned = false;
   };
 
   using Job::Job;
@@ -123,28 +125,38 @@ class __attribute__((visibility("hidden"))) LoadPromise::Receiver : public Sched
     poll_here();
   }
 
+  void note_caller_left() {
+    if (is_inherited()) return;
+    has_caller_left_ = true;
+    poll_here();
+  }
+
  protected:
+  [[nodiscard]] bool has_caller_left() const { return has_caller_left_; }
   /// Returns null until the promise is fulfilled or dropped.
   [[nodiscard]] Reply* reply() { return has_reply_.load(std::memory_order_acquire) ? &reply_ : nullptr; }
 
  private:
   Reply reply_;
-  std::atomic<bool> has_reply_{false};
+  std::atomic<bool> has_reply_{false}, has_caller_left_{false};
 };
 
 class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_from_this<AsyncLoad> {
  public:
-  AsyncLoad(AsyncCalls& calls, std::string_view key, const Value* rejected, AsyncLoader source,
-            LoadCallback done, SetOptions options, std::optional<Refreshes::Attempt> refresh = std::nullopt)
+  /// `done` is empty for a refresh in the background.
+  AsyncLoad(AsyncCalls& calls, AsyncCalls::Load&& load, LoadReportCallback done,
+            std::optional<Refreshes::Attempt> due)
       : Receiver{*calls.callbacks_},
         calls_{calls},
-        key_{key},
-        rejected_{rejected ? std::optional{*rejected} : std::nullopt},
-        options_{std::move(options)},
-        source_{std::move(source)},
+        key_{load.key},
+        rejected_{load.rejected ? std::optional{*load.rejected} : std::nullopt},
+        options_{std::move(load.options)},
+        source_{std::move(load.source)},
         done_{std::move(done)} {
-    load_.emplace(calls.loader_.context(), Miss{key_, &value_, rejected_ ? &*rejected_ : nullptr}, options_,
-                  *this, std::move(refresh));
+    const Miss miss{key_, &value_, rejected_ ? &*rejected_ : nullptr};
+    if (due) miss.fill(due->held());
+    load_.emplace(calls.loader_.context(), miss, options_, *this, std::move(due));
+    if (load.refresh == RefreshMode::now) load_->force();
   }
 
  private:
@@ -227,7 +239,9 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
 
   /// After `wait_at_most`, the caller gets a stale value if there is one, and the load goes on without it.
   Poll await_reply() {
-    if (!done_ || !load_->may_take_stale() || load_->deadline() == no_deadline) return no_deadline;
+    if (!done_ || has_caller_left()) load_->note_caller_left();
+    if (!done_ || load_->is_refresh() || !load_->may_take_stale() || load_->deadline() == no_deadline)
+      return no_deadline;
     require_thread();
     if (gossip::steady_now() < load_->deadline()) return load_->deadline();
     if (std::optional<Value> stale = load_->take_stale()) {
@@ -235,6 +249,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
       try {
         calls_.callbacks_->start_in_background(delivery);
         load_->note_caller_served();
+        load_->note_caller_left();
       } catch (const std::exception&) {
         done_ = delivery->take_back();
       }
@@ -249,20 +264,25 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
           "geolru: the loader dropped its LoadPromise; call set_value or set_exception on every path"};
     }
     if (given->error) std::rethrow_exception(given->error);
-    load_->accept(std::move(given->loaded));
-    load_->store();
+    if (given->is_abandoned) {
+      load_->abandon();
+    } else {
+      load_->accept(std::move(given->loaded));
+      load_->store();
+    }
     return finished;
   }
 
   void finish() {
-    std::exception_ptr error = load_->error();
+    LoadReport report{.outcome = load_->outcome(), .error = load_->error()};
     load_.reset();
     if (is_inherited()) return;
     turn_.reset();
     rejected_.reset();
     const AsyncLoader source = std::move(source_);  // Like `done`, it may own the cache.
     const Leading of_no_flight;
-    deliver(std::exchange(done_, {}), std::exchange(value_, std::nullopt), std::move(error));
+    report.value = std::exchange(value_, std::nullopt);
+    deliver(std::exchange(done_, {}), std::move(report));
   }
 
   AsyncCalls& calls_;
@@ -270,7 +290,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   std::optional<Value> rejected_;
   const SetOptions options_;
   AsyncLoader source_;
-  LoadCallback done_;
+  LoadReportCallback done_;
 
   Phase phase_ = Phase::joining;
   std::optional<Value> value_;
@@ -287,17 +307,16 @@ void AsyncCalls::fetch(std::vector<Miss> misses, std::vector<std::optional<Value
       std::make_shared<AsyncFetch>(*this, std::move(misses), std::move(values), std::move(done)));
 }
 
-void AsyncCalls::load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
-                      SetOptions options) {
-  callbacks_->start_here(std::make_shared<AsyncLoad>(*this, key, rejected, std::move(source), std::move(done),
-                                                     std::move(options)));
+void AsyncCalls::load(Load&& load, LoadReportCallback done, std::optional<Refreshes::Attempt> due) {
+  callbacks_->start_here(
+      std::make_shared<AsyncLoad>(*this, std::move(load), std::move(done), std::move(due)));
 }
 
 void AsyncCalls::refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept {
   gossip::transport::call_and_ignore_exceptions([&] {
-    const std::string_view key = attempt.held().key();
-    callbacks_->start_in_background(std::make_shared<AsyncLoad>(
-        *this, key, nullptr, std::move(source), LoadCallback{}, std::move(options), std::move(attempt)));
+    Load load{attempt.held().key(), std::move(source), std::move(options)};
+    callbacks_->start_in_background(
+        std::make_shared<AsyncLoad>(*this, std::move(load), LoadReportCallback{}, std::move(attempt)));
   });
 }
 
@@ -330,6 +349,12 @@ void LoadPromise::set_value(std::optional<std::string> value) {
 }
 
 void LoadPromise::set_loaded(std::optional<Loaded> loaded) { take()->receive({.loaded = std::move(loaded)}); }
+
+void LoadPromise::abandon() { take()->receive({.is_abandoned = true}); }
+
+void LoadPromise::note_caller_left() {
+  if (load_) load_->note_caller_left();
+}
 
 void LoadPromise::set_exception(std::exception_ptr error) {
   if (!error)

@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include <geolru/async.hpp>
@@ -34,9 +35,15 @@ class AsyncCalls {
 
   /// Fetches `misses`, which point into `values`, and passes all values to `done`.
   void fetch(std::vector<Miss> misses, std::vector<std::optional<Value>> values, FetchManyCallback done);
-  /// Loads a key that was missed. A stored value that equals `rejected`, which may be null, counts as absent.
-  void load(std::string_view key, const Value* rejected, AsyncLoader source, LoadCallback done,
-            SetOptions options);
+  struct Load {
+    std::string_view key;
+    AsyncLoader source;
+    SetOptions options;
+    RefreshMode refresh = RefreshMode::background;
+    const Value* rejected = nullptr;  ///< A stored value that counts as absent.
+  };
+  /// Loads a key that was missed, or with `due` refreshes a hit while its caller waits.
+  void load(Load&& load, LoadReportCallback done, std::optional<Refreshes::Attempt> due);
 
   /// These refresh a value in the background. Without memory or a thread for that, the value stays as it is.
   /// A blocking `source` must outlive this object.
@@ -63,10 +70,13 @@ class AsyncCalls {
 };
 
 /// Calls a `done` callback. Its exceptions are dropped, since in general there is no caller to handle them.
-template <typename... Args, typename... Results>
-void deliver(const Callback<Args...>& done, Results&&... results) {
+template <typename Done, typename... Results>
+void deliver(const Done& done, Results&&... results) {
   try {
-    if (done) done(std::forward<Results>(results)...);
+    if constexpr (std::is_constructible_v<bool, const Done&>) {
+      if (!done) return;
+    }
+    done(std::forward<Results>(results)...);
   } catch (...) {
     if (is_thread_ending()) throw;
   }

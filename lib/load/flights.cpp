@@ -103,12 +103,23 @@ Flights::Seat Flights::begin_unless_running(std::string_view key, const crdt::Ta
   return seat;
 }
 
-/// Returns the newest flight of a key, unless a write has overtaken it. An erase of a tag does so if the
-/// leader or the new caller names that tag.
+Flights::Seat Flights::supersede(std::string_view key, const crdt::Tags& tags, crdt::WallMs now) {
+  Part& part = part_of(key);
+  const crdt::Lock lock{part.mutex};
+  // No load can have begun from this version, so it voids them all.
+  store_.void_loads({.hash = store_.hash(key), .as_of = crdt::Hlc{1}});
+  Seat seat{.load = store_.begin_load(key, now)};
+  begin(part, key, tags, seat);
+  return seat;
+}
+
+/// Returns the newest flight of a key, unless it has closed or a write has overtaken it. An erase of a tag
+/// does so if the leader or the new caller names that tag.
 std::shared_ptr<Flight> Flights::current(Part& part, std::string_view key, const crdt::Tags& tags) {
   const auto newest = part.flights.find(key);
   if (newest == part.flights.end()) return nullptr;
   const Flight& flight = *newest->second;
+  if (gossip::steady_now() >= flight.closes_at_.load()) return nullptr;
   if (store_.is_tag_erased_since(flight.load_, flight.tags_) ||
       store_.is_tag_erased_since(flight.load_, tags))
     return nullptr;

@@ -6,7 +6,9 @@
 // arrived.
 #pragma once
 
+#include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <exception>
 #include <list>
@@ -54,6 +56,8 @@ class Flight {
 
   /// Returns nullopt until the flight has ended.
   [[nodiscard]] std::optional<Outcome> outcome();
+  /// Keeps callers from joining after `time`, unless an earlier time was set. Only the leader may call it.
+  void close_at(gossip::SteadyMs time) { closes_at_ = std::min(closes_at_.load(), time); }
 
  private:
   friend class Flights;
@@ -66,6 +70,7 @@ class Flight {
   crdt::Tags tags_;
   // The flight that the leader waits for. Guarded by the process's lock for waits.
   const Flight* waits_for_ = nullptr;
+  std::atomic<gossip::SteadyMs> closes_at_{no_deadline};
   Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
 
   crdt::Mutex mutex_;
@@ -145,6 +150,8 @@ class Flights {
   [[nodiscard]] Seat join(const Miss& miss, const crdt::Tags& tags, Sharing sharing, crdt::WallMs now);
   /// Begins a flight whatever the store holds, for a refresh. Returns an empty seat if the key has a flight.
   [[nodiscard]] Seat begin_unless_running(std::string_view key, const crdt::Tags& tags, crdt::WallMs now);
+  /// Begins a flight whatever the store holds. The running loads of the key will not be stored.
+  [[nodiscard]] Seat supersede(std::string_view key, const crdt::Tags& tags, crdt::WallMs now);
   /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew.
   /// Returns false, and fills in the value instead, if the store has one that `miss` accepts.
   [[nodiscard]] bool restart(const Miss& miss, crdt::WallMs now, Seat& seat);

@@ -10,6 +10,9 @@ namespace geolru {
 using Answer = gossip::Claimed::Answer;
 using ResultKind = gossip::LoadResult::Kind;
 
+/// Stands in for a `load_wait` of zero, as the time for which a flight without a caller takes followers.
+constexpr crdt::Ms flight_linger{2'000};
+
 std::exception_ptr current_error() noexcept {
   if (std::exception_ptr error = std::current_exception()) return error;
   try {
@@ -38,6 +41,10 @@ KeyLoad::~KeyLoad() {
 void KeyLoad::join(Flights::Sharing sharing) {
   phase_ = Phase::joined;
   const crdt::Tags tags = context_.policy.tags_of(options_);
+  if (is_forced_) {
+    seat_ = context_.flights.supersede(miss_.key, tags, context_.clock.now());
+    return;
+  }
   if (refresh_) {
     if (!context_.peers.is_closed() && refresh_->is_needed())
       seat_ = context_.flights.begin_unless_running(miss_.key, tags, context_.clock.now());
@@ -76,7 +83,7 @@ Poll KeyLoad::claim_refresh() {
 
 Poll KeyLoad::ask_other_nodes() {
   if (phase_ == Phase::joined) {
-    if (refresh_ || !context_.peers.may_ask()) return finished;
+    if (refresh_ || is_forced_ || !context_.peers.may_ask()) return finished;
     phase_ = Phase::asking;
     if (context_.store.shares_keys()) {
       claim_lease();
@@ -87,8 +94,12 @@ Poll KeyLoad::ask_other_nodes() {
   if (claim_wait_) {
     std::optional<gossip::Claimed> claimed;
     if (const Poll until = await_lease(claimed)) {
-      if (is_lease_taken_ && gossip::steady_now() < deadline_) return std::min(*until, deadline_);
-      return gives_way() ? finished : until;
+      if (!is_lease_taken_) return until;
+      if (gossip::steady_now() < deadline_) return std::min(*until, deadline_);
+      context_.peers.note_wait(*step_);
+      stop_waiting();
+      leave_flight();
+      return finished;
     }
     on_claimed(*claimed);
   }
@@ -127,13 +138,18 @@ Poll KeyLoad::await_lease(std::optional<gossip::Claimed>& answer) {
   return finished;
 }
 
-/// Called once the deadline is over. If another node's loader runs and there is a stale value, takes that,
-/// and leaves the flight's followers to begin again.
-bool KeyLoad::gives_way() {
-  if (!is_lease_taken_ || !(*miss_.value = take_stale())) return false;
+/// Called when `wait_at_most` is over while another caller's loader runs, on this node or another.
+void KeyLoad::stop_waiting() {
+  if (context_.peers.held().take(miss_)) return;
+  shortfall_ = LoadReport::Outcome::timed_out;
+  *miss_.value = take_stale();
+}
+
+/// Gives up the lease and the lead, so that the flight's followers begin again.
+void KeyLoad::leave_flight() {
+  phase_ = Phase::ended;
   end_lease({});
   context_.flights.end(miss_.key, seat_, {.is_abandoned = true});
-  return true;
 }
 
 void KeyLoad::on_claimed(const gossip::Claimed& claimed) {
@@ -181,6 +197,7 @@ void KeyLoad::accept(std::optional<Loaded> loaded) {
 
 void KeyLoad::store() {
   context_.peers.note_load(*step_);
+  shortfall_.reset();
   if (!loaded_) return store_nothing();
   const EntryTerms terms = with_held_tags(context_.policy.for_load(loaded_->options));
   crdt::BlockRef block = write(loaded_->value, terms);
@@ -216,7 +233,7 @@ void KeyLoad::store_nothing() {
   const EntryTerms terms = with_held_tags(context_.policy.for_empty_load(options_));
   if (terms.ttl != crdt::Ms::zero()) {
     static_cast<void>(write({}, terms));
-  } else if (refresh_ || is_held_stale()) {
+  } else if (refresh_ || is_forced_ || is_held_stale()) {
     const auto written =
         context_.store.finish_load_empty(*std::move(seat_.load), miss_.key, context_.clock.now());
     if (written) context_.on_write(*written);
@@ -247,6 +264,22 @@ void KeyLoad::fail(const std::exception_ptr& error) {
   if (was_loading) context_.failure_log.note(error);
 }
 
+void KeyLoad::abandon() {
+  shortfall_ = LoadReport::Outcome::abandoned;
+  leave_flight();
+}
+
+void KeyLoad::note_caller_left() {
+  // Without any time to join, every caller would begin another load while the source is slow.
+  const crdt::Ms load_wait = context_.peers.limits().load_wait;
+  flight().close_at(deadline_after(load_wait != crdt::Ms::zero() ? load_wait : flight_linger));
+}
+
+LoadReport::Outcome KeyLoad::outcome() const {
+  if (error_) return LoadReport::Outcome::failed;
+  return shortfall_.value_or(*miss_.value ? LoadReport::Outcome::loaded : LoadReport::Outcome::absent);
+}
+
 bool KeyLoad::is_held_stale() const {
   const crdt::WallMs now = context_.clock.now();
   const crdt::BlockRef held = context_.store.get_held(miss_.key, now);
@@ -255,7 +288,7 @@ bool KeyLoad::is_held_stale() const {
 
 /// Returns the held entry if it has a stale period, whether or not that has begun.
 crdt::BlockRef KeyLoad::find_stale() const {
-  if (options_.stale_if_error == crdt::Ms::zero()) return {};
+  if (is_forced_ || options_.stale_if_error == crdt::Ms::zero()) return {};
   crdt::BlockRef held = context_.store.get_held(miss_.key, context_.clock.now());
   if (!held || held->is_absent() || held->fresh_until() == held->expires() || !miss_.accepts(*held))
     return {};
@@ -266,6 +299,7 @@ std::optional<Value> KeyLoad::take_stale() {
   const crdt::BlockRef held = find_stale();
   if (!held) return std::nullopt;
   context_.counts.count(&LoadCounters::stale_served);
+  shortfall_ = LoadReport::Outcome::stale;
   return std::optional<Value>{std::in_place, *held, held->value()};
 }
 
@@ -276,7 +310,7 @@ Poll KeyLoad::follow() {
   if (!outcome && gossip::steady_now() < deadline_) return deadline_;
   follower_.reset();
   if (!outcome) {
-    if (!context_.peers.held().take(miss_)) *miss_.value = take_stale();
+    stop_waiting();
   } else if (outcome->error) {
     fail(outcome->error);
   } else if (may_take(*outcome)) {

@@ -13,6 +13,8 @@
 #include <exception>
 #include <optional>
 
+#include <geolru/async.hpp>
+
 #include "lib/load/fetching.hpp"
 #include "lib/load/load_context.hpp"
 #include "lib/load/refreshes.hpp"
@@ -41,6 +43,10 @@ class KeyLoad {
   void restart_deadline() { deadline_ = deadline_after(options_.wait_at_most); }
   /// The exception that the call ends with, or null.
   [[nodiscard]] const std::exception_ptr& error() const { return error_; }
+  [[nodiscard]] LoadReport::Outcome outcome() const;
+
+  /// Called before `join`, for RefreshMode::now. The call then leads, asks nobody and takes no stale value.
+  void force() { is_forced_ = true; }
 
   /// Claims the key's lease for a refresh. Gives the refresh up, instead of waiting, if another node has the
   /// lease or a newer value.
@@ -59,6 +65,10 @@ class KeyLoad {
   /// Ends the flight with `error` if the call leads it. The call ends with `error` too, unless it has
   /// the held or a stale value to return. A loader's error is then logged instead.
   void fail(const std::exception_ptr& error);
+  /// Ends the flight without a result, so that its followers begin again.
+  void abandon();
+  /// Called when the loader runs on without a caller. The flight then takes new followers only for a while.
+  void note_caller_left();
 
   /// Takes the outcome of the flight that another call leads. At the deadline, takes the held value instead.
   [[nodiscard]] Poll follow();
@@ -74,7 +84,8 @@ class KeyLoad {
 
   void claim_lease();
   [[nodiscard]] Poll await_lease(std::optional<gossip::Claimed>& answer);
-  [[nodiscard]] bool gives_way();
+  void stop_waiting();
+  void leave_flight();
   void on_claimed(const gossip::Claimed& claimed);
   void end_lease(const gossip::LoadResult& result) noexcept;
 
@@ -97,6 +108,10 @@ class KeyLoad {
 
   Phase phase_ = Phase::missed;
   bool is_caller_served_ = refresh_.has_value();  // The caller has a value, even if the load fails.
+  bool is_forced_ = false;
+  // The outcome of a call that ends without an error, and without a result of a load.
+  std::optional<LoadReport::Outcome> shortfall_ =
+      refresh_ ? std::optional{LoadReport::Outcome::stale} : std::nullopt;
   Flights::Seat seat_;
   std::optional<Flight::Follower> follower_;
   std::optional<gossip::ClaimId> claim_;  // Set while the call holds or awaits the lease.

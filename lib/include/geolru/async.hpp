@@ -3,6 +3,7 @@
 #pragma once
 
 #include <concepts>
+#include <cstdint>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -89,6 +90,15 @@ class GEOLRU_API LoadPromise {
   /// `error` is null.
   void set_exception(std::exception_ptr error);
 
+  /// Ends the load without a result, for a loader that was cancelled together with its caller. The other
+  /// callers of the key then load it themselves, and no failure is counted.
+  void abandon();
+
+  /// Called when the load goes on although its caller no longer waits. From `Options::load_wait` later, new
+  /// callers begin their own load, so a query that hangs does not block its key for ever. A late result is
+  /// still stored. Does nothing if the promise is empty.
+  void note_caller_left();
+
  private:
   friend class AsyncLoad;
   class Receiver;
@@ -106,6 +116,31 @@ class GEOLRU_API LoadPromise {
 using AsyncLoader = Callback<std::string_view, LoadPromise>;
 /// Receives the result of a load, or else nullopt and its exception.
 using LoadCallback = Callback<std::optional<Value>, std::exception_ptr>;
+/// The result of an asynchronous load, and how it came about.
+struct LoadReport {
+  enum class Outcome : std::uint8_t {
+    hit,          ///< This node held the value.
+    refresh_due,  ///< Like `hit`, but the loader may be called later, in the background.
+    loaded,       ///< The value comes from a loader of this node, or from another node.
+    stale,        ///< The held or expired value stands in for a load that failed or that another caller runs.
+    absent,       ///< The source has no value.
+    timed_out,    ///< `SetOptions::wait_at_most` has passed, and there is no value to stand in.
+    failed,       ///< `error` is set.
+    abandoned,    ///< The call's own loader has called `LoadPromise::abandon`.
+  };
+  Outcome outcome = Outcome::absent;
+  std::optional<Value> value = std::nullopt;
+  std::exception_ptr error = nullptr;
+};
+/// When an asynchronous load replaces a value that this node holds.
+enum class RefreshMode : std::uint8_t {
+  background,  ///< A call that finds a refresh due returns the held value, and the loader runs afterwards.
+  in_call,     ///< That call waits for its loader, as `Cache::get_or_load` does.
+  /// Every call runs its own loader, asks no other node, and reports the loader's error. Earlier loads of the
+  /// key on this node are not stored, and other callers get the held value meanwhile.
+  now,
+};
+using LoadReportCallback = Callback<LoadReport>;
 /// Receives the result of `Cache::fetch_async`.
 using FetchCallback = Callback<std::optional<Value>>;
 /// Receives the results of `Cache::fetch_many_async`, in the order of the keys.

@@ -135,7 +135,7 @@ class GEOLRU_API Cache {
   /// `Options::fetch_timeout`, and then calls `loader(key)` and stores the result with `options`.
   ///   - Callers of one key share one loader call, on the thread of the first caller. They all get its result
   ///     or its exception. `SetOptions::wait_at_most` limits how long a caller waits for another caller's
-  ///     loader.
+  ///     loader, on this node or another.
   ///   - One node of the region loads the key at a time. The call takes that node's value if it was stored.
   ///     It takes nullopt, or a value that was not stored, only from a load that began after this node asked.
   ///     So it waits for two loads of other nodes at most. It runs its own loader if the other node's loader
@@ -264,6 +264,10 @@ class GEOLRU_API Cache {
   /// must own what it uses, and may run after `done`. It also goes on after `done` has taken a stale value.
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,
                          SetOptions options = {});
+  /// The same, but `done` also learns how the result came about, and the caller chooses when to refresh. A hit
+  /// is reported before the call returns.
+  void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
+                         SetOptions options, RefreshMode refresh);
 
   /// Whether `get` would find a value. Does not touch the LRU order.
   [[nodiscard]] bool contains(std::string_view key) const;

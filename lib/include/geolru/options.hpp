@@ -264,7 +264,7 @@ struct SetOptions {
   /// `Options::ttl`.
   std::optional<std::chrono::milliseconds> ttl = std::nullopt;
 
-  /// For loads: how long the call waits for other callers' loaders of the same keys. Then it returns the held
+  /// For loads: how long the call waits for other callers' loaders of the same keys, on any node of the region. Then it returns the held
   /// values or nullopt. Zero or less: it does not wait. Unset: no limit. Does not limit the call's own
   /// loader, except in `get_or_load_async` while there is an expired value to return (`stale_if_error`).
   std::optional<std::chrono::milliseconds> wait_at_most = std::nullopt;
