@@ -10,6 +10,8 @@
 #include <sstream>
 #include <stdexcept>
 
+#include <geolru/metrics.hpp>
+
 #include "demo/node/node.hpp"
 #include "lib/inspect.hpp"
 
@@ -128,20 +130,11 @@ Json why(Node& node, const Arguments& arguments) {
 
 Json stats(Node& node, const Arguments&) {
   const Stats s = node.cache.stats();
-  Json all{{"origin", s.origin},
-           {"entries", s.entries},
-           {"stubs", s.stubs},
-           {"bytes", s.bytes},
-           {"capacity_bytes", s.capacity_bytes},
-           {"resident_bytes", s.resident_bytes},
-           {"reserve_bytes", s.reserve_bytes},
-           {"pinned_bytes", s.pinned_bytes},
-           {"stub_horizon_ms", s.stub_horizon.count()},
-           {"members", s.members},
-           {"members_linked", s.members_linked},
-           {"clock_offset_ms", s.clock_offset.count()},
-           {"clock_is_wrong", s.clock_is_wrong},
-           {"clocks_apart", s.clocks_apart}};
+  Json all{{"origin", s.origin}};
+  for (const GaugeInfo& gauge : gauge_table()) {
+    const std::int64_t value = gauge.read(s);
+    all[gauge.name] = gauge.type == GaugeInfo::Type::boolean ? Json(value != 0) : Json(value);
+  }
   for (const auto& [name, counter] : counter_names) all[name] = s.*counter;
   return all;
 }

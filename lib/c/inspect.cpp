@@ -108,7 +108,7 @@ geolru_status geolru_stats_get(const geolru_cache* cache, geolru_stats** out) {
   return c_api::StatsReport::make(out, [&](c_api::StatsReport& report) {
     const geolru::Stats stats = c_api::cache_of(cache).stats();
     report.origin = report.keep(stats.origin);
-    for (const geolru::Gauge& gauge : geolru::gauge_table())
+    for (const geolru::GaugeInfo& gauge : geolru::gauge_table())
       report.append({gauge.name, gauge.read(stats), false}, report.items, report.count);
     for (const auto& [name, counter] : geolru::counter_names)
       report.append({name, static_cast<int64_t>(stats.*counter), true}, report.items, report.count);
@@ -136,6 +136,7 @@ geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out) 
     report.ready = health.ready;
     report.caught_up = health.caught_up;
     report.warm = health.warm;
+    report.joining = health.joining;
     for (const geolru::Problem& problem : health.problems)
       report.append({report.keep(problem.code), report.keep(problem.text)}, report.problems,
                     report.problem_count);

@@ -12,13 +12,6 @@
 namespace geolru {
 namespace {
 
-bool parse_boolean(std::string_view input) {
-  const std::string word = text::lower(text::trim(input));
-  if (word == "true" || word == "yes" || word == "on" || word == "1") return true;
-  if (word == "false" || word == "no" || word == "off" || word == "0") return false;
-  throw std::invalid_argument{text::quote(input) + " is not a boolean; write true or false"};
-}
-
 Eviction parse_eviction(std::string_view input) {
   const std::string word = text::lower(text::trim(input));
   if (word == "lru") return Eviction::lru;
@@ -36,7 +29,6 @@ double parse_share(std::string_view input) {
 
 std::size_t parse_whole(std::string_view input) { return text::parse_count(input); }
 std::string verbatim(std::string_view input) { return std::string{input}; }
-std::vector<std::string> parse_addresses(std::string_view input) { return text::split_list(input); }
 
 /// Secrets and the names in certificates may contain spaces.
 std::vector<std::string> parse_phrases(std::string_view input) { return text::split_list(input, ",\r\n"); }
@@ -51,40 +43,75 @@ void assign_tls(Options& options, std::string_view input) {
   options.tls.*member = parse(input);
 }
 
+using Type = OptionInfo::Type;
+
+/// In the order of the members of Options, and of the table in docs/configuration.md.
 constexpr OptionSetter option_setters[] = {
-    {"capacity_bytes", assign<&Options::capacity_bytes, parse_size>},
-    {"capacity_entries", assign<&Options::capacity_entries, parse_whole>},
-    {"ttl", assign<&Options::ttl, parse_duration>},
-    {"max_ttl", assign<&Options::max_ttl, parse_duration>},
-    {"cluster", assign<&Options::cluster, verbatim>},
-    {"region", assign<&Options::region, verbatim>},
-    {"name", assign<&Options::name, verbatim>},
-    {"listen", assign<&Options::listen, verbatim>},
-    {"advertise", assign<&Options::advertise, verbatim>},
-    {"seeds", assign<&Options::seeds, parse_addresses>},
-    {"connect_timeout", assign<&Options::connect_timeout, parse_duration>},
-    {"gossip_interval", assign<&Options::gossip_interval, parse_duration>},
-    {"max_drift", assign<&Options::max_drift, parse_duration>},
-    {"fetch_timeout", assign<&Options::fetch_timeout, parse_duration>},
-    {"eviction", assign<&Options::eviction, parse_eviction>},
-    {"secrets", assign<&Options::secrets, parse_phrases>},
-    {"tls_certificate", assign_tls<&TlsFiles::certificate, verbatim>},
-    {"tls_key", assign_tls<&TlsFiles::key, verbatim>},
-    {"tls_ca", assign_tls<&TlsFiles::ca, verbatim>},
-    {"tls_allow", assign_tls<&TlsFiles::allow, parse_phrases>},
-    {"insecure", assign<&Options::insecure, parse_boolean>},
-    {"copies", assign<&Options::copies, parse_whole>},
-    {"load_wait", assign<&Options::load_wait, parse_duration>},
-    {"secret_file", assign<&Options::secret_file, verbatim>},
-    {"refresh_after", assign<&Options::refresh_after, parse_duration>},
-    {"stale_if_error", assign<&Options::stale_if_error, parse_duration>},
-    {"empty_ttl", assign<&Options::empty_ttl, parse_duration>},
-    {"ttl_jitter", assign<&Options::ttl_jitter, parse_share>},
-    {"share_port", assign<&Options::share_port, parse_boolean>},
-    {"snapshot_dir", assign<&Options::snapshot_dir, verbatim>},
-    {"snapshot_max_age", assign<&Options::snapshot_max_age, parse_duration>},
-    {"serve_unconfirmed_snapshot", assign<&Options::serve_unconfirmed_snapshot, parse_boolean>},
-    {"reach", assign<&Options::reach, parse_reach>},
+    {{"capacity_bytes", Type::size, "Memory for keys, values and bookkeeping (64MiB)"},
+     assign<&Options::capacity_bytes, parse_size>},
+    {{"capacity_entries", Type::number, "Maximum number of entries; 0: no limit (0)"},
+     assign<&Options::capacity_entries, parse_whole>},
+    {{"ttl", Type::duration, "Time to live of a write that names none (max_ttl)"},
+     assign<&Options::ttl, parse_duration>},
+    {{"max_ttl", Type::duration, "Longest time to live; the same in the whole cluster (24h)"},
+     assign<&Options::max_ttl, parse_duration>},
+    {{"cluster", Type::text, "Nodes of other clusters are refused (default)"},
+     assign<&Options::cluster, verbatim>},
+    {{"region", Type::text, "The group of nodes close to this one (default)"},
+     assign<&Options::region, verbatim>},
+    {{"name", Type::text, "Name in logs and member lists (host name and process id)"},
+     assign<&Options::name, verbatim>},
+    {{"listen", Type::address, "HOST:PORT for other nodes; port 0 picks a free one"},
+     assign<&Options::listen, verbatim>},
+    {{"advertise", Type::address, "HOST:PORT that other nodes dial (derived from listen)"},
+     assign<&Options::advertise, verbatim>},
+    {{"seeds", Type::list, "HOST:PORT of nodes to join through"},
+     assign<&Options::seeds, parse_address_list>},
+    {{"connect_timeout", Type::duration, "Time limit for connecting to a node (5s)"},
+     assign<&Options::connect_timeout, parse_duration>},
+    {{"gossip_interval", Type::duration, "Interval of anti-entropy (1s)"},
+     assign<&Options::gossip_interval, parse_duration>},
+    {{"max_drift", Type::duration, "How far clocks may differ; the same in the whole cluster (500ms)"},
+     assign<&Options::max_drift, parse_duration>},
+    {{"fetch_timeout", Type::duration, "How long a miss waits for other nodes; 0: it does not (250ms)"},
+     assign<&Options::fetch_timeout, parse_duration>},
+    {{"eviction", Type::word, "lru, sieve or s3fifo (lru)"}, assign<&Options::eviction, parse_eviction>},
+    {{"secrets", Type::list, "Secrets that nodes need to join; the first is offered"},
+     assign<&Options::secrets, parse_phrases>},
+    {{"tls_certificate", Type::path, "Certificate for links between nodes, instead of a secret"},
+     assign_tls<&TlsFiles::certificate, verbatim>},
+    {{"tls_key", Type::path, "Key of the certificate for links between nodes"},
+     assign_tls<&TlsFiles::key, verbatim>},
+    {{"tls_ca", Type::path, "CAs that sign the certificates of nodes"}, assign_tls<&TlsFiles::ca, verbatim>},
+    {{"tls_allow", Type::list, "Names in the certificates of nodes that may join (all)"},
+     assign_tls<&TlsFiles::allow, parse_phrases>},
+    {{"insecure", Type::boolean, "Allow links to other machines without TLS (false)"},
+     assign<&Options::insecure, parse_boolean>},
+    {{"copies", Type::number, "Copies of a key in a full region; 0: one on each node (1)"},
+     assign<&Options::copies, parse_whole>},
+    {{"load_wait", Type::duration, "How long a load waits for the loader of a neighbour (2s)"},
+     assign<&Options::load_wait, parse_duration>},
+    {{"secret_file", Type::path, "File with one secret a line; read again when it changes"},
+     assign<&Options::secret_file, verbatim>},
+    {{"refresh_after", Type::duration, "Age at which a loader refreshes a value (never)"},
+     assign<&Options::refresh_after, parse_duration>},
+    {{"stale_if_error", Type::duration, "How long an expired value stands in for a failed load (0)"},
+     assign<&Options::stale_if_error, parse_duration>},
+    {{"empty_ttl", Type::duration, "How long a load that found nothing is remembered (0)"},
+     assign<&Options::empty_ttl, parse_duration>},
+    {{"ttl_jitter", Type::share, "Shorten each TTL by a random share up to this (0)"},
+     assign<&Options::ttl_jitter, parse_share>},
+    {{"share_port", Type::boolean, "Let several nodes of this host use one listen address (false)"},
+     assign<&Options::share_port, parse_boolean>},
+    {{"snapshot_dir", Type::path, "Directory for the snapshot that a restart reads"},
+     assign<&Options::snapshot_dir, verbatim>},
+    {{"snapshot_max_age", Type::duration, "Age at which a snapshot is discarded (10m)"},
+     assign<&Options::snapshot_max_age, parse_duration>},
+    {{"serve_unconfirmed_snapshot", Type::boolean, "Serve a snapshot even if no node confirms it (false)"},
+     assign<&Options::serve_unconfirmed_snapshot, parse_boolean>},
+    {{"reach", Type::word,
+      "Whether a miss waits for other regions: automatic, region or everywhere (automatic)"},
+     assign<&Options::reach, parse_reach>},
 };
 
 /// Runs a setter, and puts `source` in front of its error message.
@@ -114,6 +141,15 @@ std::size_t parse_size(std::string_view text) { return text::parse_size(text); }
 
 std::chrono::milliseconds parse_duration(std::string_view text) { return text::parse_milliseconds(text); }
 
+bool parse_boolean(std::string_view text) {
+  const std::string word = text::lower(text::trim(text));
+  if (word == "true" || word == "yes" || word == "on" || word == "1") return true;
+  if (word == "false" || word == "no" || word == "off" || word == "0") return false;
+  throw std::invalid_argument{text::quote(text) + " is not a boolean; write true or false"};
+}
+
+std::vector<std::string> parse_address_list(std::string_view text) { return text::split_list(text); }
+
 Reach parse_reach(std::string_view text) {
   const std::string word = text::lower(text::trim(text));
   if (word == "automatic" || word == "auto") return Reach::automatic;
@@ -142,6 +178,14 @@ std::vector<std::string_view> option_names() {
   names.reserve(option_table().size());
   for (const OptionSetter& setter : option_table()) names.push_back(setter.name);
   return names;
+}
+
+std::vector<OptionInfo> describe_options() { return {option_table().begin(), option_table().end()}; }
+
+std::string_view OptionInfo::type_name() const {
+  constexpr std::string_view names[] = {"SIZE", "NUMBER", "SHARE", "TIME",    "BOOL",
+                                        "WORD", "TEXT",   "PATH",  "ADDRESS", "LIST"};
+  return names[static_cast<std::size_t>(type)];
 }
 
 std::optional<std::string> secret_from_env() { return read_variable("GEOLRU_SECRET"); }

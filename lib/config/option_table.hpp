@@ -1,4 +1,4 @@
-// lib/config/option_table.hpp – sets options by name from text, for the environment, command lines and bindings.
+// lib/config/option_table.hpp – the one table of the options: their names, types, help and parsers, for the environment, command lines and bindings.
 // Thread-safe.
 #pragma once
 
@@ -11,10 +11,7 @@
 
 namespace geolru {
 
-struct OptionSetter {
-  /// The name of the member of Options. Members of `Options::tls` have the prefix "tls_".
-  std::string_view name;
-
+struct OptionSetter : OptionInfo {
   /// Replaces the member's value. Throws std::invalid_argument, and changes nothing, if the text cannot be
   /// parsed. Names, paths and addresses are taken as they are, and no range is checked: the constructor of
   /// Cache does that.

@@ -422,6 +422,7 @@ typedef struct geolru_health {
   bool ready;
   bool caught_up;
   bool warm;
+  bool joining;
 } geolru_health;
 
 GEOLRU_API geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out);

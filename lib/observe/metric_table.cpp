@@ -1,43 +1,46 @@
 #include "lib/observe/metric_table.hpp"
 
+#include <type_traits>
 #include <utility>
 
 namespace geolru {
 namespace {
 
 template <auto member>
-std::int64_t read_number(const Stats& stats) {
-  return static_cast<std::int64_t>(stats.*member);
+constexpr GaugeInfo gauge(const char* name, std::string_view metric, std::string_view help) {
+  using Field = std::remove_cvref_t<decltype(std::declval<Stats>().*member)>;
+  if constexpr (std::is_arithmetic_v<Field>) {
+    return {name, metric, help,
+            std::is_same_v<Field, bool> ? GaugeInfo::Type::boolean : GaugeInfo::Type::number,
+            [](const Stats& stats) { return static_cast<std::int64_t>(stats.*member); }};
+  } else {
+    return {name, metric, help, GaugeInfo::Type::milliseconds,
+            [](const Stats& stats) -> std::int64_t { return (stats.*member).count(); }};
+  }
 }
 
-template <auto member>
-std::int64_t read_duration(const Stats& stats) {
-  return (stats.*member).count();
-}
-
-constexpr Gauge gauges[] = {
-    {"entries", "geolru_entries", "Keys whose value this node holds.", read_number<&Stats::entries>},
-    {"stubs", "geolru_stubs", "Keys of which this node holds only the version.", read_number<&Stats::stubs>},
-    {"bytes", "geolru_used_bytes", "Memory in use, bookkeeping included.", read_number<&Stats::bytes>},
-    {"capacity_bytes", "geolru_capacity_bytes", "Limit of the memory in use.",
-     read_number<&Stats::capacity_bytes>},
-    {"resident_bytes", "geolru_resident_bytes", "Memory that the cache holds from the system.",
-     read_number<&Stats::resident_bytes>},
-    {"pinned_bytes", "geolru_pinned_bytes", "Memory that cannot be freed while callers hold values.",
-     read_number<&Stats::pinned_bytes>},
-    {"reserve_bytes", "geolru_reserve_bytes", "Memory beyond the capacity for writes that peers lack.",
-     read_number<&Stats::reserve_bytes>},
-    {"stub_horizon_ms", "geolru_stub_horizon_seconds", "Age of the oldest stub, or 0 without one.",
-     read_duration<&Stats::stub_horizon>},
-    {"members", "geolru_members", "Live nodes, this one included.", read_number<&Stats::members>},
-    {"members_linked", "geolru_members_linked", "Nodes with a link to this one.",
-     read_number<&Stats::members_linked>},
-    {"clock_offset_ms", "geolru_clock_offset_seconds", "Median lead of the peers' clocks over this node's.",
-     read_duration<&Stats::clock_offset>},
-    {"clock_is_wrong", "geolru_clock_is_wrong", "1 if this node is quarantined for a wrong clock.",
-     read_number<&Stats::clock_is_wrong>},
-    {"clocks_apart", "geolru_clocks_apart", "Peers whose clocks are more than max_drift away.",
-     read_number<&Stats::clocks_apart>},
+constexpr GaugeInfo gauges[] = {
+    gauge<&Stats::entries>("entries", "geolru_entries", "Keys whose value this node holds."),
+    gauge<&Stats::stubs>("stubs", "geolru_stubs", "Keys of which this node holds only the version."),
+    gauge<&Stats::bytes>("bytes", "geolru_used_bytes", "Memory in use, bookkeeping included."),
+    gauge<&Stats::capacity_bytes>("capacity_bytes", "geolru_capacity_bytes", "Limit of the memory in use."),
+    gauge<&Stats::resident_bytes>("resident_bytes", "geolru_resident_bytes",
+                                  "Memory that the cache holds from the system."),
+    gauge<&Stats::pinned_bytes>("pinned_bytes", "geolru_pinned_bytes",
+                                "Memory that cannot be freed while callers hold values."),
+    gauge<&Stats::reserve_bytes>("reserve_bytes", "geolru_reserve_bytes",
+                                 "Memory beyond the capacity for writes that peers lack."),
+    gauge<&Stats::stub_horizon>("stub_horizon_ms", "geolru_stub_horizon_seconds",
+                                "Age of the oldest stub, or 0 without one."),
+    gauge<&Stats::members>("members", "geolru_members", "Live nodes, this one included."),
+    gauge<&Stats::members_linked>("members_linked", "geolru_members_linked",
+                                  "Nodes with a link to this one."),
+    gauge<&Stats::clock_offset>("clock_offset_ms", "geolru_clock_offset_seconds",
+                                "Median lead of the peers' clocks over this node's."),
+    gauge<&Stats::clock_is_wrong>("clock_is_wrong", "geolru_clock_is_wrong",
+                                  "1 if this node is quarantined for a wrong clock."),
+    gauge<&Stats::clocks_apart>("clocks_apart", "geolru_clocks_apart",
+                                "Peers whose clocks are more than max_drift away."),
 };
 
 constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
@@ -120,7 +123,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
 
 }  // namespace
 
-std::span<const Gauge> gauge_table() { return gauges; }
+std::span<const GaugeInfo> gauge_table() { return gauges; }
 
 std::string_view counter_help(std::string_view name) {
   for (const auto& [counter, help] : counter_helps) {

@@ -149,10 +149,10 @@ void expose_staleness(Exposition& out, const std::vector<Staleness>& regions) {
 }
 
 void expose_stats(Exposition& out, const Stats& stats) {
-  for (const Gauge& gauge : gauge_table()) {
+  for (const GaugeInfo& gauge : gauge_table()) {
     out.begin_metric(gauge.metric, gauge.help);
     const std::int64_t value = gauge.read(stats);
-    out.add(gauge.metric.ends_with("_seconds") ? seconds_text(value) : std::to_string(value));
+    out.add(gauge.type == GaugeInfo::Type::milliseconds ? seconds_text(value) : std::to_string(value));
   }
   for (const auto& [name, counter] : counter_names) {
     std::string metric = "geolru_" + std::string{name};

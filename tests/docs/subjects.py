@@ -72,6 +72,22 @@ def cases(top, pages):
         found = page is not None and re.search(rf"`[^`\n]*(?<!\w){re.escape(name)}(?!\w)[^`\n]*`", "\n".join(page.lines))
         yield f"{path}: names {what}", None if found else f"`{name}` is not on the page"
     yield from nav_cases(top)
+    yield from option_order_cases(top, pages)
+
+
+def option_order_cases(top, pages):
+    """Designated initialisers must follow the order of Options, so the page and the table keep it."""
+    header = (top / "lib/include/geolru/options.hpp").read_text("utf-8")
+    members = []
+    for field in fields_of(header, "Options"):
+        members += [f"tls_{each}" for each in fields_of(header, "TlsFiles")] if field == "tls" else [field]
+    page = pages.get(pathlib.Path("docs/configuration.md"))
+    rows = re.findall(r"^\| `([\w.]+)` \|", "\n".join(page.lines) if page else "", re.M)
+    table = re.findall(r'\{\{"(\w+)",\s+Type::', (top / "lib/config/option_table.cpp").read_text("utf-8"))
+    as_text = [name for name in members if name not in ("clock", "loader", "log")]
+    for what, found, expected in (("docs/configuration.md", [row.replace(".", "_") for row in rows], members),
+                                  ("lib/config/option_table.cpp", table, as_text)):
+        yield f"{what}: has the options in their order", None if found == expected else f"has {found}, not {expected}"
 
 
 def nav_cases(top):

@@ -3,6 +3,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -21,6 +23,13 @@ namespace geolru {
 /// millisecond. The units are us, ms, s, m, h, d and w, or their English names. Every number but 0 needs a
 /// unit. Throws std::invalid_argument, which names the cause, for anything else. Thread-safe.
 [[nodiscard]] GEOLRU_API std::chrono::milliseconds parse_duration(std::string_view text);
+
+/// Parses true, yes, on or 1, and false, no, off or 0, in any case. Throws std::invalid_argument for anything
+/// else. Thread-safe.
+[[nodiscard]] GEOLRU_API bool parse_boolean(std::string_view text);
+
+/// Splits a list of addresses at commas, semicolons and white space, and drops empty items. Thread-safe.
+[[nodiscard]] GEOLRU_API std::vector<std::string> parse_address_list(std::string_view text);
 
 /// Parses "automatic", "region" or "everywhere", in any case. Throws std::invalid_argument, which lists these,
 /// for anything else. Thread-safe.
@@ -41,6 +50,22 @@ GEOLRU_API void set_option(Options& options, std::string_view name, std::string_
 /// Returns the names that set_option() accepts: those of the members of Options, except for callbacks and
 /// other objects. The views refer to static strings that end with a zero. Thread-safe.
 [[nodiscard]] GEOLRU_API std::vector<std::string_view> option_names();
+
+/// Describes an option that set_option() accepts, for command lines and bindings. The views refer to static
+/// strings that end with a zero.
+struct OptionInfo {
+  enum class Type : std::uint8_t { size, number, share, duration, boolean, word, text, path, address, list };
+
+  std::string_view name = {};
+  Type type = Type::text;
+  std::string_view help = {};  ///< One line, which ends with the default in parentheses if there is one.
+
+  /// Returns the type as usage messages show it, such as "SIZE".
+  [[nodiscard]] GEOLRU_API std::string_view type_name() const;
+};
+
+/// Returns the descriptions of option_names(), in the order of the members of Options. Thread-safe.
+[[nodiscard]] GEOLRU_API std::vector<OptionInfo> describe_options();
 
 /// Returns `defaults` with the options replaced that the environment sets.
 ///

@@ -1,6 +1,7 @@
 // geolru/metrics.hpp – the statistics and health of a cache in Prometheus' text format. Thread-safe.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -9,6 +10,20 @@
 #include <geolru/export.hpp>
 
 namespace geolru {
+
+/// A numeric member of Stats that is not a counter.
+struct GaugeInfo {
+  enum class Type : std::uint8_t { number, milliseconds, boolean };
+
+  const char* name;         ///< The name of the member, with the suffix "_ms" for a duration.
+  std::string_view metric;  ///< The name in Prometheus, with the suffix "_seconds" for a duration.
+  std::string_view help;
+  Type type;
+  std::int64_t (*read)(const Stats& stats);
+};
+
+/// Returns all gauges, to export them beside `counter_names`.
+[[nodiscard]] GEOLRU_API std::span<const GaugeInfo> gauge_table();
 
 /// The Content-Type of an HTTP response whose body is the result of prometheus_text().
 inline constexpr char prometheus_content_type[] = "text/plain; version=0.0.4; charset=utf-8";

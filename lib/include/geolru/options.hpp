@@ -124,7 +124,7 @@ struct Options {
   std::string advertise = {};
 
   /// Nodes to join through, "host:port". One that answers is enough. A name may have many addresses, and is
-  /// resolved again for each dial. A seed that does not resolve is logged and retried. A load balancer works,
+  /// resolved again every 30 s. A seed that does not resolve is logged and retried. A load balancer works,
   /// too: if it leads back to this node, it is dialled again. One string may list several seeds, separated by
   /// commas, semicolons or white space.
   std::vector<std::string> seeds = {};
