@@ -200,7 +200,7 @@ void KeyLoad::store() {
   shortfall_.reset();
   if (!loaded_) return store_nothing();
   const EntryTerms terms = with_held_tags(context_.policy.for_load(loaded_->options));
-  crdt::BlockRef block = write(loaded_->value, terms);
+  crdt::BlockRef block = loaded_->store ? write(loaded_->value, terms) : crdt::BlockRef{};
   if (!block) {
     context_.counts.count(&LoadCounters::loads_not_stored);
     block = crdt::BlockRef{crdt::Block::make({}, loaded_->value)};

@@ -133,6 +133,16 @@ TEST_CASE("load reports: the follower of an abandoned load runs its own loader",
   CHECK(cache.stats().loads_failed == 0);
 }
 
+TEST_CASE("load reports: a value that its loader declines to store still reaches all callers", "[lib]") {
+  Cache cache;
+  Call leader{cache};
+  Call follower{cache};
+  leader.promise().set_value(Loaded{.value = "draft", .store = false});
+  CHECK(leader.ends_with(Outcome::loaded, "draft"));
+  CHECK(follower.ends_with(Outcome::loaded, "draft"));
+  CHECK_FALSE(cache.contains("k"));
+}
+
 TEST_CASE("load reports: a hung load takes no followers from load_wait after its caller left", "[lib]") {
   Cache cache{{.load_wait = 20ms}};
   Call hung{cache};

@@ -30,8 +30,8 @@ struct LoadCounters {
   std::uint64_t loads_failed = 0;  ///< Of these, those whose call threw or returned a value that is too long.
   std::uint64_t loads_shared = 0;  ///< Keys that were left to a loader call under way.
   std::uint64_t decode_misses = 0;  ///< Values that a TypedCache could not decode; each counts as a miss.
-  /// Loaded values that were returned but not stored: a write overtook the load, or the value is too large
-  /// for this cache.
+  /// Loaded values that were returned but not stored: a write overtook the load, the value is too large
+  /// for this cache, or the loader declined (`Loaded::store`).
   std::uint64_t loads_not_stored = 0;
   std::uint64_t loads_refreshing = 0;  ///< Of `loads`, those that refreshed a held value (`refresh_after`).
   std::uint64_t stale_served = 0;  ///< Values returned in place of a failed or slow load (`stale_if_error`).

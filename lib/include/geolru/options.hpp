@@ -298,6 +298,9 @@ struct Loaded {
   /// `ttl`, `refresh_after` and `stale_if_error` replace those of the call where they are set. `tags` are
   /// added to those of the call. The other members are ignored.
   SetOptions options = {};
+
+  /// False: the callers that share this load get the value, but the cache does not keep it.
+  bool store = true;
 };
 
 }  // namespace geolru
