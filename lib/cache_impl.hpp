@@ -73,7 +73,9 @@ struct GEOLRU_HIDDEN Cache::Impl {
   /// Defined in cache_async.cpp, which alone uses it. `done` takes a LoadReport.
   template <typename Done>
   void load_async(AsyncCalls::Load&& load, bool* hit, Done done);
-  /// Defined in cache_read.cpp, which alone uses it.
+  // These are defined in cache_read.cpp, which alone uses them.
+  [[nodiscard]] const crdt::Block* unless_expired(const crdt::Block* hit, crdt::WallMs coarse_now);
+  [[nodiscard]] const crdt::Block* check_expiry(const crdt::Block& hit);
   [[nodiscard]] const crdt::Block* find_block(const crdt::EpochDomain::Guard& reading, std::string_view key);
 
   /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep,

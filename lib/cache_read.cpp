@@ -10,11 +10,29 @@
 
 namespace geolru {
 
+/// Reads use the coarse clock, which is usually one tick of the kernel behind. This bounds that lag generously.
+constexpr crdt::Ms coarse_lag_max{50};
+
+/// Reads the exact clock for a hit that is about to expire, and returns null if it has expired.
+[[gnu::always_inline]] inline const crdt::Block* Cache::Impl::unless_expired(const crdt::Block* hit,
+                                                                             crdt::WallMs coarse_now) {
+  if (hit == nullptr || hit->fresh_until() - coarse_now > coarse_lag_max) [[likely]]
+    return hit;
+  return check_expiry(*hit);
+}
+
+[[gnu::noinline]] const crdt::Block* Cache::Impl::check_expiry(const crdt::Block& hit) {
+  if (hit.fresh_until() > clock.now()) return &hit;
+  loader.counts().revoke_hit();
+  return nullptr;
+}
+
 /// Returns the entry, which stays valid as long as `reading`, or null. Counts a hit or a miss.
 [[gnu::always_inline]] inline const crdt::Block* Cache::Impl::find_block(
     const crdt::EpochDomain::Guard& reading, std::string_view key) {
   const crdt::Store::Lookup prepared = store.prepare(reading, key);
-  return store.find(reading, key, prepared, clock.coarse_now());
+  const crdt::WallMs wall = clock.coarse_now();
+  return unless_expired(store.find(reading, key, prepared, wall), wall);
 }
 
 std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refreshes::Attempt>* due) {
@@ -40,7 +58,7 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
     for (std::size_t i = 0; i < batch.size(); ++i) prepared[i].prepare_block();
     const crdt::WallMs wall = clock.coarse_now();
     for (std::size_t i = 0; i < batch.size(); ++i) {
-      if (const crdt::Block* block = store.find(reading, batch[i], prepared[i], wall)) {
+      if (const crdt::Block* block = unless_expired(store.find(reading, batch[i], prepared[i], wall), wall)) {
         values.emplace_back(std::in_place, *block, block->value());
         if (block->has_attributes() && on_attributes) on_attributes({batch[i], &values.back()}, *block);
       } else {

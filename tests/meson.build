@@ -175,6 +175,7 @@ lib_tests = files(
   'lib/coroutine_test.cpp',
   'lib/design_example_test.cpp',
   'lib/eviction_test.cpp',
+  'lib/expiry_test.cpp',
   'lib/fetch_test.cpp',
   'lib/fork_test.cpp',
   'lib/health_test.cpp',

@@ -85,8 +85,7 @@ class GEOLRU_API Cache {
 
   /// The value of `key`, and marks it as used; nullopt: a miss. After a miss, the cache fetches the value in
   /// the background from the nearest node that holds it. With `Options::loader`, a miss waits for that fetch
-  /// and then calls the loader, like `get_or_load`. An entry may be served a few milliseconds after it
-  /// expired.
+  /// and then calls the loader, like `get_or_load`.
   [[nodiscard]] std::optional<Value> get(std::string_view key);
 
   /// Like `get`, but passes the value to `reader(std::string_view)` in place, without a copy or a reference
