@@ -10,6 +10,9 @@ harnesses = [
   ['snapshot', engine_dep],
   ['store', crdt_dep],
 ]
+if is_variable('server_scripts_dep')
+  harnesses += [['script', server_scripts_dep]]
+endif
 fuzzers = []
 foreach harness : harnesses
   name = harness[0]

@@ -3,27 +3,18 @@
 
 #include <chrono>
 #include <cstdint>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 
 #include <geolru/cache.hpp>
 
+#include "server/error.hpp"
 #include "server/resp/reply.hpp"
 
 namespace geolru::server {
 
 /// Counts connections from 1, and is never reused.
 using ClientId = std::uint64_t;
-
-/// Ends a command with an error reply. The message begins with the error's code, such as "ERR".
-class CommandError : public std::runtime_error {
- public:
-  using std::runtime_error::runtime_error;
-};
-
-inline constexpr std::string_view wrong_type =
-    "WRONGTYPE Operation against a key holding the wrong kind of value";
 
 inline constexpr std::string_view invalidation_channel = "__redis__:invalidate";
 

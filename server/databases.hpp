@@ -4,6 +4,7 @@
 // carries its database's tag, so that FLUSHDB is one `erase_tag`.
 #pragma once
 
+#include <charconv>
 #include <string>
 #include <string_view>
 
@@ -25,6 +26,13 @@ inline constexpr std::string_view reserved_tag_prefix = "geolru:db";
 }
 
 [[nodiscard]] inline bool is_reserved(std::string_view key) { return key.starts_with(reserved_prefix); }
+
+[[nodiscard]] inline unsigned database_of(std::string_view stored) {
+  if (!is_reserved(stored)) return 0;
+  unsigned database = 0;
+  std::from_chars(stored.data() + reserved_prefix.size(), stored.data() + stored.size(), database);
+  return database;
+}
 
 /// Returns the name by which clients know a stored key.
 [[nodiscard]] inline std::string_view client_key(std::string_view stored) {

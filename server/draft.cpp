@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/client.hpp"
+#include "server/error.hpp"
 
 namespace geolru::server {
 
@@ -21,18 +21,15 @@ Ms ExpiryRules::ttl_of(Lifetime lifetime) const {
   return lifetime.kind == Lifetime::Kind::persistent ? max_ttl : standard_ttl;
 }
 
-void check_size(std::string_view what, std::size_t bytes, std::size_t bytes_max) {
-  if (bytes > bytes_max)
-    throw CommandError{"ERR the " + std::string{what} + " has " + std::to_string(bytes) + " bytes; at most " +
-                       std::to_string(bytes_max) + " are allowed"};
-}
-
-Draft::Draft(std::optional<FetchedEntry> seen, ExpiryRules rules)
-    : seen_{std::move(seen)}, rules_{rules}, type_{seen_ ? Type::string : Type::none} {}
+Draft::Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes)
+    : seen_{std::move(seen)},
+      rules_{rules},
+      total_bytes_{&total_bytes},
+      type_{seen_ ? Type::string : Type::none} {}
 
 std::optional<std::string_view> Draft::value(Type wanted) const {
   if (!exists()) return std::nullopt;
-  if (type_ != wanted) throw CommandError{std::string{wrong_type}};
+  if (type_ != wanted) throw CommandError{wrong_type};
   return change_ == Change::none || change_ == Change::lifetime ? seen_->value.view() : value_;
 }
 
@@ -41,6 +38,11 @@ std::optional<Expiry> Draft::expiry() const {
   if (lifetime_.kind == Lifetime::Kind::kept) return rules_.expiry_of(*seen_);
   const Ms ttl = rules_.ttl_of(lifetime_);
   return Expiry{.at = unix_time() + ttl, .left = ttl, .is_persistent = ttl >= rules_.max_ttl};
+}
+
+bool Draft::has_unnamed_tags(bool has_database_tag) const {
+  const bool has_new_tags = change_ == Change::replaced && lifetime_.kind != Lifetime::Kind::kept;
+  return seen_ && !has_new_tags && seen_->tags.size() > std::size_t{has_database_tag};
 }
 
 void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags) {
@@ -53,7 +55,8 @@ void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector
   }
   change_ = Change::replaced;
   type_ = type;
-  value_ = std::move(value);
+  *total_bytes_ += value.size() - value_.size();
+  value_.swap(value);
 }
 
 void Draft::amend(Type type, std::string value) {
@@ -71,7 +74,8 @@ void Draft::set_lifetime(Lifetime lifetime) {
 void Draft::erase() {
   change_ = Change::erased;
   type_ = Type::none;
-  value_.clear();
+  *total_bytes_ -= value_.size();
+  std::string{}.swap(value_);
 }
 
 }  // namespace geolru::server

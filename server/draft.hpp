@@ -54,11 +54,12 @@ struct ExpiryRules {
 
 enum class Type : std::uint8_t { none, string, hash };
 
+[[nodiscard]] constexpr std::string_view name_of(Type type) {
+  return type == Type::none ? "none" : type == Type::string ? "string" : "hash";
+}
+
 inline constexpr std::size_t key_bytes_max = std::size_t{32} << 10;
 inline constexpr std::size_t value_bytes_max = std::size_t{8} << 20;
-
-/// Throws CommandError if the cache would refuse a key or value of this size.
-void check_size(std::string_view what, std::size_t bytes, std::size_t bytes_max);
 
 /// One key. A command reads and edits drafts only, and the Keyspace then commits the net change. So a command
 /// that fails writes nothing, and one whose key has changed meanwhile can run again.
@@ -72,13 +73,16 @@ class Draft {
     erased,
   };
 
-  Draft(std::optional<FetchedEntry> seen, ExpiryRules rules);
+  /// Each change updates `total_bytes` by the size of the new value, so it must outlive the changes.
+  Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes);
 
   [[nodiscard]] Type type() const { return type_; }
   [[nodiscard]] bool exists() const { return type_ != Type::none; }
   /// Throws WRONGTYPE if the key has another type. The view is valid until the next change.
   [[nodiscard]] std::optional<std::string_view> value(Type wanted) const;
   [[nodiscard]] std::optional<Expiry> expiry() const;
+  /// Whether the key has a tag, other than that of its database, whose name this node does not know.
+  [[nodiscard]] bool has_unnamed_tags(bool has_database_tag) const;
 
   void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
   /// Changes the value, and keeps the expiry and tags. Creates a missing key.
@@ -97,6 +101,7 @@ class Draft {
  private:
   std::optional<FetchedEntry> seen_;
   ExpiryRules rules_;
+  std::size_t* total_bytes_;
   Change change_ = Change::none;
   Type type_ = Type::none;
   std::string value_;  // Unless the change is `none` or `lifetime`.
@@ -104,7 +109,6 @@ class Draft {
   std::vector<std::string> tags_;
 };
 
-/// The drafts of one command or script, by stored key.
-using Drafts = std::map<std::string, Draft, std::less<>>;
+using DraftsByKey = std::map<std::string, Draft, std::less<>>;
 
 }  // namespace geolru::server

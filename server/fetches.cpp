@@ -1,13 +1,13 @@
 #include "server/fetches.hpp"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 namespace geolru::server {
 namespace {
 
 constexpr std::size_t batch_keys_max = 64;
+constexpr unsigned further_rounds_max = 16;
 constexpr std::size_t round_keys_max = 1024;
 /// The values of a round share one `fetch_timeout`, so a round of large values has fewer keys.
 constexpr std::size_t round_bytes_wanted = std::size_t{8} << 20;
@@ -29,12 +29,28 @@ FetchOptions fetch_options_for(Need need) {
 bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   if (need == Need::nothing || std::exchange(has_asked_, true)) return true;
   std::vector<Results::iterator> wanted;
-  for (const std::string_view key : keys)
+  const auto gather_key = [&](std::string_view key) {
     if (!settle(key, need)) wanted.push_back(prepare(key, need));
+    if (const auto found = results_.find(key); found != results_.end()) found->second.request = request_;
+  };
+  std::ranges::for_each(keys, gather_key);
+  std::ranges::for_each(further_keys_, gather_key);
   ask(std::move(wanted), For::current_request);
   if (!waits_.is_waiting()) return true;
-  look_ahead(keys, rest);
+  look_ahead(rest);
   return false;
+}
+
+void Fetches::gather_also(const std::vector<std::string>& keys) {
+  if (++further_rounds_ > further_rounds_max)
+    throw CommandError{"ERR the script goes on reading keys that other nodes may hold; declare them in KEYS"};
+  further_keys_.insert(further_keys_.end(), keys.begin(), keys.end());
+  has_asked_ = false;
+}
+
+bool Fetches::knows(std::string_view key) {
+  const auto found = results_.find(key);
+  return (found != results_.end() && found->second.request == request_) || settle(key, Need::look);
 }
 
 std::optional<FetchedEntry> Fetches::entry(std::string_view key) const {
@@ -100,11 +116,10 @@ void Fetches::take(const std::vector<Results::iterator>& wanted,
   if (is_ahead) node_.fetched_value_bytes = std::max(largest, node_.fetched_value_bytes / 4);
 }
 
-void Fetches::look_ahead(Keys current, const Pipeline& rest) {
+void Fetches::look_ahead(const Pipeline& rest) {
   // Of an earlier round, only the values stay that their requests have yet to use.
-  const std::set<std::string_view> needed_now{current.begin(), current.end()};
   std::erase_if(results_, [&](const Results::value_type& each) {
-    return !needed_now.contains(each.first) && !(each.second.is_unused && each.second.entry);
+    return each.second.request != request_ && !(each.second.is_unused && each.second.entry);
   });
 
   const Forecast coming = forecast(rest, keys_per_round(node_));
@@ -126,7 +141,7 @@ std::optional<Fetches::Strings> Fetches::read_strings(Keys keys, const Pipeline&
   waits_.start<Values>([&](auto done) { node_.cache.fetch_many_async(keys, std::move(done)); },
                        [this](Values values) { strings_ = std::move(values); });
   if (!strings_.empty()) return unread_strings();
-  look_ahead({}, rest);
+  look_ahead(rest);
   return std::nullopt;
 }
 
@@ -138,7 +153,10 @@ void Fetches::drop_strings(std::size_t count) {
 }
 
 void Fetches::on_served(std::size_t input_bytes, bool is_executing_transaction) {
+  ++request_;
   has_asked_ = false;
+  further_rounds_ = 0;
+  further_keys_ = std::vector<std::string>{};
   covered_bytes_ -= std::min(covered_bytes_, input_bytes);
   has_round_ = has_round_ && (covered_bytes_ != 0 || is_executing_transaction);
   if (!has_round_) results_.clear();

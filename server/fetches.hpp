@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <limits>
 #include <map>
@@ -35,6 +36,11 @@ class Fetches {
   /// Makes `entry` answer for the keys of the current request. Returns false if the session must wait, and
   /// then call this again.
   [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
+  /// Makes the next `gather` fetch these keys too, which the current request has turned out to need. Throws
+  /// CommandError if the request does this too often.
+  void gather_also(const std::vector<std::string>& keys);
+  /// Returns whether the key was gathered, or this node can tell its state without a fetch.
+  [[nodiscard]] bool knows(std::string_view key);
   /// Returns the entry of a gathered key, or else what this node holds.
   [[nodiscard]] std::optional<FetchedEntry> entry(std::string_view key) const;
 
@@ -58,6 +64,7 @@ class Fetches {
     std::optional<FetchedEntry> entry;
     Need need = Need::nothing;                    ///< Of the fetch, if there was one.
     KeyPresence presence = KeyPresence::unknown;  ///< When the fetch ended without an entry.
+    std::uint64_t request = 0;                    ///< The last request that gathered the key.
     bool is_unused = false;                       ///< No request has used the fetch's hit or miss yet.
   };
   using Results = std::map<std::string, Result, std::less<>>;
@@ -69,12 +76,15 @@ class Fetches {
   void ask(std::vector<Results::iterator> wanted, For whom);
   void take(const std::vector<Results::iterator>& wanted, std::vector<std::optional<FetchedEntry>> entries,
             For whom);
-  void look_ahead(Keys current, const Pipeline& rest);
+  void look_ahead(const Pipeline& rest);
 
   Node& node_;
   Waits& waits_;
   Results results_;
-  bool has_asked_ = false;  // For the current request.
+  bool has_asked_ = false;                 // For the current request.
+  std::uint64_t request_ = 1;              // Numbers the current request.
+  std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
+  unsigned further_rounds_ = 0;
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
   Values strings_;

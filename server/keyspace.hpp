@@ -26,7 +26,7 @@ class Keyspace {
   [[nodiscard]] ExpiryRules rules() const { return rules_; }
 
   /// Writes the changes of a command.
-  void commit(Client& writer, const Drafts& drafts);
+  void commit(Client& writer, const DraftsByKey& drafts);
 
   /// Sets strings without reading them. `lifetime` must be neither over nor kept.
   void set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime);
@@ -38,7 +38,7 @@ class Keyspace {
 
  private:
   void commit(Client& writer, std::string_view key, const Draft& draft);
-  [[nodiscard]] SetOptions options_for(const Client& writer, Lifetime lifetime,
+  [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
                                        std::vector<std::string> tags) const;
   void note_write(Client& writer, WriteToken token, std::string_view key);
 

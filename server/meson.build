@@ -1,7 +1,9 @@
 server_cli_dep = dependency('CLI11', required : with_server)
 server_toml_dep = dependency('tomlplusplus', required : with_server)
 server_http_dep = dependency('libmicrohttpd', required : with_server)
-if not (server_cli_dep.found() and server_toml_dep.found() and server_http_dep.found())
+# Lua's build as C++ raises its errors as exceptions, which run the destructors of the server's functions.
+server_lua_dep = dependency('lua5.4-c++', 'lua++5.4', 'lua++', version : ['>=5.4', '<5.5'], required : with_server)
+if not (server_cli_dep.found() and server_toml_dep.found() and server_http_dep.found() and server_lua_dep.found())
   subdir_done()
 endif
 
@@ -10,12 +12,23 @@ server_command_line = static_library('server_command_line', 'command_line.cpp',
   dependencies : [server_cli_dep, server_toml_dep, front_end],
   include_directories : [root_inc, lib_inc], implicit_include_directories : false)
 
+# The interpreter knows neither commands nor the cache. It has its own fuzzer.
+server_scripts_dep = declare_dependency(dependencies : [server_lua_dep, openssl_dep],
+  link_with : static_library('server_scripts', 'resp/words.cpp', 'script/budget.cpp', 'script/interpreter.cpp',
+    'script/patterns.cpp', 'script/sandbox.cpp', 'script/source.cpp', 'script/values.cpp',
+    dependencies : [server_lua_dep, openssl_dep], include_directories : root_inc,
+    implicit_include_directories : false))
+
 server_sources = files(
   'commands/client.cpp',
   'commands/cluster.cpp',
   'commands/connection.cpp',
+  'commands/edits.cpp',
   'commands/info.cpp',
   'commands/keys.cpp',
+  'commands/listing.cpp',
+  'commands/numbers.cpp',
+  'commands/scripts.cpp',
   'commands/strings.cpp',
   'commands/subscription.cpp',
   'commands/table.cpp',
@@ -33,7 +46,6 @@ server_sources = files(
   'node.cpp',
   'pipeline.cpp',
   'resp/parser.cpp',
-  'resp/words.cpp',
   'session.cpp',
   'session_batches.cpp',
   'settings.cpp',
@@ -43,5 +55,5 @@ server_sources = files(
 # The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to
 # the public headers.
 executable('geolru-server', server_sources, link_with : server_command_line,
-  dependencies : [lib_dep, uv_dep, openssl_dep, server_http_dep, threads_dep],
+  dependencies : [lib_dep, uv_dep, openssl_dep, server_http_dep, server_scripts_dep, threads_dep],
   implicit_include_directories : false, install : true)

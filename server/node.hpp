@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
+#include <random>
 #include <string>
 #include <thread>
 #include <vector>
@@ -14,6 +16,7 @@
 #include "server/keyspace.hpp"
 #include "server/mailbox.hpp"
 #include "server/resp/parser.hpp"
+#include "server/script/interpreter.hpp"
 #include "server/settings.hpp"
 #include "server/tracking.hpp"
 
@@ -80,6 +83,8 @@ struct Node {
   std::size_t fetched_value_bytes = std::size_t{32} << 10;  ///< The largest value of recent fetches.
   Metrics metrics;
   Workspace workspace;
+  std::mt19937_64 random{std::random_device{}()};  ///< For RANDOMKEY and HRANDFIELD.
+  std::optional<Interpreter> interpreter;          ///< Starts with the first script.
   Mailbox mailbox;
   Cache cache;
   Tracking tracking;

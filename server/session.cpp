@@ -13,15 +13,6 @@ constexpr std::size_t jobs_max = 1024;
 constexpr std::size_t arguments_max = std::size_t{1} << 20;
 constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
 
-/// Turns an exception of the library into the text of an error reply.
-std::string error_text(const std::exception& problem) {
-  if (dynamic_cast<const CommandError*>(&problem) != nullptr) return problem.what();
-  if (dynamic_cast<const std::bad_alloc*>(&problem) != nullptr) return "OOM the server is out of memory";
-  constexpr std::string_view library = "geolru: ";
-  const std::string_view text = problem.what();
-  return "ERR " + std::string{text.substr(text.starts_with(library) ? library.size() : 0)};
-}
-
 /// Returns the error for a command that may not run, or an empty string.
 std::string why_refused(const Command* command, Arguments arguments, const Client& client) {
   if (command == nullptr) return why_unknown(arguments);
@@ -153,19 +144,7 @@ bool Session::run(const Command& command, const Request& request, Buffer& out) {
   const std::size_t size_before = out.size();
   try {
     collect_keys(command, request.arguments);
-    const Arguments keys = node_.workspace.keys;
-    Drafts drafts;
-    Call call{node_, *this,    client, command, request.arguments,
-              keys,  fetches_, drafts, out,     {out, client.protocol}};
-    const Pipeline rest = pipeline_behind(request.size);
-    if (command.has(Command::reads_strings) && fetches_.can_read_strings()) {
-      call.strings = fetches_.read_strings(keys, rest);
-      if (!call.strings) return false;
-    } else if (!fetches_.gather(keys, command.need_of(request.arguments), rest)) {
-      return false;
-    }
-    command.handler(call);
-    node_.keyspace.commit(client, drafts);
+    if (!run_when_gathered(command, request, out)) return false;
   } catch (const std::exception& problem) {
     if (waits_.is_waiting()) throw;  // The late answer would go to the next request, so the connection ends.
     out.truncate(size_before);
@@ -174,6 +153,27 @@ bool Session::run(const Command& command, const Request& request, Buffer& out) {
   }
   fetches_.drop_strings();
   return true;
+}
+
+bool Session::run_when_gathered(const Command& command, const Request& request, Buffer& out) {
+  const Arguments keys = node_.workspace.keys;
+  const Pipeline rest = pipeline_behind(request.size);
+  for (const std::size_t size_before = out.size();; out.truncate(size_before)) {
+    Drafts drafts{fetches_, node_.keyspace.rules()};
+    Call call{node_, *this, client, command, request.arguments, keys, drafts, out, {out, client.protocol}};
+    if (command.has(Command::reads_strings) && fetches_.can_read_strings()) {
+      call.strings = fetches_.read_strings(keys, rest);
+      if (!call.strings) return false;
+    } else if (!fetches_.gather(keys, command.need_of(request.arguments), rest)) {
+      return false;
+    }
+    command.handler(call);
+    if (drafts.unfetched().empty()) {
+      node_.keyspace.commit(client, drafts.all());
+      return true;
+    }
+    fetches_.gather_also(drafts.unfetched());
+  }
 }
 
 void Session::reject(const Command* command, const std::string& error, Reply& reply) {
@@ -188,9 +188,10 @@ void Session::reject(const Command* command, const std::string& error, Reply& re
 }
 
 void Session::collect_keys(const Command& command, std::span<const std::string_view> arguments) {
-  const bool is_tracked = command.has(Command::reads) && client.tracks_reads();
+  const bool is_tracked =
+      (command.has(Command::reads) || command.has(Command::runs_script)) && client.tracks_reads();
   command.keys.for_each(arguments, [&](std::string_view key) {
-    check_not_reserved(key, client);
+    check_not_reserved(key, client.database);
     node_.workspace.keys.push_back(stored_key(key));
     if (is_tracked) node_.tracking.on_read(node_.workspace.keys.back(), client.id);
   });
@@ -203,7 +204,8 @@ std::string_view Session::stored_key(std::string_view key) {
 
 void Session::start_job(Job job) {
   if (node_.jobs.size() >= jobs_max)
-    throw CommandError{"ERR " + std::to_string(jobs_max) + " clients are in WAIT, KEYS or DBSIZE; try again"};
+    throw CommandError{"ERR " + std::to_string(jobs_max) +
+                       " clients are in WAIT, KEYS, DBSIZE or RANDOMKEY; try again"};
   auto work = [&node = node_, id = client.id, protocol = client.protocol,
                write_reply = std::move(job)](const std::stop_token& stop) {
     const auto out = std::make_shared<Buffer>();

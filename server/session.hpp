@@ -88,6 +88,7 @@ class Session {
   // These return false if the request must wait, and be served again.
   bool dispatch(const Request& request, Buffer& out);
   bool run(const Command& command, const Request& request, Buffer& out);
+  bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
   void reject(const Command* command, const std::string& error, Reply& reply);
   void collect_keys(const Command& command, std::span<const std::string_view> arguments);

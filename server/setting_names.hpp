@@ -28,6 +28,8 @@ inline constexpr auto redis_names = std::to_array<OtherName>({
     {"client_output_buffer_limit", "max_buffer_bytes"},
     {"unixsocket", "unix_socket"},
     {"unixsocketperm", "unix_socket_mode"},
+    {"lua_time_limit", "script_timeout"},
+    {"busy_reply_threshold", "script_timeout"},
     {"loglevel", "log_level"},
     {"dir", "snapshot_dir"},
     {"dbfilename", "snapshot_dir"},

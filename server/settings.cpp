@@ -137,6 +137,15 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
     {{"allow_conditional", "BOOL",
       "Allow INCR and conditional writes, which are atomic on one server only (true)"},
      [](Settings& s, Text t) { s.allow_conditional = read_bool(t); }},
+    {{"allow_scripts", "BOOL", "Allow EVAL and its relatives (true)"},
+     [](Settings& s, Text t) { s.allow_scripts = read_bool(t); }},
+    {{"script_timeout", "TIME", "Time that a script may run, while all other clients wait (1s)"},
+     [](Settings& s, Text t) {
+       s.script_timeout = parse_duration(t);
+       if (s.script_timeout.count() == 0) refuse_value(t, "a time of at least 1ms");
+     }},
+    {{"max_script_bytes", "SIZE", "Memory that a script may use (64MiB)"},
+     [](Settings& s, Text t) { s.max_script_bytes = read_limit(t); }},
     {{"drain_timeout", "TIME", "Time for handing keys to the neighbours after SIGTERM (10s)"},
      [](Settings& s, Text t) { s.drain_timeout = parse_duration(t); }},
     {{"log_level", "LEVEL", "debug, info (the default), warning or error"},

@@ -50,7 +50,7 @@ void wait_for_regions(Call& call) {
       });
 }
 
-std::string_view name_of(MemberState state) {
+std::string_view state_name(MemberState state) {
   constexpr std::array<std::string_view, 4> names{"alive", "suspect", "unreachable", "left"};
   return names.at(static_cast<std::size_t>(state));
 }
@@ -65,7 +65,7 @@ void list_members(Call& call) {
     reply.field("name").bulk(member.name);
     reply.field("region").bulk(member.region);
     reply.field("address").bulk(member.address);
-    reply.field("state").bulk(name_of(member.state));
+    reply.field("state").bulk(state_name(member.state));
     reply.field("self").boolean(member.self);
     reply.field("linked").boolean(member.linked);
     reply.field("round_trip_ms").integer(member.round_trip.count());

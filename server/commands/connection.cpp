@@ -147,8 +147,8 @@ std::span<const Command> connection_commands() {
   static constexpr auto commands = std::to_array<Command>({
       {"auth", -2, auth, Command::before_auth},
       {"hello", -1, hello, Command::before_auth},
-      {"ping", -1, ping, Command::while_subscribed},
-      {"echo", 2, [](Call& call) { call.reply.bulk(call.arguments[1]); }},
+      {"ping", -1, ping, Command::while_subscribed | Command::in_scripts},
+      {"echo", 2, [](Call& call) { call.reply.bulk(call.arguments[1]); }, Command::in_scripts},
       {"quit", -1, quit, Command::before_auth | Command::never_queued | Command::while_subscribed},
       {"reset", 1, reset, Command::before_auth | Command::never_queued | Command::while_subscribed},
       {"select", 2, select_database},

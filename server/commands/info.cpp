@@ -62,6 +62,7 @@ void add_process(InfoText& info, const Node& node, const Stats& stats) {
   if (info.section("Memory")) {
     info.field("used_memory", stats.bytes);
     info.field("allocator_resident", stats.resident_bytes);
+    info.field("number_of_cached_scripts", node.interpreter ? node.interpreter->script_count() : 0);
     info.field("maxmemory", stats.capacity_bytes);
     info.field("maxmemory_policy", "allkeys-lru");
   }
@@ -169,15 +170,17 @@ void describe_command(Reply& reply, const Command& command) {
   std::vector<std::string_view> flags;
   if (command.has(Command::writes)) flags.emplace_back("write");
   if (command.has(Command::reads)) flags.emplace_back("readonly");
+  if (command.keys.is_counted) flags.emplace_back("movablekeys");
   if (command.has(Command::before_auth)) flags.emplace_back("no_auth");
   reply.array(10);
   reply.bulk(command.name);
   reply.integer(command.arity);
   reply.set(flags.size());
   for (const std::string_view flag : flags) reply.status(flag);
-  reply.integer(command.keys.first);
-  reply.integer(command.keys.last);
-  reply.integer(command.keys.step);
+  const KeyPositions keys = command.keys.is_counted ? KeyPositions{} : command.keys;
+  reply.integer(keys.first);
+  reply.integer(keys.last);
+  reply.integer(keys.step);
   reply.set(0);  // ACL categories.
   reply.set(0);  // Tips for cluster clients.
   reply.set(0);  // Key specifications.
@@ -227,7 +230,7 @@ std::span<const Command> info_commands() {
   static constexpr auto commands = std::to_array<Command>({
       {"info", -1, server_info},
       {"role", 1, role},
-      {"time", 1, server_time},
+      {"time", 1, server_time, Command::in_scripts},
       {"config", -2},
       {"config|get", -3, config_get},
       {"config|help", 2, list_subcommands},

@@ -1,7 +1,6 @@
-// server/commands/keys.cpp – the commands that erase, expire and list keys.
+// server/commands/keys.cpp – the commands that erase, expire and copy keys of any type.
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "server/commands/table.hpp"
 #include "server/databases.hpp"
@@ -18,7 +17,7 @@ void del(Call& call) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < call.keys.size(); ++i) {
     Draft& draft = call.draft(i);
-    const bool is_untouched = draft.change() == Draft::Change::none;
+    const bool is_untouched = draft.change() == Draft::Change::none && !call.is_scripted;
     const KeyPresence presence = call.node.cache.presence(call.keys[i]);
     const bool is_known = is_untouched && presence != KeyPresence::unknown;
     count += is_known ? presence != KeyPresence::absent : draft.exists();
@@ -33,7 +32,7 @@ void exists(Call& call) {
   call.reply.integer(count);
 }
 
-void type(Call& call) { call.reply.status(call.draft().exists() ? "string" : "none"); }
+void type(Call& call) { call.reply.status(name_of(call.draft().type())); }
 
 // -- Expiry --------------------------------------------------------------------------------------------
 
@@ -97,109 +96,72 @@ void persist(Call& call) {
   call.reply.integer(has_ttl);
 }
 
-// -- Listing -------------------------------------------------------------------------------------------
+// -- Copying -------------------------------------------------------------------------------------------
 
-/// Lists the keys of one database that match a pattern. It may be used on any thread.
-class KeyFilter {
- public:
-  KeyFilter(Cache& cache, unsigned database, std::string_view pattern)
-      : cache_{cache},
-        is_database_zero_{database == 0},
-        pattern_{pattern},
-        prefix_{database_prefix(database).append(literal_prefix(pattern))} {
-    constexpr std::size_t pattern_bytes_max = 1024;
-    if (pattern.size() > pattern_bytes_max)
-      throw CommandError{"ERR a pattern may have " + std::to_string(pattern_bytes_max) + " bytes"};
-  }
-
-  /// Calls `visit(name)` for the matches among the next `count` keys at most. Returns the number of keys
-  /// tested.
-  template <typename Visit>
-  std::size_t step(Cursor& cursor, std::size_t count, Visit visit) const {
-    const std::vector<Found> found = cache_.scan(cursor, count, prefix_);
-    for (const Found& each : found) {
-      if (is_database_zero_ && is_reserved(each.key)) continue;
-      if (const std::string_view name = client_key(each.key); matches_glob(pattern_, name)) visit(name);
-    }
-    return found.size();
-  }
-
-  template <typename Visit>
-  void visit_all(const std::stop_token& stop, Visit visit) const {
-    for (Cursor cursor; !cursor.done() && !stop.stop_requested();) step(cursor, 1024, visit);
-  }
-
- private:
-  Cache& cache_;
-  bool is_database_zero_;
-  std::string pattern_;
-  std::string prefix_;
-};
-
-void keys(Call& call) {
-  const KeyFilter filter{call.node.cache, call.client.database, call.arguments[1]};
-  const std::size_t bytes_max = call.node.settings.max_buffer_bytes;
-  call.session.start_job([filter, bytes_max](const std::stop_token& stop, Reply& reply) {
-    constexpr std::size_t framing_bytes = 10;
-    std::vector<std::string> names;
-    std::size_t bytes = 0;
-    filter.visit_all(stop, [&](std::string_view name) {
-      bytes += name.size() + framing_bytes;
-      if (bytes > bytes_max) throw CommandError{"ERR the reply would exceed max_buffer_bytes; use SCAN"};
-      names.emplace_back(name);
-    });
-    // A scan may meet a key twice if it is written meanwhile.
-    std::ranges::sort(names);
-    names.erase(std::unique(names.begin(), names.end()), names.end());
-    reply.bulks(names);
-  });
+/// Gives `to` the value, type and expiry of the command's first key.
+void copy_first_key(Call& call, Draft& to) {
+  const Draft& from = call.draft();
+  if (from.has_unnamed_tags(call.client.database != 0))
+    throw CommandError{"ERR the key has tags, which another key cannot take over; use GEOLRU.SET"};
+  const Expiry expiry = *from.expiry();
+  const Lifetime lifetime{expiry.is_persistent ? Lifetime::Kind::persistent : Lifetime::Kind::limited,
+                          expiry.left};
+  to.replace(from.type(), std::string{*from.value(from.type())}, lifetime, from.tags());
 }
 
-void dbsize(Call& call) {
-  const KeyFilter filter{call.node.cache, call.client.database, "*"};
-  call.session.start_job([filter](const std::stop_token& stop, Reply& reply) {
-    std::size_t count = 0;
-    filter.visit_all(stop, [&](std::string_view) { ++count; });
-    reply.integer(count);
-  });
+/// Returns false if nothing was renamed.
+bool rename_key(Call& call, bool may_replace) {
+  if (!call.draft().exists()) throw CommandError{"ERR no such key"};
+  if (call.keys[0] == call.keys[1] || (!may_replace && call.draft(1).exists())) return false;
+  copy_first_key(call, call.draft(1));
+  call.draft().erase();
+  return true;
 }
 
-Cursor parse_cursor(std::string_view text) {
-  std::uint64_t position = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, position);
-  if (error != std::errc{} || stop != end) throw CommandError{"ERR invalid cursor"};
-  return Cursor{position};
+void rename(Call& call) {
+  rename_key(call, true);
+  call.reply.ok();
 }
 
-void scan(Call& call) {
-  // Other clients wait for a SCAN, so its work is bounded whatever COUNT says.
-  constexpr std::int64_t count_max = 10'000;
-  constexpr int steps_max = 128;
-  Cursor cursor = parse_cursor(call.arguments[1]);
-  std::string_view pattern = "*";
-  std::size_t count = 10;
-  bool wants_strings = true;
-  for (std::size_t i = 2; i < call.arguments.size(); i += 2) {
-    const std::string_view option = i + 1 < call.arguments.size() ? call.arguments[i] : "";
-    if (is_word(option, "match")) {
-      pattern = call.arguments[i + 1];
-    } else if (is_word(option, "type")) {
-      wants_strings = is_word(call.arguments[i + 1], "string");
-    } else if (is_word(option, "count") && call.integer(i + 1) >= 1) {
-      count = static_cast<std::size_t>(std::min(call.integer(i + 1), count_max));
+void renamenx(Call& call) {
+  require_conditional_writes(call);
+  call.reply.integer(rename_key(call, false));
+}
+
+/// COPY source destination [DB number] [REPLACE]
+void copy(Call& call) {
+  const Arguments words = call.arguments;
+  std::int64_t database = call.client.database;
+  bool may_replace = false;
+  for (std::size_t i = 3; i < words.size(); ++i) {
+    if (is_word(words[i], "replace")) {
+      may_replace = true;
+    } else if (is_word(words[i], "db") && i + 1 < words.size()) {
+      database = call.integer(++i);
+      if (database < 0 || database >= database_count) throw CommandError{"ERR DB index is out of range"};
     } else {
       throw CommandError{syntax_error};
     }
   }
-  const KeyFilter filter{call.node.cache, call.client.database, pattern};
-  std::vector<std::string> names;
-  std::size_t tested = 0;
-  for (int steps = 0; wants_strings && !cursor.done() && tested < count && steps < steps_max; ++steps)
-    tested += filter.step(cursor, count - tested, [&](std::string_view name) { names.emplace_back(name); });
-  call.reply.array(2);
-  call.reply.bulk(std::to_string(wants_strings ? cursor.position() : 0));
-  call.reply.bulks(names);
+  check_not_reserved(words[2], static_cast<unsigned>(database));
+  const std::string key = database_prefix(static_cast<unsigned>(database)).append(words[2]);
+  if (key == call.keys[0]) throw CommandError{"ERR source and destination objects are the same"};
+  Draft& to = call.drafts.at(key, !may_replace);
+  const bool is_copied = call.draft().exists() && (may_replace || !to.exists());
+  if (is_copied) copy_first_key(call, to);
+  call.reply.integer(is_copied);
+}
+
+// -- Others --------------------------------------------------------------------------------------------
+
+/// MEMORY USAGE key [SAMPLES count]
+void memory_usage(Call& call) {
+  constexpr std::size_t entry_overhead_bytes = 64;
+  const Arguments words = call.arguments;
+  if (words.size() != 3 && (words.size() != 5 || !is_word(words[3], "samples") || call.integer(4) < 0))
+    throw CommandError{syntax_error};
+  const std::optional<std::string_view> value = call.draft().value(call.draft().type());
+  value ? call.reply.integer(call.keys[0].size() + value->size() + entry_overhead_bytes) : call.reply.null();
 }
 
 void flush(Call& call, unsigned database) {
@@ -231,9 +193,12 @@ std::span<const Command> key_commands() {
       {"expireat", -3, expire<seconds_unit, Base::epoch>, Command::writes, one_key, Need::rewrite},
       {"pexpireat", -3, expire<milliseconds_unit, Base::epoch>, Command::writes, one_key, Need::rewrite},
       {"persist", 2, persist, Command::writes, one_key, Need::rewrite},
-      {"scan", -2, scan, Command::reads},
-      {"keys", 2, keys, Command::reads},
-      {"dbsize", 1, dbsize, Command::reads},
+      {"rename", 3, rename, Command::writes, two_keys, Need::rewrite},
+      {"renamenx", 3, renamenx, Command::writes, two_keys, Need::rewrite},
+      {"copy", -3, copy, Command::writes, two_keys, Need::rewrite},
+      {"memory", -2},
+      {"memory|help", 2, list_subcommands},
+      {"memory|usage", -3, memory_usage, Command::reads, {2, 2, 1}, Need::look},
       {"flushdb", -1, [](Call& call) { flush(call, call.client.database); }, Command::writes},
       {"flushall", -1, [](Call& call) { flush(call, 0); }, Command::writes},
   });

@@ -1,6 +1,5 @@
 // server/commands/strings.cpp – the commands that read and write values.
 #include <array>
-#include <limits>
 
 #include "server/commands/table.hpp"
 
@@ -76,13 +75,6 @@ Lifetime lifetime_of(const Call& call, const StringOptions& options) {
   return {Lifetime::Kind::limited, options.time->is_absolute ? time - now : time};
 }
 
-void require_conditional_writes(const Call& call) {
-  if (!call.node.settings.allow_conditional)
-    throw CommandError{
-        "ERR conditional writes and counters are disabled (allow_conditional), because they are atomic on "
-        "one server only"};
-}
-
 void reply_value(Call& call, std::optional<std::string_view> value) {
   value ? call.reply.bulk(*value) : call.reply.null();
   (value ? call.node.metrics.hits : call.node.metrics.misses).add();
@@ -104,8 +96,6 @@ void mget(Call& call) {
   call.reply.array(call.keys.size());
   for (std::size_t i = 0; i < call.keys.size(); ++i) reply_value(call, value_of(i));
 }
-
-void string_length(Call& call) { call.reply.integer(call.draft().value(Type::string).value_or("").size()); }
 
 void getex(Call& call) {
   const StringOptions options = parse_options(call, OptionsOf::getex, 2, call.arguments.size());
@@ -161,38 +151,36 @@ void setex(Call& call) { store(call, call.arguments[3], {.time = &in_seconds, .t
 void psetex(Call& call) { store(call, call.arguments[3], {.time = &in_milliseconds, .time_index = 2}); }
 void getset(Call& call) { store(call, call.arguments[2], {.returns_old = true}); }
 
-void setnx(Call& call) {
-  require_conditional_writes(call);
-  const bool is_absent = !call.draft().exists();
-  if (is_absent) call.draft().replace(Type::string, std::string{call.arguments[2]}, {});
-  call.reply.integer(is_absent);
+void check_pairs(const Call& call) {
+  if (call.arguments.size() % 2 == 0) throw CommandError{wrong_arity(call.command)};
+  for (std::size_t i = 2; i < call.arguments.size(); i += 2)
+    check_size("value", call.arguments[i].size(), value_bytes_max);
+}
+
+void replace_all(Call& call) {
+  for (std::size_t i = 0; i < call.keys.size(); ++i)
+    call.draft(i).replace(Type::string, std::string{call.arguments[2 * i + 2]}, {});
 }
 
 void mset(Call& call) {
-  if (call.arguments.size() % 2 == 0) throw CommandError{wrong_arity(call.command)};
+  check_pairs(call);
+  call.reply.ok();
+  if (call.is_scripted) return replace_all(call);
+  // One call of the cache is faster than drafts, and copies no value.
   std::vector<Entry> entries;
   entries.reserve(call.keys.size());
   for (std::size_t i = 0; i < call.keys.size(); ++i)
     entries.emplace_back(call.keys[i], call.arguments[2 * i + 2]);
   call.node.keyspace.set_many(call.client, entries, {});
-  call.reply.ok();
 }
 
-void add(Call& call, std::int64_t amount) {
+void msetnx(Call& call) {
+  check_pairs(call);
   require_conditional_writes(call);
-  const std::optional<std::int64_t> number = to_integer(call.draft().value(Type::string).value_or("0"));
-  if (!number) throw CommandError{not_an_integer};
-  std::int64_t sum = 0;
-  if (__builtin_add_overflow(*number, amount, &sum))
-    throw CommandError{"ERR increment or decrement would overflow"};
-  call.draft().amend(Type::string, std::to_string(sum));
-  call.reply.integer(sum);
-}
-
-void decrby(Call& call) {
-  const std::int64_t amount = call.integer(2);
-  if (amount == std::numeric_limits<std::int64_t>::min()) throw CommandError{"ERR decrement would overflow"};
-  add(call, -amount);
+  for (std::size_t i = 0; i < call.keys.size(); ++i)
+    if (call.draft(i).exists()) return call.reply.integer(0);
+  replace_all(call);
+  call.reply.integer(1);
 }
 
 }  // namespace
@@ -217,22 +205,18 @@ std::optional<PlainSet> as_plain_set(const Request& request) {
 
 std::span<const Command> string_commands() {
   static constexpr auto commands = std::to_array<Command>({
-      {"get", 2, get, Command::reads, one_key, Need::read},
+      reading("get", 2, get),
       {"mget", -2, mget, Command::reads | Command::reads_strings, many_keys, Need::read},
-      {"strlen", 2, string_length, Command::reads, one_key, Need::read},
-      {"getex", -2, getex, Command::writes, one_key, Need::rewrite},
-      {"getdel", 2, getdel, Command::writes, one_key, Need::rewrite},
-      {"getset", 3, getset, Command::writes, one_key, Need::rewrite},
+      rewriting("getex", -2, getex),
+      rewriting("getdel", 2, getdel),
+      rewriting("getset", 3, getset),
+      rewriting("setnx", 3, msetnx),
       {"set", -3, set, Command::writes | Command::has_set_options, one_key, Need::rewrite},
       {"geolru.set", -3, set_with_tags, Command::writes | Command::has_set_options, one_key, Need::rewrite},
       {"setex", 4, setex, Command::writes, one_key},
       {"psetex", 4, psetex, Command::writes, one_key},
-      {"setnx", 3, setnx, Command::writes, one_key, Need::rewrite},
       {"mset", -3, mset, Command::writes, key_value_pairs},
-      {"incr", 2, [](Call& call) { add(call, 1); }, Command::writes, one_key, Need::rewrite},
-      {"decr", 2, [](Call& call) { add(call, -1); }, Command::writes, one_key, Need::rewrite},
-      {"incrby", 3, [](Call& call) { add(call, call.integer(2)); }, Command::writes, one_key, Need::rewrite},
-      {"decrby", 3, decrby, Command::writes, one_key, Need::rewrite},
+      {"msetnx", -3, msetnx, Command::writes, key_value_pairs, Need::rewrite},
   });
   return commands;
 }

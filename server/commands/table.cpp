@@ -15,9 +15,9 @@ struct Missing {
 };
 
 constexpr auto missing_commands = std::to_array<Missing>({
-    {" eval evalsha eval_ro evalsha_ro script fcall fcall_ro function ",
-     "runs no scripts, because a script could not be atomic while other regions write"},
-    {" watch unwatch ", "cannot guard a transaction, because it learns of other regions' writes only later"},
+    {" fcall fcall_ro function ", "has no functions; use EVAL"},
+    {" watch unwatch ",
+     "cannot guard a transaction, because it learns of other regions' writes only later; use EVAL"},
     {" hset hsetnx hget hmset hmget hgetall hdel hexists hincrby hincrbyfloat hkeys hvals hlen hscan hstrlen "
      "hrandfield hexpire ",
      "has no hashes, because regions replicate whole values; store each field as a key, or all as one "
@@ -33,15 +33,14 @@ constexpr auto missing_commands = std::to_array<Missing>({
 });
 
 bool has_subcommands(std::string_view name) {
-  return is_word(name, "client") || is_word(name, "config") || is_word(name, "command");
+  return is_word(name, "client") || is_word(name, "config") || is_word(name, "command") ||
+         is_word(name, "memory") || is_word(name, "script");
 }
 
 }  // namespace
 
 Draft& Call::draft(std::size_t index) {
-  const std::string_view key = keys[index];
-  if (const auto found = drafts.find(key); found != drafts.end()) return found->second;
-  return drafts.try_emplace(std::string{key}, fetches.entry(key), node.keyspace.rules()).first->second;
+  return drafts.at(keys[index], command.need_of(arguments) > (is_scripted ? Need::nothing : Need::presence));
 }
 
 Need Command::need_of(Arguments arguments) const {
@@ -63,8 +62,9 @@ std::int64_t Call::integer(std::size_t index) const {
 const std::vector<Command>& all_commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> commands;
-    for (const auto group : {client_commands(), cluster_commands(), connection_commands(), info_commands(),
-                             key_commands(), string_commands(), subscription_commands()})
+    for (const auto group :
+         {client_commands(), cluster_commands(), connection_commands(), edit_commands(), info_commands(),
+          key_commands(), listing_commands(), script_commands(), string_commands(), subscription_commands()})
       commands.insert(commands.end(), group.begin(), group.end());
     std::ranges::sort(commands, {}, &Command::name);
     return commands;
@@ -108,6 +108,14 @@ std::string excerpt(std::string_view argument, std::size_t bytes_max) {
   return std::string{argument.substr(0, argument.find('\0'))};
 }
 
+std::string why_missing(std::string_view name) {
+  const std::string word = ' ' + to_lower(excerpt(name)) + ' ';
+  for (const Missing& missing : missing_commands)
+    if (missing.names.find(word) != std::string_view::npos)
+      return ": geolru-server " + std::string{missing.reason};
+  return {};
+}
+
 std::string why_unknown(Arguments arguments) {
   const std::string name = excerpt(arguments[0]);
   if (has_subcommands(arguments[0]))
@@ -117,10 +125,7 @@ std::string why_unknown(Arguments arguments) {
     return "ERR This instance has cluster support disabled: every geolru-server serves every key, so connect "
            "to one as to a single Redis";
   const std::string unknown = "ERR unknown command '" + name + "'";
-  const std::string word = ' ' + to_lower(name) + ' ';
-  for (const Missing& missing : missing_commands)
-    if (missing.names.find(word) != std::string_view::npos)
-      return unknown + ": geolru-server " + std::string{missing.reason};
+  if (const std::string reason = why_missing(name); !reason.empty()) return unknown + reason;
   constexpr std::size_t listed_max = 128;
   std::string listed;
   for (std::size_t i = 1; i < arguments.size() && listed.size() < listed_max; ++i)
@@ -132,8 +137,15 @@ std::string wrong_arity(const Command& command) {
   return "ERR wrong number of arguments for '" + std::string{command.name} + "' command";
 }
 
-void check_not_reserved(std::string_view key, const Client& client) {
-  if (client.database == 0 && is_reserved(key))
+void require_conditional_writes(const Call& call) {
+  if (!call.node.settings.allow_conditional)
+    throw CommandError{
+        "ERR conditional writes and counters are disabled (allow_conditional), because they are atomic on "
+        "one server only"};
+}
+
+void check_not_reserved(std::string_view key, unsigned database) {
+  if (database == 0 && is_reserved(key))
     throw CommandError{R"(ERR keys that begin with "\xffgeolru:db" are reserved for databases 1 to 15)"};
 }
 

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/drafts.hpp"
 #include "server/resp/words.hpp"
 #include "server/session.hpp"
 
@@ -24,10 +25,10 @@ struct Call {
   const Command& command;
   Arguments arguments;  ///< The command's name comes first.
   Arguments keys;       ///< The keys among the arguments, as they are stored.
-  const Fetches& fetches;
   Drafts& drafts;
   Buffer& out;
   Reply reply;
+  bool is_scripted = false;                 ///< A script has called the command.
   std::optional<Fetches::Strings> strings;  ///< The values of the keys, if `reads_strings` could be used.
 
   /// Returns the draft of one of `keys`.
@@ -42,22 +43,30 @@ struct KeyPositions {
   int first = 0;  ///< 0: there are no keys.
   int last = 0;   ///< -1: the keys go on to the last argument.
   int step = 0;
+  bool is_counted = false;  ///< The argument before the first key is the number of keys.
 
   /// The command must accept the number of `arguments`.
   template <typename Visit>
   void for_each(Arguments arguments, Visit visit) const {
     if (first == 0) return;
-    const std::size_t end = last < 0 ? arguments.size() : static_cast<std::size_t>(last) + 1;
+    std::size_t end = last < 0 ? arguments.size() : static_cast<std::size_t>(last) + 1;
+    if (is_counted) {
+      const std::int64_t count = to_integer(arguments[first - 1]).value_or(0);
+      if (count < 0 || count > std::ssize(arguments) - first) return;
+      end = static_cast<std::size_t>(first + count);
+    }
     for (auto i = static_cast<std::size_t>(first); i < end; i += static_cast<std::size_t>(step))
       visit(arguments[i]);
   }
 };
 inline constexpr KeyPositions one_key{1, 1, 1};
+inline constexpr KeyPositions two_keys{1, 2, 1};
+inline constexpr KeyPositions counted_keys{3, -1, 1, true};
 inline constexpr KeyPositions many_keys{1, -1, 1};
 inline constexpr KeyPositions key_value_pairs{1, -1, 2};
 
 struct Command {
-  enum Flag : std::uint8_t {
+  enum Flag : std::uint16_t {
     reads = 1,              ///< Only reads, so that a tracking client may cache the reply.
     writes = 2,             ///< May write.
     reads_strings = 4,      ///< The handler can use `Call::strings`.
@@ -65,6 +74,8 @@ struct Command {
     never_queued = 16,      ///< Runs at once between MULTI and EXEC.
     while_subscribed = 32,  ///< Allowed for a RESP2 client that has subscribed.
     has_set_options = 64,   ///< Needs nothing without one of the options NX, XX, GET and KEEPTTL.
+    runs_script = 128,
+    in_scripts = 256,  ///< Scripts may call it although it has no keys.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
@@ -81,12 +92,23 @@ struct Command {
   }
 };
 
+// The entries of most commands on one key.
+[[nodiscard]] constexpr Command reading(std::string_view name, int arity, void (*handler)(Call&)) {
+  return {name, arity, handler, Command::reads, one_key, Need::read};
+}
+[[nodiscard]] constexpr Command rewriting(std::string_view name, int arity, void (*handler)(Call&)) {
+  return {name, arity, handler, Command::writes, one_key, Need::rewrite};
+}
+
 // The groups of commands, each in the source of its name.
 [[nodiscard]] std::span<const Command> client_commands();
 [[nodiscard]] std::span<const Command> cluster_commands();
 [[nodiscard]] std::span<const Command> connection_commands();
+[[nodiscard]] std::span<const Command> edit_commands();
 [[nodiscard]] std::span<const Command> info_commands();
 [[nodiscard]] std::span<const Command> key_commands();
+[[nodiscard]] std::span<const Command> listing_commands();
+[[nodiscard]] std::span<const Command> script_commands();
 [[nodiscard]] std::span<const Command> string_commands();
 [[nodiscard]] std::span<const Command> subscription_commands();
 
@@ -103,6 +125,8 @@ void list_subcommands(Call& call);
 
 // The texts of errors.
 [[nodiscard]] std::string why_unknown(Arguments arguments);
+/// Returns a colon and the reason if the command is missing by design, and otherwise an empty string.
+[[nodiscard]] std::string why_missing(std::string_view name);
 [[nodiscard]] std::string wrong_arity(const Command& command);
 inline constexpr const char* syntax_error = "ERR syntax error";
 inline constexpr const char* not_an_integer = "ERR value is not an integer or out of range";
@@ -113,8 +137,11 @@ inline constexpr const char* not_an_integer = "ERR value is not an integer or ou
 /// The version of Redis whose commands these are. Clients choose their features by it.
 inline constexpr std::string_view redis_version = "7.2.0";
 
+/// Throws if `allow_conditional` is off.
+void require_conditional_writes(const Call& call);
+
 /// Throws if a client of database 0 names a key of another database.
-void check_not_reserved(std::string_view key, const Client& client);
+void check_not_reserved(std::string_view key, unsigned database);
 
 /// Throws Redis' error unless `text` may appear in CLIENT LIST. `what` begins the message.
 void check_printable(std::string_view text, const std::string& what);

@@ -19,6 +19,8 @@ class Reply {
  public:
   Reply(Buffer& out, Protocol protocol) : out_{out}, is_resp3_{protocol == Protocol::resp3} {}
 
+  [[nodiscard]] bool is_resp3() const { return is_resp3_; }
+
   void ok() { out_.append("+OK\r\n"); }
   void status(std::string_view text) { line('+', text); }
   /// `text` begins with the error's code, such as "ERR". Line ends in it become spaces.

@@ -70,6 +70,42 @@ def test_scan_returns_every_key_in_bounded_steps(client):
     assert found == keys
 
 
+def test_one_scan_examines_a_bounded_part_of_the_keys(client):
+    for first in range(0, 100_000, 10_000):
+        client("MSET", *(word for i in range(first, first + 10_000) for word in (i, 1)))
+    for count in (10, 10**9):
+        cursor, found = client("SCAN", 0, "MATCH", "nothing:*", "COUNT", count)
+        assert cursor != b"0" and found == []
+
+
+def test_randomkey_finds_the_keys_of_its_database(client):
+    client.pipeline([["SET", "other", 1], ["SELECT", 1]])
+    assert client("RANDOMKEY") is None
+    client.pipeline([["SET", i, 1] for i in range(200)])
+    found = set(client.pipeline([["RANDOMKEY"]] * 50))
+    assert len(found) > 20 and all(key.isdigit() for key in found)
+
+
+def test_memory_usage_grows_with_the_value(client):
+    client("MSET", "a", "x", "b", "x" * 1001)
+    small, large, missing = client.pipeline([["MEMORY", "USAGE", key, "SAMPLES", 0] for key in "abc"])
+    assert large - small == 1000 and missing is None
+
+
+def test_a_copy_belongs_to_its_own_database_and_never_drops_tags(client):
+    client.pipeline([["SET", "a", 1], ["GEOLRU.SET", "tagged", 1, "TAGS", "red"]])
+    assert "has tags" in client("RENAME", "tagged", "b") and "has tags" in client("COPY", "tagged", "b")
+    assert client.pipeline([["COPY", "a", "b", "DB", 1], ["SELECT", 1], ["RENAME", "b", "c"], ["TTL", "c"],
+                            ["FLUSHDB"], ["EXISTS", "c"]]) == [1, "OK", "OK", -1, "OK", 0]
+
+
+def test_an_edit_beyond_the_size_limit_changes_nothing(client):
+    client("SET", "a", "x")
+    assert "at most 8388608" in client("SETRANGE", "a", 2**62, "y")
+    assert "at most 8388608" in client("APPEND", "a", "y" * (8 << 20))
+    assert client("GET", "a") == b"x"
+
+
 def test_a_pattern_of_many_stars_takes_no_exponential_time(client):
     client("SET", "a" * 200, 1)
     assert client("KEYS", "a*" * 100 + "b") == []
@@ -88,7 +124,7 @@ def test_tags_survive_expire_and_incr(client, database):
 
 
 @pytest.mark.parametrize("words, reason", [
-    (["EVAL", "return 1", 0], "no scripts"), (["WATCH", "a"], "cannot guard"),
+    (["FCALL", "f", 0], "use EVAL"), (["WATCH", "a"], "cannot guard"),
     (["HSET", "a", 1, 2], "no hashes"), (["lpush", "a", 1], "no lists"), (["SADD", "a", 1], "no sets"),
     (["CLUSTER", "SLOTS"], "serves every key"),
 ], ids=str)

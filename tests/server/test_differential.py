@@ -14,6 +14,21 @@ NUMBERS = [1, 2, -5, 0, 1000, 2**63 - 1, -2**63, 2**63, "x", "", "1e3", "01"]
 BAD_TIMES = [0, -1, -2**63, 2**63, "soon", "", "1.5"]
 PATTERNS = ["*", "?", "user:*", "user:?", "*:2?", "[a-b]", "[^a]", "[b-a]", "x\\*y", "*e*r*", "[", "[ab",
             "\\", "[\\]a]", "user:1", "none"]
+FLOATS = ["1", "0.25", "-1.5e3", "5.0e3", "3.0", "x", "", " 1", "inf", "nan", "1e5000", "0x10"]
+OFFSETS = [0, 1, 3, -1, -3, 100, -100, "x"]
+SCRIPTS = [
+    "if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end "
+    "redis.call('SETEX', KEYS[1], 5000, ARGV[1]) return 1",
+    "if redis.call('get', KEYS[1]) ~= ARGV[1] then return false end return redis.call('del', KEYS[1])",
+    "local n = redis.call('INCR', KEYS[1])\n"
+    "if n == 1 then redis.call('PEXPIRE', KEYS[1], 6e6) end return n > 0",
+    "redis.call('SET', KEYS[1], ARGV[1]) return {redis.pcall('INCRBY', KEYS[1], 10 / 2) ~= 0, #ARGV}",
+    "redis.call('APPEND', KEYS[1], 0.5) return redis.call('INCR', KEYS[1])",
+    "redis.call('DEL', KEYS[1]) return {redis.call('APPEND', KEYS[1], 'x'), redis.call('TTL', KEYS[1])}",
+    "return {redis.call('MGET', unpack(KEYS)), redis.call('TYPE', KEYS[1]), redis.call('DEL', KEYS[1], 'b')}",
+    "return {redis.call('MSET', KEYS[1], 1, 'n', 2), redis.call('RENAME', 'n', 'b'), redis.call('GET', 'n')}",
+    "return {pcall(redis.call, 'DECRBY', KEYS[1], 'x')}", "return redis.pcall('GETDEL', KEYS[1])",
+]
 # These replies depend on the moment of the call. Other tests check their exact values.
 TOLERANCES = {b"TTL": 20, b"EXPIRETIME": 20, b"PTTL": 20_000, b"PEXPIRETIME": 20_000}
 
@@ -60,6 +75,12 @@ class Generator:
             lambda: [pick("MGET", "EXISTS", "TOUCH", "DEL", "UNLINK"), *keys],
             lambda: [pick("INCR", "DECR", "STRLEN", "TYPE", "GETDEL", "PERSIST"), key],
             lambda: [pick("INCRBY", "DECRBY"), key, pick(*NUMBERS)],
+            lambda: pick(["APPEND", key, value[:9]], ["GETRANGE", key, pick(*OFFSETS), pick(*OFFSETS)],
+                         ["SETRANGE", key, pick(*OFFSETS), value], ["INCRBYFLOAT", key, pick(*FLOATS)]),
+            lambda: pick([pick("RENAME", "RENAMENX"), key, pick(*KEYS)], ["MSETNX", key, value, keys[-1], 1],
+                         ["COPY", key, pick(*KEYS), *pick([], ["REPLACE"], ["DB", pick(0, 1, 16)], ["DB"])]),
+            lambda: [pick("EVAL", "EVAL", "EVAL_RO"), pick(*SCRIPTS), pick(1, 1, 1, 2, 3, -1, "x"),
+                     key, value[:30]],
             lambda: [pick("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"), key],
             lambda: [expire, key, self.time(unit),
                      *self.some(lambda: [pick("NX", "XX", "gt", "LT", "?")], 2)],
@@ -170,6 +191,37 @@ def test_inline_and_malformed_requests_get_the_reply_of_redis(shared_server, red
     for each in (geolru, redis):
         each.send(request_bytes)
     assert geolru.read_typed() == redis.read_typed()
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_scripts_convert_values_and_report_errors_as_in_redis(shared_server, redis, protocol):
+    geolru = shared_server.connect(protocol)
+    redis("HELLO", protocol)
+    results = [
+        "1, 2.9, -2.9, 'a', true, false, {1, nil, 3}, {ok = 'fine'}, {{}, {err = 'MY fault'}}, 1e100",
+        "tostring(10 / 2), tostring(2 ^ 10), tostring(0.1), tostring(1e15 / 1), tostring(nil)",
+        "'n' .. 10 / 2 .. ':' .. 1 / 4, 3 / 1 .. '', '..' .. \"\\\"..\" .. [[..]] --[[ .. ' ]] .. 1e3",
+        "table.concat({6 / 2, 'a', 0.5}, ','), table.getn({1, 2}), table.maxn({[5] = 1}), math.pow(2, 3)",
+        "string.format('%d %5.2f %s %% %x', 7 / 2, 1 / 3, 4 / 2, 255), ('x'):rep(4 / 2)",
+        "tonumber('10') / 4 * 2 .. '', tonumber('0x10'), tonumber('x') == nil, select('#', unpack({1, 2}))",
+        "redis.call('ECHO', 10 / 2), redis.call('ECHO', 0.5), redis.call('ECHO', 2 ^ 53)",
+        "#redis.call('TIME'), redis.sha1hex('')",
+        "redis.status_reply('UP'), redis.error_reply('MY fault'), redis.error_reply('fault')",
+        "redis.pcall(), redis.pcall('GET', {}), redis.pcall('GET'), redis.pcall('NOTHING')",
+        "(string.gsub('a b', '(%w)', '<%1>')), string.match('k:12', '^(%a+):(%d+)$')",
+        "xpcall(function() error({}) end, function() return 'handled' end)",
+    ]
+    scripts = [f"return {{{each}}}" for each in results] + [
+        "return", "return false", "return redis.error_reply('MY fault')", "\nerror('mine')", "return missing",
+        "error({err = 'MY fault'})", "x = 1", "return redis.call('INCRBY', 'a', 'x')", "#!lua\nreturn 1"]
+    commands = [["EVAL", script, 0] for script in scripts] + [
+        ["SCRIPT", "LOAD", "return 7"], ["EVALSHA_RO", "59b6ab2fbe0ee4b25733de0f62e6cda4899ef8e9", 0],
+        ["SCRIPT", "FLUSH", "now"], ["SCRIPT", "FLUSH"], ["SCRIPT", "EXISTS", "abc"], ["EVALSHA", "abc", 0],
+        ["SCRIPT", "KILL"], ["COMMAND", "GETKEYS", "EVAL", "return 1", 2, "a", "b", "c"]]
+    for words in commands:
+        for each in (geolru, redis):
+            each.send(encode(*words))
+        assert geolru.read_typed() == redis.read_typed(), words
 
 
 @pytest.mark.parametrize("protocol", [2, 3])

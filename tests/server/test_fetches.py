@@ -91,6 +91,12 @@ def test_all_commands_of_a_pipeline_share_one_round(regions, wrapping, first):
     assert regions.replies_after_one_round(commands, len(plan) + (wrapping == "SELECT")) == expected
 
 
+def test_a_script_sees_evicted_keys_whether_it_declares_them_or_not(regions):
+    a, b, c = regions.evicted(3, 5)
+    script = "local sum = 0 for _, key in ipairs(ARGV) do sum = sum + redis.call('INCR', key) end return sum"
+    assert regions.client.pipeline([["EVAL", script, 1, a, a, b, c], ["MGET", a, b, c]]) == [18, [b"6"] * 3]
+
+
 def test_a_pipeline_sees_its_own_writes_and_does_not_fetch_what_it_overwrites(regions):
     a, b, c, d = regions.evicted(4, 5)
     commands = [["GET", a], ["INCR", b], ["INCR", b], ["DEL", b], ["GET", b], ["SET", c, 1], ["GET", c],

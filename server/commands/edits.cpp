@@ -1,0 +1,89 @@
+// server/commands/edits.cpp – the commands that read or change a part of a string, or count with it.
+#include <algorithm>
+#include <array>
+#include <limits>
+
+#include "server/commands/numbers.hpp"
+#include "server/commands/table.hpp"
+
+namespace geolru::server {
+namespace {
+
+std::string_view text_or(Call& call, std::string_view missing) {
+  return call.draft().value(Type::string).value_or(missing);
+}
+
+void append(Call& call) {
+  std::string text = std::string{text_or(call, "")}.append(call.arguments[2]);
+  call.reply.integer(text.size());
+  call.draft().amend(Type::string, std::move(text));
+}
+
+void getrange(Call& call) {
+  std::int64_t first = call.integer(2);
+  std::int64_t last = call.integer(3);
+  const std::string_view text = text_or(call, "");
+  const auto size = static_cast<std::int64_t>(text.size());
+  if (first < 0 && last < first) return call.reply.bulk("");
+  first = first < 0 ? std::max<std::int64_t>(size + first, 0) : first;
+  last = std::min(last < 0 ? std::max<std::int64_t>(size + last, 0) : last, size - 1);
+  if (first > last) return call.reply.bulk("");
+  call.reply.bulk(text.substr(static_cast<std::size_t>(first), static_cast<std::size_t>(last - first) + 1));
+}
+
+void setrange(Call& call) {
+  if (call.integer(2) < 0) throw CommandError{"ERR offset is out of range"};
+  const auto offset = static_cast<std::size_t>(call.integer(2));
+  const std::string_view part = call.arguments[3];
+  std::string text{text_or(call, "")};
+  if (part.empty()) return call.reply.integer(text.size());
+  check_size("value", offset + part.size(), value_bytes_max);
+  text.resize(std::max(text.size(), offset + part.size()));
+  text.replace(offset, part.size(), part);
+  call.reply.integer(text.size());
+  call.draft().amend(Type::string, std::move(text));
+}
+
+void add(Call& call, std::int64_t amount) {
+  require_conditional_writes(call);
+  const std::optional<std::int64_t> number = to_integer(text_or(call, "0"));
+  if (!number) throw CommandError{not_an_integer};
+  const std::int64_t sum = checked_sum(*number, amount);
+  call.draft().amend(Type::string, std::to_string(sum));
+  call.reply.integer(sum);
+}
+
+void decrby(Call& call) {
+  const std::int64_t amount = call.integer(2);
+  if (amount == std::numeric_limits<std::int64_t>::min()) throw CommandError{"ERR decrement would overflow"};
+  add(call, -amount);
+}
+
+void incrbyfloat(Call& call) {
+  require_conditional_writes(call);
+  const std::optional<long double> number = to_float(text_or(call, "0"));
+  const std::optional<long double> amount = to_float(call.arguments[2]);
+  if (!number || !amount) throw CommandError{not_a_float};
+  std::string text = sum_as_text(*number, *amount);
+  call.reply.bulk(text);
+  call.draft().amend(Type::string, std::move(text));
+}
+
+}  // namespace
+
+std::span<const Command> edit_commands() {
+  static constexpr auto commands = std::to_array<Command>({
+      reading("strlen", 2, [](Call& call) { call.reply.integer(text_or(call, "").size()); }),
+      reading("getrange", 4, getrange),
+      rewriting("append", 3, append),
+      rewriting("setrange", 4, setrange),
+      rewriting("incr", 2, [](Call& call) { add(call, 1); }),
+      rewriting("decr", 2, [](Call& call) { add(call, -1); }),
+      rewriting("incrby", 3, [](Call& call) { add(call, call.integer(2)); }),
+      rewriting("decrby", 3, decrby),
+      rewriting("incrbyfloat", 3, incrbyfloat),
+  });
+  return commands;
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,222 @@
+// server/script/sandbox.cpp – a hook checks the time between Lua's instructions, but not within a function of
+// its libraries. So each function that could run for long is either guarded here, or left out.
+#include "server/script/sandbox.hpp"
+
+#include <lua.hpp>
+
+#include <algorithm>
+#include <string_view>
+
+#include "server/script/budget.hpp"
+#include "server/script/patterns.hpp"
+#include "server/script/source.hpp"
+#include "server/script/values.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::string_view prelude = R"lua(
+local redis, joiner_name = ...
+local concat, sort, format, gmatch = table.concat, table.sort, string.format, string.gmatch
+local unpack, math_type = table.unpack, math.type
+
+local function as_text(value)
+  return math_type(value) == "float" and format("%.14g", value) or value
+end
+
+-- `joiner .. b` runs first, and notes b. `a .. pending` follows at once.
+local right
+local pending = setmetatable({}, {__metatable = false, __concat = function(left)
+  local other = right
+  right = nil
+  return as_text(left) .. as_text(other)
+end})
+local joiner = setmetatable({}, {__metatable = false, __concat = function(_, value)
+  right = value
+  return pending
+end})
+
+function string.format(form, ...)
+  local values, index = {...}, 0
+  for kind in gmatch(form, "%%[-+ #%d.]*(.?)") do
+    if kind ~= "%" then
+      index = index + 1
+      local value = values[index]
+      if kind == "s" or kind == "q" then
+        values[index] = as_text(value)
+      elseif kind:find("[cdiouxX]") and tonumber(value) then
+        values[index] = math.modf(tonumber(value))
+      end
+    end
+  end
+  return format(form, unpack(values, 1, select("#", ...)))
+end
+
+function table.concat(list, separator, first, last)
+  local texts = {}
+  first, last = first or 1, last or #list
+  for i = first, last do
+    texts[i] = as_text(list[i])
+    if texts[i] == nil then break end
+  end
+  return concat(texts, as_text(separator), first, last)
+end
+
+-- The time is checked only while a function in Lua compares.
+function table.sort(list, is_less)
+  sort(list, is_less and function(a, b) return (is_less(a, b)) end or function(a, b) return a < b end)
+end
+
+function table.getn(list) return #list end
+function table.maxn(list)
+  local most = 0
+  for key in next, list do
+    if type(key) == "number" and key > most then most = key end
+  end
+  return most
+end
+function math.pow(base, exponent) return base ^ exponent end
+function math.log10(number) return math.log(number, 10) end
+function math.ldexp(number, exponent) return number * 2 ^ exponent end
+math.mod, string.gfind = math.fmod, gmatch
+table.move, string.dump, string.pack, string.packsize, string.unpack = nil
+getmetatable("").__metatable = false
+
+local is_read_only = {[joiner] = true, [pending] = true}
+local function refuse_change() error("Attempt to modify a readonly table", 2) end
+local function read_only(contents)
+  local view = setmetatable({}, {__index = contents, __newindex = refuse_change, __metatable = false})
+  is_read_only[view] = true
+  return view
+end
+
+local function handled(handler, is_ok, ...)
+  if is_ok then return true, ... end
+  return false, (select(2, pcall(handler, (...))))
+end
+
+local globals = {
+  _VERSION = _VERSION, assert = assert, error = error, getmetatable = getmetatable, ipairs = ipairs, next = next,
+  pairs = pairs, pcall = pcall, rawequal = rawequal, rawget = rawget, select = select, tonumber = tonumber,
+  type = type, unpack = unpack, [joiner_name] = joiner,
+  math = read_only(math), redis = read_only(redis), string = read_only(string), table = read_only(table),
+  tostring = function(value) return tostring(as_text(value)) end,
+  -- Lua's own xpcall would run the handler inside the hook, and a finalizer runs without hooks too.
+  xpcall = function(body, handler, ...) return handled(handler, pcall(body, ...)) end,
+  setmetatable = function(object, meta)
+    if type(meta) == "table" and rawget(meta, "__gc") ~= nil then error("scripts may not use __gc", 2) end
+    return setmetatable(object, meta)
+  end,
+  rawset = function(object, key, value)
+    if is_read_only[object] then refuse_change() end
+    return rawset(object, key, value)
+  end,
+}
+globals._G, globals.server = read_only(globals), globals.redis
+setmetatable(globals, {__index = function(_, name)
+  error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
+end})
+return globals._G, globals
+)lua";
+
+/// Runs the library's function that the current closure guards. Those functions have no upvalues.
+int call_guarded(lua_State* lua) {
+  Budget::of(lua).check(lua);
+  return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
+std::size_t rehearse(lua_State* lua, Search search, int start_index, bool may_anchor) {
+  const std::string_view subject = checked_text(lua, 1);
+  std::string_view pattern = checked_text(lua, 2);
+  const auto size = static_cast<lua_Integer>(subject.size());
+  const lua_Integer given = start_index != 0 ? luaL_optinteger(lua, start_index, 1) : 1;
+  const lua_Integer start = std::max<lua_Integer>(given < 0 ? size + given : given - 1, 0);
+  const bool is_anchored = may_anchor && pattern.starts_with('^');
+  pattern.remove_prefix(is_anchored);
+  return rehearse_search(subject, static_cast<std::size_t>(start), pattern, search, is_anchored,
+                         [lua] { Budget::of(lua).check(lua); });
+}
+
+int guarded_find(lua_State* lua) {
+  const bool is_plain = lua_toboolean(lua, 4) != 0 ||
+                        checked_text(lua, 2).find_first_of("^$*+?.([%-") == std::string_view::npos;
+  rehearse(lua, is_plain ? Search::plain : Search::first_match, 3, !is_plain);
+  return call_guarded(lua);
+}
+
+int guarded_match(lua_State* lua) {
+  rehearse(lua, Search::first_match, 3, true);
+  return call_guarded(lua);
+}
+
+int guarded_gmatch(lua_State* lua) {
+  rehearse(lua, Search::all_matches, 3, false);
+  return call_guarded(lua);
+}
+
+int guarded_gsub(lua_State* lua) {
+  // A replacement of empty captures takes time but no memory.
+  constexpr std::size_t replacement_bytes_max = std::size_t{1} << 28;
+  const auto most = static_cast<std::size_t>(luaL_optinteger(lua, 4, LUA_MAXINTEGER));
+  const std::size_t matches = std::min(rehearse(lua, Search::all_matches, 0, true), most);
+  if (lua_type(lua, 3) == LUA_TSTRING && matches * lua_rawlen(lua, 3) > replacement_bytes_max)
+    Budget::of(lua).fail_by_time(lua);
+  return call_guarded(lua);
+}
+
+int guarded_rep(lua_State* lua) {
+  if (!checked_text(lua, 1).empty() || (!lua_isnoneornil(lua, 3) && !checked_text(lua, 3).empty()))
+    return call_guarded(lua);
+  lua_pushliteral(lua, "");
+  return 1;
+}
+
+/// A table with few elements can report any length, and these functions would walk all of it.
+int guarded_list(lua_State* lua) {
+  constexpr lua_Unsigned length_max = 1U << 22;
+  luaL_checktype(lua, 1, LUA_TTABLE);
+  if (luaL_getmetafield(lua, 1, "__len") != LUA_TNIL) return luaL_argerror(lua, 1, "the table has __len");
+  luaL_argcheck(lua, lua_rawlen(lua, 1) <= length_max, 1, "the table is too long");
+  return call_guarded(lua);
+}
+
+/// Does not catch an exceeded limit. As in Redis, the error of a command is returned as its text.
+int guarded_pcall(lua_State* lua) {
+  const int results = call_guarded(lua);
+  Budget::of(lua).check(lua);
+  if (lua_toboolean(lua, -results) == 0 && lua_istable(lua, -1) && push_text_field(lua, -1, "err"))
+    lua_remove(lua, -2);
+  return results;
+}
+
+void guard(lua_State* lua, const char* library, const char* name, lua_CFunction wrapper) {
+  lua_getglobal(lua, library);
+  lua_getfield(lua, -1, name);
+  lua_pushcclosure(lua, wrapper, 1);
+  lua_setfield(lua, -2, name);
+  lua_pop(lua, 1);
+}
+
+}  // namespace
+
+void open_sandbox(lua_State* lua) {
+  for (const luaL_Reg& library : {luaL_Reg{LUA_GNAME, luaopen_base}, luaL_Reg{"math", luaopen_math},
+                                  luaL_Reg{"string", luaopen_string}, luaL_Reg{"table", luaopen_table}}) {
+    luaL_requiref(lua, library.name, library.func, 1);
+    lua_pop(lua, 1);
+  }
+  guard(lua, LUA_GNAME, "pcall", guarded_pcall);
+  guard(lua, "string", "find", guarded_find);
+  guard(lua, "string", "match", guarded_match);
+  guard(lua, "string", "gmatch", guarded_gmatch);
+  guard(lua, "string", "gsub", guarded_gsub);
+  guard(lua, "string", "rep", guarded_rep);
+  for (const char* name : {"insert", "remove", "sort"}) guard(lua, "table", name, guarded_list);
+
+  if (luaL_loadbufferx(lua, prelude.data(), prelude.size(), "=library", "t") != LUA_OK) lua_error(lua);
+  lua_insert(lua, -2);
+  lua_pushstring(lua, joiner_name);
+  lua_call(lua, 2, 2);
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,32 @@
+// server/script/values.hpp – converts between Lua's values and the Redis protocol, by Redis' rules. All
+// functions may raise Lua errors. Not thread-safe.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "server/resp/reply.hpp"
+
+struct lua_State;
+
+namespace geolru::server {
+
+/// Returns a function's argument, which must be a string or a number.
+[[nodiscard]] std::string_view checked_text(lua_State* lua, int index);
+
+/// Pushes a field of the table at `index` if that field is a string, without metamethods.
+[[nodiscard]] bool push_text_field(lua_State* lua, int index, const char* name);
+
+/// Pushes a table such as {err = text}.
+void push_tagged(lua_State* lua, const char* tag, std::string_view text);
+
+/// Returns the number at `index` with all its digits, and without a fraction if it is whole.
+[[nodiscard]] std::string number_as_argument(lua_State* lua, int index);
+
+/// Pushes the RESP2 reply that `reply` begins with, and removes it there. The reply must be well-formed.
+void push_reply(lua_State* lua, std::string_view& reply);
+
+/// Pops a script's result, and appends it to `out`.
+void pop_result(lua_State* lua, Buffer& out, Protocol protocol);
+
+}  // namespace geolru::server
