@@ -36,14 +36,6 @@ unsigned read_number(Text text, unsigned least, unsigned most, Text wanted, int 
   return number;
 }
 
-bool read_bool(Text text) {
-  for (const Text word : {"true", "yes", "on", "1"})
-    if (is_word(text, word)) return true;
-  for (const Text word : {"false", "no", "off", "0"})
-    if (is_word(text, word)) return false;
-  refuse_value(text, "true or false");
-}
-
 Port read_port(Text text) {
   if (text == "0" || is_word(text, "off")) return std::nullopt;
   if (is_word(text, "any")) return std::uint16_t{0};
@@ -60,12 +52,7 @@ std::optional<HostPort> read_http(Text text) {
 }
 
 std::vector<std::string> read_hosts(Text text) {
-  std::vector<std::string> hosts;
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find_first_of(",; \t\r\n"), text.size());
-    if (end != 0) hosts.emplace_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
+  std::vector<std::string> hosts = parse_address_list(text);
   if (hosts.empty()) refuse_value(text, "a list of addresses");
   for (const std::string& host : hosts) check_host(host);
   return hosts;
@@ -133,12 +120,12 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
     {{"max_tracking_bytes", "SIZE", "Memory for the keys of CLIENT TRACKING (64MiB)"},
      [](Settings& s, Text t) { s.max_tracking_bytes = read_limit(t); }},
     {{"allow_flush", "BOOL", "Allow FLUSHDB and FLUSHALL, which reach the whole cluster (true)"},
-     [](Settings& s, Text t) { s.allow_flush = read_bool(t); }},
+     [](Settings& s, Text t) { s.allow_flush = parse_boolean(t); }},
     {{"allow_conditional", "BOOL",
       "Allow INCR and conditional writes, which are atomic on one server only (true)"},
-     [](Settings& s, Text t) { s.allow_conditional = read_bool(t); }},
+     [](Settings& s, Text t) { s.allow_conditional = parse_boolean(t); }},
     {{"allow_scripts", "BOOL", "Allow EVAL and its relatives (true)"},
-     [](Settings& s, Text t) { s.allow_scripts = read_bool(t); }},
+     [](Settings& s, Text t) { s.allow_scripts = parse_boolean(t); }},
     {{"script_timeout", "TIME", "Time that a script may run, while all other clients wait (1s)"},
      [](Settings& s, Text t) {
        s.script_timeout = parse_duration(t);
@@ -150,45 +137,6 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
      [](Settings& s, Text t) { s.drain_timeout = parse_duration(t); }},
     {{"log_level", "LEVEL", "debug, info (the default), warning or error"},
      [](Settings& s, Text t) { s.log_level = read_level(t); }},
-});
-
-/// Help for the options of the cache. An option that is missing here is still accepted.
-constexpr auto cache_help = std::to_array<SettingInfo>({
-    {"capacity_bytes", "SIZE", "Memory for keys, values and bookkeeping (64MiB)"},
-    {"capacity_entries", "NUMBER", "Maximum number of keys (no limit)"},
-    {"ttl", "TIME", "Time to live of a key that is set without one (max-ttl)"},
-    {"max_ttl", "TIME", "Longest life of any key; the same in the whole cluster (24h)"},
-    {"ttl_jitter", "SHARE", "Shorten each TTL by a random share up to this, from 0 to 1 (0)"},
-    {"eviction", "POLICY", "lru (the default), sieve or s3fifo"},
-    {"cluster", "TEXT", "Name of the cluster"},
-    {"region", "TEXT", "Name of this node's region"},
-    {"name", "TEXT", "Name of this node in logs and member lists"},
-    {"listen", "ADDRESS", "HOST:PORT for other nodes, not for clients"},
-    {"advertise", "ADDRESS", "HOST:PORT that other nodes dial"},
-    {"seeds", "LIST", "HOST:PORT of nodes to join through"},
-    {"copies", "NUMBER", "Copies of a key in a full region (1)"},
-    {"connect_timeout", "TIME", "Time limit for connecting to a node (5s)"},
-    {"gossip_interval", "TIME", "Interval of anti-entropy (1s)"},
-    {"max_drift", "TIME", "How far clocks may differ; the same in the whole cluster (500ms)"},
-    {"fetch_timeout", "TIME", "How long a miss waits for the node that holds the key (250ms)"},
-    {"reach", "REACH",
-     "Whether a miss waits for other regions: automatic (the default), region or everywhere"},
-    {"secrets", "LIST", "Secrets that nodes need to join"},
-    {"secret_file", "PATH", "File with one such secret a line"},
-    {"tls_certificate", "PATH", "Certificate for links between nodes, instead of a secret"},
-    {"tls_key", "PATH", "Key of that certificate"},
-    {"tls_ca", "PATH", "CAs that sign the certificates of nodes"},
-    {"tls_allow", "LIST", "Names in the certificates of nodes that may join"},
-    {"share_port", "BOOL", "Let several nodes of this host use the same listen address"},
-    {"insecure", "BOOL", "Allow links to other machines without a secret or certificates"},
-    {"load_wait", "TIME", "How long one neighbour may load a key for the region (2s)"},
-    {"refresh_after", "TIME", "No effect, because the server has no loader"},
-    {"stale_if_error", "TIME", "No effect, because the server has no loader"},
-    {"empty_ttl", "TIME", "No effect, because the server has no loader"},
-    {"snapshot_dir", "PATH", "Directory for the snapshot that a restart reads"},
-    {"snapshot_max_age", "TIME", "Age at which a snapshot is discarded (10m)"},
-    {"serve_unconfirmed_snapshot", "BOOL", "Serve a snapshot even if no other node confirms it"},
-    {"reach", "NAME", "Whether a miss waits for other regions: automatic, region or everywhere"},
 });
 
 SettingInfo find_setting(Text name) {
@@ -249,12 +197,8 @@ std::vector<SettingInfo> all_settings() {
   std::vector<SettingInfo> all;
   all.reserve(own_settings.size());
   for (const OwnSetting& each : own_settings) all.push_back(each.info);
-  for (const Text name : option_names()) {
-    const auto* const known = std::ranges::find(cache_help, name, &SettingInfo::name);
-    all.push_back(known != cache_help.end() ? *known
-                                            : SettingInfo{name, "VALUE", "As in geolru/options.hpp"});
-    all.back().is_of_cache = true;
-  }
+  for (const OptionInfo& option : describe_options())
+    all.push_back({option.name, option.type_name(), option.help, true});
   return all;
 }
 
