@@ -118,7 +118,7 @@ def expect_writes(client, database):
     client("SELECT", database)
     wanted = {"persistent": b"1", "counter": b"42", "lock": b"mine", "session": b"ada", "token": None,
               "tagged": b"1"}
-    eventually(lambda: client("MGET", *wanted) == list(wanted.values()), f"the keys of database {database}", 30)
+    eventually(lambda: client("MGET", *wanted) == list(wanted.values()), f"database {database} fills", 30)
     ttls = client.pipeline([["TTL", key] for key in ("persistent", "counter", "session")])
     expect(ttls[0] == -1 and 900 < ttls[1] <= 1001 and 400 < ttls[2] <= 501, f"the TTLs are {ttls}")
     replies = client.pipeline([["INCR", "counter"], ["SET", "lock", "other", "NX"], ["GETDEL", "session"],
