@@ -74,6 +74,15 @@ CLI::Validator a_number() {
   return read_by([](const std::string& value) { return text::parse_number(value); });
 }
 
+geolru::gossip::Reach reach_named(const std::string& name) {
+  using geolru::gossip::Reach;
+  const std::string word = text::lower(text::trim(name));
+  if (word == "automatic" || word == "auto") return Reach::automatic;
+  if (word == "region") return Reach::region;
+  if (word == "everywhere") return Reach::everywhere;
+  throw CLI::ValidationError{"--reach", '"' + name + "\" is not automatic, region or everywhere"};
+}
+
 struct Arguments {
   Plan plan;
   std::string trace_out, html, duration = "60s", warm_up = "0s", ttl = "10m", seeds = "0..99", changes;
@@ -314,6 +323,11 @@ void add_plan_options(CLI::App& app, Arguments& arguments) {
       ->capture_default_str()
       ->group(cluster);
   app.add_flag("!--no-fetches", plan.fetches, "A miss asks no other node: its loader runs at once")
+      ->group(cluster);
+  app.add_option_function<std::string>(
+         "--reach", [&plan](const std::string& name) { plan.reach = reach_named(name); },
+         "Whether a miss waits for another region: automatic (the default), region or everywhere")
+      ->type_name("REACH")
       ->group(cluster);
   app.add_option("--trace", plan.trace,
                  "Requests from a file (key size ttl t_ms), plain, gzip or zstd, instead of Zipf")

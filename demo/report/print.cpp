@@ -56,6 +56,15 @@ void print_reads(std::ostream& out, const Report& r) {
   }
 }
 
+void print_read_times(std::ostream& out, const Report& r) {
+  row(out, "\n%-16s %12s %12s %12s %12s", "time of a read", "mean", "p50", "p99", "max");
+  const auto print_row = [&out](const char* name, const Delays& d) {
+    row(out, "%-16s %9.2f ms %9.2f ms %9.2f ms %9.2f ms", name, ms(d.mean), ms(d.p50), ms(d.p99), ms(d.max));
+  };
+  for (const RegionReport& g : r.regions) print_row(g.name.c_str(), g.read_time);
+  print_row("all regions", r.read_time);
+}
+
 void print_misses(std::ostream& out, const Report& r) {
   row(out, "\n%-16s %10s %9s %9s %10s %9s %9s %10s %9s", "misses", "own region", "p50", "p99", "other", "p50",
       "p99", "loads", "per key");
@@ -97,7 +106,11 @@ void print_links(std::ostream& out, const Report& r) {
 }
 
 nlohmann::json to_json(const Delays& d) {
-  return {{"count", d.count}, {"p50_ms", ms(d.p50)}, {"p99_ms", ms(d.p99)}, {"max_ms", ms(d.max)}};
+  return {{"count", d.count},
+          {"mean_ms", ms(d.mean)},
+          {"p50_ms", ms(d.p50)},
+          {"p99_ms", ms(d.p99)},
+          {"max_ms", ms(d.max)}};
 }
 
 nlohmann::json to_json_pooled(const RegionReport& g) {
@@ -128,6 +141,7 @@ nlohmann::json to_json(const RegionReport& g) {
           {"this_node_ratio", ratio(g.by_this_node, g.gets)},
           {"own_region_ratio", ratio(by_own_region(g), g.gets)},
           {"fetches", {{"own_region", to_json(g.fetched_near)}, {"other_region", to_json(g.fetched_far)}}},
+          {"read_time", to_json(g.read_time)},
           {"loads", {{"run", g.loads}, {"duplicate", g.duplicate_loads}, {"per_key", loads_per_key(g)}}},
           {"pooled_lru", to_json_pooled(g)},
           {"bytes_inside", g.bytes_inside},
@@ -151,6 +165,7 @@ void print(std::ostream& out, const Report& r) {
       static_cast<unsigned long long>(r.evictions), static_cast<unsigned long long>(r.expirations),
       static_cast<unsigned long long>(r.values_by_anti_entropy), r.store_bytes_max);
   print_reads(out, r);
+  print_read_times(out, r);
   print_misses(out, r);
   print_regions(out, r);
   print_pairs(out, r);
@@ -185,6 +200,7 @@ nlohmann::json to_json(const Report& r) {
                       {"warm_up_ms", ms(r.warm_up)},
                       {"duration_ms", ms(r.duration)},
                       {"writes", r.writes},
+                      {"read_time", to_json(r.read_time)},
                       {"nodes", r.nodes},
                       {"messages", r.messages},
                       {"steps_checked", r.steps_checked},

@@ -72,10 +72,11 @@ void CacheLoad::get_or_load(NodeId node, const std::string& key, Ms ttl, std::si
   if (pools_[world_.region(node)].read(world_.hash(key), world_.now(), ttl)) ++counts.pooled_hits;
   if (world_.look_up(node, key)) {
     ++counts.by_this_node;
+    counts.read_times.emplace_back(0);
     return;
   }
   const auto [flight, begins] = flights_.try_emplace({node, world_.hash(key)});
-  ++flight->second.readers;
+  flight->second.readers.push_back(world_.now());
   if (!begins) return;
   flight->second.id = ++last_flight_;
   flight->second.key = key;
@@ -84,7 +85,13 @@ void CacheLoad::get_or_load(NodeId node, const std::string& key, Ms ttl, std::si
   flight->second.began = world_.now();
   const auto then = [this, node, hash = flight->first.second, id = flight->second.id](
                         const gossip::Claimed& claimed) { resume(node, hash, id, claimed); };
-  if (!world_.claim(node, key, then) && !world_.fetch(node, key)) begin_load(flight);
+  if (!world_.claim(node, key, then) && !fetch(node, key)) begin_load(flight);
+}
+
+bool CacheLoad::fetch(NodeId node, const std::string& key) {
+  const auto load_time =
+      has_timed_loader_.contains(node) ? std::optional<Us>{options_.load_time} : std::nullopt;
+  return world_.fetch(node, key, gossip::FetchRequest::Purpose::load, load_time);
 }
 
 /// Continues with the answer to a claim, as the library does.
@@ -96,11 +103,11 @@ void CacheLoad::resume(NodeId node, KeyHash hash, std::uint64_t id, const gossip
   const Flight before = flight->second;
   if (claimed.answer == Answer::found && land(flight)) return note_found(node, before);
   if (claimed.answer == Answer::shared) {
-    counts_of(node).by_neighbour += before.readers;
+    count_answered(node, before, &ReadCounts::by_neighbour);
     flights_.erase(flight);
     return note_found(node, before);
   }
-  if (claimed.was_fetched || !world_.fetch(node, flight->second.key)) begin_load(flight);
+  if (claimed.was_fetched || !fetch(node, flight->second.key)) begin_load(flight);
 }
 
 void CacheLoad::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
@@ -148,8 +155,8 @@ void CacheLoad::look_again(NodeId node, KeyHash hash, std::uint64_t id) {
 bool CacheLoad::land(Flights::iterator flight) {
   const NodeId node = flight->first.first;
   if (!world_.look_up_fetched(node, flight->second.key)) return false;
-  ReadCounts& counts = counts_of(node);
-  (flight->second.is_far ? counts.by_other_region : counts.by_neighbour) += flight->second.readers;
+  count_answered(node, flight->second,
+                 flight->second.is_far ? &ReadCounts::by_other_region : &ReadCounts::by_neighbour);
   const Flight landed = std::move(flight->second);
   flights_.erase(flight);
   if (landed.lease) world_.end_claim(node, landed.key, *landed.lease, {});
@@ -167,6 +174,7 @@ CacheLoad::Flights::iterator CacheLoad::find(NodeId node, KeyHash hash, std::uin
 void CacheLoad::crashing(NodeId node) {
   auto flight = flights_.lower_bound({node, KeyHash{}});
   while (flight != flights_.end() && flight->first.first == node) flight = drop(flight);
+  has_timed_loader_.erase(node);
   resize_pool(world_.region(node), node);
 }
 
@@ -184,7 +192,13 @@ CacheLoad::Flights::iterator CacheLoad::drop(Flights::iterator flight) {
 void CacheLoad::begin_counting() {
   counted_since_ = world_.now();
   counts_.assign(counts_.size(), {});
-  for (auto& [of, flight] : flights_) flight.readers = 0;
+  for (auto& [of, flight] : flights_) flight.readers.clear();
+}
+
+void CacheLoad::count_answered(NodeId node, const Flight& flight, std::uint64_t ReadCounts::*by_whom) {
+  ReadCounts& counts = counts_of(node);
+  counts.*by_whom += flight.readers.size();
+  for (const Us called : flight.readers) counts.read_times.push_back(world_.now() - called);
 }
 
 /// To what the region's nodes hold together that are up; to nothing where one of them is bounded by bytes
@@ -218,7 +232,8 @@ void CacheLoad::end_load(NodeId node, KeyHash hash, std::uint64_t id) {
   const Flight landed = std::move(flight->second);
   flights_.erase(flight);
   count_load_ended(node, hash);
-  counts_of(node).by_loader += landed.readers;
+  count_answered(node, landed, &ReadCounts::by_loader);
+  has_timed_loader_.insert(node);
   world_.finish_load(node, *landed.load, landed.ttl, landed.bytes);
   if (landed.lease) world_.end_claim(node, landed.key, *landed.lease, world_.last_loaded(landed.bytes));
 }
@@ -235,6 +250,7 @@ void CacheLoad::count_load_ended(NodeId node, KeyHash hash) {
 }
 
 void CacheLoad::fill(Report& report) const {
+  std::vector<Us> read_times;
   for (std::size_t i = 0; i < counts_.size(); ++i) {
     const ReadCounts& counts = counts_[i];
     RegionReport& region = report.regions[i];
@@ -246,11 +262,14 @@ void CacheLoad::fill(Report& report) const {
     region.by_loader = counts.by_loader;
     region.fetched_near = summarise(counts.fetched_near);
     region.fetched_far = summarise(counts.fetched_far);
+    region.read_time = summarise(counts.read_times);
+    read_times.insert(read_times.end(), counts.read_times.begin(), counts.read_times.end());
     region.loads = counts.loads;
     region.duplicate_loads = counts.duplicate_loads;
     region.pooled_entries = pools_[i].capacity();
     region.pooled_hits = counts.pooled_hits;
   }
+  report.read_time = summarise(std::move(read_times));
 }
 
 }  // namespace geolru::sim

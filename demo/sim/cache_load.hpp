@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -52,7 +53,7 @@ class CacheLoad final : public Watcher {
     Ms ttl{};
     std::size_t bytes = 0;
     Us began{};
-    std::uint64_t readers = 0;
+    std::vector<Us> readers;               // When each reader called.
     bool is_far = false;                   // whether the value that came last was sent by another region
     std::optional<gossip::ClaimId> lease;  // Set while this node loads for its region.
     std::optional<LoadId> load;            // once the fetch has ended
@@ -61,7 +62,7 @@ class CacheLoad final : public Watcher {
   struct ReadCounts {
     std::uint64_t gets = 0, sets = 0;
     std::uint64_t by_this_node = 0, by_neighbour = 0, by_other_region = 0, by_loader = 0;
-    std::vector<Us> fetched_near, fetched_far;
+    std::vector<Us> fetched_near, fetched_far, read_times;
     std::uint64_t loads = 0, duplicate_loads = 0;
     std::uint64_t pooled_hits = 0;
   };
@@ -74,6 +75,9 @@ class CacheLoad final : public Watcher {
   void note_sender(NodeId to, NodeId from, const crdt::Incoming& record);
   void note_sender(NodeId to, NodeId from, KeyHash hash);
   void resume(NodeId node, KeyHash hash, std::uint64_t flight, const gossip::Claimed& claimed);
+  /// Returns false if this world has no fetches.
+  [[nodiscard]] bool fetch(NodeId node, const std::string& key);
+  void count_answered(NodeId node, const Flight& flight, std::uint64_t ReadCounts::*by_whom);
   void note_found(NodeId node, const Flight& flight);
   void look_again(NodeId node, KeyHash hash, std::uint64_t flight);
   /// False: there is no value here.
@@ -98,6 +102,7 @@ class CacheLoad final : public Watcher {
   std::map<std::pair<std::size_t, KeyHash>, unsigned> loading_;  // by region: loaders that run for a key
   std::vector<ReadCounts> counts_;                               // by region
   std::vector<PooledLru> pools_;                                 // likewise
+  std::set<NodeId> has_timed_loader_;  // A loader has returned on these nodes since they started.
   Us counted_since_{0};
 };
 

@@ -18,6 +18,7 @@ WorldOptions world_options(const Faults& f) {
   options.wake_lateness = f.wake_lateness;
   options.resolve_fails = f.resolve_fails;
   options.fetches = f.fetches;
+  options.reach = f.reach;
   options.copies = f.copies;
   options.restart.max_age = Ms{40'000};  // Short enough that some snapshots are too old, or never confirmed.
   return options;

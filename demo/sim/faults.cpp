@@ -182,6 +182,8 @@ Faults Faults::swarm(std::uint64_t seed) {
   // These go by the seed's number too, and draw nothing, so that the choices above stay the same.
   if (f.copies != 0 && seed % 3 == 1) f.drains = 1 + static_cast<unsigned>(seed / 3 % 8);
   f.identities = seed % 2 == 1;
+  using enum gossip::Reach;
+  f.reach = std::array{automatic, everywhere, automatic, region, automatic}.at(seed % 5);
   if (seed % 8 == 1 || seed % 8 == 3) keep_snapshots(f, r);
   return f;
 }
@@ -253,6 +255,11 @@ constexpr std::array all_knobs{
     knob<&Faults::same_names>("same_names"),
     knob<&Faults::identities>("identities"),
     knob<&Faults::fetches>("fetches"),
+    Knob{"reach", 0, [](const Faults& f) { return to_number(f.reach); },
+         [](Faults& f, std::int64_t to) {
+           if (to > 2) throw std::invalid_argument("reach is 0 (automatic), 1 (region) or 2 (everywhere)");
+           f.reach = static_cast<gossip::Reach>(to);
+         }},
     knob<&Faults::copies>("copies"),
     knob<&Faults::skewed_keys>("skewed_keys"),
     knob<&Faults::shards>("shards", 1),
@@ -316,6 +323,8 @@ std::string Faults::describe() const {
     if (value != 0) text += std::string{", "} + name + ' ' + std::to_string(value);
   };
   add("fetches", fetches);
+  constexpr std::array reaches{"automatic", "region", "everywhere"};
+  if (fetches) text += std::string{", reach "} + reaches.at(static_cast<std::size_t>(reach));
   add("copies", copies);
   add("reserve bytes", static_cast<std::int64_t>(reserve_bytes));
   add("loads", loads);

@@ -45,8 +45,9 @@ struct Faults {
   std::size_t value_bytes_max = 32;
   unsigned large_values = 0;  ///< Per mille of the sets; every other node is then too small to hold one.
   bool fetches = true;        ///< What was evicted is asked of others when it is missed.
-  unsigned copies = 0;        ///< Members of a region that keep a key for the others; 0: all keep every key.
-  bool skewed_keys = false;   ///< The i-th key is used in proportion to 1 / i.
+  gossip::Reach reach = gossip::Reach::everywhere;
+  unsigned copies = 0;       ///< Members of a region that keep a key for the others; 0: all keep every key.
+  bool skewed_keys = false;  ///< The i-th key is used in proportion to 1 / i.
   /// Number of different tags. If it is not 0, further users write and load entries with attributes.
   unsigned tags = 0;
   unsigned protocol_5 = 0;  ///< So many of the first nodes speak protocol 5, and use no attributes.

@@ -68,6 +68,7 @@ WorldOptions world_options(const Plan& plan) {
   options.network.jitter_per_mille = plan.jitter_per_mille;
   options.network.bytes_per_s = plan.bytes_per_s;
   options.fetches = plan.fetches;
+  options.reach = plan.reach;
   return options;
 }
 

@@ -45,6 +45,7 @@ struct Plan {
   unsigned jitter_per_mille = 100;
   std::size_t bytes_per_s = 0;
   bool fetches = true;  ///< A miss asks other nodes before its loader runs.
+  gossip::Reach reach = gossip::Reach::automatic;
   std::vector<PlannedCut> cuts;
   std::vector<PlannedStop> crashes, restarts;
   std::vector<PlannedPause> pauses;

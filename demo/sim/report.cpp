@@ -2,6 +2,7 @@
 #include "demo/sim/report.hpp"
 
 #include <algorithm>
+#include <numeric>
 
 namespace geolru::sim {
 
@@ -11,7 +12,8 @@ Delays summarise(std::vector<Us> delays) {
   return {.count = delays.size(),
           .p50 = delays[delays.size() / 2],
           .p99 = delays[delays.size() * 99 / 100],
-          .max = delays.back()};
+          .max = delays.back(),
+          .mean = std::reduce(delays.begin(), delays.end()) / std::ssize(delays)};
 }
 
 }  // namespace geolru::sim

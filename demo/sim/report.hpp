@@ -12,7 +12,7 @@ namespace geolru::sim {
 /// How long so many things took.
 struct Delays {
   std::uint64_t count = 0;
-  Us p50{0}, p99{0}, max{0};
+  Us p50{0}, p99{0}, max{0}, mean{0};
 };
 [[nodiscard]] Delays summarise(std::vector<Us> delays);
 
@@ -25,6 +25,9 @@ struct RegionReport {
   std::uint64_t by_this_node = 0, by_neighbour = 0, by_other_region = 0, by_loader = 0;
   /// Fetches that found the value, from the miss until it was here, by the region of the node that sent it.
   Delays fetched_near, fetched_far;
+  /// Answered reads, from the call to its return. That includes the loader and every wait, also one that found
+  /// nothing. A hit takes no time.
+  Delays read_time;
   /// Loaders that ran; and of them, those that began while another one of the region was loading that key.
   std::uint64_t loads = 0, duplicate_loads = 0;
   /// The result of the same requests at one exact LRU with the combined capacity of the region's running
@@ -74,6 +77,7 @@ struct Report {
   std::vector<LinkReport> links;
   std::vector<HealReport> heals;
   CrossingReport crossings;
+  Delays read_time;          ///< As in RegionReport, of all regions.
   std::uint64_t writes = 0;  ///< Of all nodes: overwrites and stored loads.
   std::uint64_t evictions = 0, expirations = 0, values_by_anti_entropy = 0;
   // Of the whole run, warm-up included.

@@ -52,6 +52,7 @@ Tally tally_of(Cluster& cluster) {
               {"ingress hedges", e.ingress_hedges},
               {"fetches", e.fetches},
               {"fetches that found", e.fetches_found},
+              {"requests to another region", e.remote_fetches},
               {"rights to load given", e.rights_given},
               {"waits for another's load", e.rights_waited},
               {"rights and waits that timed out", e.rights_timed_out},

@@ -2,6 +2,7 @@
 #include "demo/sim/workload.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 namespace geolru::sim {
@@ -71,10 +72,20 @@ void MixedLoad::operate(NodeId node) {
     return static_cast<void>(world_.set(node, k, random_.pick(f.ttls), bytes));
   }
   if (is(f.erases)) return world_.erase(node, k);
-  if (is(f.gets)) return static_cast<void>(world_.get(node, k));
+  if (is(f.gets)) return read(node, k);
   if (is(f.loads)) return random_.chance(100) ? herd(node, k) : load(node, k);
   if (is(f.races)) return race(k);
   if (random_.chance(100)) world_.clear(node);
+}
+
+/// Misses take turns at every purpose of a fetch, so that waiting and background requests for one key meet.
+void MixedLoad::read(NodeId node, const std::string& key) {
+  using Purpose = gossip::FetchRequest::Purpose;
+  constexpr std::array purposes{Purpose::background, Purpose::fetch, Purpose::rewrite, Purpose::load};
+  const Purpose purpose = purposes.at(operations_ % purposes.size());
+  if (purpose == Purpose::background) return static_cast<void>(world_.get(node, key));
+  if (!world_.look_up(node, key) && world_.store(node).may_be_wanted(world_.hash(key), world_.wall(node)))
+    world_.fetch(node, key, purpose, faults_.load_max / 2);
 }
 
 void MixedLoad::herd(NodeId first, const std::string& key) {

@@ -45,6 +45,7 @@ class MixedLoad {
   void operate(NodeId node);
   /// Every node of a region loads the key at the same moment.
   void herd(NodeId first, const std::string& key);
+  void read(NodeId node, const std::string& key);
   void load(NodeId node, const std::string& key);
   void begin_load(NodeId node, const std::string& key, std::optional<gossip::ClaimId> lease);
   /// Returns false if the load was given up.

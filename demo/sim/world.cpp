@@ -289,7 +289,8 @@ bool World::finish_load(NodeId id, LoadId ended, Ms ttl, std::size_t bytes, cons
 
 std::optional<std::string> World::get(NodeId id, const std::string& key) {
   std::optional<std::string> value = look_up(id, key);
-  if (!value && store(id).may_be_wanted(hash(key), wall(id))) fetch(id, key);
+  if (!value && store(id).may_be_wanted(hash(key), wall(id)))
+    fetch(id, key, gossip::FetchRequest::Purpose::background);
   return value;
 }
 
@@ -309,9 +310,11 @@ std::optional<std::string> World::show(NodeId id, const std::string& key, const 
   return value;
 }
 
-bool World::fetch(NodeId id, const std::string& key) {
+bool World::fetch(NodeId id, const std::string& key, gossip::FetchRequest::Purpose purpose,
+                  std::optional<Us> load_time) {
   if (!options_.fetches) return false;
-  const gossip::FetchRequest request{.hash = hash(key)};
+  const gossip::FetchRequest request{
+      .hash = hash(key), .reach = options_.reach, .purpose = purpose, .load_time = load_time};
   nodes_[id]->engine->fetch(now_at(id), {&request, 1});
   drain(id);
   return true;

@@ -121,7 +121,8 @@ struct WorldOptions {
   Us sweep_every{100'000};     ///< As the owner of a store does.
   bool fetches = true;         ///< A value that was evicted is asked of others when it is missed.
   std::size_t copies = 0;      ///< Members of a region that keep a key for the others; 0: all keep every key.
-  gossip::RestartOptions restart = {};  ///< For the nodes that save snapshots.
+  gossip::RestartOptions restart = {};              ///< For the nodes that save snapshots.
+  gossip::Reach reach = gossip::Reach::everywhere;  ///< Of every get, fetch and load.
 };
 
 class World : private Hosts {
@@ -194,9 +195,10 @@ class World : private Hosts {
   std::optional<std::string> look_up(NodeId node, const std::string& key);
   /// The same for who had it fetched, which does not count as another use.
   std::optional<std::string> look_up_fetched(NodeId node, const std::string& key);
-  /// Asks others for the value, until Watcher::fetch_ended() tells the outcome. False: this world has no
-  /// fetches.
-  bool fetch(NodeId node, const std::string& key);
+  /// Asks other nodes for the value, as far as the world's reach allows for this purpose. Unless the purpose is
+  /// `background`, Watcher::fetch_ended() tells the outcome. Returns false if this world has no fetches.
+  bool fetch(NodeId node, const std::string& key, gossip::FetchRequest::Purpose purpose,
+             std::optional<Us> load_time = std::nullopt);
   /// Claims the lease on a key, and calls `then` with the answer unless the node is down or paused by then.
   /// Returns false if nodes in this world do not share keys.
   bool claim(NodeId node, const std::string& key, std::function<void(const gossip::Claimed&)> then);

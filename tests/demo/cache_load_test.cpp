@@ -84,6 +84,7 @@ TEST_CASE("reads: what a region has no room for is answered by another, after on
   plan.load.keys = 30;
   plan.load.operations_per_s = 50;
   plan.capacity_entries = {20};
+  plan.reach = geolru::gossip::Reach::everywhere;
   for (const RegionReport& region : report_of(plan).regions) {
     REQUIRE(region.by_other_region > 20);
     REQUIRE(region.by_neighbour == 0);
@@ -92,6 +93,44 @@ TEST_CASE("reads: what a region has no room for is answered by another, after on
     REQUIRE(region.fetched_far.p50 >= 80ms);
     REQUIRE(region.fetched_far.p50 < 90ms);
   }
+}
+
+TEST_CASE("read time: it includes the loader, also for readers who join a load", "[sim]") {
+  Plan plan = plan_of({"us-east"}, 1);
+  plan.load.keys = 1;
+  plan.load.ttl = Ms{1'000};
+  plan.load.load_time = 100ms;
+  const Report report = report_of(plan);
+  const RegionReport& region = report.regions.at(0);
+  CHECK(region.read_time.count == answered(region));
+  CHECK(region.read_time.p50 == 0ms);
+  CHECK(region.read_time.max == 100ms);
+  // A reader who joins a load waits for half of it on average.
+  const Us per_miss = region.read_time.mean * region.read_time.count / region.by_loader;
+  CHECK(per_miss > 45ms);
+  CHECK(per_miss < 60ms);
+  CHECK(report.read_time.mean == region.read_time.mean);
+}
+
+TEST_CASE("read time: a miss waits for another region only if the reach or a slow loader says so", "[sim]") {
+  using geolru::gossip::Reach;
+  const auto report_with = [](Reach reach, Ms load_time) {
+    Plan plan = plan_of({"us-east", "eu-west"}, 1);
+    plan.load.keys = 300;
+    plan.load.operations_per_s = 100;
+    plan.load.load_time = load_time;
+    plan.capacity_entries = {20};
+    plan.warm_up = plan.duration = 5s;
+    plan.reach = reach;
+    return report_of(plan).regions.at(0);
+  };
+  const RegionReport everywhere = report_with(Reach::everywhere, 2ms);
+  // Most of these waits find nothing, and count all the same.
+  CHECK(everywhere.read_time.mean * everywhere.read_time.count > 2 * 80ms * everywhere.by_other_region);
+  CHECK(everywhere.read_time.p99 >= 82ms);
+  CHECK(report_with(Reach::automatic, 2ms).read_time.max == 2ms);
+  CHECK(report_with(Reach::automatic, 2s).read_time.max > 2s + 80ms);
+  CHECK(report_with(Reach::region, 2s).read_time.max == 2s);
 }
 
 TEST_CASE("reads: without fetches every miss is loaded at once", "[sim]") {

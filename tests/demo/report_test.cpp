@@ -44,7 +44,10 @@ TEST_CASE("reads: the report counts each once", "[sim]") {
     REQUIRE(by["own_region"] == region.by_this_node + region.by_neighbour);
     REQUIRE(by["nobody"] == region.gets - answered(region));
     REQUIRE(told["loads"]["run"] == region.loads);
+    REQUIRE(told["read_time"]["count"] == answered(region));
+    REQUIRE(told["read_time"]["mean_ms"] == static_cast<double>(region.read_time.mean.count()) / 1000);
   }
+  REQUIRE(json["read_time"]["count"] == answered(report.regions[0]) + answered(report.regions[1]));
 }
 
 TEST_CASE("simulator: a planned run is the same every time, loads that take time included", "[sim]") {
