@@ -78,6 +78,15 @@ bool Cache::is_current(const FetchedEntry& entry) const {
   return entry.block && impl().values.is_latest(*entry.block);
 }
 
+bool Cache::predates_erase(std::string_view key, std::string_view tag) const {
+  Impl& cache = impl();
+  if (cache.store.tag_erases() == 0) return false;
+  const crdt::Hlc erased_at = cache.store.tag_erased_at(cache.store.tag(tag));
+  if (erased_at == crdt::Hlc{}) return false;
+  const crdt::BlockRef held = cache.store.get_held(key, cache.clock.now());
+  return held && held->as_of() <= erased_at;
+}
+
 std::uint64_t Cache::tag_hash(std::string_view tag) const {
   return static_cast<std::uint64_t>(impl().store.tag(tag));
 }

@@ -140,6 +140,12 @@ class Store {
 
   /// Returns the number of tag erases that this store has seen.
   [[nodiscard]] std::uint64_t tag_erases() const { return erased_tags_.count(); }
+  /// Returns the `as_of` of the tag's latest erase, or zero. Takes no lock.
+  [[nodiscard]] Hlc tag_erased_at(Tag tag) const {
+    Tags tags;
+    tags.add(tag);
+    return erased_tags_.erased_at(tags);
+  }
   /// Returns whether an erase of one of these tags has arrived since the load began, which makes a result
   /// with that tag void. May be called after the load has ended.
   [[nodiscard]] bool is_tag_erased_since(const Load::Begun& load, const Tags& tags) const {

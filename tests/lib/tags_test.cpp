@@ -33,6 +33,20 @@ TEST_CASE("tags: erase_tag removes what set and set_many tagged, and why names t
   CHECK(holds(cache, "a", "5"));
 }
 
+TEST_CASE("tags: an entry without the tag predates its erase until it is written again", "[lib][tags]") {
+  Cache cache{{}};
+  cache.set("old", "1");
+  CHECK_FALSE(cache.predates_erase("old", "books"));
+  cache.erase_tag("books");
+  cache.set("new", "2");
+  CHECK(cache.predates_erase("old", "books"));
+  CHECK_FALSE(cache.predates_erase("old", "sale"));
+  CHECK_FALSE(cache.predates_erase("new", "books"));
+  CHECK_FALSE(cache.predates_erase("absent", "books"));
+  cache.set("old", "3");
+  CHECK_FALSE(cache.predates_erase("old", "books"));
+}
+
 TEST_CASE("tags: more than eight different ones are refused, and nothing is written", "[lib][tags]") {
   Cache cache{{}};
   cache.set("k", "eight", {.tags = {"", "1", "2", "3", "4", "5", "6", "7", "7"}});

@@ -400,6 +400,11 @@ class GEOLRU_API Cache {
   /// affected.
   WriteToken erase_tag(std::string_view tag);
 
+  /// Whether this node holds an entry of `key`, even an expired or empty one, that is older than the last
+  /// `erase_tag(tag)`. Such an entry lacks the tag. A reader can so treat an entry as erased that should have
+  /// had the tag, but had no room for it or was written by an older program. Takes no lock.
+  [[nodiscard]] bool predates_erase(std::string_view key, std::string_view tag) const;
+
   /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write
   /// of the same cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache
   /// is a local one; true at once if `wanted` is zero or the token names no write.
