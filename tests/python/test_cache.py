@@ -174,8 +174,6 @@ def test_reports_have_every_field_and_name_of_the_headers(cache):
     for enum, names in (("MemberState", "_MEMBER_STATES"), ("State : std::uint8_t", "_WHY_STATES"),
                         ("Came : std::uint8_t", "_WHY_CAME"), ("Kind : std::uint8_t", "_EVENT_KINDS")):
         assert tuple(subjects.enumerators_of(headers, enum)) == getattr(geolru._records, names)
-    table = (TOP / "lib/config/option_table.cpp").read_text()
-    assert set(re.findall(r'{"(\w+)", [^\n]*parse_duration>', table)) == geolru._options._DURATIONS
 
 
 def test_the_log_goes_to_logging(caplog):

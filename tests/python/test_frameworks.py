@@ -14,6 +14,7 @@ from django.urls import path
 from django.views.decorators.cache import cache_page
 
 import geolru
+import geolru.flask
 from support import eventually, in_thread, never
 
 renders = itertools.count()
@@ -106,3 +107,98 @@ def test_flask_memoize_and_low_level_api():
         assert not cache.has("a")
         clock.advance(300)
         assert cache.get_dict("n", "for ever") == {"n": None, "for ever": 1}
+
+
+@pytest.fixture
+def locations(node):
+    """Yields two back ends of one cluster, and a node that writes as release 0.2 does."""
+    old = node(codec="pickle")
+    with override_settings(CACHES={name: {
+            "BACKEND": "geolru.django.GeolruCache", "LOCATION": name,
+            "OPTIONS": {"seeds": address_of(old), "connect_timeout": 60}}
+                                   for name in ("default", "sessions")}):
+        with caches["default"].cache as first, caches["sessions"].cache as second:
+            assert first.wait_ready(60) and second.wait_ready(60)
+            yield caches["default"], caches["sessions"], old
+
+
+def settle(*nodes):
+    for token in [each.set("settled", 1) for each in nodes]:
+        assert all(each.wait_applied(token, 60) for each in nodes)
+
+
+def test_clear_leaves_other_locations_and_removes_what_release_0_2_wrote(locations):
+    pages, sessions, old = locations
+    old.set_many({":1:old": 1, "another program": 1})
+    for cache, name in ((pages, "page"), (sessions, "session")):
+        cache.set(f"{name} set", 1)
+        cache.add(f"{name} added", 1)
+        cache.get_or_set(f"{name} loaded", 1)
+        assert cache.incr(f"{name} set") == 2 and cache.touch(f"{name} added", 100)
+    settle(pages.cache, sessions.cache, old)
+    assert pages.get("old") == 1 and old[":1:page set"] == 2
+    pages.clear()
+    settle(pages.cache, sessions.cache, old)
+    assert set(old) == {":1:session set", ":1:session added", ":1:session loaded", "another program",
+                        "settled"}
+
+
+def test_clear_covers_entries_of_release_0_2_that_the_clearing_node_lacks(node):
+    old = node(codec="pickle", region="us")
+    keys = [str(number) for number in range(20)]
+    with django_caches("small", seeds=address_of(old), region="eu", MAX_ENTRIES=1, fetch_timeout=60,
+                       connect_timeout=60), caches["default"].cache as small:
+        assert small.wait_applied(old.set_many({f":1:{key}": 1 for key in keys}), 60)
+        caches["default"].clear()
+        assert [key for key in keys if caches["default"].get(key)] == []
+
+
+def test_locations_of_one_cluster_keep_their_own_values_of_a_key(locations):
+    pages, sessions, old = locations
+    pages.set("key", 1)
+    settle(pages.cache, sessions.cache)
+    assert sessions.get("key") is None and sessions.add("key", 10) and sessions.incr("key") == 11
+    settle(pages.cache, sessions.cache)
+    assert (pages.get("key"), sessions.get_or_set("key", never)) == (1, 11)
+    assert sessions.delete("key")
+    settle(pages.cache, sessions.cache)
+    assert (pages.get("key"), sessions.get("key")) == (1, None)
+
+
+def test_clear_leaves_other_prefixes_of_flask(node):
+    old = node(codec="pickle")
+    short, long = (geolru.flask.GeolruCache(key_prefix=prefix, seeds=address_of(old))
+                   for prefix in ("a", "ab"))
+    with short.cache, long.cache:
+        old.set_many({"aold": 1, "other": 1})
+        assert short.set("key", 1) and short.inc("number") and long.set("key", 2)
+        settle(short.cache, long.cache, old)
+        short.clear()
+        settle(short.cache, long.cache, old)
+        assert set(old) == {"abkey", "other", "settled"}
+
+
+@pytest.mark.parametrize("location, warnings", [
+    ("redis://:hunter2@127.0.0.1:6379/1", 1), ("127.0.0.1:11211", 1), (["a.test:6379", "b.test:6379"], 1),
+    ("unix:/run/redis.sock", 1), ("[::1]:6379", 1), ("unique-snowflake", 0), ("site:sessions", 0), ("", 0)])
+def test_a_location_that_looks_like_an_address_is_reported_once(location, warnings, caplog):
+    for _ in range(2):
+        with django_caches(location):
+            assert caches["default"].get_or_set("key", 1) == 1
+    assert caplog.text.count("looks like an address") == warnings and "hunter2" not in caplog.text
+
+
+def test_a_timeout_that_is_cut_is_reported_once(caplog):
+    with django_caches("cut", max_ttl=100):
+        caches["default"].set("key", 1, 100)
+        assert not caplog.records
+        caches["default"].set("key", 1, 101)
+        in_thread(lambda: caches["default"].add("other", 1, None)).result()
+    assert caplog.text.count("cut to max_ttl") == 1
+
+
+def test_unknown_options_of_flask_are_tolerated(caplog):
+    app, cache = flask_app(ignore_delete_many_errors=True, regoin="eu")
+    with app.app_context():
+        assert cache.set("key", 1) and cache.get("key") == 1
+    assert len(caplog.records) == 1 and "did you mean region" in caplog.text

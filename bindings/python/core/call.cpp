@@ -13,6 +13,8 @@
 namespace geolru::python {
 namespace {
 
+using Outcome = LoadReport::Outcome;
+
 /// The duty to run a loader. If it is dropped unfulfilled, the waiters start again.
 class Promise {
  public:
@@ -26,7 +28,10 @@ class Promise {
     return *std::exchange(promise_, std::nullopt);
   }
   void abandon() {
-    if (promise_) take().set_exception(std::make_exception_ptr(Abandoned{}));
+    if (promise_) take().abandon();
+  }
+  void note_caller_left() {
+    if (promise_) promise_->note_caller_left();
   }
 
  private:
@@ -41,19 +46,10 @@ Ref wrap_promise(SharedPromise promise) {
 }
 
 /// The meeting point of the library's callbacks and the Python caller. Thread-safe. A call has two events:
-/// the library may ask for the loader, and it then reports the outcome. Only a refresh asks after the
-/// outcome. Python collects the events with wait(), or has them posted.
+/// the library may ask for the loader, and the call then ends. A hit that is due for a refresh has its value
+/// at once, and ends with the refresh. Python collects the events with wait(), or has them posted.
 class CallState {
  public:
-  using Steady = std::chrono::steady_clock;
-
-  /// Must be made before the library's call begins, so that the deadline here is not later than the
-  /// library's.
-  explicit CallState(std::optional<Ms> wait_at_most = std::nullopt) {
-    constexpr Ms rounding{2};  // The library reads its clock in whole milliseconds.
-    if (wait_at_most) deadline_ = Steady::now() + *wait_at_most - rounding;
-  }
-
   void on_promise(LoadPromise promise) {
     auto shared = std::make_shared<Promise>(std::move(promise));
     std::unique_lock lock{mutex_};
@@ -61,40 +57,34 @@ class CallState {
     announce(std::move(lock));
   }
 
-  void on_outcome(std::optional<Value> value, std::exception_ptr error) {
+  void on_report(LoadReport report) {
     std::unique_lock lock{mutex_};
-    value_ = std::move(value);
-    error_ = std::move(error);
-    is_done_ = is_outcome_new_ = true;
-    is_overdue_ = deadline_ && Steady::now() >= *deadline_;
-    is_hit_ = value_ && std::this_thread::get_id() == caller_;
+    report_ = std::move(report);
     announce(std::move(lock));
   }
 
-  /// Returns the value if the library's call has delivered one before it returned. The outcome is then not
-  /// posted.
-  [[nodiscard]] std::optional<Value> take_hit() {
-    const std::lock_guard lock{mutex_};
-    if (!is_hit_) return std::nullopt;
-    is_outcome_new_ = false;
-    return std::exchange(value_, std::nullopt);
+  void on_loader_released() {
+    std::unique_lock lock{mutex_};
+    is_loader_released_ = true;
+    announce(std::move(lock));
   }
 
-  [[nodiscard]] bool has_promise() {
+  /// Returns the value if the call was reported with this outcome.
+  [[nodiscard]] std::optional<Value> take_if(Outcome outcome) {
     const std::lock_guard lock{mutex_};
-    return promise_ != nullptr;
+    return report_ && report_->outcome == outcome ? std::exchange(report_->value, std::nullopt)
+                                                  : std::nullopt;
   }
 
-  /// Returns true if the outcome came after `wait_at_most`.
-  [[nodiscard]] bool is_overdue() {
+  [[nodiscard]] bool has_timed_out() {
     const std::lock_guard lock{mutex_};
-    return is_overdue_;
+    return report_ && report_->outcome == Outcome::timed_out;
   }
 
-  /// Waits for an event. Returns the promise, null for the outcome, or nullopt on a timeout.
+  /// Waits for an event. Returns the promise, null for the end, or nullopt on a timeout.
   [[nodiscard]] std::optional<SharedPromise> wait(Ms timeout) {
     std::unique_lock lock{mutex_};
-    const auto has_event = [this] { return is_done_ || promise_; };
+    const auto has_event = [this] { return has_ended() || promise_; };
     if (!has_event() && (timeout == Ms::zero() || !changed_.wait_for(lock, timeout, has_event)))
       return std::nullopt;
     return std::exchange(promise_, nullptr);
@@ -104,8 +94,10 @@ class CallState {
   /// call, so keeping the error would make a cycle that the garbage collector cannot see.
   [[nodiscard]] std::optional<Value> take_outcome() {
     const std::lock_guard lock{mutex_};
-    if (error_) std::rethrow_exception(std::exchange(error_, nullptr));
-    return std::exchange(value_, std::nullopt);
+    if (!report_) return std::nullopt;
+    if (report_->outcome == Outcome::abandoned) throw Abandoned{};
+    if (report_->error) std::rethrow_exception(std::exchange(report_->error, nullptr));
+    return std::exchange(report_->value, std::nullopt);
   }
 
   /// Posts each event that has not been collected, now or later, as `listener(promise)` or `listener(None)`.
@@ -119,16 +111,20 @@ class CallState {
   }
 
  private:
+  [[nodiscard]] bool has_ended() const {
+    return report_ && (report_->outcome != Outcome::refresh_due || is_loader_released_);
+  }
+
   void announce(std::unique_lock<std::mutex> lock) {
     if (!is_handed_over_) {
       changed_.notify_all();
       return;
     }
     const SharedPromise promise = std::exchange(promise_, nullptr);
-    const bool has_outcome = std::exchange(is_outcome_new_, false);
-    lock.unlock();  // Dropping the promise calls on_outcome().
+    const bool is_end_new = has_ended() && !std::exchange(is_end_posted_, true);
+    lock.unlock();  // Dropping the promise calls on_report().
     if (promise) post(promise);
-    if (has_outcome) post(nullptr);
+    if (is_end_new) post(nullptr);
   }
 
   void post(const SharedPromise& promise) const {
@@ -137,22 +133,33 @@ class CallState {
         [listener = listener_, promise] { return tuple_of(listener.get(), wrap_promise(promise)); });
   }
 
-  const std::thread::id caller_ = std::this_thread::get_id();
-  std::optional<Steady::time_point> deadline_;
-
   // Guards the members below. `mailbox_` and `listener_` are constant after the hand-over.
   std::mutex mutex_;
   std::condition_variable changed_;
   SharedPromise promise_;
-  std::optional<Value> value_;
-  std::exception_ptr error_;
-  bool is_done_ = false;
-  bool is_hit_ = false;
-  bool is_overdue_ = false;
-  bool is_outcome_new_ = false;
+  std::optional<LoadReport> report_;
+  bool is_loader_released_ = false;
+  bool is_end_posted_ = false;
   bool is_handed_over_ = false;
   SharedMailbox mailbox_;
   Kept listener_;
+};
+
+/// The library's loader for a call. The library destroys it when it will no longer call it, which for a
+/// refresh that another node runs is the only event.
+class PromiseTaker {
+ public:
+  explicit PromiseTaker(std::shared_ptr<CallState> state) : state_{std::move(state)} {}
+  PromiseTaker(PromiseTaker&&) noexcept = default;
+  PromiseTaker& operator=(PromiseTaker&&) = delete;
+  ~PromiseTaker() {
+    if (state_) state_->on_loader_released();
+  }
+
+  void operator()(std::string_view, LoadPromise promise) const { state_->on_promise(std::move(promise)); }
+
+ private:
+  std::shared_ptr<CallState> state_;
 };
 
 /// The content of a `_core.Call`. If Python forgets the call, a promise that nobody would fulfil is dropped.
@@ -190,7 +197,7 @@ Ref call_close(Call& call, Arguments) {
 
 Ref call_hit(Call& call, Arguments) { return to_python(call.hit); }
 
-Ref call_is_overdue(Call& call, Arguments) { return to_python(call.state->is_overdue()); }
+Ref call_has_timed_out(Call& call, Arguments) { return to_python(call.state->has_timed_out()); }
 
 Ref call_result(Call& call, Arguments) { return to_python(call.state->take_outcome()); }
 
@@ -199,7 +206,9 @@ Ref promise_fulfil(SharedPromise& promise, Arguments arguments) {
     promise->take().set_value(std::nullopt);
     return Ref::none();
   }
-  Loaded loaded{.value = std::string{bytes_of(arguments[0])}, .options = set_options_of(arguments[1])};
+  Loaded loaded{.value = std::string{bytes_of(arguments[0])},
+                .options = set_options_of(arguments[1]),
+                .store = flag_of(arguments[2])};
   LoadPromise taken = promise->take();
   run_write(loaded.value.size(), [&] { taken.set_value(std::move(loaded)); });
   return Ref::none();
@@ -216,29 +225,34 @@ Ref promise_abandon(SharedPromise& promise, Arguments) {
   return Ref::none();
 }
 
+Ref promise_note_caller_left(SharedPromise& promise, Arguments) {
+  promise->note_caller_left();
+  return Ref::none();
+}
+
 }  // namespace
 
-Ref begin_fetch(Cache& cache, std::string_view key) {
+Ref begin_fetch(Cache& cache, std::string_view key, FetchOptions options) {
   auto state = std::make_shared<CallState>();
-  cache.fetch_async(key,
-                    [state](std::optional<Value> value) { state->on_outcome(std::move(value), nullptr); });
-  if (const std::optional<Value> hit = state->take_hit()) return to_python(*hit);
+  const auto done = [state, caller = std::this_thread::get_id()](std::optional<Value> value) {
+    const Outcome found = std::this_thread::get_id() == caller ? Outcome::hit : Outcome::loaded;
+    const Outcome outcome = value ? found : Outcome::absent;
+    state->on_report({.outcome = outcome, .value = std::move(value)});
+  };
+  cache.fetch_async(key, done, options);
+  if (const std::optional<Value> hit = state->take_if(Outcome::hit)) return to_python(*hit);
   return Box<Call>::wrap(std::make_unique<Call>(std::move(state)));
 }
 
-std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options) {
-  auto state = std::make_shared<CallState>(options.wait_at_most);
+std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options,
+                                    RefreshMode mode) {
+  auto state = std::make_shared<CallState>();
   cache.get_or_load_async(
-      key, [state](std::string_view, LoadPromise promise) { state->on_promise(std::move(promise)); },
-      [state](std::optional<Value> value, std::exception_ptr error) {
-        state->on_outcome(std::move(value), std::move(error));
-      },
-      std::move(options));
-  std::optional<Value> hit = state->take_hit();
-  // For a refresh, the library has kept the loader or has already called it.
-  if (hit && state.use_count() == 1 && !state->has_promise()) return *std::move(hit);
+      key, PromiseTaker{state}, [state](LoadReport report) { state->on_report(std::move(report)); },
+      std::move(options), mode);
+  if (std::optional<Value> hit = state->take_if(Outcome::hit)) return *std::move(hit);
   auto call = std::make_unique<Call>(std::move(state));
-  call->hit = std::move(hit);
+  call->hit = call->state->take_if(Outcome::refresh_due);
   return Box<Call>::wrap(std::move(call));
 }
 
@@ -249,11 +263,16 @@ void define_call(PyObject* module) {
       entry<call_listen>("listen"),
       entry<call_close>("close"),
       entry<call_result>("result"),
-      entry<call_is_overdue>("is_overdue"),
+      entry<call_has_timed_out>("has_timed_out"),
       {},
   };
   static PyMethodDef of_promise[] = {
-      entry<promise_fulfil>("fulfil"), entry<promise_fail>("fail"), entry<promise_abandon>("abandon"), {}};
+      entry<promise_fulfil>("fulfil"),
+      entry<promise_fail>("fail"),
+      entry<promise_abandon>("abandon"),
+      entry<promise_note_caller_left>("note_caller_left"),
+      {},
+  };
   Box<Call>::define(module, "geolru._core.Call", of_call);
   Box<SharedPromise>::define(module, "geolru._core.Promise", of_promise);
 }

@@ -15,10 +15,11 @@
 namespace geolru::python {
 
 /// Returns the value as bytes if it is here, and otherwise a `_core.Call`.
-[[nodiscard]] Ref begin_fetch(Cache& cache, std::string_view key);
+[[nodiscard]] Ref begin_fetch(Cache& cache, std::string_view key, FetchOptions options);
 
 /// Returns the value for a hit, and a `_core.Call` for a miss or for a hit that starts a refresh.
-[[nodiscard]] std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options);
+[[nodiscard]] std::variant<Value, Ref> begin_load(Cache& cache, std::string_view key, SetOptions options,
+                                                  RefreshMode mode);
 
 /// The longest time for which a wait ignores signals.
 inline constexpr std::chrono::milliseconds signal_interval{50};

@@ -1,5 +1,7 @@
 #include "bindings/python/core/convert.hpp"
 
+#include <geolru/config.hpp>
+
 namespace geolru::python {
 namespace {
 
@@ -62,6 +64,10 @@ std::vector<std::string_view> keys_of(PyObject* tuple) {
   return keys;
 }
 
+std::optional<Reach> reach_of(PyObject* object) {
+  return object == Py_None ? std::nullopt : std::optional{parse_reach(key_of(object))};
+}
+
 SetOptions set_options_of(PyObject* object) {
   SetOptions options;
   if (object == Py_None) return options;
@@ -70,7 +76,8 @@ SetOptions set_options_of(PyObject* object) {
   options.refresh_after = optional_duration_of(item_of(object, 2));
   options.stale_if_error = optional_duration_of(item_of(object, 3));
   options.empty_ttl = optional_duration_of(item_of(object, 4));
-  for (const std::string_view tag : keys_of(item_of(object, 5))) options.tags.emplace_back(tag);
+  options.reach = reach_of(item_of(object, 5));
+  for (const std::string_view tag : keys_of(item_of(object, 6))) options.tags.emplace_back(tag);
   return options;
 }
 

@@ -30,6 +30,8 @@ using Ms = std::chrono::milliseconds;
 [[nodiscard]] WriteToken token_of(PyObject* object);
 /// Returns key_of() for each item of a tuple. A list could change while the GIL is released.
 [[nodiscard]] std::vector<std::string_view> keys_of(PyObject* tuple);
+/// Reads None or the name of a reach.
+[[nodiscard]] std::optional<Reach> reach_of(PyObject* object);
 /// Reads None or a `geolru._options.EntryOptions`.
 [[nodiscard]] SetOptions set_options_of(PyObject* object);
 

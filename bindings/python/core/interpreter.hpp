@@ -74,7 +74,7 @@ struct LoaderError : Unlogged {
   Kept traceback;  ///< The traceback as the loader left it. Each waiter extends its own copy.
 };
 
-/// Ends a load whose leader was interrupted or cancelled. The waiters get `_core.Abandoned`, and start again.
+/// Ends a call whose loader was interrupted or cancelled. Python gets `_core.Abandoned`, and starts again.
 struct Abandoned : Unlogged {};
 inline PyObject* abandoned_type = nullptr;
 

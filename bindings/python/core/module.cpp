@@ -31,8 +31,20 @@ Ref process_local(Arguments) {
   return Ref::share(process_dict);
 }
 
+/// The module's types and threads belong to one interpreter, whose end must be that of the process.
+Ref require_main_interpreter(Arguments) {
+  if (PyInterpreterState_GetID(PyInterpreterState_Get()) != 0) {
+    raise(PyExc_ImportError,
+          "geolru cannot run in a sub-interpreter; import it in the main interpreter. For mod_wsgi, set "
+          "`WSGIApplicationGroup %{GLOBAL}`, and for uWSGI, `single-interpreter = true`");
+  }
+  return Ref::none();
+}
+
 Ref create_module() {
-  static PyMethodDef functions[] = {entry<process_local>("process_local"), {}};
+  require_main_interpreter({nullptr, 0});
+  static PyMethodDef functions[] = {
+      entry<process_local>("process_local"), entry<require_main_interpreter>("require_main_interpreter"), {}};
   static PyModuleDef definition{PyModuleDef_HEAD_INIT, "geolru._core", nullptr, -1, functions};
   if (::pthread_atfork(nullptr, nullptr, note_fork) != 0) throw std::bad_alloc{};
   Ref module{PyModule_Create(&definition)};

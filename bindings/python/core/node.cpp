@@ -39,13 +39,26 @@ Ref node_get_many(Node& node, Arguments arguments) {
                  [](const std::optional<Value>& value) { return to_python(value); });
 }
 
-Ref node_fetch(Node& node, Arguments arguments) { return begin_fetch(node.cache(), key_of(arguments[0])); }
+Ref node_fetch(Node& node, Arguments arguments) {
+  return begin_fetch(node.cache(), key_of(arguments[0]), {.reach = reach_of(arguments[1])});
+}
 
 Ref node_contains(Node& node, Arguments arguments) {
   return to_python(node.cache().contains(key_of(arguments[0])));
 }
 
 Ref node_ttl(Node& node, Arguments arguments) { return to_python(node.cache().ttl(key_of(arguments[0]))); }
+
+/// Returns None if the key has no entry with tags.
+Ref node_has_tag(Node& node, Arguments arguments) {
+  const std::optional<FetchedEntry> entry = node.cache().peek(key_of(arguments[0]));
+  if (!entry || entry->tags.empty()) return Ref::none();
+  return to_python(std::ranges::count(entry->tags, node.cache().tag_hash(key_of(arguments[1]))) != 0);
+}
+
+Ref node_predates_erase(Node& node, Arguments arguments) {
+  return to_python(node.cache().predates_erase(key_of(arguments[0]), key_of(arguments[1])));
+}
 
 Ref node_note_decode_miss(Node& node, Arguments arguments) {
   node.cache().note_decode_miss(flag_of(arguments[0]));
@@ -123,6 +136,8 @@ void define_node(PyObject* module) {
       entry<node_load_many>("load_many"),
       entry<node_contains>("contains"),
       entry<node_ttl>("ttl"),
+      entry<node_has_tag>("has_tag"),
+      entry<node_predates_erase>("predates_erase"),
       entry<node_note_decode_miss>("note_decode_miss"),
       entry<node_set>("set"),
       entry<node_set_many>("set_many"),

@@ -54,7 +54,11 @@ Ref options_set_clock(Options& options, Arguments arguments) {
 
 Ref options_create(Arguments) { return Box<Options>::wrap(std::make_unique<Options>()); }
 
-Ref options_names(Arguments) { return list_of(option_names(), to_text); }
+Ref options_describe(Arguments) {
+  return list_of(describe_options(), [](const OptionInfo& option) {
+    return tuple_of(to_text(option.name), to_text(option.type_name()), to_text(option.help));
+  });
+}
 
 Ref options_parse_duration(Arguments arguments) {
   return to_python(parse_duration(key_of(arguments[0])).count());
@@ -86,6 +90,8 @@ Ref options_summary(Options& options, Arguments) {
   return Fields{}
       .add("replicated", !options.listen.empty() || !options.seeds.empty())
       .add("connect_timeout", options.connect_timeout)
+      .add("max_ttl", options.max_ttl)
+      .add("refresh_after", options.refresh_after)
       .add("stale_if_error", options.stale_if_error)
       .add("empty_ttl", options.empty_ttl)
       .add("snapshot_dir", to_bytes(options.snapshot_dir))
@@ -124,7 +130,7 @@ void define_options(PyObject* module) {
   static PyMethodDef functions[] = {
       entry<options_create>("options"),
       entry<clock_create>("clock"),
-      entry<options_names>("option_names"),
+      entry<options_describe>("describe_options"),
       entry<options_parse_duration>("parse_duration"),
       {},
   };

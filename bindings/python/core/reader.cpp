@@ -2,9 +2,10 @@
 // must not cost a Python frame: `get`, `cache[key]`, the hits of loads, and the check that the node belongs
 // to this process. The subclass provides `_open()`, which returns this process's replica, an object with the
 // attribute `node`. If it has a loader, it also provides `_load(key)`, which returns a value or
-// `_core.MISSING`.
+// `_core.MISSING`. `get` with a type is its `_get_typed(key, default, type)`.
 #include "bindings/python/core/node.hpp"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <variant>
@@ -74,9 +75,9 @@ Copy copy_of(const Reader& reader, std::string_view bytes) {
 }
 
 /// Returns the value of a hit, or `missing` if the codec refuses it.
-Ref decoded(const Reader& reader, Node& node, Copy copy) {
+Ref decoded(PyObject* decode, Node& node, Copy copy) {
   if (copy.is_decoded) return std::move(copy.object);
-  if (PyObject* const value = call_function(reader.decode, copy.object.get())) return Ref{value};
+  if (PyObject* const value = call_function(decode, copy.object.get())) return Ref{value};
   if (PyErr_ExceptionMatches(PyExc_Exception) == 0) throw ErrorIsSet{};
   PyErr_Clear();
   node.cache().note_decode_miss(true);
@@ -90,27 +91,29 @@ Ref look_up(PyObject* self, PyObject* key) {
   Node& node = node_of(self);
   std::optional<Copy> found;
   node.cache().read(key_of(key), [&](std::string_view bytes) { found = copy_of(reader, bytes); });
-  return found ? decoded(reader, node, *std::move(found)) : Ref::share(missing);
+  return found ? decoded(reader.decode, node, *std::move(found)) : Ref::share(missing);
 }
 
-/// Returns the arguments `key` and `default` of `get`.
-std::array<PyObject*, 2> arguments_of_get(PyObject* const* items, Py_ssize_t count, PyObject* names) {
-  constexpr const char* usage = "geolru: get() takes the arguments (key, default=None)";
+/// Returns the arguments `key`, `default` and `type` of `get`.
+std::array<PyObject*, 3> arguments_of_get(PyObject* const* items, Py_ssize_t count, PyObject* names) {
+  constexpr const char* usage = "geolru: get() takes the arguments (key, default=None, *, type=None)";
+  constexpr std::array<std::string_view, 3> known{"key", "default", "type"};
   if (count > 2) raise(PyExc_TypeError, usage);
-  std::array<PyObject*, 2> given{count > 0 ? items[0] : nullptr, count > 1 ? items[1] : nullptr};
+  std::array<PyObject*, 3> given{count > 0 ? items[0] : nullptr, count > 1 ? items[1] : nullptr, nullptr};
   for (Py_ssize_t i = 0; names != nullptr && i < PyTuple_Size(names); ++i) {
-    const std::string_view name = key_of(PyTuple_GetItem(names, i));
-    PyObject*& place = given[name == "key" ? 0 : 1];
-    if ((name != "key" && name != "default") || place != nullptr) raise(PyExc_TypeError, usage);
-    place = items[count + i];
+    const auto place =
+        static_cast<std::size_t>(std::ranges::find(known, key_of(PyTuple_GetItem(names, i))) - known.begin());
+    if (place == known.size() || given[place] != nullptr) raise(PyExc_TypeError, usage);
+    given[place] = items[count + i];
   }
   if (given[0] == nullptr) raise(PyExc_TypeError, usage);
-  return {given[0], given[1] != nullptr ? given[1] : Py_None};
+  return {given[0], given[1] != nullptr ? given[1] : Py_None, given[2] != nullptr ? given[2] : Py_None};
 }
 
 PyObject* reader_get(PyObject* self, PyObject* const* items, Py_ssize_t count, PyObject* names) {
   return guarded([&] {
-    const auto [key, fallback] = arguments_of_get(items, count, names);
+    const auto [key, fallback, type] = arguments_of_get(items, count, names);
+    if (type != Py_None) return Ref{PyObject_CallMethod(self, "_get_typed", "OOO", key, fallback, type)};
     Ref value = look_up(self, key);
     return value.get() != missing ? std::move(value) : Ref::share(fallback);
   });
@@ -124,16 +127,23 @@ PyObject* reader_subscript(PyObject* self, PyObject* key) {
   });
 }
 
-/// Takes a key and its options. Returns a `_core.Call`, or for a plain hit the decoded value or `missing`.
+/// Returns a `_core.Call`, or for a plain hit the decoded value or `missing`. The arguments are the key, its
+/// options, a function that replaces the cache's decoder or None, the tag of the key's namespace or None, and
+/// whether to load even if there is a value.
 PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t count) {
   return guarded([&] {
     const Arguments arguments{items, count};
     const Reader& reader = reader_of(self);
     Node& node = node_of(self);
-    auto begun = begin_load(node.cache(), key_of(arguments[0]), set_options_of(arguments[1]));
-    if (const Value* const hit = std::get_if<Value>(&begun))
-      return decoded(reader, node, copy_of(reader, hit->view()));
-    return std::get<Ref>(std::move(begun));
+    const std::string_view key = key_of(arguments[0]);
+    if (arguments[3] != Py_None && node.cache().predates_erase(key, key_of(arguments[3])))
+      node.cache().erase(key);
+    auto begun = begin_load(node.cache(), key, set_options_of(arguments[1]),
+                            flag_of(arguments[4]) ? RefreshMode::now : RefreshMode::background);
+    const Value* const hit = std::get_if<Value>(&begun);
+    if (hit == nullptr) return std::get<Ref>(std::move(begun));
+    if (arguments[2] != Py_None) return decoded(arguments[2], node, {to_python(*hit)});
+    return decoded(reader.decode, node, copy_of(reader, hit->view()));
   });
 }
 
@@ -191,12 +201,12 @@ void reader_destroy(PyObject* self) {
 void define_reader(PyObject* module) {
   static PyMethodDef methods[] = {
       {"get", as_c_function(&reader_get), METH_FASTCALL | METH_KEYWORDS,
-       "get($self, key, default=None)\n--\n\n"
+       "get($self, key, default=None, *, type=None)\n--\n\n"
        "Returns the value of `key` on this node, or `default`.\n\n"
        "Never waits: after a miss, the value is fetched in the background if another node holds it. If the\n"
        "cache has a `loader`, a miss is loaded instead, as by `get_or_load`. `default` is then\n"
        "returned if the loader finds no value, which is what its None means with `empty_ttl` or the raw "
-       "codec."},
+       "codec.\n`type` rebuilds the value, as for `get_or_load`."},
       {"_begin_load", as_c_function(&reader_begin_load), METH_FASTCALL, nullptr},
       {"_node", reader_node, METH_NOARGS, nullptr},
       {"_own", reader_own, METH_NOARGS, nullptr},

@@ -2,6 +2,9 @@
 // Enumerations go to Python as numbers, and `geolru._records` has their names.
 #include "bindings/python/core/node.hpp"
 
+#include <cstdint>
+#include <string>
+
 #include <geolru/metrics.hpp>
 
 #include "bindings/python/core/convert.hpp"
@@ -55,21 +58,17 @@ Ref node_stats(Node& node, Arguments) {
   const Stats stats = without_gil([&] { return node.cache().stats(); });
   Fields fields;
   for (const auto& [name, counter] : counter_names) fields.add(name, stats.*counter);
-  return fields.add("origin", stats.origin)
-      .add("entries", stats.entries)
-      .add("stubs", stats.stubs)
-      .add("bytes", stats.bytes)
-      .add("capacity_bytes", stats.capacity_bytes)
-      .add("resident_bytes", stats.resident_bytes)
-      .add("pinned_bytes", stats.pinned_bytes)
-      .add("reserve_bytes", stats.reserve_bytes)
-      .add("stub_horizon", stats.stub_horizon)
-      .add("members", stats.members)
-      .add("members_linked", stats.members_linked)
-      .add("clock_offset", stats.clock_offset)
-      .add("clock_is_wrong", stats.clock_is_wrong)
-      .add("clocks_apart", stats.clocks_apart)
-      .take();
+  for (const GaugeInfo& gauge : gauge_table()) {
+    const std::int64_t value = gauge.read(stats);
+    if (gauge.type == GaugeInfo::Type::milliseconds) {
+      const std::string name = gauge.name;
+      fields.add(name.substr(0, name.rfind("_ms")).c_str(), Ms{value});
+    } else {
+      fields.add(gauge.name,
+                 gauge.type == GaugeInfo::Type::boolean ? to_python(value != 0) : to_python(value));
+    }
+  }
+  return fields.add("origin", stats.origin).take();
 }
 
 Ref node_members(Node& node, Arguments) {
@@ -86,6 +85,7 @@ Ref node_health(Node& node, Arguments) {
       .add("ready", health.ready)
       .add("caught_up", health.caught_up)
       .add("warm", health.warm)
+      .add("joining", health.joining)
       .add("problems", list_of(health.problems, problem_fields))
       .take();
 }

@@ -3,11 +3,11 @@ import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from . import _core, _loads
-from ._loads import NO_ROW, as_bytes
-from ._options import EntryOptions
+from . import _core, _running, _terms, _thread_loads
+from ._options import EntryOptions, as_bytes
 from ._process import logger
 from ._replica import MISSING
+from ._terms import NO_ROW, Terms
 
 BatchLoader = Callable[[list[Any]], Mapping[Any, Any]]
 
@@ -24,7 +24,7 @@ def _load_one(load: BatchLoader, key: Any) -> Any:
 
 
 def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoader,
-                     options: EntryOptions | None) -> dict[Any, Any]:
+                     options: EntryOptions | None, terms: Terms) -> dict[Any, Any]:
     replica = cache._own()
     given = {as_bytes(key): key for key in keys}
     asked: set[bytes] = set()
@@ -34,7 +34,7 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
     def load_rows(missed: list[bytes]) -> "tuple[_core.Row, ...]":
         asked.update(missed)
         try:
-            with _loads.loading(replica, missed, True):
+            with _running.Loading(replica, missed, True):
                 found = _call(load, [given[key] for key in missed])
         except Exception as error:
             failures.append(repr(error))
@@ -43,7 +43,7 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
             interruptions.append(interruption)
             raise _core.Abandoned from None
         return tuple((key, *row) for key, result in found.items()
-                     if (row := _loads.encoded(replica, result, options)))
+                     if (row := _terms.encoded(replica, result, options, terms)))
 
     replica.join(keys)
     hits = set(filter(replica.node.contains, keys))
@@ -54,7 +54,7 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
     if interruptions:  # The library may have answered with stale values instead of the exception.
         raise interruptions.pop()
     if held is None:
-        return get_or_load_many(cache, keys, load, options)
+        return get_or_load_many(cache, keys, load, options, terms)
     if failures:
         logger.warning("The load of a batch failed, so its held values are served: %s", failures[0])
 
@@ -64,9 +64,10 @@ def get_or_load_many(cache: _core.Reader, keys: tuple[Any, ...], load: BatchLoad
         if was_asked and data is None:
             continue
         # `load_many` does not wait for other callers' loads, and has None or a stale value for their keys.
-        value = replica.decode(data, False) if was_asked or key in hits else MISSING
+        value = replica.decode(data, False, terms.typed) if was_asked or key in hits else MISSING
         if value is MISSING:
-            value = _loads.get_or_load(cache, key, functools.partial(_load_one, load, key), options, NO_ROW)
+            compute = functools.partial(_load_one, load, key)
+            value = _thread_loads.get_or_load(cache, key, compute, options, terms, NO_ROW)
         if value is not NO_ROW:
             values[key] = value
     return values

@@ -1,21 +1,17 @@
-"""The class Cache."""
+"""The class Cache, with the calls that write and report. Its base classes have the others."""
 import enum
-import functools
 import inspect
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from typing import Any, ParamSpec, TypeVar, overload
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
 
-from . import _batches, _cached, _codecs, _core, _loads, _options, _process, _records
-from ._cached import CachedFunction, KeyRule, TagRule
-from ._options import Duration, Key, WriteToken, entry_options, milliseconds
-from ._replica import MISSING, Log, Replica
+from . import _records
+from ._base import K, Tags, as_keys
+from ._loading import Loading
+from ._options import Duration, Key, WriteToken, entry_options, timeout_of
+from ._reading import Reading
+from ._replica import MISSING
+from ._signature import Constructible
 from ._watch import Subscription
-
-P = ParamSpec("P")
-R = TypeVar("R")
-K = TypeVar("K", bound=Key)
-C = TypeVar("C", bound="Cache")
-Tags = Key | Iterable[Key]
 
 _SCAN_STEP = 1000
 
@@ -28,21 +24,7 @@ KEEP = _Keep.KEEP
 """What the function of `Cache.update` returns to leave the key alone."""
 
 
-def _timeout(timeout: Duration | None) -> int:
-    return _options.LONGEST_MS if timeout is None else milliseconds("timeout", timeout)
-
-
-def _as_keys(keys: Iterable[K]) -> tuple[K, ...]:
-    if isinstance(keys, (str, bytes)):
-        raise TypeError("geolru: this call takes several keys; put a single key into a list")
-    return tuple(keys)
-
-
-def _found(keys: tuple[K, ...], values: Iterable[Any]) -> dict[K, Any]:
-    return {key: value for key, value in zip(keys, values) if value is not MISSING}
-
-
-class Cache(_core.Reader):
+class Cache(Constructible, Reading, Loading):
     """This process's replica of a cache that all nodes of a cluster share. Thread-safe.
 
     The keyword arguments are the options of the C++ library, such as `capacity_bytes`, `ttl`, `region`,
@@ -60,201 +42,30 @@ class Cache(_core.Reader):
         log: Called as `log(level, text)` with the levels of `logging`. The default is the logger "geolru".
     """
 
-    _reads_environment = False
-
-    def __init__(self, *, codec: str | _codecs.Codec = "msgpack", loader: Callable[[Any], Any] | None = None,
-                 log: Log | None = None, **options: Any) -> None:
-        self._options = _options.parse(options, self._reads_environment)
-        self._codec = _codecs.resolve(codec)
-        self._loader = loader
-        self._log = log or _process.logger.log
-        for name, function in (("loader", loader), ("log", log)):
-            if function is not None and not callable(function):
-                raise TypeError(f"geolru: {name} must be a function, not a {type(function).__name__}")
-        self._replica: Replica | None = None
-        self._closed_in: _process.Process | None = None
-        self._subscriptions: list[Subscription] = []
-        decode = None if isinstance(self._codec, _codecs.Raw) else self._codec.decode
-        super().__init__(decode, isinstance(self._codec, _codecs.Msgpack), loader is not None)
-
-    @classmethod
-    def from_env(cls: type[C], **defaults: Any) -> C:
-        """Like the constructor, but the `GEOLRU_` variables of the environment replace the arguments."""
-        cache = cls.__new__(cls)
-        cache._reads_environment = True
-        cache.__init__(**defaults)  # type: ignore[misc]
-        return cache
-
-    def _open(self) -> Replica:
-        """Called by the base class at the first call in each process. Its `_own()` returns the result."""
-        process = _process.current()
-        with process.lock:
-            if self._replica is None or self._replica.process is not process:
-                self._replica = Replica(self._options, self._codec, self._log, self._closed_in is process)
-                process.close_at_exit(self)
-                for subscription in self._subscriptions:
-                    subscription._start(self._replica)
-            return self._replica
-
-    def close(self) -> None:
-        """Delivers this node's last writes, for at most a second, leaves the cluster, and ends the watches.
-
-        The cache then goes on as a local one. Other processes, also those that are forked later, are not
-        affected. The end of the interpreter closes every cache.
-        """
-        process = _process.current()
-        with process.lock:
-            self._closed_in = process
-        if self._replica and self._replica.process is process:
-            for subscription in list(self._subscriptions):
-                subscription._stop(timeout=1)
-            self._replica.close()
-
-    def __enter__(self: C) -> C:
-        self._node()
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self.close()
-
-    def __reduce__(self) -> Any:
-        raise TypeError("geolru: a Cache cannot be pickled or copied; make it a global of a module, and each "
-                        "process that imports the module opens its own node")
-
-    # -- Reading. `get` and `cache[key]` are in the base class. --------------------------------------------
-
-    def _load(self, key: Key) -> Any:
-        """Called by the base class if there is a loader. Returns MISSING if the source has no value."""
-        assert self._loader
-        return _loads.get_or_load(self, key, functools.partial(self._loader, key), None, MISSING)
-
-    def __contains__(self, key: Key) -> bool:
-        """Whether this node holds a value, even one that does not decode. Does not count as a use."""
-        return self._node().contains(key)
-
-    def ttl(self, key: Key) -> float | None:
-        """Returns the seconds for which `key` will still be served, or None on a miss."""
-        return self._node().ttl(key)
-
-    def get_many(self, keys: Iterable[K]) -> dict[K, Any]:
-        """Like `get` for each key. The result lacks the keys that missed."""
-        wanted, replica = _as_keys(keys), self._own()
-        if self._loader:
-            return _found(wanted, map(self._load, wanted))
-        return _found(wanted, (replica.decode(data, True) for data in replica.node.get_many(wanted)))
-
-    def fetch(self, key: Key, default: Any = None) -> Any:
-        """Like `get`, but a miss waits up to `fetch_timeout` for the nodes that hold the key.
-
-        Use it for values that are only ever set, such as sessions: full nodes each hold a part of the keys.
-        """
-        [value] = self._own().fetch_many((key,))
-        return default if value is MISSING else value
-
-    async def afetch(self, key: Key, default: Any = None) -> Any:
-        """`fetch` for asyncio."""
-        [value] = await self._own().afetch_many((key,))
-        return default if value is MISSING else value
-
-    def fetch_many(self, keys: Iterable[K]) -> dict[K, Any]:
-        """Like `fetch` for all keys at once. The result lacks the keys that missed."""
-        wanted = _as_keys(keys)
-        return _found(wanted, self._own().fetch_many(wanted))
-
-    async def afetch_many(self, keys: Iterable[K]) -> dict[K, Any]:
-        """`fetch_many` for asyncio."""
-        wanted = _as_keys(keys)
-        return _found(wanted, await self._own().afetch_many(wanted))
-
-    # -- Loading -------------------------------------------------------------------------------------------
-
-    def get_or_load(self, key: K, load: Callable[[K], Any], ttl: Duration | None = None, *, tags: Tags = (),
-                    refresh_after: Duration | None = None, stale_if_error: Duration | None = None,
-                    empty_ttl: Duration | None = None, wait_at_most: Duration | None = None) -> Any:
-        """Returns the value of `key`. If no node has one, stores and returns `load(key)`.
-
-        One caller of the region loads, on its own thread. The others get its value, and those of the same
-        process also its exception. All callers get the value as the codec decodes it. A write or erase that
-        begins during the load wins over it. `load` may return a `Loaded`.
-
-        Args:
-            tags: Names by which `erase_tag` removes the entry; at most 8.
-            refresh_after: A hit on an older value also runs `load` on a background thread.
-            stale_if_error: For this long after its TTL, the value is returned if `load` raises or takes
-                longer than `wait_at_most`. With both options, `load` runs on a background thread.
-            empty_ttl: A result of None is remembered for this long, and `get` misses it. Without this option,
-                None is a value like any other.
-            wait_at_most: Raises TimeoutError after waiting this long for another caller's `load`.
-        """
-        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most)
-        return _loads.get_or_load(self, key, functools.partial(load, key), options)
-
-    async def aget_or_load(self, key: K, load: Callable[[K], Awaitable[Any]], ttl: Duration | None = None, *,
-                           tags: Tags = (), refresh_after: Duration | None = None,
-                           stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
-                           wait_at_most: Duration | None = None) -> Any:
-        """`get_or_load` for asyncio. `load` runs as a task of its own, which outlives a cancelled caller."""
-        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most)
-        return await _loads.aget_or_load(self, key, functools.partial(load, key), options)
-
-    def get_or_load_many(self, keys: Iterable[K], load: Callable[[list[K]], Mapping[K, Any]],
-                         ttl: Duration | None = None, *, tags: Tags = (),
-                         refresh_after: Duration | None = None, stale_if_error: Duration | None = None,
-                         empty_ttl: Duration | None = None) -> dict[K, Any]:
-        """Like `get_or_load`, with one call `load(missed keys)` for up to 1,024 misses.
-
-        `load` returns a mapping. The keys that it leaves out are missing from the result, too, and with
-        `empty_ttl` so are those that it maps to None. Other nodes may load the same keys meanwhile, and a
-        refresh runs in the call that finds it due.
-        """
-        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl)
-        return _batches.get_or_load_many(self, _as_keys(keys), load, options)
-
-    @overload
-    def cached(self, function: Callable[P, R], /) -> CachedFunction[P, R]: ...
-
-    @overload
-    def cached(self, /, *, ttl: Duration | None = None, key: KeyRule = None, tags: TagRule = (),
-               refresh_after: Duration | None = None, stale_if_error: Duration | None = None,
-               empty_ttl: Duration | None = None,
-               wait_at_most: Duration | None = None) -> Callable[[Callable[P, R]], CachedFunction[P, R]]: ...
-
-    def cached(self, function: Any = None, /, *, ttl: Duration | None = None, key: KeyRule = None,
-               tags: TagRule = (), refresh_after: Duration | None = None,
-               stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
-               wait_at_most: Duration | None = None) -> Any:
-        """Decorates a function, method or coroutine function, so that its calls go through `get_or_load`.
-
-        `key` and `tags` are templates over the parameters, such as "user:{user_id}", or functions that take
-        the same arguments. Without `key`, the key consists of the function's full name and its arguments.
-        `function.invalidate(*args)` erases one result. The other options are those of `get_or_load`.
-        """
-        options = entry_options(ttl, (), refresh_after, stale_if_error, empty_ttl, wait_at_most)
-        decorator = functools.partial(_cached.decorate, self, key=key, tags=tags, options=options)
-        return decorator if function is None else decorator(function)
-
     # -- Writing -------------------------------------------------------------------------------------------
 
     def set(self, key: Key, value: Any, ttl: Duration | None = None, *, tags: Tags = (),
-            refresh_after: Duration | None = None, stale_if_error: Duration | None = None) -> WriteToken:
+            refresh_after: Duration | None = None, stale_if_error: Duration | None = None,
+            type: Any = None) -> WriteToken:
         """Sets `key`: on this node at once, and on the others a network hop later.
 
         Raises TypeError if the codec cannot encode the value, and ValueError if the key is longer than 32 KiB
-        or the encoded value longer than 8 MiB.
+        or the encoded value longer than 8 MiB. With `type`, the value may be anything that a read with that
+        `type` can rebuild.
         """
         options = entry_options(ttl, tags, refresh_after, stale_if_error)
-        return self._node().set(key, self._codec.encode(value), options)
+        return self._node().set(key, (self._typed(type) or self._codec).encode(value), options)
 
     def __setitem__(self, key: Key, value: Any) -> None:
         self._node().set(key, self._codec.encode(value), None)
 
     def set_many(self, entries: Mapping[K, Any] | Iterable[tuple[K, Any]], ttl: Duration | None = None, *,
                  tags: Tags = (), refresh_after: Duration | None = None,
-                 stale_if_error: Duration | None = None) -> WriteToken:
+                 stale_if_error: Duration | None = None, type: Any = None) -> WriteToken:
         """Sets all keys, or none if one is refused. Waiting for the token waits for all of them."""
-        values = dict(entries)
+        values, codec = dict(entries), self._typed(type) or self._codec
         options = entry_options(ttl, tags, refresh_after, stale_if_error)
-        return self._node().set_many(tuple(values), tuple(map(self._codec.encode, values.values())), options)
+        return self._node().set_many(tuple(values), tuple(map(codec.encode, values.values())), options)
 
     def update(self, key: Key, function: Callable[[Any], Any], ttl: Duration | None = None, *,
                default: Any = None, tags: Tags = (), keep_ttl: bool = False) -> WriteToken | None:
@@ -281,7 +92,7 @@ class Cache(_core.Reader):
         self._node().erase(key)
 
     def erase_many(self, keys: Iterable[Key]) -> WriteToken:
-        return self._node().erase_many(_as_keys(keys))
+        return self._node().erase_many(as_keys(keys))
 
     def erase_tag(self, tag: Key) -> WriteToken:
         """Removes every older entry with this tag, on every node, by one small write."""
@@ -334,19 +145,19 @@ class Cache(_core.Reader):
             regions = 0 if neighbours else 1
         if regions < 0 or neighbours < 0:
             raise ValueError("geolru: regions and neighbours are numbers of nodes, and cannot be negative")
-        return self._node().wait(token, regions, neighbours, _timeout(timeout))
+        return self._node().wait(token, regions, neighbours, timeout_of(timeout))
 
     def wait_applied(self, token: str, timeout: Duration | None = 5) -> bool:
         """Waits until this node has the write, wherever it was made. Returns False after the timeout."""
-        return self._node().wait_applied(token, _timeout(timeout))
+        return self._node().wait_applied(token, timeout_of(timeout))
 
     def wait_ready(self, timeout: Duration | None = None) -> bool:
         """Waits until this node has caught up, or has found no peer for `connect_timeout`."""
-        return self._node().wait_ready(_timeout(timeout))
+        return self._node().wait_ready(timeout_of(timeout))
 
     def drain(self, timeout: Duration | None = 30) -> bool:
         """Hands the keys that this node owns to its neighbours, before `close`. Returns True when done."""
-        return self._node().drain(_timeout(timeout))
+        return self._node().drain(timeout_of(timeout))
 
     def health(self) -> _records.Health:
         return _records.health(self._node().health())

@@ -28,6 +28,12 @@ def _hashable(key: Any) -> Any:
     return tuple(map(_hashable, key)) if isinstance(key, list) else key
 
 
+# The headers of MessagePack's maps, arrays and strings: the range of the first byte, the bytes of the length
+# that follow, and the first byte of the form with four such bytes.
+_HEADERS = ((0x80, 0x8f, 0, 0xdf), (0xde, 0xde, 2, 0xdf), (0x90, 0x9f, 0, 0xdd), (0xdc, 0xdc, 2, 0xdd),
+            (0xa0, 0xbf, 0, 0xdb), (0xd9, 0xd9, 1, 0xdb), (0xda, 0xda, 2, 0xdb))
+
+
 class Msgpack:
     """Keeps str and bytes apart, and supports datetimes with a time zone. Tuples come back as lists."""
 
@@ -59,6 +65,22 @@ class Msgpack:
             return self._unpack(data, strict_map_key=False, timestamp=3,
                                 object_pairs_hook=lambda pairs: {_hashable(key): each for key, each in pairs})
 
+    @staticmethod
+    def marked(data: bytes) -> bytes:
+        """Writes the length of a map, array or string with needless bytes, which every reader accepts.
+
+        Other values, and those whose length needs four bytes, have no mark.
+        """
+        for first, last, width, widest in _HEADERS:
+            if first <= data[0] <= last:
+                length = int.from_bytes(data[1:1 + width]) if width else data[0] - first
+                return bytes([widest]) + length.to_bytes(4) + data[1 + width:]
+        return data
+
+    @staticmethod
+    def is_marked(data: bytes) -> bool:
+        return data[:3] in (b"\xdf\0\0", b"\xdd\0\0", b"\xdb\0\0")
+
 
 class Json:
     def __init__(self) -> None:
@@ -72,6 +94,14 @@ class Json:
 
     def decode(self, data: bytes, /) -> Any:
         return json.loads(data.decode("utf-8-sig"))
+
+    @staticmethod
+    def marked(data: bytes) -> bytes:
+        return b"\t" + data
+
+    @staticmethod
+    def is_marked(data: bytes) -> bool:
+        return data.startswith(b"\t")
 
 
 class Pickle:

@@ -1,7 +1,9 @@
-"""Writes Python values as text that is the same in every process, for keys.
+"""Writes arguments as text that is the same in every process, for keys. Equal text implies equal values.
 
-repr() would not do: it shows addresses, and the order of a set depends on the process's hash seed.
+repr() would not do: it shows addresses, and the order of a set depends on the process's hash seed. Wherever
+`_keys_0_2` tells values apart correctly, the text is the same as there.
 """
+import collections
 import contextlib
 import dataclasses
 import datetime
@@ -9,112 +11,249 @@ import decimal
 import enum
 import fractions
 import functools
-import hashlib
+import ipaddress
+import logging
 import pathlib
+import threading
 import uuid
 import weakref
-from collections.abc import Mapping, Set
-from typing import Any
+from collections.abc import Callable, Mapping, Set
+from typing import Any, NamedTuple
 
-_PLAIN = frozenset({type(None), bool, int, float, complex, str, bytes, range})
-_SHOWN_AS_TEXT = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
-                  pathlib.PurePath, uuid.UUID)
-_LENGTH_MAX = 1024
+from . import _core, _keys_0_2, _objects
+from ._keys_0_2 import name_of, shortened
 
+PLAIN = frozenset({type(None), bool, int, float, complex, str, bytes, range})
+SHOWN_AS_TEXT = (
+    datetime.datetime, datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, fractions.Fraction,
+    pathlib.PurePath, uuid.UUID, ipaddress.IPv4Interface, ipaddress.IPv6Interface, ipaddress.IPv4Address,
+    ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network)
+# No result depends on these, so a key leaves them out without a warning.
+INFRASTRUCTURE = (_core.Reader, logging.Logger, type(threading.Lock()), type(threading.RLock()))
 
-def name_of(thing: Any) -> str:
-    """Returns the full name of a class or function. multiprocessing renames `__main__` in its workers."""
-    module = "__main__" if thing.__module__ == "__mp_main__" else thing.__module__
-    return f"{module}.{thing.__qualname__}"
-
-
-def canonical(value: Any) -> str:
-    """Raises TypeError for a value whose identity is unknown. Equal text implies equal values."""
-    if type(value) in _PLAIN:
-        return ascii(value)
-    kind = value.__class__  # Proxies, such as Django's `request.user`, report the class of their target.
-    if isinstance(value, type):
-        return name_of(value)
-    if hasattr(kind, "__cache_key__"):
-        return f"{name_of(kind)}<{canonical(value.__cache_key__())}>"
-    if isinstance(value, enum.Enum):
-        return f"{name_of(kind)}<{canonical(value.value)}>"
-    if isinstance(value, (tuple, list)):
-        items = ",".join(map(canonical, value))
-        return f"({items})" if isinstance(value, tuple) else f"[{items}]"
-    if isinstance(value, Mapping):
-        return "{" + ",".join(sorted(f"{canonical(key)}:{canonical(value[key])}" for key in value)) + "}"
-    if isinstance(value, Set):
-        return "set{" + ",".join(sorted(map(canonical, value))) + "}"
-    if isinstance(value, _SHOWN_AS_TEXT):
-        return f"{kind.__name__}<{str(value)!a}>"
-    if dataclasses.is_dataclass(value):
-        fields = tuple(getattr(value, field.name) for field in dataclasses.fields(value) if field.compare)
-        return name_of(kind) + canonical(fields)
-    if hasattr(kind, "_meta") and getattr(value, "pk", None) is not None:  # A saved model of Django.
-        return f"{name_of(kind)}<{canonical(value.pk)}>"
-    for base in (str, bytes, int, float):
-        if isinstance(value, base):
-            return canonical(base.__getnewargs__(value)[0])  # type: ignore[attr-defined]
-    raise TypeError(f"geolru: a {kind.__name__} has no key that is the same in every process; pass key= to "
-                    "cached(), as in key=\"user:{user.id}\", or give the class a method __cache_key__()")
+_SCALARS = (str, bytes, int, float)
+_PADDING_MAX = 64
 
 
-_receivers: dict[int, tuple[weakref.ref[Any], str]] = {}
+def _normalised(number: decimal.Decimal) -> decimal.Decimal:
+    """Drops the zeros at the end of a fraction. Decimal.normalize would round, and write 100 as 1E+2."""
+    if not number.is_finite():
+        return number
+    if not number:
+        return decimal.Decimal(0)
+    sign, digits, exponent = number.as_tuple()
+    significant = tuple(bytes(digits).rstrip(b"\0"))
+    exponent = int(exponent) + len(digits) - len(significant)
+    padding = exponent if 0 < exponent <= _PADDING_MAX else 0
+    return decimal.Decimal((sign, significant + (0,) * padding, exponent - padding))
+
+
+def _shown(value: Any) -> str:
+    """Uses the base class's text, since that of a subclass may leave something out."""
+    if isinstance(value, decimal.Decimal):
+        return str(_normalised(decimal.Decimal(value)))
+    base = next(each for each in SHOWN_AS_TEXT if isinstance(value, each))
+    is_proxy = type(value) is not value.__class__
+    return str(value) if is_proxy else base.__str__(value)  # type: ignore[call-arg]
+
+
+def _set_by_post_init(kind: type) -> tuple[str, ...]:
+    """Returns the attributes that a dataclass computes from its fields alone."""
+    code = getattr(getattr(kind, "__post_init__", None), "__code__", None)
+    if code is None or code.co_argcount > 1 or "__dataclass_fields__" not in vars(kind):
+        return ()
+    return (*code.co_names, *code.co_consts)
+
+
+class _Receiver(NamedTuple):
+    """The attributes of a method's `self`, as they were at its first cached call."""
+
+    text: str
+    is_whole: bool  # Otherwise the text follows that of the content, such as the fields of a dataclass.
+    left_out: list[str]
+    reference: weakref.ref[Any] | None = None
+
+
+_receivers: dict[int, _Receiver] = {}
 
 
 def _forget(identity: int, _: object) -> None:
     _receivers.pop(identity, None)
 
 
-def _of_attribute(value: Any) -> str:
-    try:
-        return canonical(value)
-    except TypeError:
-        with contextlib.suppress(Exception):  # Proxies raise many kinds of errors for a missing attribute.
-            return f"{name_of(value.__class__)}<{canonical(value.id)}>"
-        raise
+class KeyWriter:
+    """Calls `on_left_out(description)` for each attribute that it cannot write."""
+
+    def __init__(self, on_left_out: Callable[[str], object] = lambda description: None) -> None:
+        self._on_left_out = on_left_out
+        self._open = threading.local()  # The objects whose attributes are being written.
+
+    def argument(self, value: Any) -> str:
+        """Raises TypeError for a value whose identity is unknown."""
+        if type(value) in PLAIN:
+            return ascii(value)
+        return self._identity(value) or self._content(value) + self._own_attributes(value)
+
+    def _identity(self, value: Any) -> str | None:
+        """Returns the text of a value that has a name or a primary key."""
+        kind = value.__class__  # Proxies, such as Django's `request.user`, report the class of their target.
+        if kind in (tuple, list, dict):
+            return None
+        if isinstance(value, type):
+            return name_of(value)
+        if hasattr(kind, "__cache_key__"):
+            return f"{name_of(kind)}<{self.argument(value.__cache_key__())}>"
+        if isinstance(value, enum.Enum):
+            return self._scalar(value) or f"{name_of(kind)}<{self.argument(value.value)}>"
+        if _objects.is_row(value) and (identity := _objects.identity_of_row(value)) is not None:
+            return f"{name_of(kind)}<{self.argument(identity)}>"
+        if hasattr(kind, "_meta") and getattr(value, "pk", None) is not None:  # A saved model of Django.
+            return f"{name_of(kind)}<{self.argument(value.pk)}>"
+        return None
+
+    def _content(self, value: Any) -> str:
+        kind = value.__class__
+        if isinstance(value, (tuple, list)):
+            items = ",".join(map(self.argument, value))
+            return f"({items})" if isinstance(value, tuple) else f"[{items}]"
+        if isinstance(value, Mapping):
+            return self._mapping(value)
+        if isinstance(value, Set):
+            return "set{" + ",".join(sorted(map(self.argument, value))) + "}"
+        if isinstance(value, SHOWN_AS_TEXT):
+            return f"{kind.__name__}<{_shown(value)!a}>"
+        if dataclasses.is_dataclass(kind):
+            fields = tuple(getattr(value, field.name) for field in dataclasses.fields(kind) if field.compare)
+            return name_of(kind) + self.argument(fields)
+        if _objects.is_model_class(kind):
+            return name_of(kind) + self.argument(_objects.fields_of(value))
+        if text := self._scalar(value):
+            return text
+        if kind.__module__.startswith("pydantic") and hasattr(kind, "unicode_string"):
+            return f"Url<{str(value)!a}>"
+        raise TypeError(f"geolru: a {kind.__name__} has no key that is the same in every process; pass key= "
+                        "or ignore= to cached(), as in key=\"user:{user.id}\", or give the class a method "
+                        "__cache_key__()")
+
+    def _scalar(self, value: Any) -> str | None:
+        for base in _SCALARS:
+            if isinstance(value, base):
+                return ascii(base.__getnewargs__(value)[0])  # type: ignore[attr-defined]
+        return None
+
+    def _mapping(self, mapping: Any) -> str:
+        # The multi-dicts of Django, Werkzeug and Starlette have `getlist`. Those of aiohttp have `getall`.
+        get_all = getattr(mapping.__class__, "getlist", None) or getattr(mapping.__class__, "getall", None)
+        entries = []
+        for key in dict.fromkeys(mapping) if get_all else mapping:
+            values = list(get_all(mapping, key)) if get_all else [mapping[key]]
+            text = self.argument(values[0]) if len(values) == 1 else "*" + self.argument(values)
+            entries.append(f"{self.argument(key)}:{text}")
+        is_ordered = isinstance(mapping, collections.OrderedDict)
+        return "{" + ",".join(entries if is_ordered else sorted(entries)) + "}"
+
+    def _own_attributes(self, value: Any) -> str:
+        """Returns the text of what a subclass adds to the content."""
+        kind = value.__class__
+        if kind in (tuple, list, dict) or not (attributes := _objects.attributes_of(value)):
+            return ""
+        derived = _set_by_post_init(kind)
+        parts = self._attributes(value, {
+            name: each for name, each in attributes.items()
+            if name not in derived and not _holds_the_items(value, each)})
+        return f"+{name_of(kind)}<{','.join(parts.values())}>" if parts else ""
+
+    def _attributes(self, owner: Any, attributes: Mapping[str, Any]) -> dict[str, str]:
+        opened = vars(self._open).setdefault("ids", set())
+        if id(owner) in opened:
+            raise TypeError("geolru: the object refers to itself")
+        opened.add(id(owner))
+        parts = {}
+        try:
+            for name in sorted(attributes, key=str):
+                try:
+                    parts[name] = f"{name}={self._attribute(attributes[name])}"
+                except Exception:
+                    if not isinstance(attributes[name], INFRASTRUCTURE) and name != "_sa_instance_state":
+                        self._on_left_out(f"the attribute {owner.__class__.__name__}.{name}")
+        finally:
+            opened.remove(id(owner))
+        return parts
+
+    def _attribute(self, value: Any) -> str:
+        try:
+            return self.argument(value)
+        except TypeError:
+            return f"{name_of(value.__class__)}<{self.argument(value.id)}>"
+
+    def receiver(self, receiver: Any) -> str:
+        """Returns the text of a method's `self`, which may be any object.
+
+        An ordinary object is known by its class and by those attributes that have a key or an `id`. They are
+        read once, so that counters do not change the key.
+        """
+        known, content = _receivers.get(id(receiver)), ""
+        if not (known and known.is_whole):
+            try:
+                if text := self._identity(receiver):
+                    return text
+                content = self._content(receiver)
+            except TypeError:
+                if hasattr(type(receiver), "__cache_key__"):
+                    raise
+                known = None
+            known = known or _read_once(receiver, is_whole=not content)
+        for description in known.left_out:
+            self._on_left_out(description)
+        return content + known.text
+
+    def _ordinary(self, receiver: Any) -> str:
+        state = object.__getstate__(receiver)  # type: ignore[attr-defined]
+        attributes = {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else state or {}
+        parts, kind = self._attributes(receiver, attributes), type(receiver)
+        is_identified = any(_may_identify(attributes[name]) for name in parts)
+        is_complete = parts and len(parts) == len(attributes)
+        if hasattr(kind, "__getattr__") and not is_identified and not is_complete:
+            self._on_left_out(f"what {kind.__name__}.__getattr__ provides, so instances share no results")
+            return f"{name_of(kind)}<#{uuid.uuid4().hex}>"
+        return shortened(f"{name_of(kind)}<{','.join(parts.values())}>")
+
+
+def _read_once(receiver: Any, is_whole: bool) -> _Receiver:
+    left_out: list[str] = []
+    writer = KeyWriter(left_out.append)
+    text = writer._ordinary(receiver) if is_whole else writer._own_attributes(receiver)
+    known = _Receiver(text, is_whole, left_out)
+    # A row without a primary key gets one at its flush.
+    if type(receiver).__weakrefoffset__ and not _objects.is_row(receiver):
+        reference = weakref.ref(receiver, functools.partial(_forget, id(receiver)))
+        _receivers[id(receiver)] = known._replace(reference=reference)
+        with contextlib.suppress(Exception):
+            _keys_0_2.of_receiver(receiver)  # It remembers the attributes of this moment, too.
+    return known
+
+
+def _holds_the_items(container: Any, attribute: Any) -> bool:
+    """Returns True for the attribute in which a mapping or set keeps its items, as UserDict does."""
+    with contextlib.suppress(Exception):
+        if isinstance(container, Mapping) and isinstance(attribute, Mapping):
+            return dict(container) == dict(attribute)
+        if isinstance(container, Set) and isinstance(attribute, (Set, list, tuple, dict)):
+            return set(container) == set(attribute)
+    return False
+
+
+def _may_identify(value: Any) -> bool:
+    """A lazy object that has loaded nothing yet has only flags and empty containers."""
+    if isinstance(value, (list, dict, set, tuple, collections.deque)):
+        return bool(value)
+    return value is not None and not isinstance(value, bool)
 
 
 def is_known(value: Any) -> bool:
-    """Returns True if `canonical` accepts the value."""
+    """Returns True if the value could be an argument."""
     try:
-        canonical(value)
+        KeyWriter().argument(value)
     except TypeError:
         return False
     return True
-
-
-def of_receiver(receiver: Any) -> str:
-    """Returns the key of a method's `self`.
-
-    An ordinary object is known by its class and by those attributes that have a key, such as an id. Another
-    attribute, such as a row of an ORM, counts by its own `id`. The rest, such as connections, are left out.
-    The attributes are read once, so that counters do not change the key.
-    """
-    if known := _receivers.get(id(receiver)):
-        return known[1]
-    try:
-        return canonical(receiver)
-    except TypeError:
-        if hasattr(type(receiver), "__cache_key__"):
-            raise
-    state = object.__getstate__(receiver)  # type: ignore[attr-defined]
-    attributes = {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else state or {}
-    parts = []
-    for name in sorted(attributes):
-        try:
-            parts.append(f"{name}={_of_attribute(attributes[name])}")
-        except (TypeError, RecursionError):
-            continue
-    text = shortened(f"{name_of(type(receiver))}<{','.join(parts)}>")
-    if type(receiver).__weakrefoffset__:
-        _receivers[id(receiver)] = weakref.ref(receiver, functools.partial(_forget, id(receiver))), text
-    return text
-
-
-def shortened(key: str) -> str:
-    """Replaces the end of a long key with a hash of the whole."""
-    if len(key) <= _LENGTH_MAX:
-        return key
-    return f"{key[:128]}#{hashlib.sha256(key.encode('utf-8', 'surrogatepass')).hexdigest()}"

@@ -7,7 +7,7 @@ import numbers
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, NamedTuple, NewType
+from typing import Any, Literal, NamedTuple, NewType, get_args
 
 from . import _core
 
@@ -17,16 +17,18 @@ Key = str | bytes
 Duration = float | datetime.timedelta | str
 """Seconds, a timedelta, or text such as "10 min" or "600"."""
 
+Reach = Literal["automatic", "region", "everywhere"]
+"""Whether a miss waits for other regions: if that has paid recently, never, or always."""
+
 WriteToken = NewType("WriteToken", str)
 """Names one write. It is plain text, so it can travel to another node in a cookie."""
 
 # Longer durations are cut to a century, so that no deadline overflows.
 LONGEST_MS = 100 * 365 * 86_400_000
 
-_DURATIONS = frozenset({
-    "ttl", "max_ttl", "connect_timeout", "gossip_interval", "max_drift", "fetch_timeout", "load_wait",
-    "refresh_after", "stale_if_error", "empty_ttl", "snapshot_max_age",
-})
+TAGS_MAX = 8
+
+_TYPES = {name: kind for name, kind, _ in _core.describe_options()}
 _NUMBER = re.compile(r"\s*[-+]?[0-9]+(\.[0-9]+)?\s*")
 
 
@@ -53,6 +55,11 @@ def milliseconds(name: str, duration: Duration) -> int:
     return rounded or (int(math.copysign(1, seconds)) if seconds else 0)
 
 
+def timeout_of(timeout: Duration | None) -> int:
+    """None waits without a limit."""
+    return LONGEST_MS if timeout is None else milliseconds("timeout", timeout)
+
+
 class EntryOptions(NamedTuple):
     """The library's SetOptions, in milliseconds. The extension module reads the fields by position."""
 
@@ -61,7 +68,22 @@ class EntryOptions(NamedTuple):
     refresh_after: int | None
     stale_if_error: int | None
     empty_ttl: int | None
+    reach: Reach | None
     tags: tuple[Key, ...]
+
+
+NO_OPTIONS = EntryOptions(None, None, None, None, None, None, ())
+
+
+def as_bytes(key: Key) -> bytes:
+    return key.encode() if isinstance(key, str) else key
+
+
+def checked_reach(reach: Reach | None) -> Reach | None:
+    """Refuses a wrong name where it is given, and not at the first miss."""
+    if reach is not None and reach not in get_args(Reach):
+        _core.options().set("reach", str(reach))
+    return reach
 
 
 def as_tags(tags: Key | Iterable[Key] | None) -> tuple[Key, ...]:
@@ -71,10 +93,10 @@ def as_tags(tags: Key | Iterable[Key] | None) -> tuple[Key, ...]:
 
 def entry_options(ttl: Duration | None, tags: Key | Iterable[Key] = (), refresh_after: Duration | None = None,
                   stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
-                  wait_at_most: Duration | None = None) -> EntryOptions | None:
+                  wait_at_most: Duration | None = None, reach: Reach | None = None) -> EntryOptions | None:
     """Returns None if nothing is set."""
     if (ttl is None and not tags and refresh_after is None and stale_if_error is None and empty_ttl is None
-            and wait_at_most is None):
+            and wait_at_most is None and reach is None):
         return None
     return EntryOptions(
         None if ttl is None else milliseconds("ttl", ttl),
@@ -82,6 +104,7 @@ def entry_options(ttl: Duration | None, tags: Key | Iterable[Key] = (), refresh_
         None if refresh_after is None else milliseconds("refresh_after", refresh_after),
         None if stale_if_error is None else milliseconds("stale_if_error", stale_if_error),
         None if empty_ttl is None else milliseconds("empty_ttl", empty_ttl),
+        checked_reach(reach),
         as_tags(tags) if tags else ())
 
 
@@ -113,6 +136,15 @@ class ManualClock:
         return self._clock.elapsed()
 
 
+def option_names() -> list[str]:
+    return list(_TYPES)
+
+
+def advice_for(unknown: str) -> str:
+    close = difflib.get_close_matches(unknown, _TYPES, n=1)
+    return f"did you mean {close[0]}?" if close else f"the options are {', '.join(_TYPES)}"
+
+
 def _flattened(given: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
     """Yields the options that are set, with `tls={"ca": ...}` as `tls_ca`."""
     for name, value in given.items():
@@ -133,19 +165,19 @@ def _address(value: Any) -> Any:
 
 
 def _text(name: str, value: Any) -> str | bytes:
-    if name in _DURATIONS:
+    if _TYPES[name] == "TIME":
         return f"{milliseconds(name, value)}ms"
     if name == "listen" and str(value).strip().isdigit():
         value = ("", value)
-    if name in ("listen", "advertise", "seeds"):
+    if _TYPES[name] == "ADDRESS" or name == "seeds":
         value = _address(value)
     if isinstance(value, (str, bytes, os.PathLike)):
         return os.fsencode(value)
-    if isinstance(value, float) and (value.is_integer() or name == "capacity_bytes" and 1 < value < math.inf):
+    if isinstance(value, float) and (value.is_integer() or _TYPES[name] == "SIZE" and 1 < value < math.inf):
         return str(int(value))
     if isinstance(value, numbers.Number):
         return str(value)
-    if name in ("seeds", "tls_allow") and isinstance(value, Iterable):
+    if _TYPES[name] == "LIST" and isinstance(value, Iterable):
         return b"\n".join(os.fsencode(_text(name, each)) for each in value)
     raise TypeError(f"geolru: the option {name} cannot be a {type(value).__name__}")
 
@@ -154,17 +186,14 @@ def parse(given: Mapping[str, Any], from_env: bool) -> _core.Options:
     """Returns checked options. Raises TypeError for an unknown name, and ValueError for a bad value."""
     options = _core.options()
     options.set("share_port", "true")
-    known = _core.option_names()
     for name, value in _flattened(given):
         if name == "clock":
             if not isinstance(value, ManualClock):
                 raise TypeError(f"geolru: clock is a {type(value).__name__}; pass a geolru.ManualClock")
             options.set_clock(value._clock)
             continue
-        if name not in known:
-            close = difflib.get_close_matches(name, known, n=1)
-            advice = f"did you mean {close[0]}?" if close else f"the options are {', '.join(known)}"
-            raise TypeError(f"geolru: {name} is not an option; {advice}")
+        if name not in _TYPES:
+            raise TypeError(f"geolru: {name} is not an option; {advice_for(name)}")
         if name != "secrets":
             options.set(name, _text(name, value))
             continue

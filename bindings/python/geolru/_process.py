@@ -85,8 +85,8 @@ class Process:
         self.log = Courier("geolru-log", _LOG_LINES_MAX)
         # Each call that is under way posts two messages at most, so the callers bound this mailbox.
         self.calls = Courier("geolru-calls", sys.maxsize)
-        self.loads: dict[Any, Any] = {}  # The loaders that are running, for `_loads`.
-        self.tasks: dict[Any, dict[Any, Any]] = {}  # The loaders' tasks in each event loop, for `_loads`.
+        self.loads: dict[Any, Any] = {}  # The loaders that are running, for `_running`.
+        self.tasks: dict[Any, dict[Any, Any]] = {}  # Each event loop's loaders, for `_task_loads`.
         self._background = threading.BoundedSemaphore(_BACKGROUND_LOADS_MAX)
         self._open: weakref.WeakSet[Closable] = weakref.WeakSet()
         self._has_exit_hooks = False

@@ -72,6 +72,7 @@ class Health(Record):
     ready: bool
     caught_up: bool
     warm: bool
+    joining: bool
     problems: list[Problem]
 
 

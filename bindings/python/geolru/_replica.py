@@ -14,7 +14,7 @@ from typing import Any
 
 from . import _core, _process
 from ._codecs import Codec, Raw
-from ._options import Key, milliseconds
+from ._options import Key, Reach, milliseconds
 
 Log = Callable[[int, str], object]
 
@@ -75,6 +75,7 @@ class Replica:
         summary = options.summary()
         self.serves_stale: bool = summary["stale_if_error"] > 0
         self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
+        self.refresh_after = milliseconds("refresh_after", summary["refresh_after"] or 0) or None
         self.stores_none = not isinstance(codec, Raw)
 
         self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.
@@ -93,12 +94,12 @@ class Replica:
         self.node.close()
         self.process.log.flush(timeout=1)
 
-    def decode(self, data: bytes | None, was_hit: bool) -> Any:
+    def decode(self, data: bytes | None, was_hit: bool, codec: Codec | None = None) -> Any:
         """Returns MISSING for None, and for bytes that the codec refuses."""
         if data is None:
             return MISSING
         try:
-            return self.codec.decode(data)
+            return (codec or self.codec).decode(data)
         except Exception:
             self.node.note_decode_miss(was_hit)
             return MISSING
@@ -121,31 +122,33 @@ class Replica:
             else:
                 await asyncio.sleep(_JOINING_POLL)
 
-    def fetch_many(self, keys: tuple[Key, ...]) -> list[Any]:
+    def fetch_many(self, keys: tuple[Key, ...], reach: Reach | None, codec: Codec | None) -> list[Any]:
         """Returns a value or MISSING for each key."""
         self.join(keys)
-        return [self._fetched(each) for each in [self.node.fetch(key) for key in keys]]
+        begun = [self.node.fetch(key, reach) for key in keys]
+        for call in begun:
+            if not isinstance(call, bytes):
+                self.blocking(call).wait()
+        return [self._fetched(each, codec) for each in begun]
 
-    def _fetched(self, begun: bytes | _core.Call) -> Any:
-        if isinstance(begun, bytes):
-            return self.decode(begun, True)
-        self.blocking(begun).wait()
-        return self.decode(begun.result(), False)
+    def _fetched(self, ended: bytes | _core.Call, codec: Codec | None) -> Any:
+        if isinstance(ended, bytes):
+            return self.decode(ended, True, codec)
+        return self.decode(ended.result(), False, codec)
 
     def blocking(self, call: _core.Call) -> _core.Call | GreenCall:
         """Returns the form of `call` for which this thread may wait."""
         return GreenCall(call, self.mailbox) if self._is_green else call
 
-    async def afetch_many(self, keys: tuple[Key, ...]) -> list[Any]:
+    async def afetch_many(self, keys: tuple[Key, ...], reach: Reach | None, codec: Codec | None) -> list[Any]:
         await self.ajoin(keys)
-        begun = [self.node.fetch(key) for key in keys]
+        begun = [self.node.fetch(key, reach) for key in keys]
         for call in begun:
             if not isinstance(call, bytes):
                 done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
                 self.listen(call, functools.partial(resolve, done))
                 await done
-        return [self.decode(each, True) if isinstance(each, bytes) else self.decode(each.result(), False)
-                for each in begun]
+        return [self._fetched(each, codec) for each in begun]
 
     def listen(self, call: _core.Call, listener: Callable[[_core.Promise | None], object]) -> None:
         """Has the running event loop pass the events of `call` to `listener`."""

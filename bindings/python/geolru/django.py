@@ -6,28 +6,75 @@
     }}
 
 OPTIONS are the arguments of geolru.Cache.from_env, in either case. With `"from_env": False`, the `GEOLRU_`
-variables are ignored. LOCATION only tells apart caches that have the same options, as for LocMemCache.
+variables are ignored. LOCATION is a name and no address. It tells apart caches that have the same
+options, as for LocMemCache, also within one cluster.
 """
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache  # type: ignore
+from django.conf import settings  # type: ignore
+from django.core.cache import caches  # type: ignore
+from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, default_key_func  # type: ignore
 from django.core.exceptions import ImproperlyConfigured  # type: ignore
+from django.utils.module_loading import import_string  # type: ignore
 
-from . import _backend
+from . import _backend, _namespaces
 from ._cache import Cache
+from ._process import logger
 from ._replica import MISSING
+
+_ADDRESS = re.compile(r"://|^unix:|\.sock$|^localhost$|^\d+(\.\d+){3}$|^(\[.*\]|[\w.-]*):\d{2,5}(/\d+)?$")
 
 _caches: dict[str, Cache] = {}
 
 
-def _shared_cache(location: str, settings: Mapping[str, Any]) -> Cache:
+def _names_in(location: Any) -> list[str]:
+    """LOCATION may be a list of servers."""
+    return [str(each).strip() for each in ([location] if isinstance(location, str) else location or ())]
+
+
+def _name_of(params: Mapping[str, Any]) -> str:
+    return ",".join(_names_in(params.get("LOCATION")))
+
+
+def _options_of(params: Mapping[str, Any]) -> dict[str, Any]:
+    options = {name.lower(): value for name, value in (params.get("OPTIONS") or {}).items()}
+    options.pop("cull_frequency", None)
+    if "max_entries" in options:
+        options["capacity_entries"] = options.pop("max_entries")
+    return options
+
+
+def _shared_cache(location: str, options: Mapping[str, Any]) -> Cache:
     """Returns the one Cache for these settings, since Django makes a back end for each thread and task."""
-    options = {name.lower(): value for name, value in settings.items()}
     identity = repr((location, sorted(options.items())))
     if identity not in _caches:
-        _caches.setdefault(identity, _backend.make_cache(options))
+        made = _backend.make_cache(options)
+        is_first = _caches.setdefault(identity, made) is made
+        if is_first and any(_ADDRESS.search(name.strip()) for name in re.split("[,;]", location)):
+            logger.warning("The LOCATION %r looks like an address, but geolru takes it as a name, and "
+                           "connects to nothing there. To join others, set `listen` and `seeds` in OPTIONS",
+                           re.sub(r"//[^/]*@", "//", location))  # A URL may hold a password.
     return _caches[identity]
+
+
+def _configured() -> dict[str, Mapping[str, Any]]:
+    """Returns the entries of CACHES that use this back end, or a subclass."""
+    def is_ours(params: Mapping[str, Any]) -> bool:
+        try:
+            return issubclass(import_string(params["BACKEND"]), GeolruCache)
+        except (ImportError, KeyError, TypeError):  # Django reports that when the cache is used.
+            return False
+
+    configured = settings.CACHES if settings.configured else {}
+    return {alias: params for alias, params in configured.items() if is_ours(params)}
+
+
+def make_configured_caches() -> None:
+    """Called by `geolru.open_all`."""
+    for alias in _configured():
+        caches[alias]
 
 
 class GeolruCache(BaseCache):  # type: ignore
@@ -35,14 +82,16 @@ class GeolruCache(BaseCache):  # type: ignore
 
     def __init__(self, location: str, params: Mapping[str, Any]) -> None:
         super().__init__(params)
-        options = dict(params.get("OPTIONS") or {})
-        options.pop("CULL_FREQUENCY", None)
-        if "MAX_ENTRIES" in options:
-            options["capacity_entries"] = options.pop("MAX_ENTRIES")
+        self._location, options = _name_of({"LOCATION": location}), _options_of(params)
         try:
-            self.cache = _shared_cache(location, options)
+            self.cache = _shared_cache(self._location, options)
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"OPTIONS of the cache: {error}") from error
+        has_rivals = any(
+            _name_of(other) != self._location and other.get("KEY_PREFIX", "") == self.key_prefix
+            and _options_of(other).get("cluster") == options.get("cluster")
+            for other in _configured().values())
+        self._entries = _backend.Backend(self.cache, _namespaces.tag_of("django", self._location), has_rivals)
 
     def _key(self, key: Any, version: int | None) -> str:
         made: str = self.make_key(key, version=version)
@@ -54,14 +103,16 @@ class GeolruCache(BaseCache):  # type: ignore
         return _backend.FOR_EVER if seconds is None else float(seconds)
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
-        return self.cache.fetch(self._key(key, version), default)
+        made = self._key(key, version)
+        return self._entries.get_many([made]).get(made, default)
 
     async def aget(self, key: Any, default: Any = None, version: int | None = None) -> Any:
-        return await self.cache.afetch(self._key(key, version), default)
+        made = self._key(key, version)
+        return (await self._entries.aget_many([made])).get(made, default)
 
     def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
         given = {self._key(key, version): key for key in keys}
-        return {given[made]: value for made, value in self.cache.fetch_many(given).items()}
+        return {given[made]: value for made, value in self._entries.get_many(list(given)).items()}
 
     def get_or_set(self, key: Any, default: Any, timeout: Any = DEFAULT_TIMEOUT,
                    version: int | None = None) -> Any:
@@ -69,7 +120,7 @@ class GeolruCache(BaseCache):  # type: ignore
         ttl = self._ttl(timeout)
         if ttl <= 0:
             return super().get_or_set(key, default, timeout, version)
-        return _backend.get_or_set(self.cache, self._key(key, version), default, ttl)
+        return self._entries.get_or_set(self._key(key, version), default, ttl)
 
     def has_key(self, key: Any, version: int | None = None) -> bool:
         return self.get(key, MISSING, version) is not MISSING
@@ -80,26 +131,32 @@ class GeolruCache(BaseCache):  # type: ignore
     def set_many(self, data: Mapping[Any, Any], timeout: Any = DEFAULT_TIMEOUT,
                  version: int | None = None) -> list[Any]:
         entries = {self._key(key, version): value for key, value in data.items()}
-        refused = _backend.store(self.cache, entries, self._ttl(timeout))
+        refused = self._entries.store(entries, self._ttl(timeout))
         return [key for key in data if refused and self._key(key, version) in refused]
 
     def add(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
-        return _backend.add(self.cache, self._key(key, version), value, self._ttl(timeout))
+        return self._entries.add(self._key(key, version), value, self._ttl(timeout))
 
     def touch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
-        return _backend.touch(self.cache, self._key(key, version), self._ttl(timeout))
+        return self._entries.touch(self._key(key, version), self._ttl(timeout))
 
     def incr(self, key: Any, delta: int = 1, version: int | None = None) -> Any:
-        result = _backend.increment(self.cache, self._key(key, version), delta)
+        result = self._entries.increment(self._key(key, version), delta)
         if result is MISSING:
             raise ValueError(f"Key '{key}' not found")
         return result
 
     def delete(self, key: Any, version: int | None = None) -> bool:
-        return _backend.delete(self.cache, self._key(key, version))
+        return self._entries.delete_many([self._key(key, version)])
 
     def delete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
-        self.cache.erase_many([self._key(key, version) for key in keys])
+        self._entries.delete_many([self._key(key, version) for key in keys])
 
     def clear(self) -> None:
-        self.cache.clear()
+        """Removes the entries of this LOCATION, whatever their prefix and version."""
+        aliases = [params for params in _configured().values() if _name_of(params) == self._location]
+        if self.key_func is not default_key_func or any(params.get("KEY_FUNCTION") for params in aliases):
+            self._entries.clear([""])
+            return
+        prefixes = {self.key_prefix, *(params.get("KEY_PREFIX", "") for params in aliases)}
+        self._entries.clear(f"{prefix}:" for prefix in prefixes)

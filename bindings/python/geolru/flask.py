@@ -6,7 +6,7 @@
     })
 
 CACHE_OPTIONS are the arguments of geolru.Cache.from_env. With `"from_env": False`, the `GEOLRU_` variables
-are ignored.
+are ignored. Other options, such as those left over from Redis, are logged and ignored.
 """
 import datetime
 from collections.abc import Mapping
@@ -14,10 +14,22 @@ from typing import Any
 
 from flask_caching.backends.base import BaseCache  # type: ignore
 
-from . import _backend
-from ._replica import MISSING
+from . import _backend, _namespaces, _options
+from ._process import logger
 
 Timeout = float | datetime.timedelta | None
+
+_PYTHON_OPTIONS = ("clock", "codec", "from_env", "loader", "log", "tls")
+# Flask-Caching passes these to every back end.
+_COMMON_OPTIONS = ("ignore_delete_many_errors", "ignore_errors")
+
+
+def _known(options: Mapping[str, Any]) -> dict[str, Any]:
+    known = {*_options.option_names(), *_PYTHON_OPTIONS}
+    for name in options.keys() - known - set(_COMMON_OPTIONS):
+        logger.warning("CACHE_OPTIONS: %s is ignored, because it is not an option; %s", name,
+                       _options.advice_for(name))
+    return {name: value for name, value in options.items() if name in known}
 
 
 class GeolruCache(BaseCache):  # type: ignore
@@ -26,7 +38,8 @@ class GeolruCache(BaseCache):  # type: ignore
     def __init__(self, default_timeout: int = 300, key_prefix: str = "", **options: Any) -> None:
         super().__init__(default_timeout=default_timeout)  # type: ignore
         self._prefix = key_prefix
-        self.cache = _backend.make_cache(options)
+        self.cache = _backend.make_cache(_known(options))
+        self._entries = _backend.Backend(self.cache, _namespaces.tag_of("flask", key_prefix))
 
     @classmethod
     def factory(cls, app: Any, config: Mapping[str, Any], args: list[Any],
@@ -44,40 +57,41 @@ class GeolruCache(BaseCache):  # type: ignore
         return float(seconds) or _backend.FOR_EVER
 
     def get(self, key: str) -> Any:
-        return self.cache.fetch(self._key(key))
+        return self.get_many(key)[0]
 
     def get_many(self, *keys: str) -> list[Any]:
-        found = self.cache.fetch_many(map(self._key, keys))
+        found = self._entries.get_many([self._key(key) for key in keys])
         return [found.get(self._key(key)) for key in keys]
 
     def has(self, key: str) -> bool:
-        return self.cache.fetch(self._key(key), MISSING) is not MISSING
+        return bool(self._entries.get_many([self._key(key)]))
 
     def set(self, key: str, value: Any, timeout: Timeout = None) -> bool:
         return bool(self.set_many({key: value}, timeout))
 
     def set_many(self, mapping: Mapping[str, Any], timeout: Timeout = None) -> list[str]:
         entries = {self._key(key): value for key, value in mapping.items()}
-        refused = _backend.store(self.cache, entries, self._ttl(timeout))
+        refused = self._entries.store(entries, self._ttl(timeout))
         return [key for key in mapping if self._key(key) not in refused]
 
     def add(self, key: str, value: Any, timeout: Timeout = None) -> bool:
-        return _backend.add(self.cache, self._key(key), value, self._ttl(timeout))
+        return self._entries.add(self._key(key), value, self._ttl(timeout))
 
     def inc(self, key: str, delta: int = 1) -> Any:
-        return _backend.increment(self.cache, self._key(key), delta, 0, self._ttl(None))
+        return self._entries.increment(self._key(key), delta, 0, self._ttl(None))
 
     def dec(self, key: str, delta: int = 1) -> Any:
         return self.inc(key, -delta)
 
     def delete(self, key: str) -> bool:
-        return _backend.delete(self.cache, self._key(key))
+        return self._entries.delete_many([self._key(key)])
 
     def delete_many(self, *keys: str) -> list[str]:
         """Erases all keys. The inherited method would stop at the first one that this node lacks."""
-        self.cache.erase_many(map(self._key, keys))
+        self._entries.delete_many([self._key(key) for key in keys])
         return list(keys)
 
     def clear(self) -> bool:
-        self.cache.clear()
+        """Removes the entries of this CACHE_KEY_PREFIX."""
+        self._entries.clear([self._prefix])
         return True

@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable
 from typing import Any, TypeVar
 
 import geolru
-from geolru import _keys, _options
+from geolru import _keys_0_2, _options
 
 C = TypeVar("C", bound="LRUCache")
 
@@ -33,7 +33,7 @@ def _key_of(key: Hashable) -> str:
     if isinstance(key, str) and not key.startswith("\0"):
         return key
     try:
-        return "\0" + _keys.shortened(_keys.canonical(_normalised(key)))
+        return "\0" + _keys_0_2.shortened(_keys_0_2.canonical(_normalised(key)))
     except TypeError:
         raise TypeError(f"a key must be a string, a number or a tuple of these, not {key!r}") from None
 
@@ -76,7 +76,7 @@ class LRUCache:
         if self.load_callback is None:
             return self.cache.fetch(_key_of(key))
         load = functools.partial(self.load_callback, key)
-        return self.cache.get_or_load(_key_of(key), lambda _: load())
+        return self.cache.get_or_load(_key_of(key), lambda _: load())  # type: ignore[no-any-return]
 
     def set(self, key: Hashable, value: Any = None, expire_at: float | datetime.datetime | None = None,
             expiration_time: geolru.Duration | None = None) -> Any:

@@ -1,0 +1,12 @@
+"""Refuses the import in a sub-interpreter, whose end would abort the process while our threads run."""
+try:
+    from . import _core
+except ImportError as error:
+    if "subinterpreters" not in str(error):
+        raise
+    # CPython itself has refused the extension module.
+    raise ImportError("geolru cannot run in a sub-interpreter; import it in the main interpreter. For "
+                      "mod_wsgi, set `WSGIApplicationGroup %{GLOBAL}`") from error
+
+# A module that the main interpreter has imported is copied, and not initialised again.
+_core.require_main_interpreter()

@@ -1,0 +1,88 @@
+"""Finds the state of the application's objects: fields, further attributes, and the identity of rows.
+
+No library is imported here. An object of SQLAlchemy or pydantic exists only if the application imported it.
+"""
+import contextlib
+import dataclasses
+import sys
+import types
+from typing import Any
+
+# The attributes of these packages' containers and strings only implement them.
+_LIBRARIES = sys.stdlib_module_names | {
+    "django", "flask", "markupsafe", "multidict", "pydantic", "requests", "starlette", "werkzeug"}
+_BOOKKEEPING = frozenset({"__orig_class__", "__pydantic_initialised__", "_sa_instance_state"})
+
+
+def is_model_class(kind: Any) -> bool:
+    """Returns True for a model of pydantic 1 or 2."""
+    mains = (sys.modules.get("pydantic.main"), sys.modules.get("pydantic.v1.main"))
+    return any(main and main.BaseModel in getattr(kind, "__mro__", ()) for main in mains)
+
+
+def is_attrs_class(kind: Any) -> bool:
+    return hasattr(kind, "__attrs_attrs__")
+
+
+def is_row(value: Any) -> bool:
+    """Returns True for an object that SQLAlchemy maps to a table."""
+    return hasattr(value.__class__, "_sa_class_manager")
+
+
+def identity_of_row(row: Any) -> Any:
+    """Returns the primary key without a query, also of an expired row. Returns None before the flush."""
+    state = getattr(row, "_sa_instance_state", None)
+    if state is None or state.identity is None:
+        return None
+    key = state.identity[0] if len(state.identity) == 1 else state.identity
+    return key if state.identity_token is None else [key, state.identity_token]  # The token names a shard.
+
+
+def fields_of(value: Any) -> dict[str, Any] | None:
+    """Returns the fields of a dataclass, attrs class or model, and None for other values."""
+    kind = value.__class__
+    if dataclasses.is_dataclass(kind):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(kind)}
+    if is_attrs_class(kind):
+        return {field.name: getattr(value, field.name) for field in kind.__attrs_attrs__}
+    if is_model_class(kind):
+        fields = {name: each for name, each in value.__dict__.items() if not _is_derived(kind, name)}
+        return fields | (getattr(value, "__pydantic_extra__", None) or {})
+    return None
+
+
+def _is_library(kind: type) -> bool:
+    return str(kind.__module__).partition(".")[0] in _LIBRARIES
+
+
+def _is_derived(kind: type, name: str) -> bool:
+    return name in _BOOKKEEPING or type(getattr(kind, name, None)).__name__ == "cached_property"
+
+
+def _target_of(value: Any) -> Any:
+    """Returns the object behind a proxy of Django or Werkzeug."""
+    if type(value) is value.__class__:
+        return value
+    if hasattr(type(value), "_get_current_object"):
+        return value._get_current_object()
+    return getattr(value, "_wrapped", value)
+
+
+def attributes_of(value: Any) -> dict[str, Any]:
+    """Returns the attributes that the application's classes have given to a value, beyond its fields."""
+    value = _target_of(value)
+    kind = type(value)
+    if _is_library(kind):
+        return {}
+    found = dict(getattr(value, "__pydantic_private__", None) or {}) if is_model_class(kind) else {}
+    with contextlib.suppress(AttributeError):
+        if (held := object.__getattribute__(value, "__dict__")) is not value:
+            found.update(held)
+    for base in kind.__mro__:
+        if "__slots__" in vars(base) and not _is_library(base):
+            for name, slot in vars(base).items():
+                if isinstance(slot, types.MemberDescriptorType):
+                    with contextlib.suppress(AttributeError):
+                        found[name] = slot.__get__(value)
+    fields = (fields_of(value) or ()) if found else ()
+    return {name: each for name, each in found.items() if name not in fields and not _is_derived(kind, name)}

@@ -1,0 +1,68 @@
+"""The calls of Cache that read. `get` and `cache[key]` are in the extension module."""
+import functools
+from collections.abc import Iterable
+from typing import Any
+
+from . import _thread_loads
+from ._base import Base, K, as_keys
+from ._options import Key, Reach, checked_reach
+from ._replica import MISSING
+from ._terms import PLAIN, Terms
+
+
+def _found(keys: tuple[K, ...], values: Iterable[Any]) -> dict[K, Any]:
+    return {key: value for key, value in zip(keys, values) if value is not MISSING}
+
+
+class Reading(Base):
+    def _load(self, key: Key, type: Any = None) -> Any:
+        """Called by the base class if there is a loader. Returns MISSING if the source has no value."""
+        assert self._loader
+        terms = PLAIN if type is None else Terms(self._typed(type))
+        return _thread_loads.get_or_load(self, key, functools.partial(self._loader, key), None, terms,
+                                         MISSING)
+
+    def _get_typed(self, key: Key, default: Any, type: Any) -> Any:
+        """Called by the base class for a `get` with a type."""
+        return self.get_many((key,), type=type).get(key, default)
+
+    def __contains__(self, key: Key) -> bool:
+        """Whether this node holds a value, even one that does not decode. Does not count as a use."""
+        return self._node().contains(key)
+
+    def ttl(self, key: Key) -> float | None:
+        """Returns the seconds for which `key` will still be served, or None on a miss."""
+        return self._node().ttl(key)
+
+    def get_many(self, keys: Iterable[K], *, type: Any = None) -> dict[K, Any]:
+        """Like `get` for each key. The result lacks the keys that missed."""
+        wanted, replica, typed = as_keys(keys), self._own(), self._typed(type)
+        if self._loader:
+            return _found(wanted, (self._load(key, type) for key in wanted))
+        return _found(wanted, (replica.decode(data, True, typed) for data in replica.node.get_many(wanted)))
+
+    def fetch(self, key: Key, default: Any = None, *, type: Any = None, reach: Reach | None = None) -> Any:
+        """Like `get`, but a miss waits up to `fetch_timeout` for the nodes that hold the key.
+
+        Use it for values that are only ever set, such as sessions: full nodes each hold a part of the keys.
+        `type` and `reach` are those of `get_or_load`.
+        """
+        [value] = self._own().fetch_many((key,), checked_reach(reach), self._typed(type))
+        return default if value is MISSING else value
+
+    async def afetch(self, key: Key, default: Any = None, *, type: Any = None,
+                     reach: Reach | None = None) -> Any:
+        """`fetch` for asyncio."""
+        [value] = await self._own().afetch_many((key,), checked_reach(reach), self._typed(type))
+        return default if value is MISSING else value
+
+    def fetch_many(self, keys: Iterable[K], *, type: Any = None, reach: Reach | None = None) -> dict[K, Any]:
+        """Like `fetch` for all keys at once. The result lacks the keys that missed."""
+        wanted = as_keys(keys)
+        return _found(wanted, self._own().fetch_many(wanted, checked_reach(reach), self._typed(type)))
+
+    async def afetch_many(self, keys: Iterable[K], *, type: Any = None,
+                          reach: Reach | None = None) -> dict[K, Any]:
+        """`fetch_many` for asyncio."""
+        wanted = as_keys(keys)
+        return _found(wanted, await self._own().afetch_many(wanted, checked_reach(reach), self._typed(type)))

@@ -1,0 +1,75 @@
+"""The stored results of one cached function: the calls that name, write and erase them."""
+import contextlib
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from . import _core, _namespaces, _terms
+from ._arguments import Arguments, Completer
+from ._options import NO_OPTIONS, EntryOptions, Key, Loaded, WriteToken
+from ._terms import Terms
+
+
+class Results:
+    """`key_of_0_2` makes the key of release 0.2. Every default key begins with one of `prefixes`."""
+
+    def __init__(self, cache: _core.Reader, terms: Terms, completer: Completer, key_of: Callable[..., Key],
+                 key_of_0_2: Callable[..., Key], options_of: Callable[..., EntryOptions | None],
+                 prefixes: list[str]) -> None:
+        self._cache = cache
+        self._terms = terms
+        self._completer = completer
+        self._key_of = key_of
+        self._key_of_0_2 = key_of_0_2
+        self._options_of = options_of
+        self._prefixes = prefixes
+
+    def _calls(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Iterator[tuple[Key, Arguments]]:
+        """Yields each call that the arguments may mean, with its key. Raises if there is none."""
+        refusals, is_found = [], False
+        for call in self._completer.readings(args, kwargs):
+            try:
+                yield self._key_of(*call[0], **call[1]), call
+                is_found = True
+            except Exception as error:
+                refusals.append(error)
+        if not is_found:
+            raise refusals[0]
+
+    def _keys_of_0_2(self, key: Key, call: Arguments) -> list[Key]:
+        with contextlib.suppress(Exception):  # That release could not cache this call.
+            if (old := self._key_of_0_2(*call[0], **call[1])) != key:
+                return [old]
+        return []
+
+    def erase_key_of_0_2(self, key: Key, call: Arguments) -> None:
+        for old in self._keys_of_0_2(key, call):
+            self._cache._node().erase(old)
+
+    def cache_key(self, /, *args: Any, **kwargs: Any) -> Key:
+        return next(self._calls(args, kwargs))[0]
+
+    def invalidate(self, /, *args: Any, **kwargs: Any) -> WriteToken:
+        """Erases every call that the arguments may mean, since a load is cheaper than an old value."""
+        keys = [each for key, call in self._calls(args, kwargs)
+                for each in (*self._keys_of_0_2(key, call), key)]
+        return self._cache._node().erase_many(tuple(dict.fromkeys(keys)))
+
+    def invalidate_all(self) -> WriteToken:
+        assert self._terms.namespace
+        return _namespaces.erase(self._cache._node(), self._terms.namespace, self._prefixes)
+
+    def set(self, value: Any, /, *args: Any, **kwargs: Any) -> WriteToken:
+        key, call = next(self._calls(args, kwargs))
+        replica, options = self._cache._own(), self._options_of(*call[0], **call[1]) or NO_OPTIONS
+        # With options of its own, a None is stored as a value, for `empty_ttl`.
+        result = Loaded(None, stale_if_error=0) if value is None else value
+        row = _terms.encoded(replica, result, options, self._terms)
+        self.erase_key_of_0_2(key, call)
+        if row is None:
+            return replica.node.erase(key)
+        chosen = _terms.in_namespace(row[1], options, self._terms, False) or NO_OPTIONS
+        stale = options.stale_if_error if chosen.stale_if_error is None else chosen.stale_if_error
+        return replica.node.set(key, row[0], NO_OPTIONS._replace(
+            ttl=options.ttl if chosen.ttl is None else chosen.ttl, tags=options.tags + chosen.tags,
+            refresh_after=chosen.refresh_after or options.refresh_after or replica.refresh_after,
+            stale_if_error=stale))

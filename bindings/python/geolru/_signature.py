@@ -1,0 +1,64 @@
+"""The constructors of Cache. Type checkers see each option by name, so that they catch a misspelt one."""
+import os
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
+
+from ._base import Base
+from ._codecs import Codec
+from ._options import Duration, ManualClock, Reach
+from ._replica import Log
+
+P = ParamSpec("P")
+C = TypeVar("C")
+
+# Each option also takes its text form, as the environment has it.
+Number = float | str | None
+Flag = bool | str | None
+Time = Duration | None
+Text = str | bytes | None
+Path = str | bytes | os.PathLike[str] | None
+Address = str | int | Sequence[Any] | None
+Texts = str | bytes | Iterable[Any] | None
+
+
+class _Factory(Generic[P]):
+    """The type of a class method that takes the arguments of the constructor."""
+
+    def __init__(self, constructor: Callable[Concatenate[Any, P], None]) -> None:
+        pass
+
+    def __get__(self, instance: object, owner: type[C]) -> Callable[P, C]:
+        return owner
+
+
+class Constructible(Base):
+    if TYPE_CHECKING:
+        def __init__(
+                self, *, codec: str | Codec = "msgpack", loader: Callable[[Any], Any] | None = None,
+                log: Log | None = None, clock: ManualClock | None = None,
+                tls: Mapping[str, Any] | None = None,
+                capacity_bytes: Number = None, capacity_entries: Number = None, ttl: Time = None,
+                max_ttl: Time = None, cluster: Text = None, region: Text = None, name: Text = None,
+                listen: Address = None, advertise: Address = None, seeds: Texts = None,
+                connect_timeout: Time = None, gossip_interval: Time = None, max_drift: Time = None,
+                fetch_timeout: Time = None, eviction: Text = None, secrets: Texts = None,
+                tls_certificate: Path = None, tls_key: Path = None, tls_ca: Path = None,
+                tls_allow: Texts = None, insecure: Flag = None, copies: Number = None, load_wait: Time = None,
+                secret_file: Path = None, refresh_after: Time = None, stale_if_error: Time = None,
+                empty_ttl: Time = None, ttl_jitter: Number = None, share_port: Flag = None,
+                snapshot_dir: Path = None, snapshot_max_age: Time = None,
+                serve_unconfirmed_snapshot: Flag = None, reach: Reach | None = None) -> None: ...
+
+        from_env = _Factory(__init__)
+    else:
+        def __init__(self, *, codec: str | Codec = "msgpack", loader: Callable[[Any], Any] | None = None,
+                     log: Log | None = None, **options: Any) -> None:
+            self._configure(codec, loader, log, options)
+
+        @classmethod
+        def from_env(cls: type[C], **defaults: Any) -> C:
+            """Like the constructor, but the `GEOLRU_` variables of the environment replace the arguments."""
+            cache = cls.__new__(cls)
+            cache._reads_environment = True
+            cache.__init__(**defaults)
+            return cache

@@ -1,0 +1,84 @@
+"""What a load needs beyond the library's options, and how a loader's result becomes an entry."""
+import dataclasses
+import functools
+from collections.abc import Callable
+from typing import Any, Literal
+
+from . import _borrowing
+from ._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, entry_options
+from ._replica import MISSING, Replica
+from ._typed import Typed
+
+Refresh = Literal["background", "caller"] | None
+Compute = functools.partial[Any]
+Row = tuple[bytes, EntryOptions | None]
+
+NO_ROW: Any = object()
+"""What a loader of the package returns if the source has no value, not even None."""
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Terms:
+    typed: Typed | None = None  # Replaces the cache's codec.
+    namespace: str | None = None  # A tag that the entry gets if it has room. See `_namespaces`.
+    condition: Callable[[Any], object] | None = None
+    # Whether a load must end with its caller. It is asked only when a loader is about to run.
+    borrows: Callable[[Compute], bool] = _borrowing.borrows_nothing
+    needs_thread: bool = False  # The key may depend on the state of the caller's thread.
+    reloads: bool = False  # The call loads even if there is a value.
+
+    @property
+    def decoder(self) -> Callable[[bytes], Any] | None:
+        return self.typed.decoder if self.typed else None
+
+
+PLAIN = Terms()
+
+
+def borrowing_rule(refresh: Refresh, default: Callable[[Compute], bool]) -> Callable[[Compute], bool]:
+    if refresh not in (None, "background", "caller"):
+        raise ValueError(f'geolru: refresh is {refresh!r}; pass "background" or "caller", or leave it out')
+    if refresh is None:
+        return default
+    return _borrowing.borrows_always if refresh == "caller" else _borrowing.borrows_nothing
+
+
+def bare(result: Any) -> Any:
+    return result.value if isinstance(result, Loaded) else result
+
+
+def encoded(replica: Replica, result: Any, options: EntryOptions | None, terms: Terms) -> Row | None:
+    """Returns the bytes of a loader's result and the options that it chose, or None if it has no value."""
+    value, chosen = bare(result), None
+    if isinstance(result, Loaded):
+        chosen = entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error)
+    if value is NO_ROW or value is None and not replica.stores_none:
+        return None
+    empty_ttl = options.empty_ttl if options and options.empty_ttl is not None else replica.empty_ttl
+    if value is None and empty_ttl:
+        if chosen is None:
+            return None
+        # A load without a value cannot choose options, so this None is stored as a value.
+        if chosen.ttl is None:
+            chosen = chosen._replace(ttl=empty_ttl)
+    return (terms.typed or replica.codec).encode(value), chosen
+
+
+def in_namespace(chosen: EntryOptions | None, options: EntryOptions | None, terms: Terms,
+                 is_refresh: bool) -> EntryOptions | None:
+    """Adds the namespace's tag to the options that a loader chose, unless the user's tags leave no room."""
+    own = chosen or NO_OPTIONS
+    tags: set[Key] = set(map(as_bytes, own.tags + (options or NO_OPTIONS).tags))
+    # A refresh that names no tags keeps those of the held entry.
+    if terms.namespace is None or len(tags) >= TAGS_MAX or is_refresh and not tags:
+        return chosen
+    return own._replace(tags=(*own.tags, terms.namespace))
+
+
+def unstored(replica: Replica, result: Any, options: EntryOptions | None, terms: Terms) -> Any:
+    """Returns what a load would have made of a loader's result, for a call that bypasses the cache."""
+    if terms.condition and not terms.condition(bare(result)):
+        return bare(result)
+    row = encoded(replica, result, options, terms)
+    value = replica.decode(row[0], False, terms.typed) if row else NO_ROW
+    return bare(result) if value is MISSING else value

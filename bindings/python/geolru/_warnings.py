@@ -1,0 +1,34 @@
+"""The package's warnings, each of which a function gives once."""
+import inspect
+import warnings
+from typing import Any
+
+
+class AmbiguousKeyWarning(UserWarning):
+    """The key of a cached function leaves out something on which its result may depend."""
+
+
+class ResultTypeWarning(UserWarning):
+    """The callers of a cached function get another type than the function returned."""
+
+
+class Once:
+    """Warns at the definition of a function, the first time that it is called."""
+
+    def __init__(self, function: Any, category: type[Warning]) -> None:
+        self._function = function
+        self._category = category
+        self.is_done = False
+
+    def __call__(self, text: str) -> None:
+        if self.is_done:
+            return
+        self.is_done = True
+        function = inspect.unwrap(self._function)
+        message = f"geolru: {getattr(self._function, '__qualname__', 'a cached call')}: {text}"
+        if not inspect.isfunction(function):
+            warnings.warn(message, self._category, stacklevel=2)
+            return
+        warnings.warn_explicit(message, self._category, function.__code__.co_filename,
+                               function.__code__.co_firstlineno, str(function.__module__),
+                               function.__globals__.setdefault("__warningregistry__", {}))

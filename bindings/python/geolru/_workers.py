@@ -1,0 +1,48 @@
+"""What a worker of a server does with all its caches when it starts and when it stops."""
+import sys
+import time
+
+from . import _base, _options, _process
+from ._options import Duration
+
+WARMING_SECONDS_MAX = 30
+NOT_WARM = (f"The caches are not warm after {WARMING_SECONDS_MAX} s, so this worker serves with fewer "
+            "entries; see cache.health()")
+
+_DRAINING_SECONDS_MAX = 5
+_POLL_SECONDS = 0.01
+
+
+def _make_caches_of_django() -> None:
+    """Django makes a back end only when it is first used."""
+    conf = sys.modules.get("django.conf")
+    if conf and conf.settings.configured:
+        from . import django
+        django.make_configured_caches()
+
+
+def open_all(timeout: Duration | None = 5) -> bool:
+    """Opens this process's caches, also those in Django's settings, and waits until they are warm.
+
+    Call it when a worker starts, so that the worker copies the entries before an older one leaves. Returns
+    False after the timeout; the caches then go on copying. Caches that this process has closed stay closed.
+    """
+    deadline = time.monotonic() + _options.timeout_of(timeout) / 1000
+    _make_caches_of_django()
+    process = _process.current()
+    cold = [cache._node() for cache in list(_base.caches.values()) if cache._closed_in is not process]
+    while cold := [node for node in cold if not node.health()["warm"]]:
+        if time.monotonic() >= deadline:
+            return False
+        time.sleep(_POLL_SECONDS)
+    return True
+
+
+def drain_all() -> None:
+    """Hands the keys of this process's open caches to their neighbours, all at once."""
+    deadline = time.monotonic() + _DRAINING_SECONDS_MAX
+    process = _process.current()
+    nodes = [cache._replica.node for cache in list(_base.caches.values())
+             if cache._replica and cache._replica.process is process]
+    while (nodes := [node for node in nodes if not node.drain(0)]) and time.monotonic() < deadline:
+        time.sleep(_POLL_SECONDS)

@@ -1,0 +1,58 @@
+"""A configuration for gunicorn with which a reload keeps the cache.
+
+    gunicorn -c python:geolru.gunicorn app:application
+
+A configuration file of your own can begin with `from geolru.gunicorn import *`. If it defines one of these
+hooks again, it must also call the one here.
+"""
+import functools
+import mmap
+import os
+import time
+from collections.abc import Callable
+from typing import Any
+
+from . import _workers
+
+__all__ = ["post_worker_init", "pre_fork", "worker_exit"]
+
+# After this long, old workers stop even if a new one has not loaded its application.
+_BOOTING_SECONDS_MAX = 120
+
+
+def _is_booting(worker: Any) -> bool:
+    has_booted = getattr(worker, "geolru_has_booted", b"\1")
+    return not has_booted[0] and time.monotonic() < worker.geolru_forked_at + _BOOTING_SECONDS_MAX
+
+
+def _manage_workers(server: Any, manage: Callable[[], object]) -> None:
+    """Runs in place of the master's method, which stops the oldest workers as soon as there are too many."""
+    workers = sorted(server.WORKERS.values(), key=lambda worker: int(worker.age), reverse=True)
+    if len(workers) <= server.num_workers or not any(map(_is_booting, workers[:server.num_workers])):
+        manage()
+
+
+def pre_fork(server: Any, worker: Any) -> None:
+    """Makes old workers serve until the new ones are warm."""
+    worker.geolru_has_booted = mmap.mmap(-1, 1)  # The master and the worker share this byte.
+    worker.geolru_forked_at = time.monotonic()
+    if "manage_workers" not in vars(server):
+        server.manage_workers = functools.partial(_manage_workers, server, server.manage_workers)
+
+
+def post_worker_init(worker: Any) -> None:
+    """Opens the worker's caches, and waits until they are warm."""
+    deadline = time.monotonic() + _workers.WARMING_SECONDS_MAX
+    while worker.alive and not _workers.open_all(0.25):
+        worker.notify()  # Otherwise the master would kill the worker after its `timeout`.
+        if time.monotonic() >= deadline:
+            worker.log.warning("geolru: %s", _workers.NOT_WARM)
+            break
+    if hasattr(worker, "geolru_has_booted"):
+        worker.geolru_has_booted[0] = 1
+
+
+def worker_exit(server: Any, worker: Any) -> None:
+    """Hands the keys that the worker owns to the workers that stay."""
+    if worker.pid == os.getpid():  # The master calls this hook, too, for a worker that has vanished.
+        _workers.drain_all()
