@@ -28,6 +28,7 @@ nav:
       - Getting started: getting-started.md
       - Guide: guide.md
       - Python: python.md
+      - Python's decorator: python-decorator.md
       - C: c.md
       - Redis clients: server.md
       - Invalidation: invalidation.md
