@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "crdt/store/outgoing.hpp"
+#include "crdt/shard/outgoing.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {

@@ -1,9 +1,8 @@
 // crdt/store/load.hpp – running loads, and how a loader's result competes with concurrent writes. A Load is
-// used by one thread at a time. LoadsUnderWay is guarded by its shard's lock.
+// used by one thread at a time.
 #pragma once
 
 #include <cstdint>
-#include <unordered_map>
 #include <utility>
 
 #include "crdt/stamp.hpp"
@@ -65,39 +64,6 @@ class Load {
 
   Store* store_ = nullptr;  // Null after the load was finished or moved from.
   Begun begun_;
-};
-
-/// The running loads of one shard that are not void. A load becomes void when another record of its key
-/// arrives.
-class LoadsUnderWay {
- public:
-  /// Registers a load. `held` is the key's version when the load begins. Returns the ticket to pass to
-  /// `leave`, or 0 if the shard has too many loads, which makes this one void. If it throws std::bad_alloc,
-  /// nothing has changed.
-  [[nodiscard]] std::uint64_t enter(KeyHash hash, Version held);
-  /// Unregisters a load. Returns false if the load was void.
-  bool leave(KeyHash hash, std::uint64_t ticket);
-  /// Returns whether the load is under way and not void.
-  [[nodiscard]] bool contains(KeyHash hash, std::uint64_t ticket) const;
-
-  /// Called for every record of a key, whether or not it wins. Voids the key's loads, except those that
-  /// already held this version when they began.
-  void record_came(KeyHash hash, Version version) {
-    if (!good_.empty()) [[unlikely]]
-      void_all_but(hash, version);
-  }
-  /// Voids the loads of all keys.
-  void all_keys_came() { good_.clear(); }
-
- private:
-  void void_all_but(KeyHash hash, Version held);
-
-  struct UnderWay {
-    std::uint64_t ticket = 0;
-    Version held;
-  };
-  std::unordered_multimap<KeyHash, UnderWay> good_;  // Only the range of one key is ever iterated.
-  std::uint64_t last_ticket_ = 0;
 };
 
 }  // namespace geolru::crdt

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "crdt/store/outgoing.hpp"
+#include "crdt/shard/outgoing.hpp"
 
 namespace geolru::crdt {
 

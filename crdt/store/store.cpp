@@ -6,7 +6,7 @@
 #include <bit>
 #include <limits>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
 

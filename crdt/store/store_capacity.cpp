@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 

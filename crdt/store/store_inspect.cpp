@@ -4,7 +4,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 

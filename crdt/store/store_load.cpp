@@ -1,36 +1,12 @@
 // crdt/store/store_load.cpp – loads, from their beginning to their end; see load.hpp.
 #include <algorithm>
 
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/load.hpp"
-#include "crdt/store/shard.hpp"
 #include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
-
-std::uint64_t LoadsUnderWay::enter(KeyHash hash, Version held) {
-  if (good_.size() >= limits::loads_per_shard_max) return 0;
-  good_.emplace(hash, UnderWay{last_ticket_ + 1, held});
-  return ++last_ticket_;
-}
-
-bool LoadsUnderWay::leave(KeyHash hash, std::uint64_t ticket) {
-  const auto [begin, end] = good_.equal_range(hash);
-  const auto it = std::find_if(begin, end, [&](const auto& load) { return load.second.ticket == ticket; });
-  if (it == end) return false;
-  good_.erase(it);
-  return true;
-}
-
-bool LoadsUnderWay::contains(KeyHash hash, std::uint64_t ticket) const {
-  const auto [begin, end] = good_.equal_range(hash);
-  return std::any_of(begin, end, [&](const auto& load) { return load.second.ticket == ticket; });
-}
-
-[[gnu::noinline]] void LoadsUnderWay::void_all_but(KeyHash hash, Version held) {
-  const auto [begin, end] = good_.equal_range(hash);
-  for (auto it = begin; it != end;) it = it->second.held == held ? std::next(it) : good_.erase(it);
-}
 
 void Load::give_up() {
   if (store_ != nullptr) std::exchange(store_, nullptr)->give_up(*this);

@@ -4,7 +4,7 @@
 // waits for memory.
 #pragma once
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/store.hpp"
 
 namespace geolru::crdt {

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "crdt/limits.hpp"
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 
@@ -167,11 +167,6 @@ bool Store::may_be_wanted(KeyHash key_hash, WallMs wall) {
   if (!lock) return true;
   const Known known = shard.find(key);
   return (!known && shard.shares_keys()) || shard.may_revive(known, clock_.now(wall));
-}
-
-void Store::share_keys(const std::shared_ptr<const Owners>& owners) {
-  shares_keys_.store(owners != nullptr, std::memory_order_relaxed);
-  each_shard([&](Shard& shard) { shard.set_owners(owners); });
 }
 
 bool Store::awaits(KeyHash key_hash, Version version, WallMs wall) {

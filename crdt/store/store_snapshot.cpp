@@ -4,7 +4,7 @@
 #include <limits>
 
 #include "crdt/eviction/ticks.hpp"
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "crdt/eviction/owners.hpp"
-#include "crdt/store/scan.hpp"
+#include "crdt/shard/scan.hpp"
 #include "gossip/wire/codec.hpp"
 
 namespace geolru::gossip {

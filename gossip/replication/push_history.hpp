@@ -5,7 +5,7 @@
 #include <map>
 #include <optional>
 
-#include "crdt/store/scan.hpp"
+#include "crdt/shard/scan.hpp"
 #include "gossip/link/links.hpp"
 
 namespace geolru::gossip {

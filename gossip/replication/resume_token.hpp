@@ -4,7 +4,7 @@
 // far, the head of its change ring at the time when the scan entered the shard.
 #pragma once
 
-#include "crdt/store/scan.hpp"
+#include "crdt/shard/scan.hpp"
 #include "gossip/wire/message.hpp"
 
 namespace geolru::gossip {

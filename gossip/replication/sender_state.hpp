@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "crdt/store/scan.hpp"
+#include "crdt/shard/scan.hpp"
 #include "gossip/core/stamps.hpp"
 #include "gossip/replication/catch_up_window.hpp"
 #include "gossip/replication/held_back.hpp"

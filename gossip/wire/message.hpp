@@ -8,10 +8,10 @@
 
 #include "crdt/limits.hpp"
 #include "crdt/register.hpp"
+#include "crdt/shard/outgoing.hpp"
+#include "crdt/shard/use_order.hpp"
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
-#include "crdt/store/outgoing.hpp"
-#include "crdt/store/use_order.hpp"
 
 namespace geolru::gossip {
 

@@ -1,4 +1,4 @@
-#include "crdt/store/origins.hpp"
+#include "crdt/shard/origins.hpp"
 
 #include "tests/crdt/support.hpp"
 #include "tests/support/catch.hpp"

@@ -8,7 +8,7 @@
 #include <thread>
 #include <vector>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 #include "crdt/store/store_read.hpp"
 #include "tests/bench/local/memory.hpp"
 #include "tests/crdt/support.hpp"

@@ -1,5 +1,5 @@
 // tests/crdt/use_order_test.cpp – the walk in order of use, and entries that change their owner.
-#include "crdt/store/use_order.hpp"
+#include "crdt/shard/use_order.hpp"
 
 #include <map>
 #include <string>

@@ -7,7 +7,7 @@ promise is checked after every step:
 
   A node whose watermark covers the erase of a tag serves no older value with that tag.
 
-The rules are those of crdt/store/erased_tags.hpp and gossip/wire/withhold.hpp. Each is taken out in turn:
+The rules are those of crdt/shard/erased_tags.hpp and gossip/wire/withhold.hpp. Each is taken out in turn:
 
   register  the erase is an ordinary stub under a reserved hash, so nodes of protocol 5 store and relay it
   fold      a row that leaves the full table of erased tags folds into a cell, which keeps a maximum

@@ -29,7 +29,7 @@ OPTIMIZED = ("crdt/", "gossip/", "demo/sim/", "tests/support/catch_main.cpp")
 
 # The header that is precompiled for the sources of a target.
 PRECOMPILED = {
-    "libcrdt.a": "crdt/store/shard.hpp",
+    "libcrdt.a": "crdt/shard/shard.hpp",
     "libengine.a": "gossip/engine_state.hpp",
     "libtransport.a": "gossip/engine.hpp",
     "libgeolru_internal.a": "lib/cache_impl.hpp",

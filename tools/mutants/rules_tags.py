@@ -6,10 +6,10 @@ Each entry is the rule, the file, the text to replace, and its replacement.
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("tags: an erase that arrives takes effect", "crdt/store/store_replication.cpp",
      "note_tag_erase(meta);", "erased_tags_.note(tag_of(meta.hash), Hlc{});"),
-    ("tags: a displaced row folds into its cell", "crdt/store/erased_tags.cpp",
+    ("tags: a displaced row folds into its cell", "crdt/shard/erased_tags.cpp",
      "  raise_to(bucket.folded[bucket.ids[lowest].load(std::memory_order_relaxed) % cells], displaced);\n",
      ""),
-    ("tags: an erased value is neither sent nor confirmed", "crdt/store/shard_scan.cpp",
+    ("tags: an erased value is neither sent nor confirmed", "crdt/shard/shard_scan.cpp",
      "block == nullptr || is_tag_erased(*block, meta.as_of) ? nullptr : block;", "block;"),
     ("tags: an erase voids the loads with its tag", "crdt/store/store_load.cpp",
      "is_tag_erased_since(load, tags) || erased", "erased"),

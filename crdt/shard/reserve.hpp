@@ -1,4 +1,4 @@
-// crdt/store/reserve.hpp – counts the memory that a store uses beyond its capacity, for writes that other
+// crdt/shard/reserve.hpp – counts the memory that a store uses beyond its capacity, for writes that other
 // nodes do not have yet. All shards share one reserve. Thread-safe.
 #pragma once
 

@@ -1,4 +1,4 @@
-// crdt/store/erased_tags.hpp – remembers, in bounded memory, when each tag was last erased. Thread-safe, and
+// crdt/shard/erased_tags.hpp – remembers, in bounded memory, when each tag was last erased. Thread-safe, and
 // queries take no lock.
 //
 // The table is an index for readers. The erase itself is a stub, which replication and snapshots carry.

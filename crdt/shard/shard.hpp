@@ -1,4 +1,4 @@
-// crdt/store/shard.hpp – one shard of the store: an index of live entries, a table of stubs, and a ring of
+// crdt/shard/shard.hpp – one shard of the store: an index of live entries, a table of stubs, and a ring of
 // the changes to both. A "slot" is a key's entry or stub. The caller must hold `mutex` for every call, unless
 // the method's comment says otherwise.
 #pragma once
@@ -20,15 +20,15 @@
 #include "crdt/mutex.hpp"
 #include "crdt/register.hpp"
 #include "crdt/retention_priority.hpp"
-#include "crdt/store/change_listener.hpp"
-#include "crdt/store/change_ring.hpp"
-#include "crdt/store/erased_tags.hpp"
-#include "crdt/store/load.hpp"
-#include "crdt/store/origins.hpp"
-#include "crdt/store/scan.hpp"
-#include "crdt/store/stub_pressure.hpp"
-#include "crdt/store/unsent_values.hpp"
-#include "crdt/store/use_order.hpp"
+#include "crdt/shard/change_listener.hpp"
+#include "crdt/shard/change_ring.hpp"
+#include "crdt/shard/erased_tags.hpp"
+#include "crdt/shard/loads_under_way.hpp"
+#include "crdt/shard/origins.hpp"
+#include "crdt/shard/scan.hpp"
+#include "crdt/shard/stub_pressure.hpp"
+#include "crdt/shard/unsent_values.hpp"
+#include "crdt/shard/use_order.hpp"
 #include "crdt/stubs/stub_batch.hpp"
 #include "crdt/stubs/stub_table.hpp"
 #include "crdt/table/index.hpp"

@@ -1,12 +1,10 @@
-// crdt/store/use_order.cpp – walks the values in order of use (see use_order.hpp), and places values that a
+// crdt/shard/use_order.cpp – walks the values in order of use (see use_order.hpp), and places values that a
 // neighbour hands over into that order.
-#include "crdt/store/use_order.hpp"
+#include "crdt/shard/use_order.hpp"
 
 #include <algorithm>
 
-#include "crdt/store/shard.hpp"
-#include "crdt/store/store.hpp"
-#include "crdt/store/store_hold.hpp"
+#include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -19,8 +17,6 @@ constexpr std::size_t groups_per_visit = 64;
 /// just above the share at which eviction stops preferring unread entries.
 constexpr std::size_t spare_sample_size = 64;
 constexpr std::size_t spare_min = 4;
-/// A store has free space if more than 1/64 of its capacity is unused.
-constexpr std::size_t free_share = 64;
 
 /// Returns whether `tick` is `mark` or later. Ticks wrap around, and no entry is older than half their range.
 bool is_at_or_after(std::uint32_t tick, std::uint32_t mark) {
@@ -81,26 +77,6 @@ std::size_t Shard::walk_by_use(UseOrder::Visit& visit, WallMs now, std::vector<O
   return Index::cells_of(end - first);
 }
 
-bool Store::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out) {
-  const WallMs now = clock_.now(wall);
-  order.visits.resize(shards_.size());
-  if (order.shards_done == shards_.size()) {
-    if (order.band + 1 == UseOrder::bands) return true;
-    ++order.band;
-    order.shards_done = 0;
-  }
-  for (std::size_t looks = 0; looks < slots && order.shards_done < shards_.size();) {
-    UseOrder::Visit& visit = order.visits[order.turn];
-    if (visit.passes_ended == order.band) {
-      const std::lock_guard lock{shards_[order.turn]->mutex};
-      looks += shards_[order.turn]->walk_by_use(visit, now, out);
-      if (visit.passes_ended != order.band) ++order.shards_done;
-    }
-    order.turn = (order.turn + 1) % shards_.size();
-  }
-  return order.shards_done == shards_.size() && order.band + 1 == UseOrder::bands;
-}
-
 // -- Values that change their owner ------------------------------------------------------------------------
 
 bool Shard::has_entries_to_spare(Place near) const {
@@ -122,36 +98,6 @@ void Shard::backdate(const Block& block, unsigned band) const {
   // one.
   const auto age = static_cast<std::uint32_t>(3 * live() * band / UseOrder::bands / 2 * tick_step_);
   block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = true});
-}
-
-bool Store::has_spare_room(KeyHash hash) {
-  const Slack free{.bytes = options_.capacity_bytes / free_share,
-                   .entries = options_.capacity_entries / free_share + 1};
-  if (!exceeds_capacity(live_.load(std::memory_order_relaxed), bytes_.load(std::memory_order_relaxed), free))
-    return true;
-  const Place place = placement_.place_of(hash);
-  const std::lock_guard lock{shards_[shard_of(place)]->mutex};
-  return shards_[shard_of(place)]->has_entries_to_spare(place);
-}
-
-void Store::own(KeyHash hash, unsigned band) {
-  const LockedKey locked{*this, lookup_key(hash)};
-  if (locked.known.cell) locked.shard.backdate(*locked.known.block(), band);
-}
-
-bool Store::protect_owned(ScanPoint& at, std::size_t slots) {
-  if (!shares_keys()) return true;
-  return scan_some(at, slots, [](const Shard& shard, const std::vector<Shard::Slot>& some) {
-    for (const Shard::Slot& slot : some) {
-      if (slot.cell && !slot.cell.block()->use().read && shard.owns(slot.meta.hash))
-        shard.backdate(*slot.cell.block(), 0);
-    }
-  });
-}
-
-void Store::disown(KeyHash hash) {
-  const LockedKey locked{*this, lookup_key(hash)};
-  if (const Block* block = locked.known.block()) block->note_use({.tick = block->use().tick, .read = false});
 }
 
 }  // namespace geolru::crdt

@@ -1,5 +1,5 @@
-// crdt/store/erased_tags.cpp – see erased_tags.hpp.
-#include "crdt/store/erased_tags.hpp"
+// crdt/shard/erased_tags.cpp – see erased_tags.hpp.
+#include "crdt/shard/erased_tags.hpp"
 
 #include <algorithm>
 

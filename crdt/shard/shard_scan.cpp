@@ -1,10 +1,10 @@
-// crdt/store/shard_scan.cpp – how links read a shard: from its change ring when live, and by a scan when
+// crdt/shard/shard_scan.cpp – how links read a shard: from its change ring when live, and by a scan when
 // catching up.
 #include <algorithm>
 #include <array>
 #include <utility>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
 namespace {

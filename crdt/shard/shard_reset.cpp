@@ -1,8 +1,8 @@
-// crdt/store/shard_reset.cpp – empties a shard at once for a new incarnation, and frees its old tables
+// crdt/shard/shard_reset.cpp – empties a shard at once for a new incarnation, and frees its old tables
 // gradually.
 #include <utility>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
 

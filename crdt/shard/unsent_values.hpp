@@ -1,4 +1,4 @@
-// crdt/store/unsent_values.hpp – values that a shard evicted before every link had streamed them. Guarded by
+// crdt/shard/unsent_values.hpp – values that a shard evicted before every link had streamed them. Guarded by
 // the shard's lock.
 //
 // Their keys are ordinary stubs, so readers miss them, and the values do not count against the capacity. A
@@ -10,8 +10,8 @@
 #include <map>
 #include <unordered_map>
 
-#include "crdt/store/outgoing.hpp"
-#include "crdt/store/reserve.hpp"
+#include "crdt/shard/outgoing.hpp"
+#include "crdt/shard/reserve.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {

@@ -1,4 +1,4 @@
-// crdt/store/shard_forgetting.cpp – which stubs a shard forgets when it has too many.
+// crdt/shard/shard_forgetting.cpp – which stubs a shard forgets when it has too many.
 //
 // A peer that lacks a forgotten write has to drop every older value that this node cannot confirm. So the
 // shard tries these steps in order, and forgets the oldest stubs first within each:
@@ -11,7 +11,7 @@
 #include <array>
 #include <utility>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
 namespace {

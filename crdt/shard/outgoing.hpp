@@ -1,4 +1,4 @@
-// crdt/store/outgoing.hpp – a record as the store hands it out, with a reference to its block.
+// crdt/shard/outgoing.hpp – a record as the store hands it out, with a reference to its block.
 #pragma once
 
 #include "crdt/limits.hpp"

@@ -1,7 +1,7 @@
-// crdt/store/shard_check.cpp – for tests: checks a shard's invariants, and loses a slot on purpose.
+// crdt/shard/shard_check.cpp – for tests: checks a shard's invariants, and loses a slot on purpose.
 #include <vector>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
 

@@ -1,9 +1,9 @@
-// crdt/store/shard_bounds.cpp – the hand that passes over a shard's entries to expire and compact them.
+// crdt/shard/shard_bounds.cpp – the hand that passes over a shard's entries to expire and compact them.
 // Live entries are evicted in shard_eviction.cpp, and stubs are forgotten in shard_forgetting.cpp.
 #include <algorithm>
 #include <utility>
 
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
 namespace {

@@ -1,5 +1,5 @@
-// crdt/store/unsent_values.cpp – see unsent_values.hpp.
-#include "crdt/store/unsent_values.hpp"
+// crdt/shard/unsent_values.cpp – see unsent_values.hpp.
+#include "crdt/shard/unsent_values.hpp"
 
 #include <new>
 

@@ -1,4 +1,4 @@
-// crdt/store/stub_pressure.hpp – how near a store is to forgetting stubs.
+// crdt/shard/stub_pressure.hpp – how near a store is to forgetting stubs.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// crdt/store/shard_eviction.cpp – which live entries a shard evicts.
+// crdt/shard/shard_eviction.cpp – which live entries a shard evicts.
 //
 // Eviction is bound by cache misses, so it works in batches whose misses overlap. The hand samples entries
 // for up to 32 evictions at once, the policy keeps the best victims among them, and their stubs are added
@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "crdt/scratch.hpp"
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 
 namespace geolru::crdt {
 namespace {

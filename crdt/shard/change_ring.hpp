@@ -1,4 +1,4 @@
-// crdt/store/change_ring.hpp – the recent changes of one shard, in order, for the links that stream them.
+// crdt/shard/change_ring.hpp – the recent changes of one shard, in order, for the links that stream them.
 // Guarded by the shard's lock, except that any thread may call `head`.
 //
 // Each link is a cursor into the same ring, so the cost of a write does not depend on the number of links. A

@@ -1,6 +1,6 @@
-// crdt/store/shard.cpp – changes to entries and stubs. Eviction is in shard_eviction.cpp, expiry in
+// crdt/shard/shard.cpp – changes to entries and stubs. Eviction is in shard_eviction.cpp, expiry in
 // shard_bounds.cpp, the stub budget in shard_forgetting.cpp, and scans and drains in shard_scan.cpp.
-#include "crdt/store/shard.hpp"
+#include "crdt/shard/shard.hpp"
 
 #include <new>
 #include <utility>
@@ -449,6 +449,40 @@ bool Shard::clear(Version version) {
 void Shard::withhold_up_to(Hlc as_of) {
   withheld_up_to_ = as_of;
   cleared_at_.store(std::max(cleared_.as_of, as_of).raw, std::memory_order_release);
+}
+
+/// Reports a write that has just become the key's slot. `stored` is its entry and `replaced` the previous
+/// one; either may be null.
+[[gnu::noinline]] void Shard::report_write(const LookupKey& key, const Stub& write, const Block* stored,
+                                           const Block* replaced) const {
+  const Meta meta = meta_of(write);
+  if (key.hash == clear_hash || is_tag_erase(meta) || meta.version() <= cleared_) return;
+  Change change{.is_local = is_own_write(write.provenance), .hash = key.hash};
+  if (const Block* const named = stored != nullptr ? stored : replaced) {
+    change.key = named->key();
+  } else if (hash_key(key.key, options_.hash_seed) == key.hash) {
+    change.key = key.key;
+  }
+  if (stored != nullptr && stored->is_absent()) {
+    // To the application, the record that a source has no value is no entry.
+    if (replaced == nullptr || replaced->is_absent()) return;
+    change.kind = Change::Kind::erased;
+  } else if (write.deleted || write.absence == Absence::tag_erased) {
+    change.kind = Change::Kind::erased;
+  } else {
+    change.value = stored;
+  }
+  listener->on_change(change);
+}
+
+/// Reports an entry that has just left the index without a write. `why` is the absence of its stub.
+[[gnu::noinline]] void Shard::report_removal(const Block& block, Absence why) const {
+  if (block.is_absent()) return;
+  const Change::Kind kind = is_tag_erased(block, block.as_of()) ? Change::Kind::erased
+                            : why == Absence::never_came        ? Change::Kind::expired
+                                                                : Change::Kind::evicted;
+  listener->on_change(
+      {.kind = kind, .is_local = kind != Change::Kind::erased, .hash = hash_of(block), .key = block.key()});
 }
 
 }  // namespace geolru::crdt

@@ -1,4 +1,4 @@
-// crdt/store/origins.hpp – assigns 16-bit numbers to the origins whose writes a shard holds. Entries and
+// crdt/shard/origins.hpp – assigns 16-bit numbers to the origins whose writes a shard holds. Entries and
 // stubs store the number in place of the origin. Guarded by the shard's lock.
 #pragma once
 

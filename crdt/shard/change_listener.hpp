@@ -1,4 +1,4 @@
-// crdt/store/change_listener.hpp – how a store reports the changes of its entries.
+// crdt/shard/change_listener.hpp – how a store reports the changes of its entries.
 #pragma once
 
 #include <cstdint>

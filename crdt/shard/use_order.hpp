@@ -1,4 +1,4 @@
-// crdt/store/use_order.hpp – the state of a walk over a store's values, most recently used first.
+// crdt/shard/use_order.hpp – the state of a walk over a store's values, most recently used first.
 //
 // The store keeps no list in order of use, and sorting would need memory for every entry. A walk therefore
 // divides the entries into a few bands by the time of their last use, and makes one pass over the index for

@@ -1,4 +1,4 @@
-// crdt/store/scan.hpp – value types for catch-ups and streams: which records a scan selects, how far it has
+// crdt/shard/scan.hpp – value types for catch-ups and streams: which records a scan selects, how far it has
 // come, and where a link is in the change rings.
 #pragma once
 
@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "crdt/shard/outgoing.hpp"
 #include "crdt/stamps.hpp"
-#include "crdt/store/outgoing.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {

@@ -1,0 +1,65 @@
+// crdt/store/store_ownership.cpp – the store's side of sharing keys in a region: which entries this node owns, and
+// handing them over.
+#include "crdt/store/store.hpp"
+#include "crdt/store/store_hold.hpp"
+
+namespace geolru::crdt {
+
+void Store::share_keys(const std::shared_ptr<const Owners>& owners) {
+  shares_keys_.store(owners != nullptr, std::memory_order_relaxed);
+  each_shard([&](Shard& shard) { shard.set_owners(owners); });
+}
+
+bool Store::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out) {
+  const WallMs now = clock_.now(wall);
+  order.visits.resize(shards_.size());
+  if (order.shards_done == shards_.size()) {
+    if (order.band + 1 == UseOrder::bands) return true;
+    ++order.band;
+    order.shards_done = 0;
+  }
+  for (std::size_t looks = 0; looks < slots && order.shards_done < shards_.size();) {
+    UseOrder::Visit& visit = order.visits[order.turn];
+    if (visit.passes_ended == order.band) {
+      const std::lock_guard lock{shards_[order.turn]->mutex};
+      looks += shards_[order.turn]->walk_by_use(visit, now, out);
+      if (visit.passes_ended != order.band) ++order.shards_done;
+    }
+    order.turn = (order.turn + 1) % shards_.size();
+  }
+  return order.shards_done == shards_.size() && order.band + 1 == UseOrder::bands;
+}
+
+bool Store::has_spare_room(KeyHash hash) {
+  // A store has free space if more than 1/64 of its capacity is unused.
+  constexpr std::size_t free_share = 64;
+  const Slack free{.bytes = options_.capacity_bytes / free_share,
+                   .entries = options_.capacity_entries / free_share + 1};
+  if (!exceeds_capacity(live_.load(std::memory_order_relaxed), bytes_.load(std::memory_order_relaxed), free))
+    return true;
+  const Place place = placement_.place_of(hash);
+  const std::lock_guard lock{shards_[shard_of(place)]->mutex};
+  return shards_[shard_of(place)]->has_entries_to_spare(place);
+}
+
+void Store::own(KeyHash hash, unsigned band) {
+  const LockedKey locked{*this, lookup_key(hash)};
+  if (locked.known.cell) locked.shard.backdate(*locked.known.block(), band);
+}
+
+bool Store::protect_owned(ScanPoint& at, std::size_t slots) {
+  if (!shares_keys()) return true;
+  return scan_some(at, slots, [](const Shard& shard, const std::vector<Shard::Slot>& some) {
+    for (const Shard::Slot& slot : some) {
+      if (slot.cell && !slot.cell.block()->use().read && shard.owns(slot.meta.hash))
+        shard.backdate(*slot.cell.block(), 0);
+    }
+  });
+}
+
+void Store::disown(KeyHash hash) {
+  const LockedKey locked{*this, lookup_key(hash)};
+  if (const Block* block = locked.known.block()) block->note_use({.tick = block->use().tick, .read = false});
+}
+
+}  // namespace geolru::crdt
