@@ -26,9 +26,15 @@ class Origins {
     Hlc overrun;  ///< Upper bound on the stamps of the events that have left the change ring.
     /// Stubs with a later stamp are kept, whatever the shard's threshold.
     Hlc kept_above{~std::uint64_t{0}};
-    std::uint32_t held = 0;  ///< Number of entries and stubs.
     /// Number of writes from peers that were stored before a watermark covered them. Wraps around.
     std::uint32_t puts = 0;
+
+    /// Returns the number of entries and stubs.
+    [[nodiscard]] std::uint32_t held() const { return held_; }
+
+   private:
+    friend class Origins;
+    std::uint32_t held_ = 0;
   };
 
   [[nodiscard]] const Row& operator[](std::uint16_t number) const { return rows_[number]; }
@@ -36,6 +42,9 @@ class Origins {
   /// Returns the rows, indexed by origin number.
   [[nodiscard]] std::span<Row> rows() { return rows_; }
   [[nodiscard]] std::span<const Row> rows() const { return rows_; }
+  /// Called for each entry or stub of an origin that the shard gains or loses.
+  void hold(std::uint16_t number) { ++rows_[number].held_; }
+  void release(std::uint16_t number) { --rows_[number].held_; }
 
   /// Returns the number of an origin, and assigns one if necessary. If it throws std::bad_alloc, nothing has
   /// changed.
@@ -52,7 +61,8 @@ class Origins {
     } else {
       free_.pop_back();
     }
-    rows_[number] = {.origin = origin};
+    rows_[number] = {};
+    rows_[number].origin = origin;
     return number;
   }
   [[nodiscard]] std::optional<std::uint16_t> find(Origin origin) const {
@@ -62,6 +72,8 @@ class Origins {
   [[nodiscard]] bool is_full() const {
     return rows_.size() >= limits::origins_per_shard_max && free_.empty();
   }
+  /// Returns whether the origin has a number, or can be given one.
+  [[nodiscard]] bool can_add(Origin origin) const { return !is_full() || find(origin).has_value(); }
   /// Frees the number of an origin that has no entries or stubs.
   void retire(std::uint16_t number) {
     if (rows_[number].origin == Origin::none) return;
@@ -77,6 +89,13 @@ class Origins {
   }
   /// Returns an upper bound on the stamps of dropped origins' events that have left the ring.
   [[nodiscard]] Hlc dropped_overrun() const { return dropped_overrun_; }
+  /// Retires the origins that have no entries or stubs, and no write or GC horizon after `time`.
+  void retire_idle_since(WallMs time) {
+    for (std::size_t i = 0; i < rows_.size(); ++i) {
+      if (rows_[i].held_ == 0 && std::max(rows_[i].newest, rows_[i].gc_horizon).ms() <= time)
+        retire(static_cast<std::uint16_t>(i));
+    }
+  }
   /// Called when `dropped_overrun()` is past retention.
   void forget_dropped() { dropped_overrun_ = {}; }
 

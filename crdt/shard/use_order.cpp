@@ -1,10 +1,9 @@
-// crdt/shard/use_order.cpp – walks the values in order of use (see use_order.hpp), and places values that a
-// neighbour hands over into that order.
+// crdt/shard/use_order.cpp – walks the values of a shard in order of use.
 #include "crdt/shard/use_order.hpp"
 
 #include <algorithm>
 
-#include "crdt/shard/shard.hpp"
+#include "crdt/shard/shard_reader.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -13,10 +12,6 @@ namespace {
 constexpr std::size_t band_sample_size = 256;
 /// Number of index groups that a walk visits in one hold of a shard's lock.
 constexpr std::size_t groups_per_visit = 64;
-/// A shard has entries to spare if at least `spare_min` of `spare_sample_size` entries are unread. That is
-/// just above the share at which eviction stops preferring unread entries.
-constexpr std::size_t spare_sample_size = 64;
-constexpr std::size_t spare_min = 4;
 
 /// Returns whether `tick` is `mark` or later. Ticks wrap around, and no entry is older than half their range.
 bool is_at_or_after(std::uint32_t tick, std::uint32_t mark) {
@@ -36,10 +31,8 @@ bool is_in_pass(const UseOrder::Visit& visit, unsigned band, std::uint32_t tick)
   return age <= visit.age_max[band] && (band == 0 || age > visit.age_max[band - 1]);
 }
 
-}  // namespace
-
-void Shard::begin_pass_by_use(UseOrder::Visit& visit) {
-  const std::uint32_t now = count_tick();
+void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
+  const std::uint32_t now = shard.evictor().count_tick();
   visit.previous_pass = visit.passes_begun == 0 ? now : visit.pass;
   visit.pass = now;
   if (visit.passes_begun++ != 0) return;
@@ -47,9 +40,9 @@ void Shard::begin_pass_by_use(UseOrder::Visit& visit) {
   // The index is in the order of hashes, so its first entries are a random sample.
   std::array<std::uint32_t, band_sample_size + Index::cells_of(1)> ages{};
   std::size_t count = 0;
-  for (std::size_t group = 0; group < index_.groups() && count < band_sample_size; ++group) {
-    index_.visit_group(group, [&](const Index::Cell& cell) {
-      const std::uint32_t tick = time_of(cell.block()->use());
+  for (std::size_t group = 0; group < shard.index().groups() && count < band_sample_size; ++group) {
+    shard.index().visit_group(group, [&](const Index::Cell& cell) {
+      const std::uint32_t tick = shard.evictor().time_of(cell.block()->use());
       ages[count++] = is_at_or_after(tick, now) ? 0 : age_at(now, tick);
     });
   }
@@ -59,45 +52,24 @@ void Shard::begin_pass_by_use(UseOrder::Visit& visit) {
   visit.age_max.back() = EvictionPolicy::tick_mask;
 }
 
-std::size_t Shard::walk_by_use(UseOrder::Visit& visit, WallMs now, std::vector<Outgoing>& out) {
-  if (visit.passes_begun == visit.passes_ended) begin_pass_by_use(visit);
-  const std::size_t first = index_.home_of(visit.next);
-  const std::size_t end = std::min(first + groups_per_visit, index_.groups());
-  const PlaceRange range{visit.next, index_.begin_of(end)};
-  index_.visit_range(range, [&](const Index::Cell& cell) {
+}  // namespace
+
+std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::vector<Outgoing>& out) {
+  if (visit.passes_begun == visit.passes_ended) begin_pass_by_use(shard, visit);
+  const std::size_t first = shard.index().home_of(visit.next);
+  const std::size_t end = std::min(first + groups_per_visit, shard.index().groups());
+  const PlaceRange range{visit.next, shard.index().begin_of(end)};
+  shard.index().visit_range(range, [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
-    if (!is_in_pass(visit, visit.passes_ended, time_of(block.use()))) return;
-    const KeyHash hash = hash_of(block);
-    if (!range.holds(options_.placement.place_of(hash))) return;
-    const Meta meta = meta_of(block, hash);
-    if (value_to_send(meta, &block, now) != nullptr) out.push_back({meta, BlockRef::share(&block)});
+    if (!is_in_pass(visit, visit.passes_ended, shard.evictor().time_of(block.use()))) return;
+    const KeyHash hash = shard.options().hash_of(block);
+    if (!range.holds(shard.options().placement.place_of(hash))) return;
+    const Meta meta = shard.meta_of(block, hash);
+    if (shard.serves(meta, &block, now)) out.push_back({meta, BlockRef::share(&block)});
   });
   visit.next = range.end;
   if (range.end == Place{}) ++visit.passes_ended;
   return Index::cells_of(end - first);
-}
-
-// -- Values that change their owner ------------------------------------------------------------------------
-
-bool Shard::has_entries_to_spare(Place near) const {
-  std::size_t met = 0;
-  std::size_t unread = 0;
-  const std::size_t first = index_.home_of(near);
-  for (std::size_t i = 0; i < index_.groups() && met < spare_sample_size && unread < spare_min; ++i) {
-    index_.visit_group((first + i) % index_.groups(), [&](const Index::Cell& cell) {
-      ++met;
-      unread += cell.block()->use().read ? 0 : 1;
-    });
-  }
-  return shares_keys() && unread >= spare_min;
-}
-
-void Shard::backdate(const Block& block, unsigned band) const {
-  // The last uses of a shard's entries span at least one step of ticks per entry. Half a step more makes up
-  // for the ticks that the arriving values themselves count, so that a later band stays older than an earlier
-  // one.
-  const auto age = static_cast<std::uint32_t>(3 * live() * band / UseOrder::bands / 2 * tick_step_);
-  block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = true});
 }
 
 }  // namespace geolru::crdt

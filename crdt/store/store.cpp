@@ -268,6 +268,11 @@ bool Store::note_change(std::size_t shard) {
   return dirty_.fetch_or(bit, std::memory_order_acq_rel) == 0;
 }
 
+/// Must be called under the shard's lock after up to `added` stubs were added.
+void Store::trim_stubs(Shard& shard, std::size_t added) {
+  note_gc_horizon(shard.stubs().trim(clock_.last().ms(), added));
+}
+
 void Store::note_gc_horizon(Hlc gc_horizon) {
   if (gc_horizon.is_zero()) return;
   std::uint64_t highest = gc_horizon_max_.load(std::memory_order_relaxed);
@@ -292,18 +297,18 @@ void Store::sweep(std::size_t slots, WallMs wall) {
     Debt debt;
     {
       Hold shard{*this, sweep_shard_};
-      const std::size_t stubs = shard->stubs();
+      const std::size_t stubs = shard->stubs().size();
       // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind while stubs are
       // sifted.
       const std::size_t looks =
-          std::max(step, shard->is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
+          std::max(step, shard->stubs().is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
       const bool is_swept = shard->sweep(now, looks);
-      note_gc_horizon(shard->trim_stubs(now, step));
-      done = is_swept && shard->is_sifted() ? done + 1 : 0;
+      trim_stubs(*shard, step);
+      done = is_swept && shard->stubs().is_sifted() ? done + 1 : 0;
       debt = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
-      step = std::max(looks, stubs - std::min(stubs, shard->stubs()));
-      if (shard->is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
+      step = std::max(looks, stubs - std::min(stubs, shard->stubs().size()));
+      if (shard->index().is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
     // The stubs of expired entries may take more memory than the entries did.
     if (over_capacity()) evict_to_fit(sweep_shard_, nullptr, debt);

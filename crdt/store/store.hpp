@@ -411,6 +411,7 @@ class Store {
   void give_up(const Load& load);
   [[nodiscard]] bool lift_above_tags(Load::Begun& load, const Tags& tags);
   std::optional<Loaded> store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall);
+  void trim_stubs(Shard& shard, std::size_t added = 1);
   void note_gc_horizon(Hlc gc_horizon);
   bool note_change(std::size_t shard);
   void spread_clear(Version version, bool is_local);

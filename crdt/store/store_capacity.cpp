@@ -56,7 +56,7 @@ std::optional<Absence> Store::why_no_space(const LookupKey& key, std::size_t byt
 /// Called after a write, under the shard's lock. Trims the shard's stubs, and evicts from the shard if the
 /// store is over capacity. Returns the quota that is left to free after the lock is released.
 Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
-  note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
+  trim_stubs(*shard);
   Debt debt = shard.publish();
   debt.checks_compaction =
       written != nullptr && shard->is_check_due(written->footprint(), check_interval_bytes_);
@@ -87,7 +87,7 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
   // The entry just written goes last: only when nothing else is left to go, stubs over their budget included.
   for (std::size_t i = 0; i < shards_.size() && over_capacity(); ++i) {
     const Hold shard{*this, i};
-    note_gc_horizon(shard->trim_stubs(clock_.last().ms(), shard->stubs() + 1));
+    trim_stubs(*shard, shard->stubs().size() + 1);
   }
   evict_but(preferred, nullptr, MayGo::any, debt);
 }
@@ -106,7 +106,7 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
     if (known.cell && shard->meta_of(key, known).stamp == meta.stamp && !known.block()->use().read) {
       shard->make_stub(known.cell, Absence::turned_away);
       ++shard->turned_away;
-      note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
+      trim_stubs(*shard);
     }
   }
   evict_to_fit(index, nullptr, debt);
@@ -164,8 +164,8 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
     evicted += count;
   } while (evicted < evictions_per_hold && debt.bytes > 0 && shard.over_capacity());
   if (evicted != 0) {
-    note_gc_horizon(shard->trim_stubs(now, evicted));
-    if (shard->is_sparse()) shard->shrink_index();
+    trim_stubs(*shard, evicted);
+    if (shard->index().is_sparse()) shard->shrink_index();
   } else if (shard->live() >= enough) {
     ++debt.failed_searches;
   }
@@ -182,7 +182,7 @@ void Store::help_moving(std::size_t bytes) {
     if (!shard->is_moving()) continue;
     idle = 0;
     shard->move_leaving(left);
-    note_gc_horizon(shard->trim_stubs(clock_.last().ms()));
+    trim_stubs(*shard);
     if (!shard->is_moving()) shards_moving_.fetch_sub(1, std::memory_order_release);
   }
 }

@@ -108,7 +108,7 @@ struct Store::LockedKey {
 /// lock. Returns true at the end of the store.
 template <typename Visit>
 bool Store::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
-  std::vector<Shard::Slot> some;
+  std::vector<Slot> some;
   while (at.shard < shards_.size()) {
     if (slots == 0) return false;
     const std::size_t step = std::min(slots, limits::slots_per_hold_max);

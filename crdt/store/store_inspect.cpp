@@ -20,8 +20,8 @@ void Fingerprint::add(const Meta& meta, std::uint64_t key) {
 }
 
 bool Store::resume(AuditSums& sums, std::size_t slots) {
-  return scan_some(sums.at, slots, [&](const Shard&, const std::vector<Shard::Slot>& some) {
-    for (const Shard::Slot& slot : some) {
+  return scan_some(sums.at, slots, [&](const Shard&, const std::vector<Slot>& some) {
+    for (const Slot& slot : some) {
       if (!sums.range.holds(slot.meta)) continue;
       sums.of_parts[sums.range.part_of(slot.meta.hash)].add(slot.meta, sums.key);
     }
@@ -29,8 +29,8 @@ bool Store::resume(AuditSums& sums, std::size_t slots) {
 }
 
 bool Store::resume(AuditList& list, std::size_t slots) {
-  return scan_some(list.at, slots, [&](const Shard&, const std::vector<Shard::Slot>& some) {
-    for (const Shard::Slot& slot : some) {
+  return scan_some(list.at, slots, [&](const Shard&, const std::vector<Slot>& some) {
+    for (const Slot& slot : some) {
       if (!list.range.holds(slot.meta) || list.records.size() == list.most) continue;
       if (std::ranges::binary_search(list.parts, list.range.part_of(slot.meta.hash)))
         list.records.push_back({slot.meta, {}});
@@ -56,12 +56,11 @@ Fingerprint Store::fingerprint(const Stamps& above, const Stamps& up_to, std::ui
 
 void Store::for_each(const std::function<void(const Outgoing&)>& visit) {
   each_shard([&](const Shard& shard) {
-    std::vector<Shard::Slot> some;
+    std::vector<Slot> some;
     Place from{};
     do {
       from = shard.list_slots(from, limits::slots_per_hold_max, some);
-      for (const Shard::Slot& slot : some)
-        visit({slot.meta, BlockRef::share(slot.cell ? slot.cell.block() : nullptr)});
+      for (const Slot& slot : some) visit({slot.meta, BlockRef::share(slot.block())});
     } while (from != Place{});
   });
 }
@@ -70,7 +69,7 @@ Explanation Store::explain(std::string_view key, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(hash(key), key)};
   const Known& known = locked.known;
-  const bool is_served = known.cell && locked.shard.serves(*known.block(), now);
+  const bool is_served = known.cell && locked.shard.serves(locked.meta(), known.block(), now);
   const Version last = std::max(locked.shard.cleared(), known ? locked.meta().version() : Version{});
   if (const auto load = oversize_load(locked.key.hash, last, now); load && !is_served)
     return {.state = Explanation::State::absent,
@@ -121,15 +120,15 @@ StoreStats Store::stats() {
     const std::lock_guard lock{shard->mutex};
     sum.live += shard->live();
     in_arena += shard->bytes_in_arena();
-    sum.stubs += shard->count_stubs();
+    sum.stubs += shard->stubs().count();
     sum.dropped += shard->slots_dropped();
     sum.misses += shard->misses.load(std::memory_order_relaxed);
-    sum.evictions += shard->evictions;
-    sum.expirations += shard->expirations;
-    sum.stubs_dropped += shard->stubs_dropped;
+    sum.evictions += shard->evictor().evictions();
+    sum.expirations += shard->expirations();
+    sum.stubs_dropped += shard->stubs().dropped();
     sum.turned_away += shard->turned_away;
     sum.shards_walked += shard->scanned;
-    if (const Hlc stamp = shard->oldest_stub(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
+    if (const Hlc stamp = shard->stubs().oldest(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
   }
   // The arena does not count blocks that lie on the heap.
   sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena +
@@ -150,7 +149,7 @@ std::string_view Store::check() {
     if (const std::string_view wrong = shard->check(); !wrong.empty()) return wrong;
     bytes += shard->bytes();
     live += shard->live();
-    reserved += shard->reserve_bytes();
+    reserved += shard->stubs().loan() + shard->unsent().bytes();
   }
   if (reserved != reserve_->taken() || reserved > options_.reserve_bytes) return "the reserve";
   if (!arena_->is_consistent()) return "the arena";

@@ -21,13 +21,13 @@ void Store::note_tag_erase(const Meta& erase) {
 }
 
 void Store::remove_tag_erased(WallMs wall) {
-  const WallMs now = clock_.now(wall);
-  const auto remove = [&](Shard& shard, const std::vector<Shard::Slot>& some) {
-    for (const Shard::Slot& slot : some) {
+  static_cast<void>(clock_.now(wall));
+  const auto remove = [&](Shard& shard, const std::vector<Slot>& some) {
+    for (const Slot& slot : some) {
       if (slot.cell && shard.is_tag_erased(*slot.cell.block(), slot.meta.as_of))
         shard.make_stub(slot.cell, Absence::tag_erased);
     }
-    note_gc_horizon(shard.trim_stubs(now, limits::slots_per_hold_max));
+    trim_stubs(shard, limits::slots_per_hold_max);
   };
   for (ScanPoint at; !scan_some(at, limits::slots_per_hold_max, remove);) {
     // Stubs may take more memory than the entries did.

@@ -38,7 +38,7 @@ Listing Store::list(std::uint64_t position, std::size_t count, std::string_view 
   const std::size_t step = std::clamp(count, listing_step_min, limits::slots_per_hold_max);
   Listing listing;
   ScanPoint at = point_at(position);
-  std::vector<Shard::Slot> slots;
+  std::vector<Slot> slots;
   for (std::size_t looks = 0; at.shard < shards_.size(); looks += std::max(step, slots.size())) {
     if (looks >= listing_looks_min && looks / looks_per_listed >= count) {
       listing.next = position_of(at);
@@ -46,9 +46,9 @@ Listing Store::list(std::uint64_t position, std::size_t count, std::string_view 
     }
     const Hold shard{*this, at.shard};
     const Place end = shard->list_slots(at.from, step, slots);
-    std::ranges::sort(slots, {}, &Shard::Slot::place);
-    for (const Shard::Slot& slot : slots) {
-      const Block* const block = slot.cell ? slot.cell.block() : nullptr;
+    std::ranges::sort(slots, {}, &Slot::place);
+    for (const Slot& slot : slots) {
+      const Block* const block = slot.block();
       if (block == nullptr || !shard->is_hit(*block, now) || !block->key().starts_with(prefix)) continue;
       // A position is rounded down, so the call must not end before it has advanced.
       const std::uint64_t here = position_of({at.shard, slot.place});

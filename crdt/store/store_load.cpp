@@ -28,8 +28,8 @@ std::variant<BlockRef, Load> Store::find_or_begin_load(std::string_view key,
   const LockedKey locked{*this, lookup_key(hash(key), key)};
   const WallMs now = clock_.now(wall);
   const Block* held = locked.known.block();
-  if (held != nullptr && locked.shard.serves(*held, now) && held->key() == key && held->fresh_until() > now &&
-      (held->is_absent() || held->value() != rejected))
+  if (held != nullptr && locked.shard.serves(locked.meta(), held, now) && held->key() == key &&
+      held->fresh_until() > now && (held->is_absent() || held->value() != rejected))
     return BlockRef::share(held);
   return begin_load(locked, wall);
 }

@@ -1,5 +1,6 @@
 // crdt/store/store_ownership.cpp – the store's side of sharing keys in a region: which entries this node owns, and
 // handing them over.
+#include "crdt/shard/shard_reader.hpp"
 #include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 
@@ -7,7 +8,7 @@ namespace geolru::crdt {
 
 void Store::share_keys(const std::shared_ptr<const Owners>& owners) {
   shares_keys_.store(owners != nullptr, std::memory_order_relaxed);
-  each_shard([&](Shard& shard) { shard.set_owners(owners); });
+  each_shard([&](Shard& shard) { shard.evictor().set_owners(owners); });
 }
 
 bool Store::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out) {
@@ -22,7 +23,7 @@ bool Store::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::ve
     UseOrder::Visit& visit = order.visits[order.turn];
     if (visit.passes_ended == order.band) {
       const std::lock_guard lock{shards_[order.turn]->mutex};
-      looks += shards_[order.turn]->walk_by_use(visit, now, out);
+      looks += crdt::walk_by_use(*shards_[order.turn], visit, now, out);
       if (visit.passes_ended != order.band) ++order.shards_done;
     }
     order.turn = (order.turn + 1) % shards_.size();
@@ -39,20 +40,20 @@ bool Store::has_spare_room(KeyHash hash) {
     return true;
   const Place place = placement_.place_of(hash);
   const std::lock_guard lock{shards_[shard_of(place)]->mutex};
-  return shards_[shard_of(place)]->has_entries_to_spare(place);
+  return shards_[shard_of(place)]->evictor().has_entries_to_spare(place);
 }
 
 void Store::own(KeyHash hash, unsigned band) {
   const LockedKey locked{*this, lookup_key(hash)};
-  if (locked.known.cell) locked.shard.backdate(*locked.known.block(), band);
+  if (locked.known.cell) locked.shard.evictor().backdate(*locked.known.block(), band, UseOrder::bands);
 }
 
 bool Store::protect_owned(ScanPoint& at, std::size_t slots) {
   if (!shares_keys()) return true;
-  return scan_some(at, slots, [](const Shard& shard, const std::vector<Shard::Slot>& some) {
-    for (const Shard::Slot& slot : some) {
-      if (slot.cell && !slot.cell.block()->use().read && shard.owns(slot.meta.hash))
-        shard.backdate(*slot.cell.block(), 0);
+  return scan_some(at, slots, [](Shard& shard, const std::vector<Slot>& some) {
+    for (const Slot& slot : some) {
+      if (slot.cell && !slot.cell.block()->use().read && shard.evictor().owns(slot.meta.hash))
+        shard.evictor().backdate(*slot.cell.block(), 0, 1);
     }
   });
 }

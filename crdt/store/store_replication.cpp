@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "crdt/limits.hpp"
-#include "crdt/shard/shard.hpp"
+#include "crdt/shard/shard_reader.hpp"
 #include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 
@@ -88,7 +88,7 @@ bool Store::is_outdated(const ApplyRules& rules) const {
     const Streams streams = rules.relay ? Streams::relays : Streams::nobody;
     if (rules.confirms != Confirming{}) shard->prepare_confirming();
     if (wins) {
-      if (!shard->can_add_origin(meta.stamp.origin)) return Applied::refused;
+      if (!shard->origins().can_add(meta.stamp.origin)) return Applied::refused;
       if (meta.version() <= shard->cleared()) block = {};
       Absence absence = meta.as_of <= rules.unsafe_up_to ? Absence::doubtful : Absence::never_came;
       if (block && shard->is_tag_erased(*block, meta.as_of)) {
@@ -111,11 +111,11 @@ bool Store::is_outdated(const ApplyRules& rules) const {
     const bool is_held_there = in.has_value || in.is_held || in.large_bytes != 0;
     if (rules.confirms != Confirming{} && is_held_there) {
       const Known held = wins ? shard->find(key) : known;
-      if (held.cell && shard->version_of(*held.block()) == meta.version())
+      if (held.cell && shard->meta_of(key, held).version() == meta.version())
         shard->confirm(held.cell, rules.confirms);
     }
     if (applied != Applied::unchanged) {
-      if (applied == Applied::stored && !rules.is_missed) may_go = shard->may_go_for(meta.hash);
+      if (applied == Applied::stored && !rules.is_missed) may_go = shard->evictor().may_go_for(meta.hash);
       debt = settle(shard, put, may_go);
     }
   }
@@ -126,17 +126,17 @@ bool Store::is_outdated(const ApplyRules& rules) const {
 }
 
 void Store::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
-  each_shard([&](Shard& shard) { shard.keep_uncovered(watermarks); });
+  each_shard([&](Shard& shard) { shard.stubs().keep_uncovered(watermarks); });
 }
 
 void Store::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged) {
-  each_shard([&](Shard& shard) { shard.keep_unacknowledged(acknowledged); });
+  each_shard([&](Shard& shard) { shard.stubs().keep_unacknowledged(acknowledged); });
 }
 
 StubPressure Store::stub_pressure() {
   StubPressure most;
   each_shard([&](const Shard& shard) {
-    const StubPressure own = shard.stub_pressure();
+    const StubPressure own = shard.stubs().pressure();
     most = {std::max(most.level, own.level), std::max(most.horizon, own.horizon)};
   });
   return most;
@@ -154,7 +154,7 @@ bool Store::has_unsent_values() const {
 std::optional<Version> Store::wanted(KeyHash key_hash, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(key_hash)};
-  if (!locked.known && locked.shard.shares_keys()) return Version{};
+  if (!locked.known && locked.shard.evictor().shares_keys()) return Version{};
   if (!locked.shard.may_revive(locked.known, now)) return std::nullopt;
   return locked.meta().version();
 }
@@ -162,11 +162,11 @@ std::optional<Version> Store::wanted(KeyHash key_hash, WallMs wall) {
 bool Store::may_be_wanted(KeyHash key_hash, WallMs wall) {
   const LookupKey key = lookup_key(key_hash);
   Shard& shard = *shards_[shard_of(key.place)];
-  if (!shares_keys() && !shard.may_have_stubs()) return false;
+  if (!shares_keys() && !shard.stubs().may_have_stubs()) return false;
   const std::unique_lock lock{shard.mutex, std::try_to_lock};
   if (!lock) return true;
   const Known known = shard.find(key);
-  return (!known && shard.shares_keys()) || shard.may_revive(known, clock_.now(wall));
+  return (!known && shard.evictor().shares_keys()) || shard.may_revive(known, clock_.now(wall));
 }
 
 bool Store::awaits(KeyHash key_hash, Version version, WallMs wall) {
@@ -199,7 +199,7 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
     if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_up_to) return Applied::unchanged;
     if (refusal == Absence::turned_away) return Applied::unchanged;
     if (refusal) {
-      shard->note_absence(known, *refusal);
+      shard->stubs().note_absence(*known.stub, *refusal);
     } else {
       if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
         block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load, in.attributes)};
@@ -207,7 +207,7 @@ Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) 
                           {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
       if (rules.relay) note_change(index);
     }
-    if (!rules.is_missed && !refusal) may_go = shard->may_go_for(in.meta.hash);
+    if (!rules.is_missed && !refusal) may_go = shard->evictor().may_go_for(in.meta.hash);
     debt = settle(shard, put, may_go);
   }
   admit(index, key, put, meta, may_go, debt);
@@ -218,7 +218,7 @@ Scan Store::begin_scan(ScanFilter filter, const Visited& visited) {
   Scan scan{.filter = std::move(filter)};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const std::lock_guard lock{shards_[i]->mutex};
-    scan.visits.push_back(shards_[i]->begin_visit(visited, i));
+    scan.visits.push_back(begin_visit(*shards_[i], visited, i));
   }
   return scan;
 }
@@ -239,12 +239,12 @@ Visited Store::visited(const Scan& scan) const {
 
 bool Store::scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc unsafe_up_to) {
   scan.looks = 0;
-  Shard::ScanStep step{.now = clock_.now(wall), .unsafe_up_to = unsafe_up_to, .bytes = bytes, .out = out};
+  ScanStep step{.now = clock_.now(wall), .unsafe_up_to = unsafe_up_to, .bytes = bytes, .out = out};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     for (bool done = false; !done;) {
       if (step.bytes == 0 || scan.looks >= limits::slots_per_turn_max) return false;
       const std::lock_guard lock{shards_[i]->mutex};
-      done = shards_[i]->scan(scan, scan.visits[i], step);
+      done = continue_visit(*shards_[i], scan, scan.visits[i], step);
     }
   }
   return true;
@@ -255,7 +255,7 @@ Stamps Store::end_scan(Scan scan, RingCursor& cursor) {
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     Scan::Visit& visit = scan.visits[i];
     const std::lock_guard lock{shards_[i]->mutex};
-    if (visit.phase != Scan::Visit::Phase::done) shards_[i]->end_visit(scan, visit);
+    if (visit.phase != Scan::Visit::Phase::done) end_visit(*shards_[i], scan, visit);
     cursor.next.push_back(visit.ring_head);
   }
   cursor.end = cursor.next;
@@ -277,7 +277,8 @@ std::uint64_t Store::head(std::size_t shard, bool is_dirty) const {
 Drained Store::drain(std::size_t shard, RingCursor& cursor, Changes which, std::size_t& bytes,
                      std::vector<Outgoing>& out) {
   const std::lock_guard lock{shards_[shard]->mutex};
-  return shards_[shard]->drain(cursor.next[shard], cursor.end[shard], which, bytes, clock_.last().ms(), out);
+  return crdt::drain(*shards_[shard], cursor.next[shard], cursor.end[shard], which, bytes, clock_.last().ms(),
+                     out);
 }
 
 Stamps Store::gc_horizons() {
@@ -317,11 +318,11 @@ bool Store::evict_origins(const PriorityOf& priority_of) {
   const Lock upkeep{upkeep_mutex_};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
-    if (!shard->is_full_of_origins()) continue;
+    if (!shard->origins().is_full()) continue;
     // Allocates first, so that the GC horizon cannot be lost.
     adopted_gc_horizons_.reserve(adopted_gc_horizons_.size() + 1);
     const Hlc highest = shard->drop_origins(limits::origins_dropped_at_once, priority_of);
-    has_dropped = has_dropped || !shard->is_full_of_origins();
+    has_dropped = has_dropped || !shard->origins().is_full();
     if (!highest.is_zero()) raise_stamp(adopted_gc_horizons_, Origin::others, highest);
     note_gc_horizon(highest);
   }
@@ -338,9 +339,9 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
     const auto after = std::ranges::upper_bound(confirmed, part, {}, &ConfirmingRanges::value_type::first);
     return after != confirmed.begin() && part <= std::prev(after)->second;
   };
-  return scan_some(at, slots, [&](Shard& shard, const std::vector<Shard::Slot>& some) {
+  return scan_some(at, slots, [&](Shard& shard, const std::vector<Slot>& some) {
     shard.prepare_confirming();  // Needed even if nothing was confirmed: it keeps the index from shrinking.
-    for (const Shard::Slot& slot : some) {
+    for (const Slot& slot : some) {
       if (slot.meta.as_of > up_to) continue;
       shard.unsent().discard(slot.place);
       if (!slot.cell || contains(shard.confirmed(slot.cell))) continue;
@@ -348,7 +349,7 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
       shard.make_stub(slot.cell, Absence::doubtful);
     }
     // The count is the most stubs that this batch can have added.
-    note_gc_horizon(shard.trim_stubs(clock_.last().ms(), limits::slots_per_hold_max));
+    trim_stubs(shard, limits::slots_per_hold_max);
   });
 }
 
@@ -389,7 +390,7 @@ std::vector<Origin> Store::origins_held() {
   std::vector<Origin> held;
   each_shard([&](const Shard& shard) {
     for (const Origins::Row& row : shard.origins().rows()) {
-      if (row.held != 0) held.push_back(row.origin);
+      if (row.held() != 0) held.push_back(row.origin);
     }
   });
   std::ranges::sort(held);
@@ -405,7 +406,7 @@ OrphanSummary Store::orphan_summary(Origin origin, Hlc above) {
     const Origins::Row& row = shard.origins()[*number];
     // Counts every shard: a sum that could fall as `above` rises might hide a new write.
     summary.puts += row.puts;
-    if (row.held != 0 && row.newest > above) summary.newest = std::max(summary.newest, row.newest);
+    if (row.held() != 0 && row.newest > above) summary.newest = std::max(summary.newest, row.newest);
   });
   return summary.empty() ? OrphanSummary{} : summary;
 }
@@ -438,15 +439,14 @@ std::optional<Outgoing> Store::give(KeyHash key_hash, WallMs wall) {
   if (!locked.known) return std::nullopt;
   const Block* block = locked.shard.value_to_send(locked.meta(), locked.known.block(), clock_.now(wall));
   if (block == nullptr) return std::nullopt;
-  locked.shard.note_given(*block, key_hash);
+  locked.shard.evictor().note_given(*block, key_hash);
   return Outgoing{locked.meta(), BlockRef::share(block)};
 }
 
 bool Store::serves(const Outgoing& held, WallMs wall) {
   Shard& shard = *shards_[shard_of(held.meta.hash)];
   const std::lock_guard lock{shard.mutex};
-  return held.block && held.meta.expires() > clock_.now(wall) && held.meta.version() > shard.cleared() &&
-         !shard.is_tag_erased(*held.block, held.meta.as_of) && !shard.withholds(held.meta.as_of);
+  return shard.serves(held.meta, held.block.get(), clock_.now(wall));
 }
 
 }  // namespace geolru::crdt

@@ -1,4 +1,4 @@
-// crdt/shard/shard_forgetting.cpp – which stubs a shard forgets when it has too many.
+// crdt/shard/stub_ledger.cpp – adds stubs, and chooses which to forget when there are too many.
 //
 // A peer that lacks a forgotten write has to drop every older value that this node cannot confirm. So the
 // shard tries these steps in order, and forgets the oldest stubs first within each:
@@ -7,11 +7,10 @@
 //   2. Borrow memory from the store's reserve, and forget nothing.
 //   3. Forget stubs that this node's watermarks cover. The peers that lack them have to resync.
 //   4. Forget any stubs, if at least half are uncovered. If their origin is dead, all nodes have to resync.
-#include <algorithm>
-#include <array>
-#include <utility>
+#include "crdt/shard/stub_ledger.hpp"
 
-#include "crdt/shard/shard.hpp"
+#include <new>
+#include <utility>
 
 namespace geolru::crdt {
 namespace {
@@ -20,12 +19,15 @@ namespace {
 constexpr std::size_t stubs_few = 64;
 /// An eighth of the stubs is forgotten at once, so that a pass over the buckets removes many stubs from each.
 constexpr std::size_t forgotten_share = 8;
-/// `trim_stubs` sifts one bucket per this many added stubs. Sifting a bucket removes more stubs than that.
+/// `trim` sifts one bucket per this many added stubs. Sifting a bucket removes more stubs than that.
 constexpr std::size_t added_per_bucket_sifted = 4;
 /// A loan covers this fraction more than is needed, so that the stubs are not sampled again for each new one.
 constexpr std::size_t loan_ahead_share = 16;
 /// After a sample that changed nothing, the next is taken when the stubs have grown by this fraction.
 constexpr std::size_t growth_between_samples_share = 64;
+/// If there are many stubs, they may outlive their retention by 1/256 of it, so that the sweep need not sift
+/// them continuously.
+constexpr int overdue_share = 256;
 
 constexpr Hlc any_stamp{~std::uint64_t{0}};
 
@@ -33,21 +35,82 @@ constexpr Hlc any_stamp{~std::uint64_t{0}};
 
 /// The stamps of those stubs in a uniform sample that one step may forget. Places are random, so the first
 /// buckets of the table are a fair sample.
-struct Shard::StubSample {
+struct StubLedger::StubSample {
   std::array<Hlc, StubTable::sample_max> stamps;
   std::size_t count = 0;       // Number of elements used in `stamps`.
   std::size_t sampled = 0;     // Number of stubs in the sample, forgettable or not.
   std::size_t old_others = 0;  // Stubs that the step may not forget, although they are old enough.
 };
 
-Hlc Shard::forgettable_up_to(Origin origin, Forgets which) const {
+/// `spot` must come from `StubTable::prepare` or `prepare_new`.
+void StubLedger::add_stub(const StubTable::Spot& spot, const Stub& stub) {
+  stubs_.put(spot, stub);
+  oldest_ = size() == 1 ? stub.stamp : std::min(oldest_, stub.stamp);
+  met_oldest_ = std::min(met_oldest_, stub.stamp);
+  counter_max_ = std::max(counter_max_, stub.stamp.counter());
+  Origins::Row& row = origins_[stub.origin];
+  origins_.hold(stub.origin);
+  row.newest_stub = std::max(row.newest_stub, stub.stamp);
+  row.oldest_stub = std::min(row.oldest_stub, stub.stamp);
+  publish_size();
+}
+
+void StubLedger::put(const StubTable::Spot& spot, const Stub& stub, const Known& known) {
+  const bool joins_stubs = !is_forgotten(stub);
+  if (known.stub) {
+    origins_.release(known.stub->origin);
+    if (!joins_stubs) stubs_.erase(spot);
+  }
+  if (joins_stubs) return add_stub(spot, stub);
+  forget_at_once(stub);
+}
+
+[[gnu::flatten, gnu::noinline]] void StubLedger::add(StubBatch& batch) {
+  for (const auto& [stub, bucket] : batch.staged()) {
+    try {
+      add_stub(stubs_.prepare_new(stub, bucket), stub);
+    } catch (const std::bad_alloc&) {
+      unsent_.discard(stub.place);
+      forget_at_once(stub);
+    }
+  }
+  batch.clear();
+}
+
+void StubLedger::forget_at_once(const Stub& stub) {
+  raise_gc_horizon(origins_[stub.origin], stub.stamp);
+  ++stubs_dropped_;
+}
+
+[[gnu::noinline]] void StubLedger::erase(const StubTable::Spot& spot, const Stub& stub) {
+  stubs_.erase(spot);
+  origins_.release(stub.origin);
+  publish_size();
+}
+
+void StubLedger::set_clear(const std::optional<Stub>& clear) {
+  if (clear_) origins_.release(clear_->origin);
+  clear_ = clear;
+  if (clear_) origins_.hold(clear_->origin);
+}
+
+void StubLedger::drop_origins(const std::vector<bool>& goes, Hlc highest) {
+  std::vector<Stub> stubs;
+  stubs_.visit({}, [&](const Stub& stub) {
+    if (goes[stub.origin]) stubs.push_back(stub);
+  });
+  for (const Stub& stub : stubs) erase(stubs_.locate(stub.place), stub);
+  dropped_gc_horizon_ = std::max(dropped_gc_horizon_, highest);
+}
+
+Hlc StubLedger::forgettable_up_to(Origin origin, Forgets which) const {
   if (which == Forgets::any) return any_stamp;
   if (!acknowledged_) return watermark_of(origin);
   const Hlc acknowledged = find_stamp(*acknowledged_, origin);
   return which == Forgets::covered ? std::max(acknowledged, watermark_of(origin)) : acknowledged;
 }
 
-Shard::StubSample Shard::sample_stubs(Forgets which, Hlc old) const {
+StubLedger::StubSample StubLedger::sample_stubs(Forgets which, Hlc old) const {
   StubSample sample;
   std::optional<std::uint16_t> origin;
   Hlc up_to;
@@ -65,7 +128,7 @@ Shard::StubSample Shard::sample_stubs(Forgets which, Hlc old) const {
 
 /// Forgets the oldest `share` stubs of a sample and all that are as old, but none stamped after `at_most`.
 /// Returns false if that would forget nothing.
-bool Shard::forget_oldest(StubSample& sample, std::size_t share, Forgets which, Hlc at_most) {
+bool StubLedger::forget_oldest(StubSample& sample, std::size_t share, Forgets which, Hlc at_most) {
   if (sample.count == 0) return false;
   Hlc* const first = sample.stamps.data();
   Hlc* const last = first + std::clamp<std::size_t>(share, 1, sample.count) - 1;
@@ -78,15 +141,15 @@ bool Shard::forget_oldest(StubSample& sample, std::size_t share, Forgets which, 
 
 /// Returns an upper bound on the stamps of all stubs up to the millisecond `ms`. The bound is kept tight,
 /// because it becomes a GC horizon, and GC horizons advance the clocks of other nodes.
-Hlc Shard::end_of_stubs(WallMs ms) const { return Hlc::at(ms, counter_max_); }
+Hlc StubLedger::end_of_stubs(WallMs ms) const { return Hlc::at(ms, counter_max_); }
 
-void Shard::raise_gc_horizon(Origins::Row& row, Hlc to) {
+void StubLedger::raise_gc_horizon(Origins::Row& row, Hlc to) {
   if (to <= row.gc_horizon) return;
   row.gc_horizon = to;
   risen_ = std::max(risen_, to);
 }
 
-void Shard::raise_threshold(Hlc to, Forgets which) {
+void StubLedger::raise_threshold(Hlc to, Forgets which) {
   threshold_ = std::max(threshold_, to);
   for (Origins::Row& row : origins_.rows()) {
     row.kept_above = std::max(forgettable_up_to(row.origin, Forgets::acknowledged),
@@ -99,34 +162,34 @@ void Shard::raise_threshold(Hlc to, Forgets which) {
   begin_sifting();
 }
 
-void Shard::begin_sifting() {
+void StubLedger::begin_sifting() {
   sifted_ = Place{};
   is_sifted_ = false;
   met_oldest_ = Hlc{~std::uint64_t{0}};
 }
 
-[[gnu::flatten]] void Shard::sift_next(WallMs now) {
+[[gnu::flatten]] void StubLedger::sift_next(WallMs now) {
   // A later stub neither goes, nor is the oldest that stays.
   const Hlc up_to =
       std::max({threshold_, Hlc::at(std::max(now - options_.retention, WallMs{})), met_oldest_});
   sifted_ = stubs_.sift(sifted_, up_to, [&](const Stub& stub) {
     const bool is_dropped = is_forgotten(stub);
-    if (!is_dropped && !is_past_retention(stub.stamp, now)) {
+    if (!is_dropped && !options_.is_past_retention(stub.stamp, now)) {
       met_oldest_ = std::min(met_oldest_, stub.stamp);
       return false;
     }
-    if (is_dropped) ++stubs_dropped;
-    --origins_[stub.origin].held;
+    if (is_dropped) ++stubs_dropped_;
+    origins_.release(stub.origin);
     return true;
   });
   is_sifted_ = sifted_ == Place{};
   if (is_sifted_) oldest_ = met_oldest_;
   repay_loan();
-  has_stubs_.store(stubs_.size() != 0, std::memory_order_relaxed);
+  publish_size();
 }
 
 /// Returns false if the reserve is full. Unsent values give way to the loan.
-bool Shard::borrow(std::size_t bytes) {
+bool StubLedger::borrow(std::size_t bytes) {
   bytes += std::max((loan_ + bytes) / loan_ahead_share, StubBudget::bytes_typical);
   unsent_.evict_to_fit(bytes);
   if (!reserve_.take(bytes, Reserve::For::stubs)) return false;
@@ -136,7 +199,7 @@ bool Shard::borrow(std::size_t bytes) {
 
 /// Gives back the part of the loan that the stubs no longer fill, so this never moves bytes into the
 /// capacity.
-void Shard::repay_loan() {
+void StubLedger::repay_loan() {
   if (loan_ == 0) return;
   const std::size_t excess = options_.stubs.excess(stubs_.bytes(), stubs_.size());
   const std::size_t kept = std::min(loan_, excess + excess / loan_ahead_share);
@@ -145,7 +208,7 @@ void Shard::repay_loan() {
 }
 
 /// Takes one of the steps at the top of this file. Returns false if the stubs can stay as they are.
-bool Shard::relieve_stubs(WallMs now) {
+bool StubLedger::relieve_stubs(WallMs now) {
   const StubBudget& budget = options_.stubs;
   const bool presses = do_stubs_press();
   const Hlc old = presses || budget.age_min == Ms{0} ? any_stamp : end_of_stubs(now - budget.age_min);
@@ -155,7 +218,7 @@ bool Shard::relieve_stubs(WallMs now) {
 
   // A pass over all buckets pays off only if it frees a good share of the stubs. A loan is repaid at once,
   // even by forgetting young stubs.
-  const std::size_t to_repay = loan_ != 0 ? budget.excess(stubs_.bytes(), stubs()) : 0;
+  const std::size_t to_repay = loan_ != 0 ? budget.excess(stubs_.bytes(), size()) : 0;
   const std::size_t share =
       std::max(sample.count / forgotten_share, sample.sampled * to_repay / stubs_.bytes());
   if (sample.count * forgotten_share >= sample.sampled &&
@@ -166,7 +229,7 @@ bool Shard::relieve_stubs(WallMs now) {
   const std::size_t waiting = old == any_stamp ? sample.sampled : sample.old_others;
   const std::size_t needed =
       presses ? stubs_.bytes() - budget.bytes_hard
-              : budget.excess(stubs_.bytes() * waiting / sample.sampled, stubs() * waiting / sample.sampled);
+              : budget.excess(stubs_.bytes() * waiting / sample.sampled, size() * waiting / sample.sampled);
   if (needed <= loan_) return false;
   if (borrow(needed - loan_)) return true;
 
@@ -176,7 +239,7 @@ bool Shard::relieve_stubs(WallMs now) {
   return forget_oldest(sample, sample.count / forgotten_share, which, old);
 }
 
-[[gnu::noinline]] Hlc Shard::trim_too_many(WallMs now, std::size_t added) {
+[[gnu::noinline]] Hlc StubLedger::trim_too_many(WallMs now, std::size_t added) {
   for (std::size_t sifted = 0;;) {
     const bool presses = do_stubs_press();
     if (!is_sifted_) {
@@ -186,29 +249,76 @@ bool Shard::relieve_stubs(WallMs now) {
     }
     const bool may_repay = std::exchange(is_loan_due_, false);
     if (may_repay) repay_loan();
-    if (!has_too_many_stubs() && !(may_repay && loan_ != 0)) break;
-    if (!presses && !may_repay && stubs() < next_sample_at_) break;
+    if (!has_too_many() && !(may_repay && loan_ != 0)) break;
+    if (!presses && !may_repay && size() < next_sample_at_) break;
     next_sample_at_ = 0;
     if (relieve_stubs(now)) continue;
-    next_sample_at_ = stubs() + stubs() / growth_between_samples_share;
+    next_sample_at_ = size() + size() / growth_between_samples_share;
     break;
   }
   return std::exchange(risen_, {});
 }
 
-/// Time and acknowledgements may have freed stubs without any write, so the next `trim_stubs` looks at them
-/// again.
-void Shard::reconsider_stubs(WallMs now) {
+void StubLedger::reconsider(WallMs now) {
   if (std::exchange(reconsidered_at_, now) == now) return;  // One sweep comes to a shard many times.
   next_sample_at_ = 0;
   is_loan_due_ = loan_ != 0;
 }
 
-StubPressure Shard::stub_pressure() const {
+void StubLedger::sweep(WallMs now) {
+  if (clear_ && options_.is_past_retention(clear_->stamp, now)) set_clear(std::nullopt);
+  const Ms overdue = size() > StubBucket::rows_max ? options_.retention / overdue_share : Ms{0};
+  if (is_sifted_ && size() != 0 && options_.is_past_retention(oldest_, now - overdue)) begin_sifting();
+  if (!is_sifted_) sift_next(now);
+}
+
+StubTable StubLedger::reset(Arena& arena) noexcept {
+  StubTable old = std::exchange(stubs_, StubTable{arena});
+  publish_size();
+  repay_loan();
+  watermarks_ = acknowledged_ = nullptr;
+  threshold_ = dropped_gc_horizon_ = risen_ = {};
+  superseded_count_ = counter_max_ = 0;
+  is_sifted_ = true;
+  clear_.reset();
+  return old;
+}
+
+std::size_t StubLedger::count() const {
+  std::size_t count = size();
+  for (const Place place : superseded()) count -= stubs_.locate(place).is_taken ? 1 : 0;
+  return count;
+}
+
+std::size_t StubLedger::bytes_after(std::size_t evicted, WallMs now) const {
+  std::size_t young = 0;
+  if (options_.stubs.age_min > Ms{0}) {
+    std::size_t met = 0;
+    const std::size_t sampled =
+        stubs_.sample([&](const Stub& stub) { met += stub.stamp.ms() >= now - options_.stubs.age_min; });
+    // Any entry may have been written just now.
+    young = (stubs_.size() * met / std::max<std::size_t>(sampled, 1) + evicted) * StubBudget::bytes_at_most;
+  }
+  const std::size_t all = bytes_within_capacity() + evicted * StubBudget::bytes_at_most;
+  return std::min(all, std::max(std::min(young, options_.stubs.bytes_hard), options_.stubs.kept()));
+}
+
+std::string_view StubLedger::check(std::span<std::size_t> held) const {
+  if (!stubs_.is_sound()) return "the table of stubs";
+  bool is_sound = true;
+  stubs_.visit({}, [&](const Stub& stub) {
+    is_sound = is_sound && stub.stamp >= oldest_ && stub.stamp <= origins_[stub.origin].newest_stub;
+    ++held[stub.origin];
+  });
+  if (clear_) ++held[clear_->origin];
+  return is_sound ? "" : "a stub that is earlier than the oldest, or later than its origin's newest";
+}
+
+StubPressure StubLedger::pressure() const {
   using Level = StubPressure::Level;
-  const bool is_over = options_.stubs.excess(stubs_.bytes(), stubs()) != 0;
-  const bool is_near = options_.stubs.excess(2 * stubs_.bytes(), 2 * stubs() + 1) != 0;
-  return {.level = is_over ? Level::waiting : is_near ? Level::high : Level::low, .horizon = oldest_stub()};
+  const bool is_over = options_.stubs.excess(stubs_.bytes(), size()) != 0;
+  const bool is_near = options_.stubs.excess(2 * stubs_.bytes(), 2 * size() + 1) != 0;
+  return {.level = is_over ? Level::waiting : is_near ? Level::high : Level::low, .horizon = oldest()};
 }
 
 }  // namespace geolru::crdt

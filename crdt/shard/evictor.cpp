@@ -1,0 +1,107 @@
+// crdt/shard/evictor.cpp – the rules by which a shard chooses a live entry to evict.
+#include "crdt/shard/evictor.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// Entries that this node neither owns nor has read are on probation. They are evicted first while they
+/// exceed 1/20 of all entries (Johnson and Shasha, "2Q: a low overhead high performance buffer management
+/// replacement algorithm", 1994). A copy that is read again during so short a stay deserves to be kept.
+constexpr std::uint32_t probation_parts = 20;
+/// An entry that was not used for this long is idle: having been read no longer protects it from new writes.
+constexpr Ms idle_after{1'500};
+/// A write of this node whose key a neighbour owns outlasts entries that have been idle for this many times
+/// the write's age.
+constexpr int fresh_write_weight = 8;
+/// Each miss of an evicted entry that had been read protects idle entries against this many arriving values.
+constexpr std::uint32_t arrivals_per_regret = 64;
+constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
+/// A shard has entries to spare if at least `spare_min` of `spare_sample_size` entries are unread. That is
+/// just above the share at which eviction stops preferring unread entries.
+constexpr std::size_t spare_sample_size = 64;
+constexpr std::size_t spare_min = 4;
+
+}  // namespace
+
+Evictor::Evictor(const ShardOptions& options, const Index& index, ExpiryHand& hand)
+    : only_stamps_reads_{!options.counts_reads && options.eviction != Eviction::s3fifo},
+      tick_step_{options.eviction == Eviction::s3fifo ? std::uint8_t{s3fifo::tick_step} : std::uint8_t{2}},
+      policy_{EvictionPolicy::make(options.eviction, index)},
+      options_{options},
+      index_{index},
+      hand_{hand} {}
+
+/// Local caches need no history, since nothing arrives there.
+void Evictor::note_time(WallMs now) {
+  if (!options_.is_replicated() || !tick_history_.is_due(now)) return;
+  tick_history_.record(count_tick(), now);
+}
+
+/// Called for each value that is stored. If this node needs a value again that it had read and then evicted,
+/// its readers are short of capacity, and arriving values should not take more of it. The protection wears
+/// off with each arrival.
+void Evictor::note_demand(Absence before, bool is_needed_here) {
+  if (!is_needed_here) {
+    protection_ -= protection_ != 0 ? 1 : 0;
+  } else if (before == Absence::evicted) {
+    protection_ = std::min(protection_ + arrivals_per_regret, protection_max);
+  }
+}
+
+bool Evictor::has_many_unread() const { return unread_share_ > whole_share / probation_parts; }
+
+/// Returns whether the policy's oldest entry should be evicted before `unread`. A null `unread` stands for an
+/// arriving value.
+bool Evictor::goes_before(const Block& oldest, const Block* unread, WallMs now) const {
+  const auto is_idle_for = [&](Ms span) { return tick_history_.is_older(oldest.use().tick, span, now); };
+  if (!is_idle_for(idle_after)) return false;
+  if (unread == nullptr || !shares_keys() || owns(options_.hash_of(*unread)))
+    return protection_ == 0 || !has_many_unread();
+  // The region has another copy of the unread entry, and may have none of the oldest.
+  return unread->provenance() == Provenance::written &&
+         is_idle_for(std::max(idle_after, fresh_write_weight * (now - unread->stamp().ms())));
+}
+
+/// Chooses the entry to evict. Arriving values displace unread entries. So do all values if keys are shared
+/// and many entries are unread. In both cases an idle entry may be evicted in place of an unread one.
+Index::Cell Evictor::choose(MayGo which, const Block* spare, Sampling sampling, WallMs now) {
+  if (which == MayGo::any && !(shares_keys() && has_many_unread()))
+    return policy_->choose(MayGo::any, spare, sampling);
+  for (;;) {
+    const Block* oldest = policy_->peek(MayGo::any, spare);
+    const Block* unread = policy_->peek(MayGo::unread, spare);
+    const bool is_spared = oldest != nullptr && oldest != unread && goes_before(*oldest, unread, now);
+    if (unread == nullptr && (is_spared || which == MayGo::any)) break;
+    if (!is_spared) return policy_->choose(MayGo::unread, spare, sampling);
+    if (!shares_keys()) break;
+    // The unread entry is a fresh write of this node, or its key is owned here. Neither should shelter the
+    // copies behind it. But the other policies lose `oldest` as a candidate with each entry that they pass
+    // over.
+    if (unread->provenance() != Provenance::written && options_.eviction != Eviction::lru) break;
+    static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
+  }
+  return policy_->choose(MayGo::any, spare, sampling);
+}
+
+bool Evictor::has_entries_to_spare(Place near) const {
+  std::size_t met = 0;
+  std::size_t unread = 0;
+  const std::size_t first = index_.home_of(near);
+  for (std::size_t i = 0; i < index_.groups() && met < spare_sample_size && unread < spare_min; ++i) {
+    index_.visit_group((first + i) % index_.groups(), [&](const Index::Cell& cell) {
+      ++met;
+      unread += cell.block()->use().read ? 0 : 1;
+    });
+  }
+  return shares_keys() && unread >= spare_min;
+}
+
+void Evictor::backdate(const Block& block, unsigned part, unsigned whole) const {
+  // The last uses of a shard's entries span at least one step of ticks per entry. Half a step more makes up
+  // for the ticks that the arriving values themselves count, so that a later part stays older than an earlier
+  // one.
+  const auto age = static_cast<std::uint32_t>(3 * index_.size() * part / whole / 2 * tick_step_);
+  block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = true});
+}
+
+}  // namespace geolru::crdt

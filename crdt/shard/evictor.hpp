@@ -1,0 +1,206 @@
+// crdt/shard/evictor.hpp – records how a shard's entries are used, and chooses which to evict. The rules are in
+// evictor.cpp. Guarded by the shard's lock, except for `note_read`.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <utility>
+
+#include "crdt/eviction/owners.hpp"
+#include "crdt/eviction/policy.hpp"
+#include "crdt/eviction/s3fifo.hpp"
+#include "crdt/eviction/tick_history.hpp"
+#include "crdt/shard/expiry_hand.hpp"
+#include "crdt/shard/shard_options.hpp"
+
+namespace geolru::crdt {
+
+/// Each entry records the tick of its last use, and whether it counts as read. An entry that this node owns for its
+/// region counts as read, unless it came from another region. The policy orders the sampled entries by their ticks,
+/// and the evictor decides between the policy's oldest entry and its oldest unread one. Dead entries go before all
+/// live ones.
+///
+/// Eviction is bound by cache misses, so it works in batches whose misses overlap: the hand samples entries for up
+/// to 32 evictions at once, and the policy keeps the best victims among them.
+class Evictor {
+ public:
+  static constexpr std::uint32_t first_tick = 1;
+
+  Evictor(const ShardOptions& options, const Index& index, ExpiryHand& hand);
+
+  // -- Uses ------------------------------------------------------------------------------------------
+
+  /// Records that a local reader used the entry. Needs no lock.
+  void note_read(const Block& block) {
+    if (!only_stamps_reads_) [[unlikely]]
+      return count_read(block);
+    block.note_use({.tick = ticks_.load(std::memory_order_relaxed), .read = true});
+  }
+  /// Records that the value was served to a peer. That counts as a use, and as a read if this node owns the
+  /// key.
+  void note_given(const Block& block, KeyHash hash) {
+    block.note_use({.tick = tick_after_read(block), .read = block.use().read || owns(hash)});
+  }
+  /// Records the write of a new block. `before` is the key's previous use.
+  void note_write(const Block& block, Place place, Use before, bool overwrites) {
+    const std::uint32_t tick = count_tick();
+    block.note_use(overwrites ? policy_->use_of_overwritten(tick, before)
+                              : policy_->use_of_new(place, tick, before.read));
+  }
+  void note_demand(Absence before, bool is_needed_here);
+  void note_time(WallMs now);
+  /// Marks an entry as read, and moves its last use back by about `part` / `whole` of the order of use.
+  void backdate(const Block& block, unsigned part, unsigned whole) const;
+  /// Returns the tick that a read would record now.
+  [[nodiscard]] std::uint32_t tick() const { return ticks_.load(std::memory_order_relaxed); }
+  /// Advances the tick, and returns the tick for a write. Reads use the odd ticks, and writes the even ones.
+  std::uint32_t count_tick() {
+    const std::uint32_t next = (tick() + tick_step_) & ticks::mask;
+    ticks_.store(next, std::memory_order_relaxed);
+    return next - 1;
+  }
+  /// Returns the time of a use, without the flags that the policy keeps in its tick.
+  [[nodiscard]] std::uint32_t time_of(Use use) const { return use.tick & ~(tick_step_ - 1U); }
+
+  // -- Ownership -------------------------------------------------------------------------------------
+
+  /// Sets which nodes of the region own which keys. Null means that no neighbour shares the keys.
+  void set_owners(std::shared_ptr<const Owners> owners) {
+    if (owners_ == nullptr) unread_share_ = whole_share;  // The estimate falls as the hand samples entries.
+    owners_ = std::move(owners);
+  }
+  [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
+  /// Returns whether keys are shared and this node is an owner of the key.
+  [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
+  /// Returns which entries may be evicted for an arriving value. If keys are shared, a value that this node
+  /// does not own evicts nothing.
+  [[nodiscard]] MayGo may_go_for(KeyHash arriving) const {
+    return owners_ == nullptr ? MayGo::unread : owners_->owns(arriving) ? MayGo::any : MayGo::none;
+  }
+  /// Returns whether eviction would take an unread entry, judging by a sample of the entries near a place.
+  [[nodiscard]] bool has_entries_to_spare(Place near) const;
+
+  // -- Victims ---------------------------------------------------------------------------------------
+
+  /// Called before a batch of evictions.
+  void prepare(MayGo which, WallMs now) {
+    note_time(now);
+    if (which != MayGo::none) policy_->prepare(which);
+  }
+  /// Removes dead entries with `reap` (see ExpiryHand), or else calls `evict(cell)` for one live entry that `which`
+  /// allows and that is not `spare`. Returns false if no entry qualifies.
+  template <typename Reap, typename Evict>
+  bool evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, Evict evict);
+  /// Counts an eviction that compaction forced.
+  void note_eviction() { ++evictions_; }
+  /// Called when the index has a new table.
+  void restart() { policy_->forget(); }
+  /// Called when time goes back.
+  void reset() { tick_history_.clear(); }
+  [[nodiscard]] std::size_t bytes() const { return policy_->bytes(); }
+  [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
+
+ private:
+  /// Number of entries that the hand samples for one eviction.
+  static constexpr std::size_t met_per_eviction = 4;
+  /// Replaces `met_per_eviction` if keys are shared. Few entries are on probation then, and the hand has to
+  /// find one for most evictions.
+  static constexpr std::size_t met_per_eviction_shared = 10;
+  static_assert(met_per_eviction_shared * Sample::victims_max + Index::cells_of(1) <= Sample::entries_max);
+  static_assert(limits::entries_exact + Index::cells_of(1) <= Sample::entries_max);
+  /// One sample chooses the victims for at most this fraction of a shard's entries.
+  static constexpr std::size_t victims_share = 64;
+  /// Maximum number of times that the hand goes round for one eviction. Only S3-FIFO needs more than two
+  /// rounds, in a small shard whose entries are all popular.
+  static constexpr std::size_t rounds_max = 64;
+  /// Maximum number of groups to search if only unread entries may be evicted.
+  static constexpr std::size_t groups_for_unread = 64;
+  /// The estimated share of unread entries averages over about 2^9 sampled entries.
+  static constexpr unsigned share_memory_bits = 9;
+  static constexpr std::uint32_t whole_share = 65'536;
+
+  [[nodiscard]] std::uint32_t tick_after_read(const Block& block) const {
+    return options_.eviction == Eviction::s3fifo ? s3fifo::used(block.use().tick) : tick();
+  }
+  /// Like `note_read`, for shards in which a read advances a counter: that of the entry, or the tick.
+  void count_read(const Block& block) {
+    block.note_use({.tick = tick_after_read(block), .read = true});
+    if (options_.eviction != Eviction::s3fifo) count_tick();
+  }
+  template <typename Reap>
+  std::size_t sample(const Block* spare, bool seeks_unread, WallMs now, Reap reap);
+  [[nodiscard]] bool has_many_unread() const;
+  [[nodiscard]] bool goes_before(const Block& oldest, const Block* unread, WallMs now) const;
+  [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Sampling sampling, WallMs now);
+
+  // The members that every write uses come first.
+  std::atomic<std::uint32_t> ticks_{first_tick};
+  const bool only_stamps_reads_;  // A read just copies the shard's tick to the entry.
+  const std::uint8_t tick_step_;
+  std::unique_ptr<EvictionPolicy> policy_;
+  std::shared_ptr<const Owners> owners_;
+  // Moving average of the share of unread entries among those that the hand visits.
+  std::uint32_t unread_share_ = whole_share;
+  std::uint32_t protection_ = 0;  // Number of arriving values against which idle entries are protected.
+  const ShardOptions& options_;
+  const Index& index_;
+  ExpiryHand& hand_;
+  // Number of evictions until the hand looks for unread entries again.
+  std::uint32_t unread_sampled_for_ = 0;
+  std::uint64_t evictions_ = 0;
+  TickHistory tick_history_;
+};
+
+/// Shows the policy a sample for the next few evictions. Returns the number of groups visited.
+template <typename Reap>
+[[gnu::noinline]] std::size_t Evictor::sample(const Block* spare, bool seeks_unread, WallMs now, Reap reap) {
+  const std::size_t live = index_.size();
+  const std::size_t victims = std::clamp<std::size_t>(live / victims_share, 1, Sample::victims_max);
+  const std::size_t met = victims * (shares_keys() ? met_per_eviction_shared : met_per_eviction);
+  Scratch<Candidate, Sample::entries_max> candidates;
+  std::size_t count = 0;
+  std::uint32_t unread_share = unread_share_;
+  const auto found = [&](const Candidate& candidate) {
+    unread_share -= unread_share >> share_memory_bits;
+    unread_share += (whole_share >> share_memory_bits) * !candidate.use.read;
+    candidates[count++] = candidate;
+  };
+  const std::size_t groups =
+      hand_.sample(live <= limits::entries_exact ? live + 1 : met, spare, now, reap, found);
+  unread_share_ = unread_share;
+  policy_->meet({{candidates.data(), count}, tick(), victims, seeks_unread});
+  unread_sampled_for_ = seeks_unread ? static_cast<std::uint32_t>(victims) : 0;
+  return groups;
+}
+
+template <typename Reap, typename Evict>
+bool Evictor::evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, Evict evict) {
+  if (hand_.take_dead(now, reap)) return true;
+  if (which == MayGo::none) return false;
+  // The policy asks for a sample when it runs out of victims. It cannot tell when it lacks unread victims,
+  // since there may be none, so the hand looks for those at a steady pace.
+  const bool seeks_unread = which == MayGo::unread || shares_keys();
+  const bool is_exact = index_.size() <= limits::entries_exact;
+  const std::size_t round = index_.groups();
+  const std::size_t groups_max = which == MayGo::any ? (index_.size() > 1 ? rounds_max : 5) * round
+                                                     : std::min(2 * round, groups_for_unread);
+  bool needs_sample = seeks_unread && unread_sampled_for_ == 0;
+  for (std::size_t groups = 0;; needs_sample = true) {
+    if (needs_sample) {
+      const std::size_t before = index_.size();
+      groups += sample(spare, seeks_unread, now, reap);
+      if (index_.size() != before) return true;
+    }
+    const Sampling sampling = is_exact || groups >= round ? Sampling::ended : Sampling::continues;
+    if (const Index::Cell cell = choose(which, spare, sampling, now)) {
+      evict(cell);
+      unread_sampled_for_ -= unread_sampled_for_ != 0 ? 1 : 0;
+      ++evictions_;
+      return true;
+    }
+    if (groups >= groups_max) return false;
+  }
+}
+
+}  // namespace geolru::crdt

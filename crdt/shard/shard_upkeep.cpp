@@ -1,0 +1,231 @@
+// crdt/shard/shard_upkeep.cpp – the work on a shard that concerns no single key: eviction, sweeps, rebuilds of the
+// index, compaction, new incarnations and checks.
+#include <algorithm>
+#include <new>
+#include <utility>
+
+#include "crdt/shard/shard.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// Number of groups by which compaction prefetches ahead.
+constexpr std::size_t groups_ahead_of_moves = 12;
+constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
+
+}  // namespace
+
+/// Called for each entry that the hand meets; see ExpiryHand. `spare` stays even if it is dead.
+std::optional<WallMs> Shard::reap(const Index::Cell& cell, const Block* spare, WallMs now, StubBatch& batch) {
+  const Block& block = *cell.block();
+  if (is_valid(block, now)) return block.expires();
+  if (&block == spare) return now;
+  if (!options_.is_past_retention(block.stamp(), now)) {
+    make_stub(cell, is_tag_erased(block, block.as_of()) ? Absence::tag_erased : Absence::never_came, batch);
+  } else {
+    remove_entry(cell, options_.place_of(block), Absence::never_came);
+  }
+  return std::nullopt;
+}
+
+[[gnu::flatten, gnu::noinline]] std::size_t Shard::evict(const Evicting& wanted, WallMs now) {
+  evictor_.prepare(wanted.which, now);
+  const std::size_t bytes_before = block_bytes_;
+  const std::size_t live_before = live();
+  const auto is_enough = [&] {
+    const std::size_t freed = bytes_before - block_bytes_;
+    return freed >= wanted.bytes_max || (freed >= wanted.bytes && live_before - live() >= wanted.entries);
+  };
+  StubBatch batch;
+  const auto take_dead = [&](const Index::Cell& cell) { return reap(cell, wanted.spare, now, batch); };
+  const auto take_live = [&](const Index::Cell& cell) {
+    make_stub(cell, cell.block()->use().read ? Absence::evicted : Absence::evicted_unread, batch);
+  };
+  std::size_t count = 0;
+  while (count < wanted.count_max && live() >= wanted.live_min && !is_enough() &&
+         evictor_.evict_one(wanted.spare, wanted.which, now, take_dead, take_live))
+    ++count;
+  ledger_.add(batch);
+  return count;
+}
+
+bool Shard::sweep(WallMs now, std::size_t looks) {
+  evictor_.note_time(now);
+  erase_superseded();
+  ledger_.reconsider(now);
+  hand_.note_tag_erases(erased_tags_.count());
+  if (free_dropped(looks) != 0) return false;
+  shrink_index();
+  if (hand_.begins_round()) origins_.retire_idle_since(now - options_.retention);
+  if (options_.is_past_retention(origins_.dropped_overrun(), now)) origins_.forget_dropped();
+  StubBatch batch;
+  const bool ends_round =
+      hand_.sweep(looks, now, [&](const Index::Cell& cell) { return reap(cell, nullptr, now, batch); });
+  ledger_.add(batch);
+  ledger_.sweep(now);
+  return ends_round && ledger_.is_sifted();
+}
+
+/// Does one step of a rebuild. During a resync it does the whole rebuild, because confirmations are indexed
+/// by cell number.
+[[gnu::noinline]] void Shard::rebuild_index() {
+  const std::size_t groups = index_.groups_wanted();
+  std::vector<Confirming> confirmed;
+  if (!confirmed_.empty()) confirmed.resize(Index::cells_of(groups));
+  std::unique_ptr<Index::Table> outgrown = index_.rebuild(
+      groups, confirmed_.empty() ? Index::groups_per_step : index_.groups(),
+      [&](const Block& block) { return options_.place_of(block); },
+      [&](std::size_t from, std::size_t to) {
+        if (!confirmed_.empty()) confirmed[to] = confirmed_[from];
+      });
+  if (!outgrown) return;
+  confirmed_ = std::move(confirmed);
+  leave_table();
+  retire_table(epochs_, std::move(outgrown));
+}
+
+void Shard::shrink_index() noexcept {
+  // During a resync a rebuild is made all at once, and would hold up writers. A table that is too large can
+  // wait.
+  if (!confirmed_.empty()) return;
+  if (!index_.is_sparse() && !index_.is_rebuilding()) return;
+  try {
+    rebuild_index();
+  } catch (const std::bad_alloc&) {
+    // The index keeps its size until the next call.
+  }
+}
+
+/// Resets the state that refers to positions in the index. Called when the index has a new table.
+void Shard::leave_table() {
+  evictor_.restart();
+  hand_.restart();
+  if (is_moving()) start_moving();
+}
+
+void Shard::move_leaving(Effort& left) {
+  // Free the blocks of a previous incarnation first, because they would pin their areas.
+  if (!dropped_.empty()) {
+    const std::size_t groups = std::min(left.groups, effort_per_hold.groups);
+    free_dropped(groups);  // A slot costs about as much as a look at a group.
+    left.groups -= groups;
+    return;
+  }
+  const std::size_t before = groups_to_move_.load(std::memory_order_relaxed);
+  const std::size_t end = before - std::min({before, left.groups, effort_per_hold.groups});
+  std::size_t group = before;
+  std::size_t moved = 0;
+  while (group != end && moved < std::min(left.bytes, effort_per_hold.bytes)) {
+    index_.prefetch_group(group - std::min(group, groups_ahead_of_moves));
+    index_.visit_group(--group, [&](const Index::Cell& cell) {
+      if (arena_.is_leaving(cell.block()) && cell.block()->is_unshared()) moved += move(cell);
+    });
+    moved += ledger_.move_leaving({index_.begin_of(group), index_.begin_of(group + 1)});
+  }
+  groups_to_move_.store(group, std::memory_order_relaxed);
+  left.groups -= before - group;
+  left.bytes -= std::min(left.bytes, moved);
+}
+
+/// Reallocates an entry's block, or evicts the entry if that fails. Returns the size of the old block.
+std::size_t Shard::move(const Index::Cell& cell) {
+  Block* const from = cell.block();
+  const std::size_t bytes = from->footprint();
+  if (Block* const moved = from->make_moved(arena_)) {
+    index_.replace(cell, options_.place_of(*moved), moved);
+    block_bytes_ += moved->footprint();
+    retire(from);
+  } else {
+    evictor_.note_eviction();
+    make_stub(cell, Absence::evicted);
+  }
+  return bytes;
+}
+
+Hlc Shard::drop_origins(std::size_t count, const PriorityOf& priority_of) {
+  std::vector<Droppable<std::uint16_t>> rows;
+  for (std::size_t i = 0; i < origins_.rows().size(); ++i) {
+    const auto number = static_cast<std::uint16_t>(i);
+    if (origins_[number].origin == Origin::none ||
+        (ledger_.last_clear() && ledger_.last_clear()->origin == number))
+      continue;
+    rows.push_back({priority_of(origins_[number].origin), origins_[number].newest, number});
+  }
+  std::vector<bool> goes(origins_.rows().size());
+  Hlc highest;
+  const std::vector<std::uint16_t> least = least_of(std::move(rows), count);
+  for (const std::uint16_t number : least) {
+    goes[number] = true;
+    highest = std::max({highest, origins_[number].gc_horizon, origins_[number].newest});
+  }
+  erase_superseded();
+  ledger_.drop_origins(goes, highest);
+  // Nothing fails from here on.
+  for (std::size_t group = 0; group < index_.groups(); ++group) {
+    index_.visit_group(group, [&](const Index::Cell& cell) {
+      if (goes[cell.block()->origin()])
+        remove_entry(cell, options_.place_of(*cell.block()), Absence::doubtful);
+    });
+  }
+  for (const std::uint16_t number : least) origins_.drop(number);
+  return highest;
+}
+
+std::unique_ptr<Index::Table> Shard::prepare_forgetting() {
+  dropped_.prepare();
+  return Index::make_empty();
+}
+
+void Shard::forget_everything(std::unique_ptr<Index::Table> prepared) noexcept {
+  dropped_.add(index_.clear(std::move(prepared)), std::exchange(block_bytes_, 0), ledger_.reset(arena_));
+  loads.all_keys_came();
+  leave_table();
+  forget_confirmed();
+  unsent().clear();
+  evictor_.reset();
+  hand_.reset();
+  for (std::size_t i = 0; i < origins_.rows().size(); ++i) origins_.retire(static_cast<std::uint16_t>(i));
+  origins_.forget_dropped();
+  cleared_ = {};
+  withhold_up_to({});
+}
+
+bool Shard::lose(const LookupKey& key) {
+  const Known known = find(key);
+  if (key.hash == clear_hash) {
+    ledger_.set_clear(std::nullopt);
+  } else if (known.cell) {
+    drop_entry(known.cell, key.place);
+  } else if (known.stub) {
+    ledger_.erase(known.spot, *known.stub);
+  }
+  return static_cast<bool>(known);
+}
+
+std::string_view Shard::check() const {
+  if (!index_.is_sound([&](const Block& block) { return options_.place_of(block); })) return "the index";
+  if (index_.is_clustered()) return "the spread of the index";
+  std::vector<std::size_t> held(origins_.rows().size());
+  std::size_t bytes = 0;
+  bool is_sound = true;
+  for (std::size_t group = 0; group < index_.groups(); ++group) {
+    index_.visit_group(group, [&](const Index::Cell& cell) {
+      const Block& block = *cell.block();
+      ++held[block.origin()];
+      bytes += block.footprint();
+      const Place place = options_.place_of(block);
+      is_sound = is_sound && (!ledger_.table().locate(place).is_taken || ledger_.is_superseded(place)) &&
+                 block.stamp() <= origins_[block.origin()].newest;
+    });
+  }
+  if (!is_sound) return "an entry that is a stub, too, or later than its origin's newest";
+  if (bytes != block_bytes_) return "the bytes of blocks";
+  if (!dropped_.is_sound()) return "the bytes of tables that were dropped";
+  if (const std::string_view wrong = ledger_.check(held); !wrong.empty()) return wrong;
+  for (std::size_t i = 0; i < held.size(); ++i) {
+    if (held[i] != origins_.rows()[i].held()) return "what is held of an origin";
+  }
+  return {};
+}
+
+}  // namespace geolru::crdt
