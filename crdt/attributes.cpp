@@ -1,4 +1,3 @@
-// crdt/attributes.cpp – see attributes.hpp.
 #include "crdt/attributes.hpp"
 
 #include <algorithm>

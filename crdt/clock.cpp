@@ -1,4 +1,3 @@
-// crdt/clock.cpp – see clock.hpp.
 #include "crdt/clock.hpp"
 
 #include <algorithm>

@@ -25,15 +25,15 @@ crdt_sources = files(
   'shard/stub_ledger.cpp',
   'shard/unsent_values.cpp',
   'shard/use_order.cpp',
-  'store/store.cpp',
+  'store/caller_listing.cpp',
+  'store/caller_loads.cpp',
+  'store/caller_store.cpp',
+  'store/engine_ownership.cpp',
+  'store/engine_passes.cpp',
+  'store/engine_store.cpp',
   'store/store_capacity.cpp',
+  'store/store_core.cpp',
   'store/store_inspect.cpp',
-  'store/store_listening.cpp',
-  'store/store_listing.cpp',
-  'store/store_load.cpp',
-  'store/store_ownership.cpp',
-  'store/store_replication.cpp',
-  'store/store_snapshot.cpp',
   'stubs/stub_bucket.cpp',
   'stubs/stub_table.cpp',
   'table/index.cpp',
@@ -41,7 +41,7 @@ crdt_sources = files(
   'units.cpp',
 )
 
-# `Store::set` has its calls inlined only as long as all sources fit into one unit of the unity build.
+# `CallerStore::set` has its calls inlined only as long as all sources fit into one unit of the unity build.
 crdt_lib = static_library('crdt', crdt_sources,
   dependencies : [xxhash_dep, threads_dep], include_directories : root_inc, implicit_include_directories : false,
   pic : true, override_options : (meson.is_subproject() ? ['unity=on'] : []) + ['unity_size=100'])

@@ -1,4 +1,3 @@
-// crdt/register.cpp – see register.hpp.
 #include "crdt/register.hpp"
 
 #define XXH_INLINE_ALL

@@ -1,4 +1,3 @@
-// crdt/text.cpp – see text.hpp.
 #include "crdt/text.hpp"
 
 #include <algorithm>

@@ -1,4 +1,3 @@
-// crdt/units.cpp – see units.hpp.
 #include "crdt/units.hpp"
 
 #include <algorithm>

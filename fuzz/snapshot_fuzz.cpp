@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "crdt/store/store.hpp"
 #include "fuzz/check.hpp"
 #include "fuzz/input.hpp"
 #include "gossip/engine.hpp"

@@ -7,11 +7,11 @@
 
 namespace geolru::gossip {
 
-Engine::Engine(EngineOptions options, crdt::Store& store, Now now)
+Engine::Engine(EngineOptions options, crdt::EngineStore& store, Now now)
     : state_{std::make_unique<State>(std::move(options), store, now)} {}
 Engine::~Engine() = default;
 
-Engine::State::State(EngineOptions engine_options, crdt::Store& engine_store, Now now)
+Engine::State::State(EngineOptions engine_options, crdt::EngineStore& engine_store, Now now)
     : Context{std::move(engine_options), engine_store},
       cluster{*this, now},
       replication{*this, now, cluster,

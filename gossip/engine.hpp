@@ -10,7 +10,7 @@
 #include <span>
 #include <string_view>
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/engine_store.hpp"
 #include "gossip/core/skew.hpp"
 #include "gossip/core/types.hpp"
 #include "gossip/core/wall_time.hpp"
@@ -20,7 +20,7 @@ namespace geolru::gossip {
 class Engine {
  public:
   /// `store` must outlive the engine. `store.self()` is this node's origin.
-  Engine(EngineOptions options, crdt::Store& store, Now now);
+  Engine(EngineOptions options, crdt::EngineStore& store, Now now);
   ~Engine();
 
   // -- Inputs ----------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@
 namespace geolru::gossip {
 
 struct Engine::State : Context {
-  State(EngineOptions engine_options, crdt::Store& engine_store, Now now);
+  State(EngineOptions engine_options, crdt::EngineStore& engine_store, Now now);
 
   [[nodiscard]] Verdict dispatch(Now now, Link& link, std::span<const std::byte> payload);
   void on_round(Now now);

@@ -170,7 +170,7 @@ SnapshotDir::FileDescriptor SnapshotDir::take_snapshot() {
   return file;
 }
 
-void SnapshotDir::restore(crdt::Store& store, crdt::WallMs now, gossip::EngineOptions& engine) {
+void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine) {
   if (!directory_) return;
   engine.saves_store = true;
   try {
@@ -195,7 +195,7 @@ void SnapshotDir::restore(crdt::Store& store, crdt::WallMs now, gossip::EngineOp
 
 // -- Closing -----------------------------------------------------------------------------------------
 
-void SnapshotDir::save(crdt::Store& store, crdt::WallMs now,
+void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
                        const std::function<gossip::SavedState()>& close_origin) noexcept {
   try {
     try {
@@ -216,7 +216,7 @@ void SnapshotDir::save(crdt::Store& store, crdt::WallMs now,
   unlock();
 }
 
-std::uint64_t SnapshotDir::write_aside(crdt::Store& store, const gossip::SavedState& state,
+std::uint64_t SnapshotDir::write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
                                        crdt::WallMs now) {
   const FileDescriptor file = open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL);
   if (!file) throw_errno("creating the file failed");

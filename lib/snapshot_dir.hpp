@@ -31,11 +31,11 @@ class SnapshotDir {
   SnapshotDir& operator=(const SnapshotDir&) = delete;
 
   /// Deletes the snapshot durably, loads it into the new `store`, and tells `engine` of it.
-  void restore(crdt::Store& store, crdt::WallMs now, gossip::EngineOptions& engine);
+  void restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine);
   [[nodiscard]] bool is_open() const { return static_cast<bool>(directory_); }
   /// Writes the snapshot, or logs why that or `close_origin` failed. Then lets another cache use the
   /// directory.
-  void save(crdt::Store& store, crdt::WallMs now,
+  void save(crdt::EngineStore& store, crdt::WallMs now,
             const std::function<gossip::SavedState()>& close_origin) noexcept;
   /// Called after each write that follows the start of `save`. Deletes the snapshot durably, or keeps a
   /// running `save` from completing it.
@@ -52,7 +52,7 @@ class SnapshotDir {
   void restrict_access() const;
   [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
   [[nodiscard]] FileDescriptor take_snapshot();
-  [[nodiscard]] std::uint64_t write_aside(crdt::Store& store, const gossip::SavedState& state,
+  [[nodiscard]] std::uint64_t write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
                                           crdt::WallMs now);
   [[nodiscard]] bool publish();
   void remove_snapshot() const;

@@ -5,12 +5,12 @@
 #include <stdexcept>
 #include <string>
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 
 namespace geolru {
 
 /// Adds the named tags to `tags`. Throws std::invalid_argument if that makes too many distinct ones.
-inline void add_tags(crdt::Tags& tags, const crdt::Store& store, std::span<const std::string> names) {
+inline void add_tags(crdt::Tags& tags, const crdt::CallerStore& store, std::span<const std::string> names) {
   for (const std::string& name : names) {
     if (tags.add(store.tag(name))) continue;
     throw std::invalid_argument{"geolru: an entry has at most " + std::to_string(crdt::Tags::size_max) +

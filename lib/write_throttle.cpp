@@ -14,7 +14,7 @@ constexpr std::chrono::microseconds poll_interval{200};
 /// Releases memory until `succeeds()` returns true, for at most the delay of `quanta` quanta. Returns
 /// whether it succeeded.
 template <typename Attempt>
-bool poll(crdt::Store& store, std::size_t quanta, Attempt succeeds) {
+bool poll(crdt::CallerStore& store, std::size_t quanta, Attempt succeeds) {
   const auto deadline = std::chrono::steady_clock::now() + quanta * WriteThrottle::delay_per_quantum;
   for (;;) {
     store.release_memory();
@@ -26,7 +26,7 @@ bool poll(crdt::Store& store, std::size_t quanta, Attempt succeeds) {
 
 }  // namespace
 
-WriteThrottle::WriteThrottle(crdt::Store& store)
+WriteThrottle::WriteThrottle(crdt::CallerStore& store)
     : store_{store}, allowance_{std::max(store.options().capacity_bytes / allowance_part, allowance_min)} {}
 
 /// A write's own bytes do not count, so that a value of any size gets through.

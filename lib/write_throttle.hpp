@@ -14,7 +14,7 @@
 #include <cstdint>
 
 #include "crdt/mutex.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 
 namespace geolru {
 
@@ -28,7 +28,7 @@ class WriteThrottle {
   /// particular order.
   static constexpr std::size_t large_bytes = 128 * 1024;
 
-  explicit WriteThrottle(crdt::Store& store);
+  explicit WriteThrottle(crdt::CallerStore& store);
 
   /// Held while a write copies `bytes` into the store. The constructor may wait, so the caller must hold no
   /// lock or guard of the store.
@@ -61,7 +61,7 @@ class WriteThrottle {
   [[nodiscard]] bool is_within_allowance(std::size_t copying) const;
   [[nodiscard]] bool try_reserve(std::size_t bytes);
 
-  crdt::Store& store_;
+  crdt::CallerStore& store_;
   const std::size_t allowance_;                      // bytes beyond the capacity
   alignas(64) std::atomic<std::size_t> copying_{0};  // bytes of the large writes that have a permit
   // Bytes of small writes made while over the allowance. Wraps around.

@@ -1,4 +1,4 @@
-// crdt/eviction/owners.cpp – see owners.hpp. Each member draws a number u in (0, 1) for each key. Members are
+// crdt/eviction/owners.cpp – each member draws a number u in (0, 1) for each key. Members are
 // ranked by -ln(u) / weight, lowest first.
 #include "crdt/eviction/owners.hpp"
 

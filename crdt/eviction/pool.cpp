@@ -1,4 +1,3 @@
-// crdt/eviction/pool.cpp – see pool.hpp.
 #include "crdt/eviction/pool.hpp"
 
 #include <utility>

@@ -1,4 +1,3 @@
-// crdt/memory/address_limit.cpp – see address_limit.hpp.
 #include "crdt/memory/address_limit.hpp"
 
 #include <sys/mman.h>

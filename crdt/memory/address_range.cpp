@@ -1,4 +1,3 @@
-// crdt/memory/address_range.cpp – see address_range.hpp.
 #include "crdt/memory/address_range.hpp"
 
 #include <sys/mman.h>

@@ -1,4 +1,4 @@
-// crdt/memory/arena.cpp – see arena.hpp. Compaction is in arena_compaction.cpp.
+// crdt/memory/arena.cpp – allocates and frees blocks. Compaction is in arena_compaction.cpp.
 #include "crdt/memory/arena.hpp"
 
 #include <algorithm>

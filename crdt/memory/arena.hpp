@@ -100,7 +100,7 @@ class Arena {
   /// empty or needed again.
   void end_compaction() noexcept;
 
-  /// Whether all records agree with each other, for `Store::check`. No other thread may use the arena.
+  /// Whether all records agree with each other, for `StoreCore::check`. No other thread may use the arena.
   [[nodiscard]] bool is_consistent() const NOT_CHECKED;
 
   Arena(const Arena&) = delete;

@@ -1,4 +1,4 @@
-// crdt/memory/arena_compaction.cpp – see arena.hpp.
+// crdt/memory/arena_compaction.cpp – chooses the areas that a round of compaction empties, and releases them.
 #include <algorithm>
 #include <array>
 

@@ -1,4 +1,3 @@
-// crdt/memory/block.cpp – see block.hpp.
 #include "crdt/memory/block.hpp"
 
 #include <cstring>

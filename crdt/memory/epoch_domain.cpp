@@ -1,4 +1,3 @@
-// crdt/memory/epoch_domain.cpp – see epoch_domain.hpp.
 #include "crdt/memory/epoch_domain.hpp"
 
 #include <algorithm>

@@ -1,4 +1,3 @@
-// crdt/memory/limbo.cpp – see limbo.hpp.
 #include "crdt/memory/limbo.hpp"
 
 #include <algorithm>

@@ -1,4 +1,3 @@
-// crdt/memory/table_pages.cpp – see table_pages.hpp.
 #include "crdt/memory/table_pages.hpp"
 
 #include <algorithm>

@@ -1,4 +1,3 @@
-// crdt/memory/thread_number.cpp – see thread_number.hpp.
 #include "crdt/memory/thread_number.hpp"
 
 #include <pthread.h>

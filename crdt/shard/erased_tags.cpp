@@ -1,4 +1,3 @@
-// crdt/shard/erased_tags.cpp – see erased_tags.hpp.
 #include "crdt/shard/erased_tags.hpp"
 
 #include <algorithm>

@@ -39,7 +39,7 @@ struct Visited {
 /// The parts of a resync whose confirmations count, as inclusive ranges in ascending order.
 using ConfirmingRanges = std::vector<std::pair<Confirming, Confirming>>;
 
-/// The state of a scan of the whole store, which `Store::scan` advances. Not thread-safe.
+/// The state of a scan of the whole store, which `EngineStore::scan` advances. Not thread-safe.
 struct Scan {
   /// The progress of the scan in one shard.
   struct Visit {
@@ -58,7 +58,7 @@ struct Scan {
 };
 
 /// For each shard, a link's position in the change ring and the end of its current pass. Empty until
-/// `Store::end_scan` sets it.
+/// `EngineStore::end_scan` sets it.
 struct RingCursor {
   std::vector<std::uint64_t> next;
   std::vector<std::uint64_t> end;

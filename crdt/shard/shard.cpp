@@ -8,7 +8,7 @@
 namespace geolru::crdt {
 namespace {
 
-/// A local cache needs the stubs of evicted entries only for `Store::explain`. They cost more time than the
+/// A local cache needs the stubs of evicted entries only for `CallerStore::explain`. They cost more time than the
 /// evictions themselves, so only shards of up to this many entries keep them.
 constexpr std::size_t entries_explained_max = 1'024;
 /// A table of fewer stubs is in the processor's cache, so `find_entry` gains nothing by skipping it.
@@ -62,7 +62,7 @@ const Block* Shard::look_up_held(const Index::Probe& probe, Hlc cleared_at, Plac
   return block;
 }
 
-/// For readers without the lock. `Store::begin_from_nothing` forgets the erased tags after the entries. A
+/// For readers without the lock. `EngineStore::begin_from_nothing` forgets the erased tags after the entries. A
 /// reader may have found its block before that and the empty table afterwards, so it looks the key up again.
 bool Shard::survives_tag_erases(const Block& block) const {
   if (is_tag_erased(block, block.as_of())) return false;
@@ -91,17 +91,17 @@ bool Shard::may_revive(const Known& known, WallMs now) const {
   return is_valid(meta_of(*known.stub), nullptr, now);
 }
 
-bool Shard::was_evicted(const LookupKey& key, const Block& entry, WallMs now) {
+bool Shard::was_evicted(const LookupKey& key, const Block& entry, WallMs now) const {
   const Known known = find(key);
   return may_revive(known, now) && known.absence() != Absence::doubtful &&
-         meta_of(*known.stub).as_of == entry.as_of() && entry.fresh_until() > now &&
+         known.stub->as_of == entry.as_of() && entry.fresh_until() > now &&
          !is_tag_erased(entry, entry.as_of());
 }
 
-std::uint32_t Shard::count_tick() {
-  const std::uint32_t next = next_tick(ticks_.load(std::memory_order_relaxed));
-  ticks_.store(next, std::memory_order_relaxed);
-  return next - 1;
+const Block* Shard::value_to_send(const Meta& meta, const Block* block, WallMs now) const {
+  if (block == nullptr && !log_.unsent().empty())
+    block = log_.unsent().find(options_.placement.place_of(meta.hash));
+  return serves(meta, block, now) ? block : nullptr;
 }
 
 Place Shard::list_slots(Place from, std::size_t count, std::vector<Slot>& slots) const {
@@ -189,7 +189,7 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
 void Shard::note_came(const Stub& write, Streams who) {
   Origins::Row& row = origins_[write.origin];
   row.newest = std::max(row.newest, write.stamp);
-  // `Store::orphan_summary` uses this count to notice new writes from peers that no watermark covers.
+  // `EngineStore::orphan_summary` uses this count to notice new writes from peers that no watermark covers.
   if (who != Streams::writers && !ledger_.is_covered(row.origin, write.stamp)) ++row.puts;
 }
 

@@ -122,7 +122,16 @@ class Shard {
   /// Returns whether `known` is a stub whose value could be stored and served if it arrived now.
   [[nodiscard]] bool may_revive(const Known& known, WallMs now) const;
   /// Returns whether the key is a stub of the write of `entry`, which would be served but for lack of space.
-  [[nodiscard]] bool was_evicted(const LookupKey& key, const Block& entry, WallMs now);
+  [[nodiscard]] bool was_evicted(const LookupKey& key, const Block& entry, WallMs now) const;
+  /// Returns the value to send for a slot: `block`, or the unsent value of a stub. Returns null if there is
+  /// none, or if it is expired, cleared, erased by a tag or withheld.
+  [[nodiscard]] const Block* value_to_send(const Meta& meta, const Block* block, WallMs now) const;
+  /// Applies a clear. Returns true if it is later than all previous clears.
+  bool clear(Version version);
+  [[nodiscard]] Version cleared() const { return cleared_; }
+  /// See `EngineStore::withhold_up_to`.
+  void withhold_up_to(Hlc as_of);
+  [[nodiscard]] bool withholds(Hlc as_of) const { return as_of <= withheld_up_to_; }
 
   // -- One key ---------------------------------------------------------------------------------------
 

@@ -14,7 +14,7 @@ namespace geolru::crdt {
 Drained drain(const Shard& shard, std::uint64_t& next, std::uint64_t end, Changes which, std::size_t& bytes,
               WallMs now, std::vector<Outgoing>& out);
 
-/// The state of one call of `Store::scan`.
+/// The state of one call of `EngineStore::scan`.
 struct ScanStep {
   WallMs now;
   Hlc unsafe_up_to;   ///< Values with a version at or below this time are not sent.

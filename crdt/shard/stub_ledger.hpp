@@ -104,7 +104,7 @@ class StubLedger {
 
   // -- The budget ------------------------------------------------------------------------------------
 
-  /// See `Store::keep_uncovered` and `Store::keep_unacknowledged`.
+  /// See `EngineStore::keep_uncovered` and `EngineStore::keep_unacknowledged`.
   void keep_uncovered(std::shared_ptr<const Stamps> watermarks) { watermarks_ = std::move(watermarks); }
   void keep_unacknowledged(std::shared_ptr<const Stamps> stamps) { acknowledged_ = std::move(stamps); }
   [[nodiscard]] bool is_covered(Origin origin, Hlc stamp) const {

@@ -1,4 +1,3 @@
-// crdt/shard/unsent_values.cpp – see unsent_values.hpp.
 #include "crdt/shard/unsent_values.hpp"
 
 #include <new>

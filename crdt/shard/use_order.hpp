@@ -14,7 +14,7 @@
 
 namespace geolru::crdt {
 
-/// A default-constructed UseOrder begins a walk, which `Store::walk_by_use` advances. Not thread-safe.
+/// A default-constructed UseOrder begins a walk, which `EngineStore::walk_by_use` advances. Not thread-safe.
 struct UseOrder {
   /// Number of bands. They hold about equally many entries, unless many entries were last used at one tick.
   static constexpr unsigned bands = 8;

@@ -9,9 +9,9 @@
 
 namespace geolru::crdt {
 
-class Store;
+class CallerStore;
 
-/// The load of one key, from before its loader reads anything until `Store::finish_load` consumes it.
+/// The load of one key, from before its loader reads anything until `CallerStore::finish_load` consumes it.
 /// Destroying a Load earlier cancels it. A Load must not outlive its store.
 ///
 /// The version of a load lies just above two times: the key's version or clear that the node held when the
@@ -22,15 +22,15 @@ class Store;
 /// each of the result's tags counts like a clear.
 class Load {
  public:
-  /// Describes a load for `Store::is_current`. Any thread may keep a copy, also after the load has ended.
+  /// Describes a load for `CallerStore::is_current`. Any thread may keep a copy, also after the load has ended.
   struct Begun {
     KeyHash hash{};
     std::uint64_t ticket = 0;  ///< Identifies the load in its shard; 0 if the shard had too many loads.
     Hlc as_of;
     WallMs ends_by{};  ///< The latest expiry of the loaded entry.
     Origin incarnation = Origin::none;
-    std::uint32_t resync_steps = 0;  ///< The store's `resync_steps_` when the load began.
-    std::uint64_t tag_erases = 0;    ///< `Store::tag_erases()` when the load began.
+    std::uint32_t resync_steps = 0;  ///< `GcFloor::resync_steps()` when the load began.
+    std::uint64_t tag_erases = 0;    ///< `CallerStore::tag_erases()` when the load began.
     Hlc clock = {};  ///< The hybrid clock when the load began. No erase known by then is later.
     Hlc writes_from{
         ~std::uint64_t{0}};  ///< Other nodes stamp the writes that follow the begin from this time on.
@@ -57,12 +57,12 @@ class Load {
   [[nodiscard]] const Begun& begun() const { return begun_; }
 
  private:
-  friend class Store;
+  friend class CallerStore;
 
-  Load(Store& store, const Begun& begun) : store_{&store}, begun_{begun} {}
+  Load(CallerStore& store, const Begun& begun) : store_{&store}, begun_{begun} {}
   void give_up();
 
-  Store* store_ = nullptr;  // Null after the load was finished or moved from.
+  CallerStore* store_ = nullptr;  // Null after the load was finished or moved from.
   Begun begun_;
 };
 

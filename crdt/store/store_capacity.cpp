@@ -2,8 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "crdt/shard/shard.hpp"
-#include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
@@ -27,22 +25,22 @@ constexpr std::size_t repaid_per_write = 2 * 1024;
 }  // namespace
 
 /// Returns the size of a store that holds only one entry of this size.
-std::size_t Store::bytes_alone(std::size_t bytes) const { return bytes_empty_ + Block::footprint(bytes); }
+std::size_t StoreCore::bytes_alone(std::size_t bytes) const { return sizes_.empty + Block::footprint(bytes); }
 
-bool Store::may_fit(std::size_t key_bytes, std::size_t value_bytes) const {
+bool StoreCore::may_fit(std::size_t key_bytes, std::size_t value_bytes) const {
   return bytes_alone(key_bytes + value_bytes) <= options_.capacity_bytes;
 }
 
 /// Returns why a value would not fit even if all other values were evicted, or nullopt if it would. The
 /// reason is `too_large` if it can never fit, and `turned_away` if young stubs take the space. The caller
 /// must not hold a shard's lock.
-std::optional<Absence> Store::why_no_space(const LookupKey& key, std::size_t bytes) const {
+std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t bytes) const {
   const std::size_t needed = bytes_alone(bytes);
-  return needed <= bytes_sure_ ? std::nullopt : why_none_beside_stubs(key, needed);
+  return needed <= sizes_.sure ? std::nullopt : why_none_beside_stubs(key, needed);
 }
 
-[[gnu::noinline]] std::optional<Absence> Store::why_none_beside_stubs(const LookupKey& key,
-                                                                      std::size_t needed) const {
+[[gnu::noinline]] std::optional<Absence> StoreCore::why_none_beside_stubs(const LookupKey& key,
+                                                                          std::size_t needed) const {
   if (needed > options_.capacity_bytes) return Absence::too_large;
   const WallMs now = clock_.last().ms();
   for (std::size_t i = 0; i < shards_.size(); ++i) {
@@ -55,11 +53,11 @@ std::optional<Absence> Store::why_no_space(const LookupKey& key, std::size_t byt
 
 /// Called after a write, under the shard's lock. Trims the shard's stubs, and evicts from the shard if the
 /// store is over capacity. Returns the quota that is left to free after the lock is released.
-Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
+StoreCore::Debt StoreCore::settle(Hold& shard, const Block* written, MayGo which) {
   trim_stubs(*shard);
   Debt debt = shard.publish();
   debt.checks_compaction =
-      written != nullptr && shard->is_check_due(written->footprint(), check_interval_bytes_);
+      written != nullptr && shard->is_check_due(written->footprint(), sizes_.check_interval);
   const std::size_t bytes = written != nullptr ? written->footprint() : 0;
   if ((bytes >= overdrawing_bytes_min || overdraft_.bytes() != 0) && which == MayGo::any) [[unlikely]]
     spread_evictions(bytes, debt);
@@ -69,7 +67,7 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
 }
 
 /// Moves evictions from a large write to the overdraft, or from the overdraft to any other write.
-[[gnu::noinline]] void Store::spread_evictions(std::size_t written_bytes, Debt& debt) {
+[[gnu::noinline]] void StoreCore::spread_evictions(std::size_t written_bytes, Debt& debt) {
   const std::size_t bytes = bytes_.load(std::memory_order_relaxed);
   const std::size_t average = bytes / std::max<std::size_t>(live_.load(std::memory_order_relaxed), 1);
   if (written_bytes < std::max(overdrawing_bytes_min, overdrawing_entries_min * average)) {
@@ -82,7 +80,7 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
       2 * overdraft_.draw(std::min(excess, (debt.bytes - Hold::debt_min) / 2), options_.capacity_bytes);
 }
 
-[[gnu::noinline]] void Store::evict_to_fit(std::size_t preferred, const Block* written, Debt debt) {
+[[gnu::noinline]] void StoreCore::evict_to_fit(std::size_t preferred, const Block* written, Debt debt) {
   if (evict_but(preferred, written, MayGo::any, debt)) return;
   // The entry just written goes last: only when nothing else is left to go, stubs over their budget included.
   for (std::size_t i = 0; i < shards_.size() && over_capacity(); ++i) {
@@ -92,18 +90,17 @@ Store::Debt Store::settle(Hold& shard, const Block* written, MayGo which) {
   evict_but(preferred, nullptr, MayGo::any, debt);
 }
 
-/// Frees space for an entry that arrived from a peer. Unless `which` allows it, the entry displaces nothing
-/// that is read here: it becomes a stub itself, and can be fetched later. So a flood of remote writes does
-/// not evict the entries that local readers use.
-void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived, const Meta& meta,
-                  MayGo which, Debt debt) {
-  if (!has_work(debt)) return;
-  if (which == MayGo::any) return evict_to_fit(index, arrived, debt);
-  if (evict_but(index, arrived, which, debt)) return;
+/// Frees space for a write. Unless its `may_go` allows it, an entry that arrived from a peer displaces nothing that is
+/// read here: it becomes a stub itself, and can be fetched later. So a flood of remote writes does not evict the entries
+/// that local readers use.
+[[gnu::noinline]] void StoreCore::admit(const LookupKey& key, const Stored& stored, Debt debt) {
+  const std::size_t index = shard_of(key.place);
+  if (stored.may_go == MayGo::any) return evict_to_fit(index, stored.block, debt);
+  if (evict_but(index, stored.block, stored.may_go, debt)) return;
   {
     const Hold shard{*this, index};
     const Known known = shard->find(key);  // Another write may have replaced the entry by now.
-    if (known.cell && shard->meta_of(key, known).stamp == meta.stamp && !known.block()->use().read) {
+    if (known.cell && shard->meta_of(key, known).stamp == stored.stamp && !known.block()->use().read) {
       shard->make_stub(known.cell, Absence::turned_away);
       ++shard->turned_away;
       trim_stubs(*shard);
@@ -114,7 +111,8 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
 
 /// Evicts entries other than `spare` until the store fits or the quota is spent. Returns false if it runs out
 /// of entries that may be evicted.
-[[gnu::noinline]] bool Store::evict_but(std::size_t preferred, const Block* spare, MayGo which, Debt& debt) {
+[[gnu::noinline]] bool StoreCore::evict_but(std::size_t preferred, const Block* spare, MayGo which,
+                                            Debt& debt) {
   if (std::exchange(debt.checks_compaction, false)) [[unlikely]]
     check_compaction();
   if (arena_->is_compacting()) [[unlikely]]
@@ -140,7 +138,8 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
 /// If the store is over capacity, evicts from a locked shard, unless the shard has less than its share of the
 /// entries. Stops after `evictions_per_hold`, so that other threads do not wait long. Returns the number
 /// evicted.
-[[gnu::noinline]] std::size_t Store::evict_from(Hold& shard, const Block* spare, MayGo which, Debt& debt) {
+[[gnu::noinline]] std::size_t StoreCore::evict_from(Hold& shard, const Block* spare, MayGo which,
+                                                    Debt& debt) {
   if (!shard.over_capacity()) return 0;
   const std::size_t share = live_.load(std::memory_order_relaxed) / shards_.size();
   // Taking many from one before going on to the next is quicker, and no less fair in the end.
@@ -149,7 +148,7 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
   std::size_t evicted = 0;
   do {
     const std::size_t before = shard->bytes();
-    const Slack excess = shard.excess(slack_);
+    const Slack excess = shard.excess(sizes_.slack);
     const Shard::Evicting wanted{.spare = spare,
                                  .which = which,
                                  .bytes = excess.bytes,
@@ -173,21 +172,21 @@ void Store::admit(std::size_t index, const LookupKey& key, const Block* arrived,
 }
 
 /// Does a part of a round of compaction. The caller must not hold a shard's lock.
-void Store::help_moving(std::size_t bytes) {
+void StoreCore::help_moving(std::size_t bytes) {
   Shard::Effort left{.groups = bytes / debt_per_group_moved, .bytes = moved_min + bytes / 8};
   for (std::size_t idle = 0; idle++ < shards_.size() && left.groups != 0 && left.bytes != 0;) {
-    const std::size_t index = move_hand_.fetch_add(1, std::memory_order_relaxed) % shards_.size();
+    const std::size_t index = compaction_.hand.fetch_add(1, std::memory_order_relaxed) % shards_.size();
     if (!shards_[index]->is_moving()) continue;
     const Hold shard{*this, index};
     if (!shard->is_moving()) continue;
     idle = 0;
     shard->move_leaving(left);
     trim_stubs(*shard);
-    if (!shard->is_moving()) shards_moving_.fetch_sub(1, std::memory_order_release);
+    if (!shard->is_moving()) compaction_.shards_left.fetch_sub(1, std::memory_order_release);
   }
 }
 
-void Store::release_memory() {
+void StoreCore::release_memory() {
   free_retired();
   if (arena_->compaction_lag() == 0) return;
   help_moving(moved_min * effort_tight);
@@ -196,11 +195,11 @@ void Store::release_memory() {
 
 /// Ends a finished round of compaction, and begins a new one if enough memory would be released. Writes and
 /// sweeps do the round's work. The caller must not hold a shard's lock.
-void Store::check_compaction() {
+void StoreCore::check_compaction() {
   const std::size_t counted = bytes_.load(std::memory_order_relaxed);
   const std::size_t beside = counted - std::min(counted, arena_->allocated_bytes());
   if (!is_round_over() && !arena_->should_compact(beside)) return;
-  const std::unique_lock lock{compaction_mutex_, std::try_to_lock};
+  const std::unique_lock lock{compaction_.mutex, std::try_to_lock};
   if (!lock) return;
   if (is_round_over()) {
     epochs_.reclaim_all();  // Frees the old copies of the moved blocks.
@@ -208,7 +207,7 @@ void Store::check_compaction() {
   }
   if (!arena_->should_compact(beside)) return;
   arena_->begin_compaction(beside);
-  shards_moving_.store(shards_.size(), std::memory_order_release);
+  compaction_.shards_left.store(shards_.size(), std::memory_order_release);
   each_shard([](Shard& shard) { shard.start_moving(); });
 }
 

@@ -1,11 +1,11 @@
-// crdt/store/store_hold.hpp – helpers that lock shards. Internal to the store.
+// crdt/store/store_hold.hpp – the write path, and other helpers that lock shards. Internal to the store.
 #pragma once
 
 #include <algorithm>
 #include <mutex>
 
 #include "crdt/shard/shard.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/store_core.hpp"
 
 namespace geolru::crdt {
 
@@ -14,19 +14,19 @@ inline constexpr std::size_t evictions_per_hold = 32;
 
 /// The eviction quota of one call, in bytes. While the store is over capacity, each call frees more than it
 /// added, so that all calls together enforce the capacity. No call does the work of other calls.
-struct Store::Debt {
+struct StoreCore::Debt {
   std::size_t bytes = 0;
   bool checks_compaction = false;
   unsigned failed_searches = 0;
 };
 
 /// Holds a shard's lock. The destructor publishes the shard's totals, unlocks, and frees retired blocks.
-class Store::Hold {
+class StoreCore::Hold {
  public:
   /// The minimum quota. It covers a few entries, so that an overfull store shrinks even if calls add nothing.
   static constexpr std::size_t debt_min = 4'096;
 
-  Hold(Store& store, std::size_t shard)
+  Hold(StoreCore& store, std::size_t shard)
       : store_{store},
         shard_{*store.shards_[shard]},
         lock_{shard_.mutex},
@@ -75,7 +75,7 @@ class Store::Hold {
     return store_.bytes_.load(std::memory_order_relaxed) + shard_.bytes() - bytes_;
   }
 
-  Store& store_;
+  StoreCore& store_;
   Shard& shard_;
   std::unique_lock<AdaptiveMutex> lock_;
   std::size_t bytes_;  // The shard's totals at the last `publish`.
@@ -83,13 +83,30 @@ class Store::Hold {
 };
 
 /// Returns whether a call must evict or help with compaction after it has released the shard.
-inline bool Store::has_work(const Debt& debt) const {
+inline bool StoreCore::has_work(const Debt& debt) const {
   return debt.checks_compaction || arena_->is_compacting() || over_capacity();
 }
 
+/// The one write path. Locks the key's shard, and calls `change(shard)`, which puts one write and describes it, or
+/// returns nullopt if it has put none. Then trims the stubs and evicts, first under the same lock and then from other
+/// shards. Returns whether there was a write.
+template <typename Change>
+bool StoreCore::commit(const LookupKey& key, Change change) {
+  std::optional<Stored> stored;
+  Debt debt;
+  {
+    Hold shard{*this, shard_of(key.place)};
+    stored = change(*shard);
+    if (!stored) return false;
+    debt = settle(shard, stored->block, stored->may_go);
+  }
+  if (has_work(debt)) admit(key, *stored, debt);
+  return true;
+}
+
 /// Locks the shard of a key for this object's lifetime, and looks the key up.
-struct Store::LockedKey {
-  LockedKey(Store& store, const LookupKey& wanted)
+struct StoreCore::LockedKey {
+  LockedKey(StoreCore& store, const LookupKey& wanted)
       : key{wanted},
         shard{*store.shards_[store.shard_of(key.place)]},
         lock{shard.mutex},
@@ -107,7 +124,7 @@ struct Store::LockedKey {
 /// Passes about `slots` slots, starting at `at`, to `visit(shard, some)` in batches, each under its shard's
 /// lock. Returns true at the end of the store.
 template <typename Visit>
-bool Store::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
+bool StoreCore::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
   std::vector<Slot> some;
   while (at.shard < shards_.size()) {
     if (slots == 0) return false;
@@ -124,7 +141,7 @@ bool Store::scan_some(ScanPoint& at, std::size_t slots, Visit visit) {
 
 /// Calls `visit(shard)` for every shard, under its lock.
 template <typename Visit>
-void Store::each_shard(Visit visit) {
+void StoreCore::each_shard(Visit visit) {
   for (const auto& shard : shards_) {
     const std::lock_guard lock{shard->mutex};
     visit(*shard);

@@ -1,11 +1,8 @@
-// crdt/store/store_inspect.cpp – calls that look at a store: audits, explanations, statistics, invariants.
+// crdt/store/store_inspect.cpp – calls that look at a store: single records, statistics and invariants.
 #include <algorithm>
-
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "crdt/shard/shard.hpp"
-#include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
@@ -19,32 +16,33 @@ void Fingerprint::add(const Meta& meta, std::uint64_t key) {
   ++slots;
 }
 
-bool Store::resume(AuditSums& sums, std::size_t slots) {
-  return scan_some(sums.at, slots, [&](const Shard&, const std::vector<Slot>& some) {
-    for (const Slot& slot : some) {
-      if (!sums.range.holds(slot.meta)) continue;
-      sums.of_parts[sums.range.part_of(slot.meta.hash)].add(slot.meta, sums.key);
-    }
-  });
+std::optional<Outgoing> StoreCore::peek(KeyHash key_hash) {
+  const LockedKey locked{*this, lookup_key(key_hash)};
+  if (!locked.known) return std::nullopt;
+  return Outgoing{locked.meta(), BlockRef::share(locked.known.block())};
 }
 
-bool Store::resume(AuditList& list, std::size_t slots) {
-  return scan_some(list.at, slots, [&](const Shard&, const std::vector<Slot>& some) {
-    for (const Slot& slot : some) {
-      if (!list.range.holds(slot.meta) || list.records.size() == list.most) continue;
-      if (std::ranges::binary_search(list.parts, list.range.part_of(slot.meta.hash)))
-        list.records.push_back({slot.meta, {}});
-    }
-  });
+bool StoreCore::serves(const Outgoing& held, WallMs wall) {
+  Shard& shard = shard_for(held.meta.hash);
+  const std::lock_guard lock{shard.mutex};
+  return held.block && shard.serves(held.meta, held.block.get(), clock_.now(wall));
 }
 
-bool Store::lose(KeyHash hash) {
+std::optional<Version> StoreCore::wanted(KeyHash key_hash, WallMs wall) {
+  const WallMs now = clock_.now(wall);
+  const LockedKey locked{*this, lookup_key(key_hash)};
+  if (!locked.known && locked.shard.evictor().shares_keys()) return Version{};
+  if (!locked.shard.may_revive(locked.known, now)) return std::nullopt;
+  return locked.meta().version();
+}
+
+bool StoreCore::lose(KeyHash hash) {
   const LookupKey key = lookup_key(hash);
   const Hold shard{*this, shard_of(key.place)};
   return shard->lose(key);
 }
 
-Fingerprint Store::fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key) {
+Fingerprint StoreCore::fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key) {
   Fingerprint sum;
   for_each([&](const Outgoing& held) {
     const Stamp& stamp = held.meta.stamp;
@@ -54,7 +52,7 @@ Fingerprint Store::fingerprint(const Stamps& above, const Stamps& up_to, std::ui
   return sum;
 }
 
-void Store::for_each(const std::function<void(const Outgoing&)>& visit) {
+void StoreCore::for_each(const std::function<void(const Outgoing&)>& visit) {
   each_shard([&](const Shard& shard) {
     std::vector<Slot> some;
     Place from{};
@@ -65,48 +63,7 @@ void Store::for_each(const std::function<void(const Outgoing&)>& visit) {
   });
 }
 
-Explanation Store::explain(std::string_view key, WallMs wall) {
-  const WallMs now = clock_.now(wall);
-  const LockedKey locked{*this, lookup_key(hash(key), key)};
-  const Known& known = locked.known;
-  const bool is_served = known.cell && locked.shard.serves(locked.meta(), known.block(), now);
-  const Version last = std::max(locked.shard.cleared(), known ? locked.meta().version() : Version{});
-  if (const auto load = oversize_load(locked.key.hash, last, now); load && !is_served)
-    return {.state = Explanation::State::absent,
-            .absence = Absence::too_large,
-            .meta = *load,
-            .provenance = Provenance::loaded};
-  if (!known) return {};
-  Explanation explanation{.absence = known.absence(), .meta = locked.meta()};
-  if (explanation.absence == Absence::evicted_unread) explanation.absence = Absence::evicted;
-  explanation.provenance = known.cell ? known.block()->provenance() : known.stub->provenance;
-  explanation.arrived_after =
-      known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();
-  if (known.cell) explanation.stale_for = known.block()->expires() - known.block()->fresh_until();
-  if (explanation.meta.deleted) {
-    explanation.state = Explanation::State::erased;
-  } else if (explanation.meta.version() <= locked.shard.cleared()) {
-    explanation.state = Explanation::State::cleared;
-  } else if (known.cell ? locked.shard.is_tag_erased(*known.block(), explanation.meta.as_of)
-                        : known.absence() == Absence::tag_erased) {
-    explanation.state = Explanation::State::tag_erased;
-  } else if (explanation.meta.expires() - explanation.stale_for <= now) {
-    explanation.state = Explanation::State::expired;
-  } else if (!known.cell) {
-    explanation.state = Explanation::State::absent;
-  } else if (locked.shard.withholds(explanation.meta.as_of)) {
-    explanation.state = Explanation::State::absent;
-    explanation.absence = Absence::doubtful;
-  } else if (known.block()->key() != key) {
-    explanation.state = Explanation::State::other_key;
-  } else {
-    explanation.state =
-        known.block()->is_absent() ? Explanation::State::known_absent : Explanation::State::served;
-  }
-  return explanation;
-}
-
-StoreStats Store::stats() {
+StoreStats StoreCore::stats() {
   StoreStats sum;
   sum.capacity_bytes = options_.capacity_bytes;
   sum.too_large = too_large_.load(std::memory_order_relaxed);
@@ -139,9 +96,9 @@ StoreStats Store::stats() {
   return sum;
 }
 
-std::string_view Store::check() {
+std::string_view StoreCore::check() {
   std::vector<std::unique_lock<AdaptiveMutex>> locks;
-  std::size_t bytes = bytes_empty_ - shards_.size() * Index{}.bytes();
+  std::size_t bytes = sizes_.empty - shards_.size() * Index{}.bytes();
   std::size_t live = 0;
   std::size_t reserved = 0;
   for (const auto& shard : shards_) {

@@ -5,11 +5,11 @@
 #pragma once
 
 #include "crdt/shard/shard.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/store_core.hpp"
 
 namespace geolru::crdt {
 
-struct Store::Lookup {
+struct StoreCore::Lookup {
   Place place{};
   Shard* shard = nullptr;
   Hlc cleared_at{};
@@ -19,11 +19,11 @@ struct Store::Lookup {
   void prepare_block() const { probe.prefetch_block(place, 3 * line_bytes - 1); }
 };
 
-inline Store::Lookup Store::prepare(const EpochDomain::Guard& reading, std::string_view key) const {
+inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard& reading, std::string_view key) const {
   return prepare(reading, placement_.place_of(hash(key)));
 }
 
-inline Store::Lookup Store::prepare(const EpochDomain::Guard&, Place place) const {
+inline StoreCore::Lookup StoreCore::prepare(const EpochDomain::Guard&, Place place) const {
   Shard& shard = *shards_[shard_of(place)];
   // Read the clear before the index, because `begin_from_nothing` forgets the clear after the entries.
   const Lookup wanted{place, &shard, shard.cleared_at(), shard.probe_for(place)};
@@ -32,9 +32,9 @@ inline Store::Lookup Store::prepare(const EpochDomain::Guard&, Place place) cons
 }
 
 /// Compilers find this too large to inline by themselves, which adds about twenty instructions to each read.
-[[gnu::always_inline]] inline const Block* Store::find(const EpochDomain::Guard& reading,
-                                                       std::string_view key, const Lookup& wanted,
-                                                       WallMs wall) {
+[[gnu::always_inline]] inline const Block* StoreCore::find(const EpochDomain::Guard& reading,
+                                                           std::string_view key, const Lookup& wanted,
+                                                           WallMs wall) {
   const WallMs now = clock_.now(wall);
   const Block* block = wanted.shard->look_up(wanted.probe, wanted.cleared_at, wanted.place, key, now);
   if (block != nullptr) [[likely]] {

@@ -1,4 +1,3 @@
-// crdt/stubs/stub_bucket.cpp – see stub_bucket.hpp.
 #include "crdt/stubs/stub_bucket.hpp"
 
 #include <algorithm>

@@ -1,4 +1,3 @@
-// crdt/stubs/stub_table.cpp – see stub_table.hpp.
 #include "crdt/stubs/stub_table.hpp"
 
 #include <algorithm>

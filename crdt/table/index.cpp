@@ -1,4 +1,3 @@
-// crdt/table/index.cpp – see index.hpp.
 #include "crdt/table/index.hpp"
 
 #include "crdt/check.hpp"

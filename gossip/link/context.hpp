@@ -1,7 +1,7 @@
 // gossip/link/context.hpp – the objects that nearly every component of the engine needs. Not thread-safe.
 #pragma once
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/engine_store.hpp"
 #include "gossip/core/random.hpp"
 #include "gossip/core/timers.hpp"
 #include "gossip/core/timing.hpp"
@@ -10,11 +10,11 @@
 namespace geolru::gossip {
 
 struct Context {
-  Context(EngineOptions engine_options, crdt::Store& engine_store)
+  Context(EngineOptions engine_options, crdt::EngineStore& engine_store)
       : options{std::move(engine_options)}, store{engine_store}, random{options.seed} {}
 
   const EngineOptions options;
-  crdt::Store& store;
+  crdt::EngineStore& store;
   Random random;
   EngineStats stats;
   Timers timers;
@@ -40,7 +40,7 @@ class Component {
   ~Component() = default;
 
   const EngineOptions& options_;
-  crdt::Store& store_;
+  crdt::EngineStore& store_;
   Random& random_;
   EngineStats& stats_;
   Timers& timers_;

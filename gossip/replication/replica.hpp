@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/engine_store.hpp"
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/origin_evictor.hpp"
 #include "gossip/cluster/watermarks.hpp"

@@ -87,7 +87,7 @@ SavedState take_state(BlockReader& in) {
 /// store evicts the excess by the restored order of use.
 class Selection {
  public:
-  Selection(BlockReader& in, const crdt::Store& store) {
+  Selection(BlockReader& in, const crdt::EngineStore& store) {
     std::uint64_t bytes = store.unused_bytes();
     std::uint64_t entries = store.options().capacity_entries != 0 ? store.options().capacity_entries : any;
     for (auto left = in.take<std::uint32_t>(); left != 0; --left) {
@@ -131,7 +131,7 @@ struct SavedRecord {
   crdt::SavedUse use;
 };
 
-SavedRecord take_record(BlockReader& in, const crdt::Store& store, Hlc closed) {
+SavedRecord take_record(BlockReader& in, const crdt::EngineStore& store, Hlc closed) {
   SavedRecord record;
   crdt::Incoming& to = record.incoming;
   const auto flags = in.take<std::uint8_t>();
@@ -164,7 +164,7 @@ SavedRecord take_record(BlockReader& in, const crdt::Store& store, Hlc closed) {
   return record;
 }
 
-void restore_block(BlockReader& in, crdt::Store& store, Selection& selection, Hlc closed, WallMs now) {
+void restore_block(BlockReader& in, crdt::EngineStore& store, Selection& selection, Hlc closed, WallMs now) {
   std::array<SavedRecord, restored_together> records;
   std::array<crdt::KeyHash, restored_together> hashes;
   while (in.has_more()) {
@@ -187,7 +187,7 @@ void restore_block(BlockReader& in, crdt::Store& store, Selection& selection, Hl
   }
 }
 
-Restored restore_all(crdt::Store& store, std::string_view cluster, Ms max_age, WallMs now,
+Restored restore_all(crdt::EngineStore& store, std::string_view cluster, Ms max_age, WallMs now,
                      const Source& source) {
   BlockReader in{source};
   in.require(in.next_block(), "the header is missing");
@@ -214,7 +214,8 @@ Restored restore_all(crdt::Store& store, std::string_view cluster, Ms max_age, W
 
 }  // namespace
 
-Restored read(crdt::Store& store, std::string_view cluster, Ms max_age, WallMs now, const Source& source) {
+Restored read(crdt::EngineStore& store, std::string_view cluster, Ms max_age, WallMs now,
+              const Source& source) {
   try {
     return restore_all(store, cluster, max_age, now, source);
   } catch (...) {

@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include <string_view>
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/engine_store.hpp"
 #include "gossip/core/types.hpp"
 
 namespace geolru::gossip::snapshot {
@@ -28,7 +28,7 @@ class Unusable : public std::runtime_error {
 
 /// Writes a snapshot, and returns the number of values in it. `state` comes from Engine::save. If the store
 /// is written after that call, the snapshot is inconsistent and the caller must discard it.
-std::uint64_t write(crdt::Store& store, std::string_view cluster, const SavedState& state, WallMs now,
+std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const SavedState& state, WallMs now,
                     const Sink& sink);
 
 struct Restored {
@@ -40,7 +40,7 @@ struct Restored {
 /// Fills a new store from a snapshot, and lifts its clock. Skips expired values, and the least recently used
 /// ones that do not fit. Throws Unusable, std::bad_alloc or what `source` throws, and then leaves the store
 /// empty.
-[[nodiscard]] Restored read(crdt::Store& store, std::string_view cluster, Ms max_age, WallMs now,
+[[nodiscard]] Restored read(crdt::EngineStore& store, std::string_view cluster, Ms max_age, WallMs now,
                             const Source& source);
 
 }  // namespace geolru::gossip::snapshot

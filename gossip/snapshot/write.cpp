@@ -19,7 +19,7 @@ std::size_t age_class_of(std::uint32_t age) {
 }
 
 template <typename Visit>
-void each_slot_to_save(crdt::Store& store, WallMs now, Visit visit) {
+void each_slot_to_save(crdt::EngineStore& store, WallMs now, Visit visit) {
   std::vector<crdt::SavedSlot> slots;
   crdt::ScanPoint at;
   for (bool is_done = false; !is_done;) {
@@ -28,7 +28,7 @@ void each_slot_to_save(crdt::Store& store, WallMs now, Visit visit) {
   }
 }
 
-std::vector<AgeClass> count_by_age(crdt::Store& store, WallMs now) {
+std::vector<AgeClass> count_by_age(crdt::EngineStore& store, WallMs now) {
   std::vector<AgeClass> classes(age_class_of(~std::uint32_t{0}) + 1);
   each_slot_to_save(store, now, [&](const crdt::SavedSlot& slot) {
     if (!slot.block) return;
@@ -101,7 +101,7 @@ void put_record(BlockWriter& out, const crdt::SavedSlot& slot) {
 
 }  // namespace
 
-std::uint64_t write(crdt::Store& store, std::string_view cluster, const SavedState& state, WallMs now,
+std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const SavedState& state, WallMs now,
                     const Sink& sink) {
   BlockWriter out{sink};
   put_settings(out, cluster, store.options());

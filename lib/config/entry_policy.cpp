@@ -22,7 +22,7 @@ crdt::Ms shortened(crdt::Ms duration, double share) {
 
 }  // namespace
 
-EntryPolicy::EntryPolicy(const Options& options, const crdt::Store& store, std::uint64_t seed)
+EntryPolicy::EntryPolicy(const Options& options, const crdt::CallerStore& store, std::uint64_t seed)
     : store_{store},
       max_ttl_{options.max_ttl},
       ttl_{options.ttl.value_or(options.max_ttl)},

@@ -8,7 +8,7 @@
 
 #include <geolru/options.hpp>
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 
 namespace geolru {
 
@@ -21,7 +21,7 @@ struct EntryTerms {
 class EntryPolicy {
  public:
   /// `options` must be valid. `seed` starts the random numbers of the jitter.
-  EntryPolicy(const Options& options, const crdt::Store& store, std::uint64_t seed);
+  EntryPolicy(const Options& options, const crdt::CallerStore& store, std::uint64_t seed);
 
   /// Throws std::invalid_argument, which names the fault and the remedy.
   void check(const SetOptions& options) const {
@@ -52,7 +52,7 @@ class EntryPolicy {
   [[nodiscard]] EntryTerms for_value(const SetOptions& options, std::optional<crdt::Ms> refresh_after) const;
   [[nodiscard]] double draw_jitter() const;
 
-  const crdt::Store& store_;
+  const crdt::CallerStore& store_;
   const crdt::Ms max_ttl_, ttl_, stale_if_error_, empty_ttl_;
   const std::optional<crdt::Ms> refresh_after_;
   const double jitter_;

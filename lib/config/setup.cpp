@@ -20,6 +20,7 @@
 
 #include "crdt/limits.hpp"
 #include "crdt/mix.hpp"
+#include "crdt/store/store.hpp"
 #include "crdt/text.hpp"
 #include "gossip/core/address.hpp"
 #include "lib/config/option_table.hpp"

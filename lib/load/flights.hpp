@@ -21,7 +21,7 @@
 #include <geolru/value.hpp>
 
 #include "crdt/mutex.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 #include "lib/async/wakeup.hpp"
 #include "lib/load/miss.hpp"
 
@@ -124,7 +124,7 @@ class Waiting {
 /// The flights of one cache.
 class Flights {
  public:
-  explicit Flights(crdt::Store& store) : store_{store} {}
+  explicit Flights(crdt::CallerStore& store) : store_{store} {}
 
   /// The forking thread calls these around a fork.
   static void before_fork();
@@ -181,7 +181,7 @@ class Flights {
       REQUIRES(part.mutex);
   [[nodiscard]] bool find_or_begin(const Miss& miss, crdt::WallMs now, Seat& seat);
 
-  crdt::Store& store_;
+  crdt::CallerStore& store_;
   std::array<Part, 16> in_flight_;
 };
 

@@ -2,7 +2,7 @@
 // its hit or miss. Thread-safe.
 #pragma once
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "lib/load/miss.hpp"
 
@@ -10,7 +10,7 @@ namespace geolru {
 
 class HeldValues {
  public:
-  HeldValues(crdt::Store& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+  HeldValues(crdt::CallerStore& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
 
   /// Fills in the stored value. Returns false if there is none that the caller accepts.
   bool take(const Miss& miss) const {
@@ -32,7 +32,7 @@ class HeldValues {
   }
 
  private:
-  crdt::Store& store_;
+  crdt::CallerStore& store_;
   const gossip::NodeClock& clock_;
 };
 

@@ -16,7 +16,7 @@ namespace geolru {
 
 /// The parts of the cache that loads use. They need not be constructed before a LoadContext is.
 struct LoadParts {
-  crdt::Store& store;
+  crdt::CallerStore& store;
   gossip::NodeClock& clock;
   WriteThrottle& throttle;
   const EntryPolicy& policy;

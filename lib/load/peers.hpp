@@ -31,7 +31,7 @@ class Peers {
   };
 
   /// Only stores the references, so their objects may be constructed later.
-  Peers(crdt::Store& store, const gossip::NodeClock& clock, gossip::Loop& loop, Limits limits)
+  Peers(crdt::CallerStore& store, const gossip::NodeClock& clock, gossip::Loop& loop, Limits limits)
       : store_{store}, clock_{clock}, loop_{loop}, limits_{limits} {}
 
   [[nodiscard]] const Limits& limits() const { return limits_; }
@@ -72,7 +72,7 @@ class Peers {
   void close();
 
  private:
-  crdt::Store& store_;
+  crdt::CallerStore& store_;
   const gossip::NodeClock& clock_;
   gossip::Loop& loop_;
   const Limits limits_;

@@ -7,7 +7,7 @@
 #include <unordered_map>
 
 #include "crdt/mutex.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "lib/forking.hpp"
 
@@ -42,7 +42,7 @@ class Refreshes {
   };
 
   /// Only stores the references, so their objects may be constructed later.
-  Refreshes(crdt::Store& store, gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+  Refreshes(crdt::CallerStore& store, gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
 
   /// Called for a hit. Returns nullopt unless the entry is due and the caller should refresh it.
   [[nodiscard]] std::optional<Attempt> try_begin(const crdt::Block& hit);
@@ -58,7 +58,7 @@ class Refreshes {
   [[nodiscard]] bool make_room(crdt::WallMs now) REQUIRES(mutex_);
   void end(const Attempt& attempt);
 
-  crdt::Store& store_;
+  crdt::CallerStore& store_;
   gossip::NodeClock& clock_;
   const HomeProcess home_;
 

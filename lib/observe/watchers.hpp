@@ -18,7 +18,7 @@
 #include <geolru/watch.hpp>
 
 #include "crdt/mutex.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "lib/forking.hpp"
 
@@ -85,7 +85,7 @@ class Watcher {
 /// All watches of one cache. It listens to the store only while there is a watch.
 class Watchers final : crdt::ChangeListener {
  public:
-  Watchers(crdt::Store& store, gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+  Watchers(crdt::CallerStore& store, gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
   ~Watchers() { stop_all(); }
   Watchers(const Watchers&) = delete;
   Watchers& operator=(const Watchers&) = delete;
@@ -100,7 +100,7 @@ class Watchers final : crdt::ChangeListener {
   void on_tag_erased() noexcept override;
   void remove(const Watcher& watcher) noexcept;
 
-  crdt::Store& store_;
+  crdt::CallerStore& store_;
   gossip::NodeClock& clock_;
 
   crdt::Mutex membership_mutex_;  // Serialises `add` and `remove`, and so the calls of `Store::listen`.

@@ -1,5 +1,6 @@
 // tests/gossip/snapshot_test.cpp – the encoding of snapshots, and the file that version 1 of the format wrote.
 #include "gossip/snapshot/snapshot.hpp"
+#include "crdt/store/store.hpp"
 
 #include <cstdlib>
 #include <fstream>

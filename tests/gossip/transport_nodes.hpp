@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "crdt/store/store.hpp"
 #include "gossip/transport/loop.hpp"
 #include "tests/support/catch.hpp"
 

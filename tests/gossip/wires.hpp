@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "crdt/store/store.hpp"
 #include "gossip/engine.hpp"
 #include "gossip/wire/codec.hpp"
 

@@ -8,7 +8,7 @@ writes and forget the oldest, each noting in a floor up to where it has forgotte
   behind  a node's floor lies above what another has closed: that one lacks writes in the eyes of the first, for good
   room    a node remembers more than it has room for
 
-The rules, as in crdt/shard/shard_bounds.cpp. Each is taken out in turn:
+The rules, as in crdt/shard/stub_ledger.cpp. Each is taken out in turn:
 
   unclosed  writes above the last close of their origin are forgotten last
   half      but they take up half of the room at most: then they go like all others

@@ -18,7 +18,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      " && !must_restart_ && has_all_asked();", " && !must_restart_;"),
     ("hand-over: a value that may have been overwritten is not wanted", RECEIVER,
      "meta.as_of > unsafe && ", "(unsafe.is_zero() || true) && "),
-    ("hand-over: an additional copy needs spare room", "crdt/store/use_order.cpp",
+    ("hand-over: an additional copy needs spare room", "crdt/shard/evictor.cpp",
      "return shares_keys() && unread >= spare_min;", "return true;"),
     ("hand-over: the entries that a node owns are not spare room", RECEIVER,
      "if (store_.shares_keys()) timers_.now(Timer::protection);", ""),

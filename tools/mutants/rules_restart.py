@@ -10,7 +10,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(RESTORATION, "saved->closed", "Hlc{}")],
      ["sim restart: empty new peers"]),
     ("restart: withheld values are not sent",
-     [("crdt/shard/shard_scan.cpp", "withholds(meta.as_of)", "false")],
+     [("crdt/shard/shard.hpp", "withholds(meta.as_of)", "false")],
      ["sim restart: empty new peers"]),
     ("restart: a witness must span the downtime",
      [(RESTORATION, "heard.testimony.witnessed > std::max(downtime, Ms{0}) + store_.options().max_drift",

@@ -25,7 +25,7 @@ void describe_socket(Engine& engine, const Connection& connection) {
 
 }  // namespace
 
-Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
+Driver::Driver(LoopOptions options, crdt::EngineStore& store, NodeClock& clock)
     : log_thread_{std::move(options.log)},
       clock_{clock},
       allows_plain_{options.security.insecure},

@@ -32,7 +32,7 @@ namespace geolru::gossip::transport {
 class Driver final : private ConnectionOwner {
  public:
   /// Opens the listening socket, if any. Throws the same exceptions as Loop's constructor.
-  Driver(LoopOptions options, crdt::Store& store, NodeClock& clock);
+  Driver(LoopOptions options, crdt::EngineStore& store, NodeClock& clock);
   /// The destructor must not run while run() is in progress.
   ~Driver();
   Driver(const Driver&) = delete;

@@ -11,7 +11,7 @@ namespace geolru::gossip::transport {
 
 class Upkeep {
  public:
-  explicit Upkeep(crdt::Store& store) : store_{store} {}
+  explicit Upkeep(crdt::EngineStore& store) : store_{store} {}
 
   /// Frees the expired entries in the next part of the store, if that is due. While the store is empty, only
   /// checks once per `census_period` whether it still is.
@@ -36,7 +36,7 @@ class Upkeep {
   [[nodiscard]] SteadyMs due() const { return due_; }
 
  private:
-  crdt::Store& store_;
+  crdt::EngineStore& store_;
   SteadyMs due_{};
   SteadyMs census_due_{};
   std::size_t step_ = sweep_slots_min;

@@ -1,11 +1,11 @@
-// crdt/store/store_listing.cpp – lists the entries that a store serves; see listing.hpp.
+// crdt/store/caller_listing.cpp – lists the entries that a store serves, and explains the state of a key.
 //
 // A listing passes each shard in the order of places. A key's place never changes, so a listing finds every
 // key that is there throughout, however the tables are rebuilt meanwhile.
 #include <algorithm>
 #include <bit>
 
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
@@ -33,7 +33,7 @@ ScanPoint point_at(std::uint64_t position) {
 
 }  // namespace
 
-Listing Store::list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall) {
+Listing CallerStore::list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const std::size_t step = std::clamp(count, listing_step_min, limits::slots_per_hold_max);
   Listing listing;
@@ -63,6 +63,47 @@ Listing Store::list(std::uint64_t position, std::size_t count, std::string_view 
     if (end == Place{}) ++at.shard;
   }
   return listing;
+}
+
+Explanation CallerStore::explain(std::string_view key, WallMs wall) {
+  const WallMs now = clock_.now(wall);
+  const LockedKey locked{*this, lookup_key(hash(key), key)};
+  const Known& known = locked.known;
+  const bool is_served = known.cell && locked.shard.serves(locked.meta(), known.block(), now);
+  const Version last = std::max(locked.shard.cleared(), known ? locked.meta().version() : Version{});
+  if (const auto load = oversize_load(locked.key.hash, last, now); load && !is_served)
+    return {.state = Explanation::State::absent,
+            .absence = Absence::too_large,
+            .meta = *load,
+            .provenance = Provenance::loaded};
+  if (!known) return {};
+  Explanation explanation{.absence = known.absence(), .meta = locked.meta()};
+  if (explanation.absence == Absence::evicted_unread) explanation.absence = Absence::evicted;
+  explanation.provenance = known.cell ? known.block()->provenance() : known.stub->provenance;
+  explanation.arrived_after =
+      known.cell ? known.block()->arrived_after().get() : known.stub->arrived_after.get();
+  if (known.cell) explanation.stale_for = known.block()->expires() - known.block()->fresh_until();
+  if (explanation.meta.deleted) {
+    explanation.state = Explanation::State::erased;
+  } else if (explanation.meta.version() <= locked.shard.cleared()) {
+    explanation.state = Explanation::State::cleared;
+  } else if (known.cell ? locked.shard.is_tag_erased(*known.block(), explanation.meta.as_of)
+                        : known.absence() == Absence::tag_erased) {
+    explanation.state = Explanation::State::tag_erased;
+  } else if (explanation.meta.expires() - explanation.stale_for <= now) {
+    explanation.state = Explanation::State::expired;
+  } else if (!known.cell) {
+    explanation.state = Explanation::State::absent;
+  } else if (locked.shard.withholds(explanation.meta.as_of)) {
+    explanation.state = Explanation::State::absent;
+    explanation.absence = Absence::doubtful;
+  } else if (known.block()->key() != key) {
+    explanation.state = Explanation::State::other_key;
+  } else {
+    explanation.state =
+        known.block()->is_absent() ? Explanation::State::known_absent : Explanation::State::served;
+  }
+  return explanation;
 }
 
 }  // namespace geolru::crdt

@@ -1,17 +1,16 @@
-// crdt/store/store_ownership.cpp – the store's side of sharing keys in a region: which entries this node owns, and
-// handing them over.
+// crdt/store/engine_ownership.cpp – which entries this node owns for its region, and handing them over.
 #include "crdt/shard/shard_reader.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/engine_store.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
 
-void Store::share_keys(const std::shared_ptr<const Owners>& owners) {
+void EngineStore::share_keys(const std::shared_ptr<const Owners>& owners) {
   shares_keys_.store(owners != nullptr, std::memory_order_relaxed);
   each_shard([&](Shard& shard) { shard.evictor().set_owners(owners); });
 }
 
-bool Store::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out) {
+bool EngineStore::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out) {
   const WallMs now = clock_.now(wall);
   order.visits.resize(shards_.size());
   if (order.shards_done == shards_.size()) {
@@ -31,7 +30,7 @@ bool Store::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::ve
   return order.shards_done == shards_.size() && order.band + 1 == UseOrder::bands;
 }
 
-bool Store::has_spare_room(KeyHash hash) {
+bool EngineStore::has_spare_room(KeyHash hash) {
   // A store has free space if more than 1/64 of its capacity is unused.
   constexpr std::size_t free_share = 64;
   const Slack free{.bytes = options_.capacity_bytes / free_share,
@@ -43,12 +42,12 @@ bool Store::has_spare_room(KeyHash hash) {
   return shards_[shard_of(place)]->evictor().has_entries_to_spare(place);
 }
 
-void Store::own(KeyHash hash, unsigned band) {
+void EngineStore::own(KeyHash hash, unsigned band) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (locked.known.cell) locked.shard.evictor().backdate(*locked.known.block(), band, UseOrder::bands);
 }
 
-bool Store::protect_owned(ScanPoint& at, std::size_t slots) {
+bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots) {
   if (!shares_keys()) return true;
   return scan_some(at, slots, [](Shard& shard, const std::vector<Slot>& some) {
     for (const Slot& slot : some) {
@@ -58,7 +57,7 @@ bool Store::protect_owned(ScanPoint& at, std::size_t slots) {
   });
 }
 
-void Store::disown(KeyHash hash) {
+void EngineStore::disown(KeyHash hash) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (const Block* block = locked.known.block()) block->note_use({.tick = block->use().tick, .read = false});
 }

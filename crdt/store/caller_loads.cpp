@@ -1,9 +1,7 @@
-// crdt/store/store_load.cpp – loads, from their beginning to their end; see load.hpp.
+// crdt/store/caller_loads.cpp – loads, from their beginning to their end. load.hpp explains their versions.
 #include <algorithm>
 
-#include "crdt/shard/shard.hpp"
-#include "crdt/store/load.hpp"
-#include "crdt/store/store.hpp"
+#include "crdt/store/caller_store.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
@@ -12,19 +10,19 @@ void Load::give_up() {
   if (store_ != nullptr) std::exchange(store_, nullptr)->give_up(*this);
 }
 
-void Store::give_up(const Load& load) {
-  Shard& shard = *shards_[shard_of(load.hash())];
+void CallerStore::give_up(const Load& load) {
+  Shard& shard = shard_for(load.hash());
   const std::lock_guard lock{shard.mutex};
   shard.loads.leave(load.begun_.hash, load.begun_.ticket);
 }
 
-Load Store::begin_load(std::string_view key, WallMs wall) {
+Load CallerStore::begin_load(std::string_view key, WallMs wall) {
   return begin_load(LockedKey{*this, lookup_key(hash(key), key)}, wall);
 }
 
-std::variant<BlockRef, Load> Store::find_or_begin_load(std::string_view key,
-                                                       std::optional<std::string_view> rejected,
-                                                       WallMs wall) {
+std::variant<BlockRef, Load> CallerStore::find_or_begin_load(std::string_view key,
+                                                             std::optional<std::string_view> rejected,
+                                                             WallMs wall) {
   const LockedKey locked{*this, lookup_key(hash(key), key)};
   const WallMs now = clock_.now(wall);
   const Block* held = locked.known.block();
@@ -34,11 +32,11 @@ std::variant<BlockRef, Load> Store::find_or_begin_load(std::string_view key,
   return begin_load(locked, wall);
 }
 
-Load Store::begin_load(const LockedKey& locked, WallMs wall) {
+Load CallerStore::begin_load(const LockedKey& locked, WallMs wall) {
   const Version held = locked.known ? locked.meta().version() : Version{};
   Load::Begun begun{.hash = locked.key.hash,
                     .incarnation = self(),
-                    .resync_steps = resync_steps_.load(std::memory_order_acquire),
+                    .resync_steps = gc_floor_.resync_steps(),
                     .tag_erases = tag_erases()};
   if (options_.replicated) {
     const Hlc overwritten = std::max(held.as_of, locked.shard.cleared().as_of);
@@ -61,60 +59,38 @@ Load Store::begin_load(const LockedKey& locked, WallMs wall) {
   return {*this, begun};
 }
 
-bool Store::is_current(const Load::Begun& load) {
+bool CallerStore::is_current(const Load::Begun& load) {
   if (load.incarnation != self()) return false;
   // A resync stands for writes that a peer has forgotten, and one of them may be of this key.
-  if (load.resync_steps != resync_steps_.load(std::memory_order_acquire) && may_be_overwritten(load.as_of))
-    return false;
-  Shard& shard = *shards_[shard_of(load.hash)];
+  if (load.resync_steps != gc_floor_.resync_steps() && may_be_overwritten(load.as_of)) return false;
+  Shard& shard = shard_for(load.hash);
   const std::lock_guard lock{shard.mutex};
   return shard.loads.contains(load.hash, load.ticket);
 }
 
-void Store::set_pending_gc_horizon(Hlc pending) {
-  if (pending_gc_horizon_.exchange(pending.raw, std::memory_order_acq_rel) != pending.raw)
-    resync_steps_.fetch_add(1, std::memory_order_release);
-}
-
-void Store::void_loads(const Meta& came) {
-  if (came.hash == clear_hash) return each_shard([](Shard& shard) { shard.loads.all_keys_came(); });
-  if (is_tag_erase(came)) {
-    erased_tags_.prepare();
-    erased_tags_.note(tag_of(came.hash), Hlc{});
-  }
-  Shard& shard = *shards_[shard_of(came.hash)];
-  const std::lock_guard lock{shard.mutex};
-  shard.loads.record_came(came.hash, came.version());
-}
-
 /// Returns whether a forgotten write may have overwritten a load with this version, which is so at or below a
 /// GC horizon. In a local cache, such a write has already voided the load.
-bool Store::may_be_overwritten(Hlc load) const {
-  if (!options_.replicated) return false;
-  // The order of the two reads matters: a resync raises the GC horizon before it clears the pending one.
-  const std::uint64_t pending = pending_gc_horizon_.load(std::memory_order_acquire);
-  return load.raw <= std::max(pending, gc_horizon_max_.load(std::memory_order_acquire));
-}
+bool CallerStore::may_be_overwritten(Hlc load) const { return options_.replicated && gc_floor_.covers(load); }
 
 /// Remembers an oversize load for `explain`. Storing it as a stub would delete the value on nodes with more
 /// capacity.
-void Store::note_oversize_load(const Meta& load) {
+void CallerStore::note_oversize_load(const Meta& load) {
   too_large_.fetch_add(1, std::memory_order_relaxed);
-  const Lock lock{oversize_mutex_};
-  oversize_loads_[static_cast<std::uint64_t>(load.hash) % oversize_loads_.size()] = load;
+  const Lock lock{oversize_.mutex};
+  oversize_.loads[static_cast<std::uint64_t>(load.hash) % oversize_.loads.size()] = load;
 }
 
 /// Returns the key's last oversize load, unless it has expired or its version is at or below `after`.
-std::optional<Meta> Store::oversize_load(KeyHash key_hash, Version after, WallMs now) {
-  const Lock lock{oversize_mutex_};
-  const Meta& load = oversize_loads_[static_cast<std::uint64_t>(key_hash) % oversize_loads_.size()];
+std::optional<Meta> CallerStore::oversize_load(KeyHash key_hash, Version after, WallMs now) {
+  const Lock lock{oversize_.mutex};
+  const Meta& load = oversize_.loads[static_cast<std::uint64_t>(key_hash) % oversize_.loads.size()];
   if (load.hash != key_hash || load.version() <= after || load.expires() <= now) return std::nullopt;
   return load;
 }
 
 /// Raises a load above the last erase of its tags, by the rule that `begin_load` applies to a clear. Returns
 /// false if the load is void, because such an erase arrived while it ran.
-bool Store::lift_above_tags(Load::Begun& load, const Tags& tags) {
+bool CallerStore::lift_above_tags(Load::Begun& load, const Tags& tags) {
   const Hlc erased = erased_tags_.erased_at(tags);
   // The second condition is met if a later erase of another tag was folded into the same cell.
   if (is_tag_erased_since(load, tags) || erased > load.clock) return false;
@@ -126,8 +102,8 @@ bool Store::lift_above_tags(Load::Begun& load, const Tags& tags) {
   return true;
 }
 
-std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
-                                         WallMs wall, const EntryOptions& entry) {
+std::optional<Loaded> CallerStore::finish_load(Load load, std::string_view key, std::string_view value,
+                                               Ms ttl, WallMs wall, const EntryOptions& entry) {
   Load::Begun& begun = load.begun_;
   if (!lift_above_tags(begun, entry.tags)) return std::nullopt;
   EntryOptions allowed = entry;
@@ -145,39 +121,28 @@ std::optional<Loaded> Store::finish_load(Load load, std::string_view key, std::s
   return std::nullopt;
 }
 
-std::optional<Written> Store::finish_load_empty(Load load, std::string_view key, WallMs wall) {
+std::optional<Written> CallerStore::finish_load_empty(Load load, std::string_view key, WallMs wall) {
   return store_load(load, {lookup_key(hash(key), key), {}}, options_.max_ttl, true, wall);
 }
 
 /// Consumes the load, and stores its outcome unless the load is void. `ttl` counts from the load's version.
-std::optional<Loaded> Store::store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall) {
+std::optional<Loaded> CallerStore::store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall) {
   const Load::Begun& begun = load.begun_;
-  const LookupKey& wanted = draft.key;
-  const std::size_t index = shard_of(wanted.place);
-  Loaded written;
-  const Block* put = nullptr;
-  Debt debt;
-  {
-    Hold shard{*this, index};
+  Loaded loaded;
+  const bool is_stored = commit(draft.key, [&](Shard& shard) -> std::optional<Stored> {
     load.store_ = nullptr;
-    if (!shard->loads.leave(wanted.hash, begun.ticket)) return std::nullopt;
+    if (!shard.loads.leave(draft.key.hash, begun.ticket)) return std::nullopt;
     if (begun.incarnation != self()) return std::nullopt;
     if (may_be_overwritten(begun.as_of)) return std::nullopt;
-    written.stamp = {clock_.tick(wall), begun.incarnation};
-    const WallMs now = written.stamp.hlc.ms();
-    const Meta meta{wanted.hash, written.stamp, begun.as_of, static_cast<std::uint32_t>(ttl.count()),
-                    deletes};
-    written.expires = meta.expires();
-    if (written.expires <= now) return std::nullopt;
-    shard->loads.record_came(wanted.hash, meta.version());
-    put = shard->put(meta, wanted, shard->find(wanted), std::move(draft.block),
-                     {.provenance = Provenance::loaded, .at = now, .streams = Streams::writers});
-    written.block = BlockRef::share(put);
-    written.wake = note_change(index);
-    debt = settle(shard, put, MayGo::any);
-  }
-  if (has_work(debt)) evict_to_fit(index, put, debt);
-  return written;
+    const Stamp stamp{clock_.tick(wall), begun.incarnation};
+    const Meta meta{draft.key.hash, stamp, begun.as_of, static_cast<std::uint32_t>(ttl.count()), deletes};
+    if (meta.expires() <= stamp.hlc.ms()) return std::nullopt;
+    const Stored stored = put_own(shard, meta, std::move(draft), Provenance::loaded, loaded);
+    loaded.block = BlockRef::share(stored.block);
+    return stored;
+  });
+  if (!is_stored) return std::nullopt;
+  return loaded;
 }
 
 }  // namespace geolru::crdt

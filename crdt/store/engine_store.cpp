@@ -1,9 +1,8 @@
-// crdt/store/store_replication.cpp – the store's side of replication: merging, scans, drains and GC horizons.
+// crdt/store/engine_store.cpp – merges the records of peers, and keeps the GC horizons and origins.
+#include "crdt/store/engine_store.hpp"
+
 #include <algorithm>
 
-#include "crdt/limits.hpp"
-#include "crdt/shard/shard_reader.hpp"
-#include "crdt/store/store.hpp"
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
@@ -24,6 +23,12 @@ Incoming as_incoming(const Meta& meta, const Block* block) {
 std::size_t bytes_of(const Incoming& in) {
   return (in.has_value ? in.key.size() + in.value.size() + in.attributes.size() : in.large_bytes) +
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
+}
+
+/// Ends a change that `commit` runs, without a write and with this result.
+std::nullopt_t refuse(Applied& result, Applied why) {
+  result = why;
+  return std::nullopt;
 }
 
 /// Removes the GC horizons up to `forgotten`. Every write from before that time has expired on all nodes.
@@ -50,12 +55,12 @@ void fold_gc_horizons(Stamps& gc_horizons) {
 
 /// Must be called under the shard's lock, because a GC horizon may just have risen by forgetting the stub of
 /// the key that is being merged.
-bool Store::is_outdated(const ApplyRules& rules) const {
+bool EngineStore::is_outdated(const ApplyRules& rules) const {
   return rules.gc_horizons_revision && *rules.gc_horizons_revision != gc_horizons_revision();
 }
 
-[[gnu::flatten]] Applied Store::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules,
-                                      WallMs wall) {
+[[gnu::flatten]] Applied EngineStore::apply(const Incoming& in, AdmittedHlc admitted, const ApplyRules& rules,
+                                            WallMs wall) {
   const Meta& meta = in.meta;
   const WallMs now = clock_.now(wall);
   if (admitted.get().ms() + options_.retention() <= now) {
@@ -64,7 +69,6 @@ bool Store::is_outdated(const ApplyRules& rules) const {
   }
   if (in.has_value && hash(in.key) != meta.hash) return Applied::refused;
   const LookupKey key = lookup_key(meta.hash, in.key);
-  const std::size_t index = shard_of(key.place);
   std::optional<Absence> no_space;
   if (in.has_value || in.large_bytes != 0) no_space = why_no_space(key, bytes_of(in));
   // The value is copied before the lock is taken. The copy is seldom wasted.
@@ -73,67 +77,62 @@ bool Store::is_outdated(const ApplyRules& rules) const {
     block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc, in.attributes)};
   if (is_tag_erase(meta)) erased_tags_.prepare();
   Applied applied = Applied::unchanged;
-  const Block* put = nullptr;
-  MayGo may_go = MayGo::any;
-  Debt debt;
-  {
-    Hold shard{*this, index};
-    shard->loads.record_came(meta.hash, meta.version());
-    if (is_outdated(rules)) return Applied::outdated;
-    const Known known = shard->find(key);
-    const bool wins = !known || compare(as_incoming(shard->meta_of(key, known), known.block()), in) < 0;
+  commit(key, [&](Shard& shard) -> std::optional<Stored> {
+    Stored stored{.stamp = meta.stamp};
+    shard.loads.record_came(meta.hash, meta.version());
+    if (is_outdated(rules)) return refuse(applied, Applied::outdated);
+    const Known known = shard.find(key);
+    const bool wins = !known || compare(as_incoming(shard.meta_of(key, known), known.block()), in) < 0;
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
-    if (is_tag_erase(meta) && (wins || shard->meta_of(key, known).version() != meta.version()))
+    if (is_tag_erase(meta) && (wins || shard.meta_of(key, known).version() != meta.version()))
       note_tag_erase(meta);
     const Streams streams = rules.relay ? Streams::relays : Streams::nobody;
-    if (rules.confirms != Confirming{}) shard->prepare_confirming();
+    if (rules.confirms != Confirming{}) shard.prepare_confirming();
     if (wins) {
-      if (!shard->origins().can_add(meta.stamp.origin)) return Applied::refused;
-      if (meta.version() <= shard->cleared()) block = {};
+      if (!shard.origins().can_add(meta.stamp.origin)) return refuse(applied, Applied::refused);
+      if (meta.version() <= shard.cleared()) block = {};
       Absence absence = meta.as_of <= rules.unsafe_up_to ? Absence::doubtful : Absence::never_came;
-      if (block && shard->is_tag_erased(*block, meta.as_of)) {
+      if (block && shard.is_tag_erased(*block, meta.as_of)) {
         block = {};
         absence = Absence::tag_erased;
       }
-      put = shard->put(meta, key, known, std::move(block),
-                       {.provenance = rules.provenance,
-                        .at = wall,
-                        .absence = no_space.value_or(absence),
-                        .streams = streams,
-                        .is_from_afar = rules.is_from_afar});
-      applied = put != nullptr ? Applied::stored : Applied::stubbed;
-      if (no_space == Absence::turned_away) ++shard->turned_away;
+      stored.block = shard.put(meta, key, known, std::move(block),
+                               {.provenance = rules.provenance,
+                                .at = wall,
+                                .absence = no_space.value_or(absence),
+                                .streams = streams,
+                                .is_from_afar = rules.is_from_afar});
+      applied = stored.block != nullptr ? Applied::stored : Applied::stubbed;
+      if (no_space == Absence::turned_away) ++shard.turned_away;
       if (no_space == Absence::too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
     } else if (rules.relay) {
-      shard->note_change(key, known, streams);
+      shard.note_change(key, known, streams);
     }
-    if (rules.relay) note_change(index);
+    if (rules.relay) note_change(key.place);
     const bool is_held_there = in.has_value || in.is_held || in.large_bytes != 0;
     if (rules.confirms != Confirming{} && is_held_there) {
-      const Known held = wins ? shard->find(key) : known;
-      if (held.cell && shard->meta_of(key, held).version() == meta.version())
-        shard->confirm(held.cell, rules.confirms);
+      const Known held = wins ? shard.find(key) : known;
+      if (held.cell && shard.meta_of(key, held).version() == meta.version())
+        shard.confirm(held.cell, rules.confirms);
     }
-    if (applied != Applied::unchanged) {
-      if (applied == Applied::stored && !rules.is_missed) may_go = shard->evictor().may_go_for(meta.hash);
-      debt = settle(shard, put, may_go);
-    }
-  }
-  if (meta.hash == clear_hash) spread_clear(meta.version(), false);  // Even an outdated clear voids loads.
-  if (applied == Applied::unchanged) return applied;
-  admit(index, key, put, meta, may_go, debt);
+    if (applied == Applied::stored && !rules.is_missed) stored.may_go = shard.evictor().may_go_for(meta.hash);
+    return applied == Applied::unchanged ? std::nullopt : std::optional{stored};
+  });
+  // Even a clear that lost voids loads.
+  if (meta.hash == clear_hash && applied != Applied::outdated && applied != Applied::refused)
+    spread_clear(meta.version(), false);
   return applied;
 }
 
-void Store::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
+void EngineStore::keep_uncovered(const std::shared_ptr<const Stamps>& watermarks) {
   each_shard([&](Shard& shard) { shard.stubs().keep_uncovered(watermarks); });
 }
 
-void Store::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged) {
+void EngineStore::keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged) {
   each_shard([&](Shard& shard) { shard.stubs().keep_unacknowledged(acknowledged); });
 }
 
-StubPressure Store::stub_pressure() {
+StubPressure EngineStore::stub_pressure() {
   StubPressure most;
   each_shard([&](const Shard& shard) {
     const StubPressure own = shard.stubs().pressure();
@@ -142,149 +141,50 @@ StubPressure Store::stub_pressure() {
   return most;
 }
 
-void Store::keep_unsent(std::span<const Streamed> streamed) {
-  each_shard([next = streamed.begin()](Shard& shard) mutable { shard.unsent().set_streamed(*next++); });
-}
-
-bool Store::has_unsent_values() const {
-  return reserve_->taken() != 0 &&
-         std::ranges::any_of(shards_, [](const auto& shard) { return !shard->unsent().empty(); });
-}
-
-std::optional<Version> Store::wanted(KeyHash key_hash, WallMs wall) {
-  const WallMs now = clock_.now(wall);
-  const LockedKey locked{*this, lookup_key(key_hash)};
-  if (!locked.known && locked.shard.evictor().shares_keys()) return Version{};
-  if (!locked.shard.may_revive(locked.known, now)) return std::nullopt;
-  return locked.meta().version();
-}
-
-bool Store::may_be_wanted(KeyHash key_hash, WallMs wall) {
-  const LookupKey key = lookup_key(key_hash);
-  Shard& shard = *shards_[shard_of(key.place)];
-  if (!shares_keys() && !shard.stubs().may_have_stubs()) return false;
-  const std::unique_lock lock{shard.mutex, std::try_to_lock};
-  if (!lock) return true;
-  const Known known = shard.find(key);
-  return (!known && shard.evictor().shares_keys()) || shard.may_revive(known, clock_.now(wall));
-}
-
-bool Store::awaits(KeyHash key_hash, Version version, WallMs wall) {
+bool EngineStore::awaits(KeyHash key_hash, Version version, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(key_hash)};
   return locked.shard.may_revive(locked.known, now) && locked.meta().version() == version &&
          locked.known.absence() == Absence::never_came;
 }
 
-Applied Store::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) {
+Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LookupKey key = lookup_key(in.meta.hash, in.key);
-  const std::size_t index = shard_of(key.place);
-  MayGo may_go = MayGo::any;
   if (!in.has_value || hash(in.key) != in.meta.hash) return Applied::unchanged;
   std::optional<Absence> refusal = why_no_space(key, bytes_of(in));
   if (erased_tags_.covers(Attributes{in.attributes}, in.meta.as_of)) refusal = Absence::tag_erased;
   // Copied before the lock: it may have megabytes.
   const bool is_load = in.meta.as_of != in.meta.stamp.hlc;
   BlockRef block{refusal ? nullptr : Block::make(*arena_, in.key, in.value, is_load, in.attributes)};
-  const Block* put = nullptr;
-  Meta meta;
-  Debt debt;
-  {
-    Hold shard{*this, index};
-    if (is_outdated(rules)) return Applied::outdated;
-    const Known known = shard->find(key);
-    if (!shard->may_revive(known, now)) return Applied::unchanged;
-    meta = shard->meta_of(key, known);
-    if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_up_to) return Applied::unchanged;
-    if (refusal == Absence::turned_away) return Applied::unchanged;
+  Applied applied = Applied::unchanged;
+  commit(key, [&](Shard& shard) -> std::optional<Stored> {
+    if (is_outdated(rules)) return refuse(applied, Applied::outdated);
+    const Known known = shard.find(key);
+    if (!shard.may_revive(known, now)) return std::nullopt;
+    const Meta meta = shard.meta_of(key, known);
+    if (meta.version() != in.meta.version() || meta.as_of <= rules.unsafe_up_to) return std::nullopt;
+    if (refusal == Absence::turned_away) return std::nullopt;
     if (refusal) {
-      shard->stubs().note_absence(*known.stub, *refusal);
-    } else {
-      if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
-        block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load, in.attributes)};
-      put = shard->revive(key, known, std::move(block), rules.is_missed,
-                          {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
-      if (rules.relay) note_change(index);
+      shard.stubs().note_absence(*known.stub, *refusal);
+      return Stored{};
     }
-    if (!rules.is_missed && !refusal) may_go = shard->evictor().may_go_for(in.meta.hash);
-    debt = settle(shard, put, may_go);
-  }
-  admit(index, key, put, meta, may_go, debt);
-  return refusal ? Applied::unchanged : Applied::stored;
+    if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
+      block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load, in.attributes)};
+    const Block* const put =
+        shard.revive(key, known, std::move(block), rules.is_missed,
+                     {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
+    if (rules.relay) note_change(key.place);
+    applied = Applied::stored;
+    return Stored{put, meta.stamp, rules.is_missed ? MayGo::any : shard.evictor().may_go_for(meta.hash)};
+  });
+  return applied;
 }
 
-Scan Store::begin_scan(ScanFilter filter, const Visited& visited) {
-  Scan scan{.filter = std::move(filter)};
-  for (std::size_t i = 0; i < shards_.size(); ++i) {
-    const std::lock_guard lock{shards_[i]->mutex};
-    scan.visits.push_back(begin_visit(*shards_[i], visited, i));
-  }
-  return scan;
-}
-
-Visited Store::visited(const Scan& scan) const {
-  using Phase = Scan::Visit::Phase;
-  Visited visited;
-  for (const Scan::Visit& visit : scan.visits) {
-    if (visit.phase == Phase::waiting) break;
-    visited.heads.push_back(visit.phase == Phase::changes ? visit.event : visit.ring_head);
-    if (visit.phase == Phase::done) continue;
-    visited.last = visit.phase == Phase::slots ? Visited::Last::slots : Visited::Last::changes;
-    if (visit.phase == Phase::slots) visited.next = placement_.hash_at(visit.next);
-    break;
-  }
-  return visited;
-}
-
-bool Store::scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc unsafe_up_to) {
-  scan.looks = 0;
-  ScanStep step{.now = clock_.now(wall), .unsafe_up_to = unsafe_up_to, .bytes = bytes, .out = out};
-  for (std::size_t i = 0; i < shards_.size(); ++i) {
-    for (bool done = false; !done;) {
-      if (step.bytes == 0 || scan.looks >= limits::slots_per_turn_max) return false;
-      const std::lock_guard lock{shards_[i]->mutex};
-      done = continue_visit(*shards_[i], scan, scan.visits[i], step);
-    }
-  }
-  return true;
-}
-
-Stamps Store::end_scan(Scan scan, RingCursor& cursor) {
-  cursor.next.clear();
-  for (std::size_t i = 0; i < shards_.size(); ++i) {
-    Scan::Visit& visit = scan.visits[i];
-    const std::lock_guard lock{shards_[i]->mutex};
-    if (visit.phase != Scan::Visit::Phase::done) end_visit(*shards_[i], scan, visit);
-    cursor.next.push_back(visit.ring_head);
-  }
-  cursor.end = cursor.next;
-  return std::move(scan.missed);
-}
-
-void Store::read_heads(std::vector<std::uint64_t>& heads) {
-  heads.clear();
-  each_shard([&](const Shard& shard) { heads.push_back(shard.ring().head()); });
-}
-
-std::uint64_t Store::head(std::size_t shard, bool is_dirty) const {
-  Shard& each = *shards_[shard];
-  if (!is_dirty) return each.ring().head();
-  const std::lock_guard lock{each.mutex};
-  return each.ring().head();
-}
-
-Drained Store::drain(std::size_t shard, RingCursor& cursor, Changes which, std::size_t& bytes,
-                     std::vector<Outgoing>& out) {
-  const std::lock_guard lock{shards_[shard]->mutex};
-  return crdt::drain(*shards_[shard], cursor.next[shard], cursor.end[shard], which, bytes, clock_.last().ms(),
-                     out);
-}
-
-Stamps Store::gc_horizons() {
+Stamps EngineStore::gc_horizons() {
   Stamps gc_horizons;
   {
-    const Lock upkeep{upkeep_mutex_};
+    const Lock adopting{adopted_mutex_};
     gc_horizons = adopted_gc_horizons_;
   }
   each_shard([&](const Shard& shard) {
@@ -297,10 +197,10 @@ Stamps Store::gc_horizons() {
   return gc_horizons;
 }
 
-void Store::adopt_gc_horizons(const Stamps& gc_horizons) {
+void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
   Hlc highest;
   {
-    const Lock upkeep{upkeep_mutex_};
+    const Lock adopting{adopted_mutex_};
     Stamps all = adopted_gc_horizons_;  // A copy, so that a failed allocation changes no GC horizon.
     drop_gc_horizons_up_to(all, clock_.last().ms() - options_.retention());
     for (const auto& [origin, gc_horizon] : gc_horizons) {
@@ -310,12 +210,12 @@ void Store::adopt_gc_horizons(const Stamps& gc_horizons) {
     fold_gc_horizons(all);
     adopted_gc_horizons_ = std::move(all);
   }
-  note_gc_horizon(highest);
+  gc_floor_.raise(highest);
 }
 
-bool Store::evict_origins(const PriorityOf& priority_of) {
+bool EngineStore::evict_origins(const PriorityOf& priority_of) {
   bool has_dropped = false;
-  const Lock upkeep{upkeep_mutex_};
+  const Lock adopting{adopted_mutex_};
   for (std::size_t i = 0; i < shards_.size(); ++i) {
     const Hold shard{*this, i};
     if (!shard->origins().is_full()) continue;
@@ -324,17 +224,17 @@ bool Store::evict_origins(const PriorityOf& priority_of) {
     const Hlc highest = shard->drop_origins(limits::origins_dropped_at_once, priority_of);
     has_dropped = has_dropped || !shard->origins().is_full();
     if (!highest.is_zero()) raise_stamp(adopted_gc_horizons_, Origin::others, highest);
-    note_gc_horizon(highest);
+    gc_floor_.raise(highest);
   }
   return has_dropped;
 }
 
-void Store::end_confirming() {
+void EngineStore::end_confirming() {
   each_shard([](Shard& shard) { shard.forget_confirmed(); });
 }
 
-bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at, std::size_t slots,
-                             std::uint64_t* dropped) {
+bool EngineStore::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at,
+                                   std::size_t slots, std::uint64_t* dropped) {
   const auto contains = [&](Confirming part) {
     const auto after = std::ranges::upper_bound(confirmed, part, {}, &ConfirmingRanges::value_type::first);
     return after != confirmed.begin() && part <= std::prev(after)->second;
@@ -353,13 +253,13 @@ bool Store::drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanP
   });
 }
 
-void Store::new_incarnation(Origin self) {
+void EngineStore::new_incarnation(Origin self) {
   // Taking each shard's lock once ensures that no write of the old incarnation is running when this returns.
   self_.store(static_cast<std::uint64_t>(self), std::memory_order_release);
   each_shard([](const Shard&) {});
 }
 
-void Store::begin_from_nothing(Origin self, WallMs wall) {
+void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
   const Lock clearing{clear_mutex_};
   std::vector<std::unique_ptr<Index::Table>> prepared;
   each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
@@ -374,19 +274,17 @@ void Store::begin_from_nothing(Origin self, WallMs wall) {
   erased_tags_.reset();
   report_cleared(true);
   {
-    const Lock upkeep{upkeep_mutex_};
+    const Lock adopting{adopted_mutex_};
     adopted_gc_horizons_.clear();
   }
   {
-    const Lock lock{oversize_mutex_};
-    oversize_loads_ = {};
+    const Lock lock{oversize_.mutex};
+    oversize_.loads = {};
   }
-  pending_gc_horizon_.store(0, std::memory_order_release);
-  gc_horizon_max_.store(0, std::memory_order_release);
-  gc_horizons_revision_.fetch_add(1, std::memory_order_acq_rel);
+  gc_floor_.reset();
 }
 
-std::vector<Origin> Store::origins_held() {
+std::vector<Origin> EngineStore::origins_held() {
   std::vector<Origin> held;
   each_shard([&](const Shard& shard) {
     for (const Origins::Row& row : shard.origins().rows()) {
@@ -398,7 +296,7 @@ std::vector<Origin> Store::origins_held() {
   return held;
 }
 
-OrphanSummary Store::orphan_summary(Origin origin, Hlc above) {
+OrphanSummary EngineStore::orphan_summary(Origin origin, Hlc above) {
   OrphanSummary summary;
   each_shard([&](const Shard& shard) {
     const auto number = shard.origins().find(origin);
@@ -411,7 +309,7 @@ OrphanSummary Store::orphan_summary(Origin origin, Hlc above) {
   return summary.empty() ? OrphanSummary{} : summary;
 }
 
-Hlc Store::newest(Origin origin) {
+Hlc EngineStore::newest(Origin origin) {
   Hlc newest;
   each_shard([&](const Shard& shard) {
     if (const auto number = shard.origins().find(origin))
@@ -420,13 +318,7 @@ Hlc Store::newest(Origin origin) {
   return newest;
 }
 
-std::optional<Outgoing> Store::peek(KeyHash key_hash) {
-  const LockedKey locked{*this, lookup_key(key_hash)};
-  if (!locked.known) return std::nullopt;
-  return Outgoing{locked.meta(), BlockRef::share(locked.known.block())};
-}
-
-std::optional<Outgoing> Store::show(KeyHash key_hash) {
+std::optional<Outgoing> EngineStore::show(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
   if (!locked.known) return std::nullopt;
   const Block* block = locked.known.block();
@@ -434,19 +326,13 @@ std::optional<Outgoing> Store::show(KeyHash key_hash) {
   return Outgoing{locked.meta(), BlockRef::share(block)};
 }
 
-std::optional<Outgoing> Store::give(KeyHash key_hash, WallMs wall) {
+std::optional<Outgoing> EngineStore::give(KeyHash key_hash, WallMs wall) {
   const LockedKey locked{*this, lookup_key(key_hash)};
   if (!locked.known) return std::nullopt;
   const Block* block = locked.shard.value_to_send(locked.meta(), locked.known.block(), clock_.now(wall));
   if (block == nullptr) return std::nullopt;
   locked.shard.evictor().note_given(*block, key_hash);
   return Outgoing{locked.meta(), BlockRef::share(block)};
-}
-
-bool Store::serves(const Outgoing& held, WallMs wall) {
-  Shard& shard = *shards_[shard_of(held.meta.hash)];
-  const std::lock_guard lock{shard.mutex};
-  return shard.serves(held.meta, held.block.get(), clock_.now(wall));
 }
 
 }  // namespace geolru::crdt

@@ -1,0 +1,143 @@
+// crdt/store/caller_store.hpp – the face of a store for the application's threads: reads, writes and loads.
+// Thread-safe.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <variant>
+
+#include "crdt/store/explanation.hpp"
+#include "crdt/store/listing.hpp"
+#include "crdt/store/load.hpp"
+#include "crdt/store/store_core.hpp"
+#include "crdt/store/write.hpp"
+
+namespace geolru::crdt {
+
+/// Every write that these calls make is a write of this node: it gets a new stamp, and is queued for all links. A
+/// plain write always wins. The result of a load competes as of the load's beginning, and is dropped if any record
+/// of its key arrived meanwhile. A call allocates before it changes anything.
+class CallerStore : public virtual StoreCore {
+ public:
+  // -- Reads ------------------------------------------------------------------------------------------
+
+  /// Like `find`, but returns a counted reference that the caller may keep.
+  [[nodiscard]] BlockRef get(std::string_view key, WallMs wall);
+  /// Like `get`, but also returns an entry that is stale or known to be absent, and counts no hit or miss.
+  [[nodiscard]] BlockRef get_held(std::string_view key, WallMs wall);
+  /// Returns the remaining TTL of `key`, or nullopt on a miss. Does not change the LRU order.
+  [[nodiscard]] std::optional<Ms> ttl(std::string_view key, WallMs wall);
+  /// Like `get`, but does not record a use, because the fetch that brought the value already counted as one.
+  [[nodiscard]] BlockRef get_unused(std::string_view key, WallMs wall);
+  /// Returns whether `wanted` might return a version. Never blocks: returns true if the shard is locked.
+  [[nodiscard]] bool may_be_wanted(KeyHash hash, WallMs wall);
+  /// Reports which write of `key` won here, how it arrived, and why it is or is not served. Does not change
+  /// the LRU order.
+  [[nodiscard]] Explanation explain(std::string_view key, WallMs wall);
+  /// Returns up to `count` entries that reads would hit and whose keys begin with `prefix`, from `position`
+  /// on. If few keys match, it may return fewer before the end. Records no use.
+  [[nodiscard]] Listing list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall);
+  /// Sets the listener of all changes, or removes it. The old one may still be told of a clear that is under
+  /// way. Only one thread may call this at a time.
+  void listen(ChangeListener* listener);
+  /// Removes the entries that tag erases have hidden, in one pass over the store. `sweep` does so gradually.
+  void remove_tag_erased(WallMs wall);
+
+  // -- Writes -----------------------------------------------------------------------------------------
+
+  /// Writes a value. The TTL must be positive and at most max_ttl, and the sizes within the limits. If the
+  /// value would not fit even after evicting all other values, nothing is evicted and the write is stored as
+  /// a stub. Throws std::bad_alloc.
+  Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall) {
+    return set(draft(key, value), ttl, wall);
+  }
+  /// Like the above, with attributes. A stale period follows `ttl`, which is shortened to fit max_ttl.
+  Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall, const EntryOptions& entry);
+  Written erase(std::string_view key, WallMs wall) { return erase(key, hash(key), wall); }
+  /// A key that is about to be written, and its new block. The block is empty if the value does not fit.
+  struct Draft {
+    LookupKey key;
+    BlockRef block;
+  };
+  /// Splits `set` into two steps. `draft` copies the value and prefetches for `set`, and the caller reads its
+  /// clock while the prefetches are in flight.
+  [[nodiscard]] Draft draft(std::string_view key, std::string_view value, bool is_load = false,
+                            std::string_view attributes = {}) const;
+  Written set(Draft&& draft, Ms ttl, WallMs wall);
+  /// Variants of `set` and `erase` for keys whose hashes were passed to `prepare_writes`.
+  Written set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl, WallMs wall);
+  Written erase(std::string_view key, KeyHash key_hash, WallMs wall);
+  Written clear(WallMs wall);
+  /// Removes every older entry with this tag, also entries that arrive later. Throws std::bad_alloc.
+  Written erase_tag(Tag tag, WallMs wall);
+  [[nodiscard]] Tag tag(std::string_view name) const { return tag_of(hash(name)); }
+  /// Returns the `as_of` of the tag's latest erase, or zero. Takes no lock.
+  [[nodiscard]] Hlc tag_erased_at(Tag tag) const {
+    Tags tags;
+    tags.add(tag);
+    return erased_tags_.erased_at(tags);
+  }
+
+  /// The condition of `set_if`.
+  struct Expected {
+    /// A result of `get_unused`, which the caller keeps alive. Null: the key must still be a miss. An
+    /// eviction of the entry does not fail the condition.
+    const Block* entry = nullptr;
+    bool keeps_expiry = false;  ///< The write ends when `entry` would have become a miss.
+  };
+  /// Like `set`, but changes nothing and returns nullopt unless the key still has the expected entry.
+  std::optional<Written> set_if(const Expected& expected, std::string_view key, std::string_view value,
+                                Ms ttl, WallMs wall, const EntryOptions& entry);
+
+  // -- Loads ------------------------------------------------------------------------------------------
+
+  /// Begins a load. Must be called before the loader reads anything. Throws std::bad_alloc.
+  [[nodiscard]] Load begin_load(std::string_view key, WallMs wall);
+  /// Returns the key's value, without recording a use, if it may be served and differs from `rejected`.
+  /// Also returns an entry that is known to be absent. Otherwise begins a load.
+  [[nodiscard]] std::variant<BlockRef, Load> find_or_begin_load(std::string_view key,
+                                                                std::optional<std::string_view> rejected,
+                                                                WallMs wall);
+  /// Stores the result of a load, for `ttl` from now. `key` must be the key that the load began with. Returns
+  /// nullopt and stores nothing if the load is void, if it took too long, if a write that overwrote it may
+  /// have been forgotten, or if the value would not fit even after evicting all other values. A value that
+  /// does not fit changes nothing on any node, but `explain` reports it. Otherwise behaves like `set`.
+  std::optional<Loaded> finish_load(Load load, std::string_view key, std::string_view value, Ms ttl,
+                                    WallMs wall, const EntryOptions& entry = {});
+  /// Ends a load that found no value by removing the key's entry. The removal competes with other writes as
+  /// the load's result would have. Returns nullopt, and changes nothing, if that result would be void.
+  std::optional<Written> finish_load_empty(Load load, std::string_view key, WallMs wall);
+
+  /// Returns the number of tag erases that this store has seen.
+  [[nodiscard]] std::uint64_t tag_erases() const { return erased_tags_.count(); }
+  /// Returns whether an erase of one of these tags has arrived since the load began, which makes a result
+  /// with that tag void. May be called after the load has ended.
+  [[nodiscard]] bool is_tag_erased_since(const Load::Begun& load, const Tags& tags) const {
+    return erased_tags_.came_since(load.tag_erases, tags);
+  }
+
+  /// Returns whether a load is under way and nothing has overtaken it: no write of its key, clear, resync or
+  /// new incarnation. Only then may a new caller take its result.
+  [[nodiscard]] bool is_current(const Load::Begun& load);
+
+ protected:
+  CallerStore(const StoreOptions& options, Origin self) : StoreCore{options, self} {}
+  ~CallerStore() = default;
+
+ private:
+  friend class Load;
+
+  [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load,
+                                    std::string_view attributes = {}) const;
+  Written write(Draft&& draft, bool deletes, Ms ttl, WallMs wall, const Expected* expected = nullptr);
+  Stored put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance, Written& written);
+  void note_oversize_load(const Meta& load);
+  [[nodiscard]] std::optional<Meta> oversize_load(KeyHash hash, Version after, WallMs now);
+  [[nodiscard]] bool may_be_overwritten(Hlc load) const;
+  [[nodiscard]] Load begin_load(const LockedKey& locked, WallMs wall);
+  void give_up(const Load& load);
+  [[nodiscard]] bool lift_above_tags(Load::Begun& load, const Tags& tags);
+  std::optional<Loaded> store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall);
+};
+
+}  // namespace geolru::crdt

@@ -1,0 +1,179 @@
+// crdt/store/engine_store.hpp – the face of a store for the engine: merges, streams, resyncs, ownership and
+// snapshots. Thread-safe, unless a method says otherwise.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "crdt/eviction/owners.hpp"
+#include "crdt/retention_priority.hpp"
+#include "crdt/shard/scan.hpp"
+#include "crdt/shard/stub_pressure.hpp"
+#include "crdt/shard/unsent_values.hpp"
+#include "crdt/shard/use_order.hpp"
+#include "crdt/store/saved.hpp"
+#include "crdt/store/store_core.hpp"
+#include "crdt/store/write.hpp"
+
+namespace geolru::crdt {
+
+/// No call makes a write of its own. A key's version never goes back, unless its stub was forgotten, and then a GC
+/// horizon covers that stub. Records may therefore arrive in any order and any number of times. A pass over the
+/// store holds each lock briefly, and meets every key that is there throughout, because a key's place never changes.
+class EngineStore : public virtual StoreCore {
+ public:
+  // -- Single records ---------------------------------------------------------------------------------
+
+  /// Merges a record from a peer. The clock must have admitted its stamp, and the codec must have checked its
+  /// sizes and TTL.
+  Applied apply(const Incoming& incoming, AdmittedHlc admitted, const ApplyRules& rules, WallMs wall);
+  /// Returns whether the key is a stub of exactly this version whose value never arrived and could still be
+  /// served. An evicted value is not awaited.
+  [[nodiscard]] bool awaits(KeyHash hash, Version version, WallMs wall);
+  /// Attaches a value to a stub of exactly the same version, unless that version is at or below
+  /// `rules.unsafe_up_to`. Returns `stored` on success, and then queues the key for relaying if `rules.relay`
+  /// is set. If the value can never fit, the stub is no longer `wanted`.
+  Applied revive(const Incoming& incoming, const ApplyRules& rules, WallMs wall);
+  /// Like `peek`, but a stub comes with its value if that is still in the reserve. For sending to a peer.
+  [[nodiscard]] std::optional<Outgoing> show(KeyHash hash);
+  /// Like `show`, but returns only a value that may be served, and records a use. For answering a fetch.
+  [[nodiscard]] std::optional<Outgoing> give(KeyHash hash, WallMs wall);
+
+  // -- Ownership --------------------------------------------------------------------------------------
+
+  /// Sets which members of the region own which keys. Null means that this node owns every key.
+  void share_keys(const std::shared_ptr<const Owners>& owners);
+  /// Appends the next values that may be sent, most recently used first, and examines about `slots` slots for
+  /// that. Returns true when the walk is complete. Every value that stays in the store is appended once, or
+  /// more often if it is used during the walk. Does not record a use.
+  bool walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out);
+  /// Returns whether a value of this key would probably displace no entry that is owned or read here.
+  [[nodiscard]] bool has_spare_room(KeyHash hash);
+  /// Protects a key's entry like an entry that was read, because this node has become an owner of the key. A
+  /// `band` above 0 (see UseOrder) moves the entry back in the order of use, to about that band.
+  void own(KeyHash hash, unsigned band = 0);
+  /// Protects, like `own`, the entries that this node owns among about `slots` slots, starting at `at`, and
+  /// advances `at`. Returns true at the end of the store.
+  [[nodiscard]] bool protect_owned(ScanPoint& at, std::size_t slots);
+  /// Puts a key's entry on probation until its next read, because another node has become its owner.
+  void disown(KeyHash hash);
+
+  // -- Scans and streams ------------------------------------------------------------------------------
+
+  /// Starts a scan of the whole store, shard by shard, in the order of places. If `visited` is given, resumes
+  /// an interrupted scan, and leaves later changes in the part already scanned to the change rings.
+  [[nodiscard]] Scan begin_scan(ScanFilter filter, const Visited& visited = {});
+  /// Returns the progress of a scan, up to the last record that it appended.
+  [[nodiscard]] Visited visited(const Scan& scan) const;
+  /// Appends the scan's next slots to `out`, up to about `bytes`. Slots with a version at or below
+  /// `unsafe_up_to` are appended without their values. Returns true when the scan is complete.
+  bool scan(Scan& scan, std::size_t bytes, WallMs wall, std::vector<Outgoing>& out, Hlc unsafe_up_to = {});
+  /// Ends a scan, complete or not. Points `cursor` at the changes made since the scan entered each shard.
+  /// Returns the GC horizons that rose before the scan finished their shard, since it may have missed those
+  /// stubs.
+  Stamps end_scan(Scan scan, RingCursor& cursor);
+
+  /// Fills `heads` with the head of every change ring, each read under its shard's lock. Every write that was
+  /// stamped before the call lies before these heads.
+  void read_heads(std::vector<std::uint64_t>& heads);
+  /// Appends one shard's changes from `cursor.next` to `cursor.end` to `out`, each key in its newest version
+  /// and normally once. `bytes` is the space left in `out`, and is reduced. Returns `lost` if the ring
+  /// overran the cursor or a queued write was forgotten; the peer must then catch up from its digest.
+  Drained drain(std::size_t shard, RingCursor& cursor, Changes which, std::size_t& bytes,
+                std::vector<Outgoing>& out);
+  /// Returns the head of one shard's change ring. A concurrent write may be missed, unless `is_dirty` is set,
+  /// which makes the call take the shard's lock.
+  [[nodiscard]] std::uint64_t head(std::size_t shard, bool is_dirty = false) const;
+  /// Returns a bit mask of the shards that changed since the last call. The next write requests a wake-up.
+  [[nodiscard]] std::uint64_t take_dirty() { return dirty_.exchange(0, std::memory_order_acq_rel); }
+  /// Sets how far all links have streamed in each shard. If a value that was written or relayed later is
+  /// evicted, it stays in the reserve until the links have sent it. Before the first call, no value is kept.
+  void keep_unsent(std::span<const Streamed> streamed);
+  /// Returns whether the reserve holds evicted values that are still to be sent. Takes no lock.
+  [[nodiscard]] bool has_unsent_values() const;
+  /// Advances an audit by about `slots` slots. Returns true at the end of the store. A slot that changes
+  /// during the audit may be missed or counted twice.
+  [[nodiscard]] bool resume(AuditSums& sums, std::size_t slots);
+  [[nodiscard]] bool resume(AuditList& list, std::size_t slots);
+
+  // -- GC horizons, resyncs and origins ---------------------------------------------------------------
+
+  /// Returns the GC horizon of every origin whose stubs were forgotten early, including horizons adopted from
+  /// peers.
+  [[nodiscard]] Stamps gc_horizons();
+  /// Returns a counter that increases whenever a GC horizon rises, so that callers can cache `gc_horizons()`.
+  [[nodiscard]] std::uint64_t gc_horizons_revision() const { return gc_floor_.revision(); }
+  /// Sets this node's watermarks. When stubs must be forgotten, those above their origin's watermark go last.
+  /// Null means that there are no watermarks, and every stub counts as covered.
+  void keep_uncovered(const std::shared_ptr<const Stamps>& watermarks);
+  /// Sets, for each origin, the stamp up to which all peers have its writes. Later stubs are forgotten last,
+  /// and may use the reserve. Null: there are no peers to wait for.
+  void keep_unacknowledged(const std::shared_ptr<const Stamps>& acknowledged);
+  [[nodiscard]] StubPressure stub_pressure();
+  /// Adopts a peer's GC horizons at the end of a resync.
+  void adopt_gc_horizons(const Stamps& gc_horizons);
+  /// In each shard whose table of origins is full, drops all slots of the origins with the lowest priority
+  /// and the oldest last write, and raises the GC horizon of Origin::others to cover them. Returns false if
+  /// nothing could be dropped.
+  bool evict_origins(const PriorityOf& priority_of);
+  /// Sets the GC horizon that a pending resync will adopt, or zero if none is pending. Loads with a version
+  /// at or below that horizon are not stored.
+  void set_pending_gc_horizon(Hlc pending) { gc_floor_.set_pending(pending); }
+
+  /// Returns a new identifier for one part of a resync. Entries that the part confirms are tagged with it.
+  [[nodiscard]] Confirming begin_confirming() {
+    return Confirming{confirming_.fetch_add(1, std::memory_order_relaxed) + 1};
+  }
+  /// Turns entries into stubs if their version is at or below `up_to` and no part in `confirmed` confirmed
+  /// them. Examines up to `slots` slots, starting at `at`, and advances `at`. Returns true at the end of the
+  /// store. Adds the number of dropped values that could still have been served to `*dropped`.
+  [[nodiscard]] bool drop_unconfirmed(Hlc up_to, const ConfirmingRanges& confirmed, ScanPoint& at,
+                                      std::size_t slots, std::uint64_t* dropped = nullptr);
+  /// Forgets which entries were confirmed, once no resync is under way.
+  void end_confirming();
+
+  /// Starts a new incarnation: later writes carry the origin `self`.
+  void new_incarnation(Origin self);
+  /// Starts a new incarnation with an empty store and the hybrid clock reset to `wall`, like a new process.
+  /// No scan may be running, and only one thread may call this at a time. Concurrent writes may be forgotten
+  /// too. Frees at most `slots_per_turn_max` slots; `sweep` and writes that need space free the rest. If it
+  /// throws std::bad_alloc, nothing has changed.
+  void begin_from_nothing(Origin self, WallMs wall);
+  /// Returns the origins that have an entry or a stub here, in ascending order.
+  [[nodiscard]] std::vector<Origin> origins_held();
+  /// Summarises the writes of `origin` above `above` that may be held here. The summary is empty if there are
+  /// none, and changes when another such write arrives. Cheap.
+  [[nodiscard]] OrphanSummary orphan_summary(Origin origin, Hlc above);
+  /// Returns the highest stamp received from `origin`, whether or not that write is still held.
+  [[nodiscard]] Hlc newest(Origin origin);
+
+  // -- Snapshots -------------------------------------------------------------------------------------
+
+  /// Replaces `out` with the next few slots, starting at `at`, and advances `at`. Withheld values are
+  /// included. Returns true at the end of the store.
+  [[nodiscard]] bool list_to_save(ScanPoint& at, WallMs wall, std::vector<SavedSlot>& out);
+  /// Like `apply`, for a record of a snapshot. Its value takes its former place in the order of use.
+  Applied restore(const Incoming& record, AdmittedHlc admitted, SavedUse use, WallMs wall);
+  /// Keeps the values with a version at or below `as_of`, but neither serves, sends nor confirms them. Zero
+  /// releases them.
+  void withhold_up_to(Hlc as_of);
+  /// Turns the withheld values among about `slots` slots into stubs, starting at `at`, and advances `at`.
+  /// Returns true at the end of the store.
+  [[nodiscard]] bool drop_withheld(ScanPoint& at, std::size_t slots);
+
+ protected:
+  EngineStore(const StoreOptions& options, Origin self) : StoreCore{options, self} {}
+  ~EngineStore() = default;
+
+ private:
+  [[nodiscard]] bool is_outdated(const ApplyRules& rules) const;
+
+  std::atomic<std::uint32_t> confirming_{0};
+  Mutex adopted_mutex_;
+  Stamps adopted_gc_horizons_ GUARDED_BY(adopted_mutex_);
+};
+
+}  // namespace geolru::crdt

@@ -1,0 +1,51 @@
+// crdt/store/gc_floor.hpp – summarises the GC horizons of a store in a few words, for loads and merges.
+// Thread-safe, and takes no lock.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+
+#include "crdt/stamp.hpp"
+
+namespace geolru::crdt {
+
+class GcFloor {
+ public:
+  /// Called when a GC horizon has risen to `gc_horizon`. Zero means that none rose.
+  void raise(Hlc gc_horizon) {
+    if (gc_horizon.is_zero()) return;
+    std::uint64_t highest = highest_.load(std::memory_order_relaxed);
+    while (highest < gc_horizon.raw &&
+           !highest_.compare_exchange_weak(highest, gc_horizon.raw, std::memory_order_acq_rel)) {
+    }
+    revision_.fetch_add(1, std::memory_order_acq_rel);
+  }
+  /// Sets the GC horizon that a pending resync will adopt, or zero if none is pending.
+  void set_pending(Hlc pending) {
+    if (pending_.exchange(pending.raw, std::memory_order_acq_rel) != pending.raw)
+      resync_steps_.fetch_add(1, std::memory_order_release);
+  }
+  void reset() {
+    pending_.store(0, std::memory_order_release);
+    highest_.store(0, std::memory_order_release);
+    revision_.fetch_add(1, std::memory_order_acq_rel);
+  }
+
+  /// Returns whether a time is at or below some GC horizon, present or pending.
+  [[nodiscard]] bool covers(Hlc time) const {
+    // The order of the two reads matters: a resync raises the GC horizon before it clears the pending one.
+    const std::uint64_t pending = pending_.load(std::memory_order_acquire);
+    return time.raw <= std::max(pending, highest_.load(std::memory_order_acquire));
+  }
+  /// Returns a counter that increases whenever a GC horizon rises.
+  [[nodiscard]] std::uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
+  /// Returns a counter that increases whenever the pending horizon changes.
+  [[nodiscard]] std::uint32_t resync_steps() const { return resync_steps_.load(std::memory_order_acquire); }
+
+ private:
+  std::atomic<std::uint64_t> highest_{0}, pending_{0}, revision_{0};
+  std::atomic<std::uint32_t> resync_steps_{0};
+};
+
+}  // namespace geolru::crdt

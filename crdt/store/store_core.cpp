@@ -1,0 +1,199 @@
+// crdt/store/store_core.cpp – builds a store, passes clears and tag erases to all shards, and sweeps.
+#include "crdt/store/store_core.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <limits>
+
+#include "crdt/store/store_hold.hpp"
+#include "crdt/store/store_read.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// A batch of evictions frees up to 1/4096 of the capacity more than is needed.
+constexpr std::size_t slack_share = 4'096;
+constexpr std::size_t slack_bytes_max = 16 * 1'024;
+/// The store checks whether to compact each time that 1/128 of the capacity has been written.
+constexpr std::size_t check_interval_share = 128;
+
+void free_block(Retired& what, void*) noexcept { Block::of(what).release(); }
+void free_table(Retired& what, void*) noexcept { delete &Index::Table::of(what); }
+
+/// Size of a stub bucket that holds one stub.
+constexpr std::size_t stub_bytes_min = 256;
+
+/// One shard per MiB, so that a small cache has a single LRU order, and at least 512 entries per shard.
+std::size_t shards_for(const StoreOptions& options) {
+  std::size_t shards = options.capacity_bytes >> 20;
+  if (options.capacity_entries != 0) shards = std::min(shards, options.capacity_entries / 512);
+  return std::bit_floor(std::clamp<std::size_t>(shards, 1, limits::shards_max));
+}
+
+/// A sixty-fourth of the capacity goes into rings.
+std::size_t ring_events_for(const StoreOptions& options, std::size_t shards) {
+  if (!options.replicated) return 0;
+  const std::size_t events = options.capacity_bytes / 64 / sizeof(ChangeRing::Event) / shards;
+  return std::bit_floor(std::clamp(events, limits::ring_events_min, limits::ring_events_max));
+}
+
+StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
+  // A local cache needs stubs only to explain why a key is missing.
+  const std::size_t share = options.replicated ? 8 : 64;
+  const std::size_t rings = shards * ring_events_for(options, shards) * sizeof(ChangeRing::Event);
+  // Young stubs may take half of the bytes: beyond that the cache would hold nothing else for a while.
+  const std::size_t half = (options.capacity_bytes - std::min(rings, options.capacity_bytes)) / 2;
+  StubBudget budget{.bytes = options.capacity_bytes / share / shards,
+                    .bytes_hard = std::max(half / shards, stub_bytes_min),
+                    .age_min = options.replicated ? options.stub_age_min : Ms{0}};
+  if (options.stub_slots) {
+    budget.count = *options.stub_slots / shards;
+    budget.bytes = budget.bytes_hard;
+  }
+  return budget;
+}
+
+/// During compaction, sweeping one slot does as much work as a write with this eviction quota, in bytes.
+constexpr std::size_t debt_per_slot_swept = 1'024;
+constexpr std::size_t debt_of_sweep_max = 8 * 1'024 * 1'024;
+/// Bytes of the overdraft that a sweep repays for each slot that it may look at.
+constexpr std::size_t repaid_per_slot_swept = 32;
+
+}  // namespace
+
+std::size_t StoreCore::capacity_min(const StoreOptions& options) {
+  constexpr std::size_t small_entry = 32;
+  const std::size_t rings = options.replicated ? limits::ring_events_min * sizeof(ChangeRing::Event) : 0;
+  return rings + (options.replicated ? stub_bytes_min : 0) + Index{}.bytes() + Block::footprint(small_entry);
+}
+
+StoreCore::StoreCore(const StoreOptions& options, Origin self)
+    : options_{options},
+      placement_{options.placement_secret},
+      arena_{Arena::make(options.capacity_bytes)},
+      reserve_{std::make_unique<Reserve>(options.reserve_bytes)},
+      erased_tags_{options.capacity_bytes},
+      self_{static_cast<std::uint64_t>(self)},
+      clock_{options.max_drift},
+      epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
+  const std::size_t count = options.shards != 0 ? options.shards : shards_for(options);
+  const std::size_t events = ring_events_for(options, count);
+  // A store with a single shard evicts no more than is needed.
+  if (count > 1) {
+    sizes_.slack = {.bytes = std::min(options.capacity_bytes / slack_share, slack_bytes_max),
+                    .entries = std::min(options.capacity_entries / slack_share, evictions_per_hold)};
+  }
+  const ShardOptions shard{.ring_events = events,
+                           .stubs = stub_budget_for(options, count),
+                           .retention = options.retention(),
+                           .eviction = options.eviction,
+                           .counts_reads = count == 1,
+                           .hash_seed = options.hash_seed,
+                           .placement = placement_};
+  for (std::size_t i = 0; i < count; ++i) {
+    shards_.push_back(std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_));
+    sizes_.empty += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
+  }
+  bytes_ = sizes_.empty;
+  sizes_.check_interval = options.capacity_bytes / check_interval_share / count;
+  const std::size_t stubs_max = count * std::max(shard.stubs.bytes_hard, shard.stubs.kept());
+  sizes_.sure = options.capacity_bytes - std::min(options.capacity_bytes, stubs_max);
+}
+
+StoreCore::~StoreCore() = default;
+
+LookupKey StoreCore::lookup_key(KeyHash key_hash, std::string_view key) const {
+  return {key_hash, placement_.place_of(key_hash), key};
+}
+
+void StoreCore::prepare_writes(std::span<const KeyHash> next) const {
+  const EpochDomain::Guard reading = begin_reading();
+  for (const KeyHash key_hash : next)
+    prepare(reading, placement_.place_of(key_hash)).shard->prefetch_for_write();
+  for (const KeyHash key_hash : next) {
+    const Place place = placement_.place_of(key_hash);
+    shards_[shard_of(place)]->probe_for(place).prefetch_block(place, line_bytes);
+  }
+}
+
+void StoreCore::spread_clear(Version version, bool is_local) {
+  bool is_new = false;
+  for (std::size_t i = 0; i < shards_.size(); ++i) {
+    const Hold shard{*this, i};
+    is_new = shard->clear(version) || is_new;
+  }
+  if (is_new) report_cleared(is_local);
+}
+
+void StoreCore::report_cleared(bool is_local) const {
+  if (ChangeListener* const listener = listener_.load(std::memory_order_acquire))
+    listener->on_change({.kind = Change::Kind::cleared, .is_local = is_local});
+}
+
+void StoreCore::note_tag_erase(const Meta& erase) {
+  erased_tags_.note(tag_of(erase.hash), erase.as_of);
+  if (ChangeListener* const listener = listener_.load(std::memory_order_acquire)) listener->on_tag_erased();
+}
+
+void StoreCore::void_loads(const Meta& came) {
+  if (came.hash == clear_hash) return each_shard([](Shard& shard) { shard.loads.all_keys_came(); });
+  if (is_tag_erase(came)) {
+    erased_tags_.prepare();
+    erased_tags_.note(tag_of(came.hash), Hlc{});
+  }
+  Shard& shard = shard_for(came.hash);
+  const std::lock_guard lock{shard.mutex};
+  shard.loads.record_came(came.hash, came.version());
+}
+
+/// Marks a shard as changed. Returns whether the network thread must be woken.
+bool StoreCore::note_change(Place place) {
+  if (!options_.replicated) return false;
+  const std::uint64_t bit = std::uint64_t{1} << shard_of(place);
+  // If the bit is set, the loop will clear it and then take the lock that is held here, so it will meet this
+  // change.
+  if (dirty_.load(std::memory_order_acquire) & bit) return false;
+  return dirty_.fetch_or(bit, std::memory_order_acq_rel) == 0;
+}
+
+/// Must be called under the shard's lock after up to `added` stubs were added.
+void StoreCore::trim_stubs(Shard& shard, std::size_t added) {
+  gc_floor_.raise(shard.stubs().trim(clock_.last().ms(), added));
+}
+
+void StoreCore::sweep(std::size_t slots, WallMs wall) {
+  const WallMs now = clock_.now(wall);
+  epochs_.reclaim_all();  // Also frees blocks that were retired by threads which are now idle.
+  if (const std::size_t repaid = overdraft_.repay(slots * repaid_per_slot_swept))
+    evict_to_fit(evict_hand_.load(std::memory_order_relaxed) % shards_.size(), nullptr,
+                 {.bytes = 2 * repaid});
+  check_compaction();
+  if (arena_->is_compacting()) help_moving(std::min(slots * debt_per_slot_swept, debt_of_sweep_max));
+  const Lock upkeep{upkeep_mutex_};
+  // A little of each shard in turn, so that writers do not wait long for one.
+  for (std::size_t done = 0; done < shards_.size() && slots > 0;) {
+    std::size_t step = std::min(slots, limits::swept_per_hold_max);
+    Debt debt;
+    {
+      Hold shard{*this, sweep_shard_};
+      const std::size_t stubs = shard->stubs().size();
+      // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind while stubs are
+      // sifted.
+      const std::size_t looks =
+          std::max(step, shard->stubs().is_sifted() ? 0 : std::min(stubs, StubBucket::rows_max));
+      const bool is_swept = shard->sweep(now, looks);
+      trim_stubs(*shard, step);
+      done = is_swept && shard->stubs().is_sifted() ? done + 1 : 0;
+      debt = shard.publish();
+      // Buckets and steps of a rebuild are larger than a step of the sweep.
+      step = std::max(looks, stubs - std::min(stubs, shard->stubs().size()));
+      if (shard->index().is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
+    }
+    // The stubs of expired entries may take more memory than the entries did.
+    if (over_capacity()) evict_to_fit(sweep_shard_, nullptr, debt);
+    slots -= std::min(slots, step);
+    sweep_shard_ = (sweep_shard_ + 1) % shards_.size();
+  }
+}
+
+}  // namespace geolru::crdt

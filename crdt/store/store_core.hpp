@@ -1,0 +1,220 @@
+// crdt/store/store_core.hpp – the state of a store, its one write path, and the calls that both of its faces offer.
+// A "slot" is a key's entry or stub. Thread-safe.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "crdt/clock.hpp"
+#include "crdt/mutex.hpp"
+#include "crdt/shard/change_listener.hpp"
+#include "crdt/shard/erased_tags.hpp"
+#include "crdt/shard/reserve.hpp"
+#include "crdt/stamps.hpp"
+#include "crdt/store/audit.hpp"
+#include "crdt/store/gc_floor.hpp"
+#include "crdt/store/options.hpp"
+#include "crdt/store/overdraft.hpp"
+#include "crdt/store/stats.hpp"
+
+namespace geolru::crdt {
+
+class Shard;
+
+/// A key's place selects its shard, and no call but `check` holds the locks of two shards. Every write, local or
+/// remote, passes through `commit`. A local write is stamped under its shard's lock, so a thread that visits every
+/// shard after a tick has met every write before that tick. The capacity applies to the sum of the shards, which
+/// each holder of a lock publishes. While the store is over capacity, each write frees more than it added. The store
+/// reads no clock: callers pass their wall time, and the hybrid clock keeps it from going back.
+class StoreCore {
+ public:
+  /// Returns the smallest useful capacity: an empty store with its rings, plus one small entry.
+  [[nodiscard]] static std::size_t capacity_min(const StoreOptions& options);
+
+  StoreCore(const StoreCore&) = delete;
+  StoreCore& operator=(const StoreCore&) = delete;
+
+  [[nodiscard]] HybridClock& clock() { return clock_; }
+  [[nodiscard]] const StoreOptions& options() const { return options_; }
+  [[nodiscard]] std::size_t shard_count() const { return shards_.size(); }
+  [[nodiscard]] KeyHash hash(std::string_view key) const { return hash_key(key, options_.hash_seed); }
+  [[nodiscard]] Origin self() const { return Origin{self_.load(std::memory_order_acquire)}; }
+  [[nodiscard]] bool shares_keys() const { return shares_keys_.load(std::memory_order_relaxed); }
+
+  // -- One key ----------------------------------------------------------------------------------------
+
+  /// Returns the guard that `find` needs. Blocks that `find` returns stay valid while the guard lives. Hold
+  /// it briefly, because it delays the freeing of memory.
+  [[nodiscard]] EpochDomain::Guard begin_reading() const { return EpochDomain::Guard{epochs_}; }
+  /// A look-up that has begun to prefetch. See store_read.hpp.
+  struct Lookup;
+  [[nodiscard]] Lookup prepare(const EpochDomain::Guard& reading, std::string_view key) const;
+  /// Returns the entry of `key` and records the read, or returns null if none may be served. An entry that is
+  /// stale or known to be absent is a miss. Takes no lock.
+  [[nodiscard]] const Block* find(const EpochDomain::Guard& reading, std::string_view key,
+                                  const Lookup& wanted, WallMs wall);
+  /// Returns the record held for a key's hash, whether or not it may be served.
+  [[nodiscard]] std::optional<Outgoing> peek(KeyHash hash);
+  /// Returns whether the record has a value that is not expired, cleared or erased by a tag.
+  [[nodiscard]] bool serves(const Outgoing& held, WallMs wall);
+  /// Returns the version to fetch for a missed key: the version of its stub, if the value could still be
+  /// served. If the key is unknown and keys are shared, returns the zero version, which stands for any.
+  /// Otherwise returns nullopt.
+  [[nodiscard]] std::optional<Version> wanted(KeyHash hash, WallMs wall);
+  /// Returns whether an entry of this size would fit into an otherwise empty store.
+  [[nodiscard]] bool may_fit(std::size_t key_bytes, std::size_t value_bytes) const;
+  /// Voids the running loads of a record's key. Called for a record that arrived but is not stored, because
+  /// it was refused or is past retention.
+  void void_loads(const Meta& came);
+  /// Prefetches for the next few keys to be written or applied, so that their cache misses overlap.
+  void prepare_writes(std::span<const KeyHash> next) const;
+
+  // -- Upkeep and inspection --------------------------------------------------------------------------
+
+  /// Reclaims expired values and slots past retention, looking at up to `slots` slots. Call it often.
+  void sweep(std::size_t slots, WallMs wall);
+  /// Bytes of replaced and evicted blocks that are not freed yet. They do not count against the capacity.
+  /// Cheap.
+  [[nodiscard]] std::size_t retired_bytes() const { return epochs_.retired_bytes(); }
+  /// Frees the retired blocks that no reader can see.
+  void free_retired() noexcept { epochs_.reclaim_all(); }
+  /// Bytes that wait to be released: retired blocks, and unused memory with which compaction is behind.
+  /// Cheap.
+  [[nodiscard]] std::size_t bytes_to_release() const { return retired_bytes() + arena_->compaction_lag(); }
+  /// Releases some of those bytes. The caller must not hold a shard's lock.
+  void release_memory();
+  /// Bytes of the capacity that are not in use.
+  [[nodiscard]] std::size_t unused_bytes() const {
+    return options_.capacity_bytes -
+           std::min(options_.capacity_bytes, bytes_.load(std::memory_order_relaxed));
+  }
+  [[nodiscard]] StoreStats stats();
+  /// Returns the fingerprint of the slots whose stamp is above `above` and at most `up_to`, each looked up by
+  /// the slot's origin.
+  [[nodiscard]] Fingerprint fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key);
+  /// Checks every invariant, under the locks of all shards. Returns the name of the first that is violated,
+  /// or an empty string. No other thread may allocate or release a block during the call.
+  [[nodiscard]] std::string_view check();
+  /// For tests of audits: forgets a slot without a trace, as only a bug would. Returns false if the key is
+  /// unknown.
+  bool lose(KeyHash hash);
+  /// Calls `visit` for every slot, each shard under its lock: `visit` must be quick and not call back.
+  void for_each(const std::function<void(const Outgoing&)>& visit);
+
+ protected:
+  class Hold;
+  struct LockedKey;
+
+  StoreCore(const StoreOptions& options, Origin self);
+  ~StoreCore();
+
+  /// What a change has put into a shard.
+  struct Stored {
+    const Block* block = nullptr;  ///< Null for a stub.
+    Stamp stamp;
+    MayGo may_go = MayGo::any;  ///< Which entries it may displace.
+  };
+  template <typename Change>
+  bool commit(const LookupKey& key, Change change);
+  template <typename Visit>
+  void each_shard(Visit visit);
+  template <typename Visit>
+  bool scan_some(ScanPoint& at, std::size_t slots, Visit visit);
+  [[nodiscard]] Lookup prepare(const EpochDomain::Guard& reading, Place place) const;
+  [[nodiscard]] LookupKey lookup_key(KeyHash hash, std::string_view key = {}) const;
+  /// The lowest bits of a place select its shard.
+  [[nodiscard]] std::size_t shard_of(Place place) const {
+    return static_cast<std::uint64_t>(place) & (shards_.size() - 1);
+  }
+  [[nodiscard]] Shard& shard_for(KeyHash hash) const { return *shards_[shard_of(placement_.place_of(hash))]; }
+  bool note_change(Place place);
+  void trim_stubs(Shard& shard, std::size_t added = 1);
+  void spread_clear(Version version, bool is_local);
+  void note_tag_erase(const Meta& erase);
+  void report_cleared(bool is_local) const;
+  [[nodiscard]] std::optional<Absence> why_no_space(const LookupKey& key, std::size_t bytes) const;
+  /// How far below the capacity a batch of evictions may go, so that not every write has to evict.
+  struct Slack {
+    std::size_t bytes;
+    std::size_t entries;
+  };
+  [[nodiscard]] std::size_t bytes_allowed() const { return options_.capacity_bytes + overdraft_.bytes(); }
+  [[nodiscard]] bool exceeds_capacity(std::size_t live, std::size_t bytes, Slack slack = {}) const {
+    return bytes + slack.bytes > bytes_allowed() ||
+           (options_.capacity_entries != 0 && live + slack.entries > options_.capacity_entries);
+  }
+  [[nodiscard]] bool over_capacity() const {
+    return exceeds_capacity(live_.load(std::memory_order_relaxed), bytes_.load(std::memory_order_relaxed));
+  }
+  struct Debt;
+  void evict_to_fit(std::size_t preferred, const Block* written, Debt debt);
+
+  // Members that every call reads lie in other cache lines than members that every write changes.
+  StoreOptions options_;
+  Placement placement_;
+  const Arena::Owned arena_;  // Declared early, because it must outlive the members whose blocks it holds.
+  const std::unique_ptr<Reserve> reserve_;
+  ErasedTags erased_tags_;
+  std::vector<std::unique_ptr<Shard>> shards_;
+  std::atomic<std::uint64_t> self_;  // An Origin. See `new_incarnation` for how it changes.
+  HybridClock clock_;
+  mutable EpochDomain epochs_;
+  std::atomic<bool> shares_keys_{false};
+  std::atomic<ChangeListener*> listener_{nullptr};
+  /// Amounts that follow from the options.
+  struct {
+    Slack slack{};
+    std::size_t check_interval = 0;  // Bytes written to a shard between two checks for compaction.
+    std::size_t empty = 0;           // Bytes of an empty store.
+    std::size_t sure = 0;            // Bytes of the capacity that stubs can never take.
+  } sizes_;
+
+  alignas(64) std::atomic<std::size_t> bytes_{0};  // Total of all shards.
+  std::atomic<std::size_t> live_{0};
+  alignas(64) std::atomic<std::uint64_t> dirty_{0};
+  std::atomic<std::uint64_t> too_large_{0};
+  alignas(64) GcFloor gc_floor_;
+
+  // Serialises `clear` and `erase_tag` with `begin_from_nothing`, since a clear stamped by the old clock
+  // would hide the writes stamped by the new one. Taken before all other locks.
+  Mutex clear_mutex_;
+
+  struct {
+    Mutex mutex;  // May be taken under a shard's lock. No other lock is taken under it.
+    // Indexed by key hash. A newer load replaces an older one.
+    std::array<Meta, limits::oversize_loads_max> loads GUARDED_BY(mutex){};
+  } oversize_;
+
+ private:
+  [[nodiscard]] std::size_t bytes_alone(std::size_t bytes) const;
+  [[nodiscard]] std::optional<Absence> why_none_beside_stubs(const LookupKey& key, std::size_t needed) const;
+  [[nodiscard]] bool has_work(const Debt& debt) const;
+  [[nodiscard]] Debt settle(Hold& shard, const Block* written, MayGo which);
+  void spread_evictions(std::size_t written_bytes, Debt& debt);
+  void admit(const LookupKey& key, const Stored& stored, Debt debt);
+  bool evict_but(std::size_t preferred, const Block* spare, MayGo which, Debt& debt);
+  std::size_t evict_from(Hold& shard, const Block* spare, MayGo which, Debt& debt);
+  [[nodiscard]] bool is_round_over() const {
+    return arena_->is_compacting() && compaction_.shards_left.load(std::memory_order_acquire) == 0;
+  }
+  void check_compaction();
+  void help_moving(std::size_t bytes);
+
+  alignas(64) Overdraft overdraft_;
+  std::atomic<std::size_t> evict_hand_{0};
+  struct {
+    std::mutex mutex;  // Held to begin and to end a round of compaction.
+    std::atomic<std::size_t> hand{0};
+    std::atomic<std::size_t> shards_left{0};
+  } compaction_;
+  Mutex upkeep_mutex_;
+  std::size_t sweep_shard_ GUARDED_BY(upkeep_mutex_) = 0;
+};
+
+}  // namespace geolru::crdt
