@@ -182,6 +182,15 @@ class Cluster:
         """Lets the processes serve requests for a multiple of the setup's phase length."""
         time.sleep(phases * self.setup.phase_seconds)
 
+    def serve_reads(self, count: int) -> None:
+        """Lets the processes serve at least so many reads, however busy the machine is."""
+        def reads() -> int:
+            return sum(node["hits"] + node["misses"] for node in self.ask_all("counters"))
+        began = reads()
+        while (done := reads()) < began + count:
+            time.sleep(0.5)
+            wait_for(lambda: reads() > done, "the processes serve no reads")
+
     def report(self, phase: str) -> None:
         """Ends a phase: records the figures since the previous report. No process may be frozen."""
         self.phases[phase] = self.processes[0].ask("report")

@@ -80,6 +80,7 @@ struct Figures {
   Number wrong_reads;  ///< Reads of another row, or of a version that the same process had erased before.
   Number stalest_ms, slowest_ms;
   Number slow_reads;    ///< Reads that took long enough to have waited for another region.
+  Number slow_queries;  ///< Queries that a busy machine delayed by a quarter of that time.
   Number failed_reads;  ///< Reads that threw, because the database was down.
   /// Of the rows that are never written: the loads, the reads that missed or ran a query, and those that threw.
   Number constant_loads, constant_waits, constant_failures;

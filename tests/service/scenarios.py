@@ -90,6 +90,42 @@ def aged(setup: Setup) -> Setup:
     return dataclasses.replace(setup, is_aged=True, nodes_per_region=3)
 
 
+def with_more_rows_than_room(setup: Setup) -> Setup:
+    workload = dataclasses.replace(setup.workload, rows=6000, query_ms=2)
+    return dataclasses.replace(aged(setup), workload=workload, regions=2)
+
+
+def expect_reads_to_stay_in_their_region(cluster: Cluster, phase: str) -> None:
+    cluster.serve_reads(3000)
+    cluster.report(f"before {phase}")
+    before = cluster.counter("remote_fetches")
+    cluster.serve_reads(3000)
+    requests = cluster.counter("remote_fetches") - before
+    cluster.report(phase)
+    reads, loads, slow = (cluster.phases[phase][name] for name in ("reads", "loads", "slow_reads"))
+    # Requests include those of the background, and slow reads those that a busy machine delayed.
+    waits = min(requests, slow)
+    cluster.findings.append(f"{phase}: of {reads} reads, {loads} loaded and {slow} took a round trip; "
+                            f"{requests} requests went to another region")
+    if cluster.phases[phase]["slow_queries"] > 0.01 * loads:
+        # The cache rightly waits for another region in place of a slow loader.
+        cluster.findings.append(f"{phase}: the waits are not judged, as a busy machine slowed the queries")
+    elif waits > 0.02 * reads:
+        raise Failed(f"{waits} of {reads} reads waited for another region")
+    # So a read costs at most 0.7 queries. tests/bench/read_time.py measures the time itself.
+    if not 0.1 * reads < loads <= 0.7 * reads:
+        raise Failed(f"{loads} of {reads} reads ran the loader, instead of 10 to 70 %")
+
+
+@scenario(short=True, adjust=with_more_rows_than_room, loads_per_ideal_max=None)
+def aged_faults(cluster: Cluster) -> None:
+    """An aged cluster goes through all four faults. Before and after, misses stay in their region."""
+    expect_reads_to_stay_in_their_region(cluster, "aged")
+    for fault in (crash, freeze, cut, deploy):
+        fault(cluster)
+    expect_reads_to_stay_in_their_region(cluster, "recovered")
+
+
 def with_small_nodes(setup: Setup) -> Setup:
     entries = setup.workload.rows * 5 // (4 * setup.nodes_per_region)
     return dataclasses.replace(setup, options={"capacity_entries": str(entries)})

@@ -167,7 +167,9 @@ class Service {
     const std::uint64_t version = database_.rows[row].version();
     if (exists) ++figures_.loads;
     if (exists && database_.rows[row].note_load(version)) ++figures_.ideal_loads;
+    const std::uint64_t due = now_ms() + static_cast<std::uint64_t>(load_.query_time.count());
     std::this_thread::sleep_for(load_.query_time);
+    if (now_ms() > due + load_.round_trip_ms / 4) ++figures_.slow_queries;
     if (!exists) return std::nullopt;
     return value_of(row, version);
   }
@@ -263,6 +265,7 @@ class Service {
             {"constant_waits", take(figures_.constant_waits)},
             {"constant_failures", take(figures_.constant_failures)},
             {"slow_reads", take(figures_.slow_reads)},
+            {"slow_queries", take(figures_.slow_queries)},
             {"stalest_ms", take(figures_.stalest_ms)},
             {"slowest_ms", take(figures_.slowest_ms)}};
   }
