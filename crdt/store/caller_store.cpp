@@ -33,11 +33,11 @@ BlockRef CallerStore::get_unused(std::string_view key, WallMs wall) {
 bool CallerStore::may_be_wanted(KeyHash key_hash, WallMs wall) {
   const LookupKey key = lookup_key(key_hash);
   Shard& shard = *shards_[shard_of(key.place)];
-  if (!shares_keys() && !shard.stubs().may_have_stubs()) return false;
+  if (!may_lack_keys() && !shard.stubs().may_have_stubs()) return false;
   const std::unique_lock lock{shard.mutex, std::try_to_lock};
   if (!lock) return true;
   const Known known = shard.find(key);
-  return (!known && shard.evictor().shares_keys()) || shard.may_revive(known, clock_.now(wall));
+  return (!known && may_lack_keys()) || shard.may_revive(known, clock_.now(wall));
 }
 
 /// `flatten` inlines every call in this function, except those to `noinline` functions. A write makes about

@@ -46,6 +46,11 @@ class StoreCore {
   [[nodiscard]] KeyHash hash(std::string_view key) const { return hash_key(key, options_.hash_seed); }
   [[nodiscard]] Origin self() const { return Origin{self_.load(std::memory_order_acquire)}; }
   [[nodiscard]] bool shares_keys() const { return shares_keys_.load(std::memory_order_relaxed); }
+  /// Returns whether other nodes may hold keys of which this store has no trace: it shares its keys, or it has
+  /// forgotten a stub early.
+  [[nodiscard]] bool may_lack_keys() const {
+    return shares_keys() || (options_.replicated && gc_floor_.covers(Hlc{1}));
+  }
 
   // -- One key ----------------------------------------------------------------------------------------
 
@@ -64,7 +69,7 @@ class StoreCore {
   /// Returns whether the record has a value that is not expired, cleared or erased by a tag.
   [[nodiscard]] bool serves(const Outgoing& held, WallMs wall);
   /// Returns the version to fetch for a missed key: the version of its stub, if the value could still be
-  /// served. If the key is unknown and keys are shared, returns the zero version, which stands for any.
+  /// served. If the key is unknown and `may_lack_keys`, returns the zero version, which stands for any.
   /// Otherwise returns nullopt.
   [[nodiscard]] std::optional<Version> wanted(KeyHash hash, WallMs wall);
   /// Returns whether an entry of this size would fit into an otherwise empty store.

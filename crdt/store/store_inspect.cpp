@@ -31,7 +31,7 @@ bool StoreCore::serves(const Outgoing& held, WallMs wall) {
 std::optional<Version> StoreCore::wanted(KeyHash key_hash, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(key_hash)};
-  if (!locked.known && locked.shard.evictor().shares_keys()) return Version{};
+  if (!locked.known && may_lack_keys()) return Version{};
   if (!locked.shard.may_revive(locked.known, now)) return std::nullopt;
   return locked.meta().version();
 }

@@ -242,7 +242,7 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   const crdt::Version version = record.meta.version();
   crdt::Version& wanted = fetching.version;
   bool is_stored = false;
-  if (version > wanted && ownership_.owners()) {
+  if (version > wanted && (ownership_.owners() || wanted == crdt::Version{})) {
     is_stored = replica_.take_news(now, link, record);
     if (record.large_bytes != 0 && store_.awaits(hash, version, now.wall)) wanted = version;
   } else if (version == wanted && record.has_value) {

@@ -21,17 +21,19 @@ Ms hedge_delay(const Link& link) {
 /// region. A node of another region asks that region's owners.
 std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version) {
   const crdt::Owners* const owners = ownership_.owners();
-  if (!owners) return rank_by_distance(now, version);
+  if (!owners && version != crdt::Version{}) return rank_by_distance(now, version);
   std::vector<Source> order;
   const auto add = [&](const Link* link) {
     if (link != nullptr && std::ranges::find(order, link->id, &Source::link) == order.end())
       order.push_back({link->id, distance_of(*link)});
   };
-  add(ownership_.draining_owner(hash));
-  const std::size_t enough = order.size() + owners->copies() + 1;
-  for (const Link* owner : ownership_.owners_by_rank(hash)) {
-    if (order.size() == enough) break;
-    add(owner);
+  if (owners) {
+    add(ownership_.draining_owner(hash));
+    const std::size_t enough = order.size() + owners->copies() + 1;
+    for (const Link* owner : ownership_.owners_by_rank(hash)) {
+      if (order.size() == enough) break;
+      add(owner);
+    }
   }
   add(links_.with(version.origin));
   // Without GC horizons, this node has never forgotten a write early, so it knows every key in the cluster.
@@ -112,8 +114,10 @@ void Sources::ask(Now now, Link& link, const KeyVersion& wanted) {
 
 void Sources::send_requests() {
   for (auto& [id, wanted] : std::exchange(unsent_, {})) {
+    const bool or_newer = ownership_.owners() != nullptr ||
+                          std::ranges::find(wanted, crdt::Version{}, &KeyVersion::version) != wanted.end();
     if (Link* link = links_.find(id))
-      outbox_.send(*link, Fetch{.wanted = std::move(wanted), .or_newer = ownership_.owners() != nullptr});
+      outbox_.send(*link, Fetch{.wanted = std::move(wanted), .or_newer = or_newer});
   }
 }
 

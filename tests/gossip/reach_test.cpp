@@ -168,10 +168,14 @@ TEST_CASE("reach: a key without a trace is awaited only from a region with four 
     return setup;
   };
   Node& far = wires.add(sized(far_bytes, "far"));
-  Node& near = wires.add(joining({&far}, sized(64 << 10, "near")));
-  wires.add(joining({&far}, sized(64 << 10, "near")));
+  // A region of one node, two nodes that divide their keys, and two nodes that each own every key.
+  const auto [nodes, copies] = GENERATE(table<std::size_t, std::size_t>({{1, 1}, {2, 1}, {2, 0}}));
+  Setup edge = joining({&far}, sized((128 << 10) / nodes, "near"));
+  edge.engine.copies = copies;
+  Node& near = wires.add(edge);
+  if (nodes == 2) wires.add(edge);
   wires.run(10s);
-  for (int i = 0; i < 3'000; ++i) {
+  for (int i = 0; i < 6'000; ++i) {
     wires.set(far, std::to_string(i), "v");
     if (i % 50 == 0) wires.run(500ms);
   }
@@ -179,7 +183,7 @@ TEST_CASE("reach: a key without a trace is awaited only from a region with four 
   int key = 0;
   while (near.store->peek(near.store->hash(std::to_string(key))) ||
          wires.get(far, std::to_string(key)) == "-")
-    REQUIRE(++key < 3'000);
+    REQUIRE(++key < 6'000);
   wait_for_fetch(wires, near, std::to_string(key), automatic);
   CHECK(near.fetched.back().found == (far_bytes >= std::size_t{4} * (128 << 10)));
 }

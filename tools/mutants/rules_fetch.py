@@ -156,7 +156,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "now.steady - link.activity.heard_at() < timing::suspect_after",
      "now.steady >= link.activity.heard_at()"),
     ("owners: the owner is asked first", "gossip/fetch/sources.cpp",
-     "if (!owners) return rank_by_distance(now, version);", "return rank_by_distance(now, version);"),
+     "if (!owners && version != crdt::Version{}) return rank_by_distance(now, version);", "return rank_by_distance(now, version);"),
     ("owners: then who kept the key before", "gossip/fetch/sources.cpp",
      "order.size() + owners->copies() + 1;", "order.size() + owners->copies();"),
     ("owners: then who wrote it", "gossip/fetch/sources.cpp",
