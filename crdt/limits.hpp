@@ -93,6 +93,10 @@ inline constexpr Ms fetch_timeout_max{60'000};
 inline constexpr std::size_t claims_max = 4096;
 inline constexpr Ms load_wait_max{60'000};
 
+/// Maximum number of atomic calls of one node that wait for a decider, of confirmations that wait, and of keys
+/// that a decider has reserved.
+inline constexpr std::size_t atomic_calls_max = 4096;
+
 // Audits.
 /// Approximate number of slots in one audit, and in each of its parts. A part's versions are listed if its
 /// sums differ.

@@ -1,4 +1,5 @@
 crdt_sources = files(
+  'amendment.cpp',
   'attributes.cpp',
   'clock.cpp',
   'eviction/lru.cpp',
@@ -31,6 +32,7 @@ crdt_sources = files(
   'store/engine_ownership.cpp',
   'store/engine_passes.cpp',
   'store/engine_store.cpp',
+  'store/store_atomic.cpp',
   'store/store_capacity.cpp',
   'store/store_core.cpp',
   'store/store_inspect.cpp',

@@ -13,6 +13,8 @@ struct Outgoing {
   BlockRef block;
   /// The sender holds the value but omits it. In a resync, this confirms the receiver's copy.
   bool is_held = false;
+  /// Set by a drain if this node made the record by a write, and not by a load. An amendment looks like a load.
+  bool is_written_here = false;
 };
 
 /// Returns whether a value is sent in chunks, separately from its record.

@@ -102,8 +102,8 @@ Written CallerStore::erase_tag(Tag erased, WallMs wall) {
   return {wanted, make_block(wanted, value, is_load, attributes)};
 }
 
-BlockRef CallerStore::make_block(const LookupKey& key, std::string_view value, bool is_load,
-                                 std::string_view attributes) const {
+BlockRef StoreCore::make_block(const LookupKey& key, std::string_view value, bool is_load,
+                               std::string_view attributes) const {
   if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size()))
     return {};
   return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
@@ -133,8 +133,8 @@ Written CallerStore::write(Draft&& draft, bool deletes, Ms ttl, WallMs wall, con
 }
 
 /// Puts a write or load of this node into its locked shard, queues it for all links, and fills `written`.
-CallerStore::Stored CallerStore::put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance,
-                                         Written& written) {
+StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance,
+                                     Written& written) {
   const bool is_too_large = !meta.deleted && !draft.block;
   shard.loads.record_came(meta.hash, meta.version());
   const Known known =

@@ -54,11 +54,6 @@ class CallerStore : public virtual StoreCore {
   /// Like the above, with attributes. A stale period follows `ttl`, which is shortened to fit max_ttl.
   Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall, const EntryOptions& entry);
   Written erase(std::string_view key, WallMs wall) { return erase(key, hash(key), wall); }
-  /// A key that is about to be written, and its new block. The block is empty if the value does not fit.
-  struct Draft {
-    LookupKey key;
-    BlockRef block;
-  };
   /// Splits `set` into two steps. `draft` copies the value and prefetches for `set`, and the caller reads its
   /// clock while the prefetches are in flight.
   [[nodiscard]] Draft draft(std::string_view key, std::string_view value, bool is_load = false,
@@ -127,10 +122,7 @@ class CallerStore : public virtual StoreCore {
  private:
   friend class Load;
 
-  [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load,
-                                    std::string_view attributes = {}) const;
   Written write(Draft&& draft, bool deletes, Ms ttl, WallMs wall, const Expected* expected = nullptr);
-  Stored put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance, Written& written);
   void note_oversize_load(const Meta& load);
   [[nodiscard]] std::optional<Meta> oversize_load(KeyHash hash, Version after, WallMs now);
   [[nodiscard]] bool may_be_overwritten(Hlc load) const;

@@ -38,6 +38,10 @@ class GcFloor {
     const std::uint64_t pending = pending_.load(std::memory_order_acquire);
     return time.raw <= std::max(pending, highest_.load(std::memory_order_acquire));
   }
+  /// Returns whether a time is at or below the GC horizon that a pending resync will adopt.
+  [[nodiscard]] bool is_pending_for(Hlc time) const {
+    return time.raw <= pending_.load(std::memory_order_acquire);
+  }
   /// Returns a counter that increases whenever a GC horizon rises.
   [[nodiscard]] std::uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
   /// Returns a counter that increases whenever the pending horizon changes.

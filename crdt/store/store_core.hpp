@@ -19,9 +19,11 @@
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
 #include "crdt/store/gc_floor.hpp"
+#include "crdt/store/operation.hpp"
 #include "crdt/store/options.hpp"
 #include "crdt/store/overdraft.hpp"
 #include "crdt/store/stats.hpp"
+#include "crdt/store/write.hpp"
 
 namespace geolru::crdt {
 
@@ -79,6 +81,14 @@ class StoreCore {
   void void_loads(const Meta& came);
   /// Prefetches for the next few keys to be written or applied, so that their cache misses overlap.
   void prepare_writes(std::span<const KeyHash> next) const;
+  /// Executes an operation atomically, as a write of this node. The application calls it for a touch, and the
+  /// engine for the keys that it decides. Throws std::bad_alloc.
+  [[nodiscard]] Executed execute(const Operation& operation, const Execution& how, WallMs wall);
+  /// A key that is about to be written, and its new block. The block is empty if the value does not fit.
+  struct Draft {
+    LookupKey key;
+    BlockRef block;
+  };
 
   // -- Upkeep and inspection --------------------------------------------------------------------------
 
@@ -127,6 +137,9 @@ class StoreCore {
   };
   template <typename Change>
   bool commit(const LookupKey& key, Change change);
+  [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load,
+                                    std::string_view attributes = {}) const;
+  Stored put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance, Written& written);
   template <typename Visit>
   void each_shard(Visit visit);
   template <typename Visit>
@@ -197,6 +210,12 @@ class StoreCore {
   } oversize_;
 
  private:
+  struct Sighting;
+  [[nodiscard]] Sighting sight(Shard& shard, const LookupKey& key, const Block* copy, WallMs now);
+  [[nodiscard]] Amendment plan_write(const Operation& operation, const Sighting& seen, WallMs wall);
+  [[nodiscard]] std::optional<Executed> try_write(const Operation& operation, const Execution& how,
+                                                  const LookupKey& key, const Sighting& seen, WallMs wall);
+
   [[nodiscard]] std::size_t bytes_alone(std::size_t bytes) const;
   [[nodiscard]] std::optional<Absence> why_none_beside_stubs(const LookupKey& key, std::size_t needed) const;
   [[nodiscard]] bool has_work(const Debt& debt) const;

@@ -5,7 +5,7 @@ namespace geolru::gossip {
 void Batch::leave_out_loads(const crdt::Owners& owners) {
   for (std::size_t i = 0; i < records.size(); ++i) {
     const crdt::Outgoing& record = records[i];
-    const bool is_load = record.meta.as_of != record.meta.stamp.hlc;
+    const bool is_load = record.meta.as_of != record.meta.stamp.hlc && !record.is_written_here;
     if (!is_load || !record.block || record.block->attributes().refresh_after()) continue;
     if (for_full.empty()) for_full = records;
     for_full[i].block = {};

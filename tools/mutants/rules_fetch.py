@@ -174,7 +174,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("owners: and who has more room than this node", "gossip/cluster/ownership.cpp",
      " || peer->weight > capacity_of(store_.options());", ";"),
     ("owners: writes go to all", "gossip/replication/batch.cpp",
-     "const bool is_load = record.meta.as_of != record.meta.stamp.hlc;", "const bool is_load = true;"),
+     "record.meta.as_of != record.meta.stamp.hlc && !record.is_written_here;", "true;"),
     ("leases: what was passed on may come of an owner that holds it", "gossip/fetch/leases_claimed.cpp",
      "request.or_same = claim.was_forwarded;", "request.or_same = false;"),
     ("leases: who passes a value on vouches for nothing", "gossip/fetch/leases_claimed.cpp",

@@ -1,0 +1,89 @@
+#include "crdt/amendment.hpp"
+
+#include <algorithm>
+
+namespace geolru::crdt {
+namespace {
+
+/// A change goes this many ticks further than a touch, so that a concurrent touch loses to it.
+constexpr std::uint64_t change_step = 16;
+constexpr std::uint64_t ticks_per_ms = 1 << 16;
+
+/// Returns the step of an amendment that gives an entry its first TTL. It must beat concurrent changes, or a
+/// counter would never expire. The step is a millisecond, but it lifts the hybrid clock if the entry is new.
+/// So it shrinks as that clock gets ahead, or a stream of new counters would push the clock beyond max_drift.
+std::uint64_t first_ttl_step(Hlc held, WallMs wall) {
+  const auto lead = static_cast<std::uint64_t>(std::clamp(held.ms() - wall, Ms{0}, Ms{31}).count());
+  return ticks_per_ms / ((lead + 1) * (lead + 1));
+}
+
+/// Returns the lowest version time of the amendment. It is odd, unless it is that of the held record.
+Hlc time_after(const Meta& held, const Attributes& attributes, bool changes_value, bool gets_first_ttl,
+               const AmendmentRules& rules) {
+  if (gets_first_ttl) return {(held.as_of.raw + first_ttl_step(held.as_of, rules.wall)) | 1};
+  if (changes_value) return {(held.as_of.raw + change_step) | 1};
+  // A node's own record is replaced by the stamp alone, so that repeated touches never overtake a change. But
+  // records of one version must have equal attributes, and a logical expiry would differ.
+  const bool keeps_version = held.stamp.origin == rules.self && !attributes.fresh_for();
+  return keeps_version ? held.as_of : load_time_after(held.as_of);
+}
+
+/// Returns the version time up to which the amendment is renewed, so that it reaches `needed` if possible.
+Hlc renewed_time(Hlc as_of, WallMs needed, const AmendmentWish& wish, const AmendmentRules& rules) {
+  if (wish.renewal == Renewal::none || needed <= as_of.ms()) return as_of;
+  const Ms margin = rules.max_ttl / (wish.renewal == Renewal::full ? 16 : 2);
+  // A renewal beats concurrent amendments, so one that nobody asked for is made seldom.
+  if (!wish.ttl && as_of.ms() >= rules.now - margin * 3 / 2) return as_of;
+  return std::max(as_of, Hlc::at(std::min(needed, rules.now - margin), 1));
+}
+
+/// Plans an entry whose times count from `from`, and which keeps the attributes of `held`.
+Amendment ending_at(WallMs expires, std::optional<Hlc> as_of, const Meta& held, const Attributes& attributes,
+                    WallMs now) {
+  const WallMs from = as_of ? as_of->ms() : now;
+  const Ms age = std::max(now - from, Ms{0});
+  const Ms limit = std::max(expires - from, Ms{1});
+  EntryOptions options = options_of(attributes, Ms{held.ttl_ms});
+  if (options.refresh_after)
+    options.refresh_after = std::max(held.as_of.ms() + *options.refresh_after - from, Ms{0}) - age;
+  const EntryPlan plan{options, age, std::max(limit - age - options.stale_for, Ms{1}), limit};
+  return {as_of, plan, from + plan.ttl()};
+}
+
+}  // namespace
+
+EntryOptions options_of(const Attributes& attributes, Ms ttl) {
+  return {.tags = attributes.tags(),
+          .refresh_after = attributes.refresh_after(),
+          .stale_for = ttl - std::min(attributes.fresh_for().value_or(ttl), ttl)};
+}
+
+Amendment plan_amendment(const Meta& held, const Attributes& attributes, const AmendmentWish& wish,
+                         const AmendmentRules& rules) {
+  const bool had_ttl = Ms{held.ttl_ms} < rules.max_ttl;
+  const bool has_ttl = wish.ttl ? *wish.ttl < rules.max_ttl : had_ttl;
+  // The entry ends by this long after its version. Otherwise a chain of touches could outlive the tombstone
+  // that beats it.
+  const Ms limit = has_ttl ? rules.max_ttl - Ms{1} : rules.max_ttl;
+  WallMs expires = held.expires();
+  if (wish.ttl) {
+    expires = rules.now + std::min(*wish.ttl, rules.max_ttl);
+    expires += options_of(attributes, Ms{held.ttl_ms}).stale_for;
+  } else if (!has_ttl && wish.renewal != Renewal::none) {
+    expires = rules.now + rules.max_ttl;
+  }
+
+  // Such an entry may be a load that hides a later write, which its short TTL bounds.
+  const bool is_short_lived = held.as_of.raw % 2 == 1 && Ms{held.ttl_ms} <= rules.max_drift;
+  const bool is_rewritten = is_short_lived && expires > held.expires() && wish.renewal == Renewal::full;
+  if (wish.is_ordinary || is_rewritten)
+    return ending_at(std::min(expires, rules.now + limit), std::nullopt, held, attributes, rules.now);
+
+  Hlc as_of = time_after(held, attributes, wish.changes_value, has_ttl && !had_ttl, rules);
+  if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, attributes, rules.now);
+  as_of = renewed_time(as_of, expires - limit, wish, rules);
+  const WallMs latest = as_of.ms() + limit;
+  return ending_at(has_ttl ? std::min(expires, latest) : latest, as_of, held, attributes, rules.now);
+}
+
+}  // namespace geolru::crdt

@@ -1,0 +1,83 @@
+// crdt/store/operation.hpp – an atomic step on one key, and its outcome. Plain values.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "crdt/amendment.hpp"
+#include "crdt/limits.hpp"
+#include "crdt/memory/block.hpp"
+
+namespace geolru::crdt {
+
+/// Tests a key's entry and acts on it in one step. The caller keeps the viewed bytes alive.
+struct Operation {
+  enum class Condition : std::uint8_t {
+    always,
+    absent,
+    present,
+    unchanged,  ///< The key has the entry that `seen` identifies. Otherwise the outcome is a conflict.
+  };
+  enum class Action : std::uint8_t {
+    keep,
+    expire,     ///< Amends the expiry of an entry. Declined if the key is absent.
+    amend,      ///< Amends the value, or sets an absent key.
+    set,        ///< An ordinary write.
+    erase,      ///< An ordinary erase.
+    increment,  ///< Like `amend`, with the sum of `amount` and the decimal value.
+  };
+
+  std::string_view key = {};
+  Condition condition = Condition::always;
+  Action action = Action::keep;
+  std::uint64_t seen = 0;  ///< A result of `identify_entry`.
+  std::int64_t amount = 0;
+  std::string_view value = {};
+  Ms ttl{1};                  ///< Positive. For a new entry, and for an existing one unless `keeps_expiry`.
+  EntryOptions entry = {};    ///< The attributes of a new entry.
+  bool keeps_expiry = false;  ///< For `set`, the new entry then also has the attributes of the old one.
+  Renewal renewal = Renewal::none;
+  /// A version whose value no node could supply, so that its stub counts as an absent key. Any version also
+  /// lets a key without a stub count as absent.
+  std::optional<Version> lost = std::nullopt;
+};
+
+/// The terms of an operation that belong to the node which executes it.
+struct Execution {
+  /// A copy of the key's value. It is used if the store holds only the stub of the same write.
+  const Block* copy = nullptr;
+  std::size_t value_bytes_max = limits::value_bytes_max;  ///< A larger entry is left alone.
+  bool lacks_nothing = false;                             ///< A key without a value here is absent.
+  /// Makes `expire` optional: it writes nothing if it adds less than this, or if a resync would then drop the
+  /// value.
+  std::optional<Ms> slack = std::nullopt;
+};
+
+struct Executed {
+  enum class Outcome : std::uint8_t {
+    written,
+    kept,       ///< The condition held, and nothing had to be written.
+    declined,   ///< The key is present or absent against the condition, or its value cannot be incremented.
+    conflict,   ///< The entry is not the one that was seen.
+    lacks,      ///< Another node may hold the key's value.
+    too_large,  ///< The entry exceeds `Execution::value_bytes_max`.
+  };
+  Outcome outcome = Outcome::declined;
+  std::optional<Meta> meta = std::nullopt;  ///< The key's entry or stub after the operation.
+  BlockRef entry = {};                      ///< The entry that reads hit after the operation.
+  BlockRef taken = {};                      ///< The entry that `erase` removed.
+  bool wake = false;                        ///< See `Written::wake`.
+};
+
+/// Returns a number that differs between any two entries of a key, on every node. It is 0 only for null.
+[[nodiscard]] std::uint64_t identify_entry(const Block* entry);
+
+/// Returns the number that `text` spells, if `std::to_string` would spell it in the same way.
+[[nodiscard]] std::optional<std::int64_t> parse_decimal(std::string_view text);
+
+/// Returns a block on the heap with the value of a record, which must have one.
+[[nodiscard]] BlockRef copy_entry(const Incoming& record);
+
+}  // namespace geolru::crdt

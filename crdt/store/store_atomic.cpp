@@ -1,0 +1,168 @@
+// crdt/store/store_atomic.cpp – executes operations; see operation.hpp. An operation reads the key, prepares
+// its write without a lock, and commits it if the key is unchanged. Otherwise it begins again.
+#include <algorithm>
+#include <charconv>
+#include <string>
+#include <utility>
+
+#include "crdt/mix.hpp"
+#include "crdt/store/operation.hpp"
+#include "crdt/store/store_hold.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+using Action = Operation::Action;
+using Condition = Operation::Condition;
+
+/// Returns the outcome of an operation that must not write, or nullopt.
+std::optional<Executed::Outcome> rule_out(const Operation& operation, const Block* entry) {
+  if (operation.condition == Condition::unchanged && identify_entry(entry) != operation.seen)
+    return Executed::Outcome::conflict;
+  const bool needs_entry = operation.condition == Condition::present || operation.action == Action::expire;
+  if (entry != nullptr ? operation.condition == Condition::absent : needs_entry)
+    return Executed::Outcome::declined;
+  if (operation.action == Action::keep) return Executed::Outcome::kept;
+  return std::nullopt;
+}
+
+/// Returns nullopt if the entry is no decimal integer, or if the sum overflows.
+std::optional<std::string> sum_of(const Block* entry, std::int64_t amount) {
+  const std::optional<std::int64_t> held = entry != nullptr ? parse_decimal(entry->value()) : 0;
+  std::int64_t sum = 0;
+  if (!held || __builtin_add_overflow(*held, amount, &sum)) return std::nullopt;
+  return std::to_string(sum);
+}
+
+}  // namespace
+
+std::uint64_t identify_entry(const Block* entry) {
+  if (entry == nullptr) return 0;
+  // A block does not tell its origin. Two origins may use the same times, but then the value tells them apart.
+  const std::uint64_t times = mix(mix(mix(entry->stamp().raw) + entry->as_of().raw) + entry->ttl_ms());
+  return std::max<std::uint64_t>(times ^ hash_content(entry->value()), 1);
+}
+
+std::optional<std::int64_t> parse_decimal(std::string_view text) {
+  std::int64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
+  const bool has_leading_zero = text.size() > 1 && text[text.front() == '-' ? 1 : 0] == '0';
+  return has_leading_zero ? std::nullopt : std::optional{number};
+}
+
+BlockRef copy_entry(const Incoming& record) {
+  BlockRef copy{Block::make(record.key, record.value, true, record.attributes)};
+  copy.get()->set_write(record.meta.as_of, record.meta.stamp.hlc, record.meta.ttl_ms, 0);
+  return copy;
+}
+
+/// What an operation finds under its key.
+struct StoreCore::Sighting {
+  std::optional<Meta> meta;
+  BlockRef entry;             // Null unless a read would hit it.
+  bool is_elsewhere = false;  // There is no entry here, but another node may have one.
+
+  [[nodiscard]] bool is_same(const Sighting& other) const {
+    const bool is_same_write = meta && other.meta ? meta->stamp == other.meta->stamp : !meta && !other.meta;
+    return is_same_write && !entry == !other.entry;
+  }
+};
+
+/// The shard must be locked.
+StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const Block* copy, WallMs now) {
+  const Known known = shard.find(key);
+  // A node that has never forgotten a stub has a trace of every key.
+  if (!known) return {.meta = {}, .entry = {}, .is_elsewhere = shares_keys() && gc_floor_.covers(Hlc{1})};
+  const Meta meta = shard.meta_of(key, known);
+  if (!shard.may_revive(known, now)) return {meta, BlockRef::share(shard.served(known, key, now))};
+  const bool is_copy = copy != nullptr && copy->has_key(key.key) && copy->as_of() == meta.as_of &&
+                       copy->stamp() == meta.stamp.hlc;
+  if (!is_copy) return {meta, {}, true};
+  const bool is_hit = shard.serves(meta, copy, now) && !copy->is_absent() && copy->fresh_until() > now;
+  return {meta, BlockRef::share(is_hit ? copy : nullptr)};
+}
+
+Executed StoreCore::execute(const Operation& operation, const Execution& how, WallMs wall) {
+  const LookupKey key = lookup_key(hash(operation.key), operation.key);
+  for (;;) {
+    const WallMs now = clock_.now(wall);
+    Shard& shard = shard_for(key.hash);
+    std::unique_lock lock{shard.mutex};
+    const Sighting seen = sight(shard, key, how.copy, now);
+    lock.unlock();
+
+    const bool is_lost = operation.lost && (!seen.meta || seen.meta->version() == *operation.lost);
+    if (seen.is_elsewhere && !is_lost && !how.lacks_nothing) return {Executed::Outcome::lacks, seen.meta};
+    if (seen.entry && seen.entry->value().size() > how.value_bytes_max) return {Executed::Outcome::too_large};
+    if (const auto outcome = rule_out(operation, seen.entry.get())) return {*outcome, seen.meta, seen.entry};
+    if (auto executed = try_write(operation, how, key, seen, wall)) return *std::move(executed);
+  }
+}
+
+/// Plans the record that an operation writes.
+Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen, WallMs wall) {
+  const WallMs now = clock_.now(wall);
+  const bool is_set = operation.action == Action::set;
+  if (operation.action == Action::erase || !seen.entry || (is_set && !operation.keeps_expiry)) {
+    const EntryPlan plan = operation.action == Action::erase
+                               ? EntryPlan{{}, Ms::zero(), options_.max_ttl, options_.max_ttl}
+                               : EntryPlan{operation.entry, Ms::zero(), operation.ttl, options_.max_ttl};
+    return {std::nullopt, plan, now + plan.ttl()};
+  }
+  const bool keeps_expiry = operation.keeps_expiry && operation.action != Action::expire;
+  const AmendmentWish wish{.changes_value = operation.action != Action::expire,
+                           .ttl = keeps_expiry ? std::nullopt : std::optional{operation.ttl},
+                           .renewal = operation.renewal,
+                           .is_ordinary = is_set || !options_.replicated};
+  return plan_amendment(*seen.meta, seen.entry->attributes(), wish,
+                        {options_.max_ttl, options_.max_drift, self(), wall, now});
+}
+
+/// Returns nullopt, and changes nothing, if the key has changed since it was seen.
+std::optional<Executed> StoreCore::try_write(const Operation& operation, const Execution& how,
+                                             const LookupKey& key, const Sighting& seen, WallMs wall) {
+  std::optional<std::string> sum;
+  if (operation.action == Action::increment && !(sum = sum_of(seen.entry.get(), operation.amount)))
+    return Executed{Executed::Outcome::declined, seen.meta, seen.entry};
+  const Amendment planned = plan_write(operation, seen, wall);
+  if (how.slack && operation.action == Action::expire) {
+    const Ms added = planned.expires - seen.meta->expires();
+    const bool is_slight = added >= Ms::zero() && added < std::max(*how.slack, Ms{1});
+    // A resync drops an old value unless the peer confirms exactly its version.
+    const bool would_be_dropped = added > Ms::zero() && gc_floor_.is_pending_for(seen.meta->as_of);
+    if (is_slight || would_be_dropped) return Executed{Executed::Outcome::kept, seen.meta, seen.entry};
+  }
+
+  const bool deletes = operation.action == Action::erase;
+  Incoming record{.has_value = !deletes, .key = key.key, .attributes = planned.plan.attributes()};
+  record.value = operation.action == Action::expire ? seen.entry->value() : sum ? *sum : operation.value;
+  Draft draft{key, {}};
+  if (!deletes) draft.block = make_block(key, record.value, planned.as_of.has_value(), record.attributes);
+  Executed executed{.outcome = Executed::Outcome::written, .taken = deletes ? seen.entry : BlockRef{}};
+  // The result has the value even if the store has no room for it.
+  if (!deletes && !draft.block) executed.entry = copy_entry(record);
+
+  // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
+  // or it could outlive the entry that it was computed from.
+  const Lock clearing{clear_mutex_};
+  const bool is_written = commit(key, [&](Shard& shard) -> std::optional<Stored> {
+    if (!sight(shard, key, seen.entry.get(), clock_.now(wall)).is_same(seen)) return std::nullopt;
+    if (planned.as_of) clock_.lift(*planned.as_of);
+    const Stamp stamp{clock_.tick(wall), self()};
+    Ms ttl = planned.plan.ttl();
+    if (!planned.as_of && ttl < options_.max_ttl) ttl = std::max(planned.expires - stamp.hlc.ms(), Ms{1});
+    const Meta meta{key.hash, stamp, planned.as_of.value_or(stamp.hlc),
+                    static_cast<std::uint32_t>(ttl.count()), deletes};
+    Written written;
+    const Stored stored = put_own(shard, meta, std::move(draft), Provenance::written, written);
+    if (executed.entry) executed.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);
+    if (stored.block != nullptr) executed.entry = BlockRef::share(stored.block);
+    executed.meta = meta;
+    executed.wake = written.wake;
+    return stored;
+  });
+  return is_written ? std::optional{std::move(executed)} : std::nullopt;
+}
+
+}  // namespace geolru::crdt
