@@ -199,8 +199,21 @@ class Siege {
     return handover;
   }
 
+  DecideRequest decide_request() {
+    return {.id = CallId{input_.next() & 3u},
+            .operation = {.key = input_.flag() ? "a" : "b",
+                          .condition = static_cast<crdt::Operation::Condition>(input_.next() % 4),
+                          .action = static_cast<crdt::Operation::Action>(input_.next() % 6),
+                          .amount = number(),
+                          .value = "1",
+                          .ttl = Ms{number()} + Ms{1},
+                          .keeps_expiry = input_.flag(),
+                          .renewal = static_cast<crdt::Renewal>(input_.next() % 3)},
+            .confirms = input_.flag()};
+  }
+
   Message message() {
-    switch (input_.next() % 17) {
+    switch (input_.next() % 21) {
       case 0:
         return Digest{.watermarks = stamps(),
                       .gc_horizons = stamps(),
@@ -256,6 +269,16 @@ class Siege {
         return handover();
       case 16:
         return CatchUpNotice{.is_complete = input_.flag()};
+      case 17:
+        return Candidacy{static_cast<Rank>(input_.next() % 4), number() & 3, number() & 3, hlc()};
+      case 18:
+        return decide_request();
+      case 19:
+        return DecideAnswer{.id = CallId{input_.next() & 3u},
+                            .ruling = static_cast<Ruling>(input_.next() % 8)};
+      case 20:
+        return Confirmation{CallId{input_.next() & 3u}, static_cast<Confirmation::Kind>(input_.next() % 3),
+                            hlc()};
       default:
         return Goodbye{.reason = std::string(input_.next(), '\x1b'), .leaving = input_.flag()};
     }

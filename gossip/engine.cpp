@@ -29,7 +29,8 @@ Engine::State::State(EngineOptions engine_options, crdt::EngineStore& engine_sto
               replication.transfers,
               [this](Now at) { return sessions.is_joining(at); }},
       sessions{*this, now, cluster, replication, leases, fetcher},
-      incarnation{*this, now, cluster, replication, sessions} {
+      incarnation{*this, now, cluster, replication, sessions},
+      deciding{*this, cluster, replication, fetcher, sessions} {
   replication.backlog.update_acknowledged(now);
   replication.backlog.update_streamed(now);
   timers.set(Timer::round, now.steady);
@@ -47,14 +48,20 @@ struct Engine::State::Dispatch {
   Verdict verdict = Ok{};
 
   void operator()(const Hello& hello) const { s.sessions.on_hello(now, link, hello); }
-  void operator()(const Goodbye& goodbye) const { s.sessions.on_goodbye(now, link, goodbye); }
+  void operator()(const Goodbye& goodbye) const {
+    s.deciding.on_goodbye(link);
+    s.sessions.on_goodbye(now, link, goodbye);
+  }
   void operator()(const Members& members) const { s.cluster.roster.on_members(now, link, members); }
   void operator()(const Digest& digest) {
     verdict = r.receiver.on_digest(now, link, digest);
     s.sessions.health().on_streams_changed(now);
   }
   void operator()(const ReceivedRecords& records) { verdict = r.receiver.on_records(now, link, records); }
-  void operator()(const Heartbeat& heartbeat) const { r.receiver.on_heartbeat(now, link, heartbeat); }
+  void operator()(const Heartbeat& heartbeat) const {
+    r.receiver.on_heartbeat(now, link, heartbeat);
+    s.deciding.on_heartbeat();
+  }
   void operator()(const Refused& refused) const { r.sender.on_refused(now, link, refused); }
   void operator()(const Receipt& receipt) const { r.sender.on_receipt(now, link, receipt); }
   void operator()(const WatermarkRequest& request) const {
@@ -84,6 +91,13 @@ struct Engine::State::Dispatch {
       case HandoverKind::values:
         return r.handover_receiver.on_values(now, link, message);
     }
+  }
+  void operator()(const Candidacy& message) const { to_deciding(message); }
+  void operator()(const ReceivedDecideRequest& message) const { to_deciding(message); }
+  void operator()(const ReceivedDecideAnswer& message) const { to_deciding(message); }
+  void operator()(const Confirmation& message) const { to_deciding(message); }
+  void to_deciding(const auto& message) const {
+    if (speaks_decide(link)) s.deciding.on_message(now, link, message);
   }
   void operator()(const Audit& audit) const { r.auditor.on_audit(now, link, audit); }
   void operator()(const ReceivedVersions& versions) const { r.auditor.on_versions(now, link, versions); }
@@ -131,6 +145,7 @@ void Engine::receive(Now now, LinkId from, std::span<const std::byte> payload) {
   if (std::holds_alternative<OriginConflict>(verdict))
     s.incarnation.new_incarnation(now, "somebody else writes as this origin", Incarnation::Keep::everything);
   s.sessions.settle(now);
+  s.deciding.settle(now);
 }
 
 // -- Timers ------------------------------------------------------------------------------------------
@@ -163,6 +178,7 @@ void Engine::wake(Now now) {
   if (is_due(Timer::audits)) r.auditor.resume(now);
   if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
   if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
+  s.deciding.settle(now);
   r.sender.pump_all(now);
   r.backlog.release_streamed(now);
   s.sessions.finish_leaving(now);
@@ -186,6 +202,7 @@ void Engine::State::on_round(Now now) {
   if (replication.restoration.take_released()) replication.handover_sender.start_over();
   replication.handover_sender.schedule();
   replication.handover_receiver.schedule();
+  deciding.on_round();
   sessions.settle(now);
 }
 
@@ -235,6 +252,7 @@ LinkId Engine::accepted(Now now, const Address& remote) { return state_->session
 
 void Engine::disconnected(Now now, LinkId link, const std::string& reason) {
   if (Link* found = state_->links.find(link)) state_->sessions.on_disconnected(now, *found, reason);
+  state_->deciding.settle(now);
 }
 
 void Engine::heard(Now now, LinkId from) {
@@ -281,6 +299,16 @@ void Engine::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult
   state_->leases.end_claim(now, hash, id, result);
 }
 
+std::optional<Decision> Engine::decide(Now now, const CallRequest& request) {
+  return state_->deciding.decide(now, request);
+}
+
+std::optional<bool> Engine::confirm(Now now, CallId id, const Stamp& write) {
+  return state_->deciding.confirm(now, id, write);
+}
+
+const std::vector<std::string>& Engine::other_regions(Now now) { return state_->deciding.other_regions(now); }
+
 void Engine::request_watermark(const Stamp& write) { state_->replication.watermark_requests.request(write); }
 
 void Engine::drain(Now now) { state_->replication.handover_sender.drain(now); }
@@ -290,6 +318,8 @@ bool Engine::is_drained() const { return state_->replication.handover_sender.is_
 void Engine::leave(Now now, Ms timeout) {
   if (state_->sessions.departure().has_begun()) return;
   state_->sessions.leave(now, timeout);
+  state_->deciding.settle(
+      now);  // The neighbours hear that this node has stopped deciding before any goodbye.
   wake(now);
 }
 

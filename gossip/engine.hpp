@@ -80,6 +80,14 @@ class Engine {
   /// callers that wait for the key. If it has no answer yet, cancels it. Otherwise does nothing.
   /// The caller must offer a loaded value to the store first.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
+  /// Has the key's decider execute an atomic call. Returns the result if there is nothing to wait for.
+  /// Otherwise one Decision output follows. The store must be replicated.
+  [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
+  /// Waits until every live neighbour has applied a write of this node or of a neighbour. Returns
+  /// Confirmed::is_everywhere if there is nothing to wait for. Otherwise one Confirmed output follows.
+  [[nodiscard]] std::optional<bool> confirm(Now now, CallId id, const Stamp& write);
+  /// Returns the other regions that have had a member within the last `max_ttl`, until the next input.
+  [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
   /// Asks peers for a watermark at or above `write`, so that has_applied() need not wait for a heartbeat.
   void request_watermark(const Stamp& write);
   /// Gives up this node's share of the region's keys for good, and begins to hand the values to their new
@@ -117,6 +125,8 @@ class Engine {
   [[nodiscard]] std::uint64_t acknowledgements() const;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;
+  /// Returns true if this node executes the key's atomic calls now.
+  [[nodiscard]] bool decides(crdt::KeyHash hash) const;
   /// Returns the watermark of every known origin. The reference is valid until the next input.
   [[nodiscard]] const Stamps& watermarks() const;
   /// Returns a counter that rises whenever a watermark rises. watermarks_since() lists the risen watermarks.

@@ -2,6 +2,7 @@
 // Each component knows only the components declared before it. Not thread-safe.
 #pragma once
 
+#include "gossip/decide/deciding.hpp"
 #include "gossip/engine.hpp"
 #include "gossip/session/incarnation.hpp"
 
@@ -20,6 +21,7 @@ struct Engine::State : Context {
   Fetcher fetcher;
   Sessions sessions;
   Incarnation incarnation;
+  Deciding deciding;
 
  private:
   struct Dispatch;

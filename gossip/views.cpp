@@ -113,6 +113,8 @@ std::vector<Origin> Engine::owners() const {
   return origins;
 }
 
+bool Engine::decides(crdt::KeyHash hash) const { return state_->deciding.decides(hash); }
+
 const Stamps& Engine::watermarks() const { return state_->cluster.watermarks.all(); }
 
 std::uint64_t Engine::watermarks_revision() const { return state_->cluster.watermarks.revision(); }
@@ -170,7 +172,7 @@ std::string_view Engine::check() const {
       holds(s.cluster.dialer.check()) && holds(s.replication.replica.check()) &&
       holds(s.replication.catch_up_client.resync().check()) && holds(s.replication.transfers.check()) &&
       holds(s.leases.check()) && holds(s.fetcher.check()) && holds(s.replication.auditor.check()) &&
-      holds(s.store.check());
+      holds(s.deciding.check()) && holds(s.store.check());
   return holds_all ? std::string_view{} : violated;
 }
 

@@ -52,6 +52,10 @@ void Transcript::decided(NodeId node, const gossip::Output& output) {
     mix_text(log->text);
   } else if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
     mix_all(ended->hash, ended->found);
+  } else if (const auto* decision = std::get_if<gossip::Decision>(&output)) {
+    mix_all(decision->id, decision->outcome, decision->stamp.hlc.raw);
+  } else if (const auto* confirmed = std::get_if<gossip::Confirmed>(&output)) {
+    mix_all(confirmed->id, confirmed->is_everywhere);
   } else {
     const auto& claimed = std::get<gossip::Claimed>(output);
     mix_all(claimed.hash, claimed.answer, claimed.id, claimed.was_fetched);
@@ -230,6 +234,20 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedHandover>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::CatchUpNotice>(&received))
     return m->is_complete ? "has caught up for the region" : "catches up for the region";
+  if (const auto* m = std::get_if<gossip::Candidacy>(&received)) {
+    return "candidacy, rank " + std::to_string(static_cast<int>(m->rank)) + ", term " +
+           std::to_string(m->term) + ", yields to " + std::to_string(m->yields_to);
+  }
+  if (const auto* m = std::get_if<gossip::ReceivedDecideRequest>(&received))
+    return "asks to decide " + std::string{m->operation.key} + ':' + describe(m->records);
+  if (const auto* m = std::get_if<gossip::ReceivedDecideAnswer>(&received)) {
+    constexpr std::array rulings{"written", "kept",      "declined", "conflict",
+                                 "lacks",   "too large", "moved",    "queued"};
+    return std::string{"rules "} + rulings[static_cast<std::size_t>(m->ruling)] + ':' + describe(m->records);
+  }
+  if (const auto* m = std::get_if<gossip::Confirmation>(&received))
+    return m->kind == gossip::Confirmation::Kind::ask ? "asks to confirm " + short_stamp(m->write)
+                                                      : "confirms";
   if (const auto* m = std::get_if<gossip::Digest>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::Heartbeat>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::Hello>(&received)) return "hello from " + origin(m->origin);

@@ -204,6 +204,8 @@ class World : private Hosts {
   bool claim(NodeId node, const std::string& key, std::function<void(const gossip::Claimed&)> then);
   void end_claim(NodeId node, const std::string& key, gossip::ClaimId claim,
                  const gossip::LoadResult& result);
+  /// Gives a node's engine any other input, and carries out the outputs.
+  void act(NodeId node, const std::function<void(gossip::Engine&, gossip::Now)>& input);
   /// Returns the value of the latest finish_load(), stored or not, as the result for end_claim().
   [[nodiscard]] gossip::LoadResult last_loaded(std::size_t bytes = 0) const {
     return gossip::LoadResult::of(value(last_write_, bytes, {}));

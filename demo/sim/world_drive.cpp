@@ -98,8 +98,14 @@ void World::carry_out(NodeId id, gossip::Output& output) {
     return;
   }
   if (const auto* claimed = std::get_if<gossip::Claimed>(&output)) return answer_claim(id, *claimed);
-  const auto& log = std::get<gossip::Log>(output);
-  for (Watcher* w : watchers_) w->said(id, log.severity, log.text);
+  if (const auto* log = std::get_if<gossip::Log>(&output)) {
+    for (Watcher* w : watchers_) w->said(id, log->severity, log->text);
+  }
+}
+
+void World::act(NodeId id, const std::function<void(gossip::Engine&, gossip::Now)>& input) {
+  input(engine(id), now_at(id));
+  drain(id);
 }
 
 /// Handling an output must not change the world, so the waiting users resume in an event of their own.

@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "gossip/core/calls.hpp"
 #include "gossip/core/log_book.hpp"
 #include "gossip/core/saved_state.hpp"
 #include "gossip/wire/codec.hpp"
@@ -83,6 +84,7 @@ struct FetchRequest {
   } purpose = Purpose::fetch;
   /// For loads: the time that loaders have recently taken, or nullopt if none has been timed.
   std::optional<std::chrono::microseconds> load_time = std::nullopt;
+  bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
 };
 struct FetchEnded {
   crdt::KeyHash hash;
@@ -106,7 +108,7 @@ struct Claimed {
   crdt::BlockRef value = {};  ///< The loader's result, for Answer::shared. Null if it found nothing.
   bool was_fetched = false;   ///< The previous loader already asked the peers in vain, so skip the fetch.
 };
-using Output = std::variant<Resolve, Dial, Send, Disconnect, Log, FetchEnded, Claimed>;
+using Output = std::variant<Resolve, Dial, Send, Disconnect, Log, FetchEnded, Claimed, Decision, Confirmed>;
 
 enum class Liveness : std::uint8_t { alive, suspect, unreachable, left };
 

@@ -142,8 +142,9 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found) {
     return timers_.schedule_by(Timer::joining,
                                std::min(now.steady + timing::joining_check, waiter.give_up_at));
   }
-  outbox_.add(
-      FetchEnded{.hash = request.hash, .found = found, .record = std::move(record), .id = request.id});
+  FetchEnded ended{.hash = request.hash, .found = found, .record = std::move(record), .id = request.id};
+  if (request.is_for_call) return ended_for_calls_.push_back(std::move(ended));
+  outbox_.add(std::move(ended));
 }
 
 // -- Timers and links --------------------------------------------------------------------------------

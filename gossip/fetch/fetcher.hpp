@@ -41,6 +41,8 @@ class Fetcher : Component {
 
   /// See Engine::fetch().
   void fetch(Now now, std::span<const FetchRequest> requests);
+  /// Returns the results for the requests with `is_for_call` that have ended since the last call.
+  [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
   /// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
   void end(Now now, crdt::KeyHash hash, bool found);
@@ -149,6 +151,7 @@ class Fetcher : Component {
   Probes probes_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
   std::vector<Waiter> early_;  // Callers that wait for this node to join. At most limits::fetches_max.
+  std::vector<FetchEnded> ended_for_calls_;
   std::map<LinkId, Waiting> waiting_;  // Invariant: no queue is empty.
 };
 

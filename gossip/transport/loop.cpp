@@ -76,6 +76,20 @@ void Loop::on_claimed(std::function<void(const Claimed&)> notice) {
   if (state_->driver) state_->driver->on_claimed(std::move(notice));
 }
 
+std::optional<Decision> Loop::decide(const CallRequest& request) { return state_->driver->decide(request); }
+
+std::optional<bool> Loop::confirm(CallId id, const Stamp& write) {
+  return state_->driver->confirm(id, write);
+}
+
+void Loop::on_decision(std::function<void(const Decision&)> notice) {
+  if (state_->driver) state_->driver->on_decision(std::move(notice));
+}
+
+void Loop::on_confirmed(std::function<void(const Confirmed&)> notice) {
+  if (state_->driver) state_->driver->on_confirmed(std::move(notice));
+}
+
 void Loop::on_fetch_ended(std::function<void(const FetchEnded&)> notice) {
   if (state_->driver) state_->driver->on_fetch_ended(std::move(notice));
 }

@@ -71,6 +71,14 @@ class Loop {
   /// Sets the callback that gets claim()'s answers on the loop thread. Set it first. It must not throw.
   void on_claimed(std::function<void(const Claimed&)> notice);
 
+  /// See Engine::decide() and Engine::confirm(). The store must be replicated. After close(), the results say
+  /// at once that nothing was done.
+  [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
+  [[nodiscard]] std::optional<bool> confirm(CallId id, const Stamp& write);
+  /// Set the callbacks that get their later results on the loop thread. Set them first. They must not throw.
+  void on_decision(std::function<void(const Decision&)> notice);
+  void on_confirmed(std::function<void(const Confirmed&)> notice);
+
   /// Leaves the cluster, flushes output for at most `flush_for`, and joins the thread. Idempotent.
   void close(Ms flush_for);
   /// Queues a line for the log function, without blocking. The caller escapes it and limits its rate.

@@ -40,8 +40,8 @@ struct Decoded : std::variant<Received, Rejected, Skipped> {
 /// record has an `as_of` after its stamp or a TTL above `max_ttl`.
 [[nodiscard]] Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules);
 
-/// Returns true if the payload is an unpacked Records, Fetched, Chunk, Claim or Handover. Does not validate
-/// its fields.
+/// Returns true if the payload is an unpacked message of a kind that can carry values. Does not validate its
+/// fields.
 [[nodiscard]] bool carries_registers(std::span<const std::byte> payload);
 
 /// Splits a byte stream into payloads. Not thread-safe.

@@ -13,6 +13,7 @@
 
 #include "gossip/wire/bounds.hpp"
 #include "gossip/wire/codec.hpp"
+#include "gossip/wire/decide_fields.hpp"
 #include "gossip/wire/decoding.hpp"
 #include "gossip/wire/frame.hpp"
 #include "gossip/wire/rows.hpp"
@@ -334,6 +335,14 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return decode_one(reading.inspect(root.getHandover()), reading);
     case schema::Message::CATCH_UP_NOTICE:
       return CatchUpNotice{reading.inspect(root.getCatchUpNotice()).getIsComplete()};
+    case schema::Message::CANDIDACY:
+      return read_fields(reading.inspect(root.getCandidacy()));
+    case schema::Message::DECIDE_REQUEST:
+      return read_fields(reading.inspect(root.getDecideRequest()), reading.rules);
+    case schema::Message::DECIDE_ANSWER:
+      return read_fields(reading.inspect(root.getDecideAnswer()), reading.rules);
+    case schema::Message::CONFIRMATION:
+      return read_fields(reading.inspect(root.getConfirmation()));
     case schema::Message::CHUNK_REQUEST:
       return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:
@@ -394,7 +403,8 @@ bool carries_registers(std::span<const std::byte> payload) {
     const auto which = reader.getRoot<schema::Message>().which();
     return which == schema::Message::RECORDS || which == schema::Message::FETCHED ||
            which == schema::Message::CHUNK || which == schema::Message::CLAIM ||
-           which == schema::Message::HANDOVER;
+           which == schema::Message::HANDOVER || which == schema::Message::DECIDE_REQUEST ||
+           which == schema::Message::DECIDE_ANSWER;
   } catch (const Malformed&) {
     return false;
   } catch (const kj::Exception&) {

@@ -15,6 +15,7 @@
 #include "gossip/wire/bounds.hpp"
 #include "gossip/wire/codec.hpp"
 #include "gossip/wire/columns.hpp"
+#include "gossip/wire/decide_fields.hpp"
 #include "gossip/wire/frame.hpp"
 #include "gossip/wire/rows.hpp"
 
@@ -413,6 +414,35 @@ Frame encode_one(const Handover& handover) {
 Frame encode_one(const CatchUpNotice& notice) {
   return build_packed(capnp::sizeInWords<schema::CatchUpNotice>(), [&](schema::Message::Builder root) {
     root.initCatchUpNotice().setIsComplete(notice.is_complete);
+  });
+}
+
+Frame encode_one(const Candidacy& candidacy) {
+  return build_packed(capnp::sizeInWords<schema::Candidacy>(),
+                      [&](schema::Message::Builder root) { fill_fields(candidacy, root.initCandidacy()); });
+}
+
+Frame encode_one(const Confirmation& confirmation) {
+  return build_packed(capnp::sizeInWords<schema::Confirmation>(), [&](schema::Message::Builder root) {
+    fill_fields(confirmation, root.initConfirmation());
+  });
+}
+
+Frame encode_one(const DecideRequest& request) {
+  const RecordSizes sizes{request.records};
+  return build(words_beside_records(request) + sizes.message_words(), [&](schema::Message::Builder root) {
+    auto to = root.initDecideRequest();
+    fill_fields(request, to);
+    fill(request.records, sizes, to.initRecords());
+  });
+}
+
+Frame encode_one(const DecideAnswer& answer) {
+  const RecordSizes sizes{answer.records};
+  return build(words_beside_records(answer) + sizes.message_words(), [&](schema::Message::Builder root) {
+    auto to = root.initDecideAnswer();
+    fill_fields(answer, to);
+    fill(answer.records, sizes, to.initRecords());
   });
 }
 

@@ -30,6 +30,10 @@ struct Message {
     watermarkRequest @15 :OriginStamp;       # Since protocol 6. Requests a watermark covering this write.
     handover @16 :Handover;                  # Since protocol 6.
     catchUpNotice @17 :CatchUpNotice;        # Since protocol 6.
+    candidacy @18 :Candidacy;                  # Since protocol 7.
+    decideRequest @19 :DecideRequest;        # Since protocol 7.
+    decideAnswer @20 :DecideAnswer;          # Since protocol 7.
+    confirmation @21 :Confirmation;          # Since protocol 7.
   }
 }
 
@@ -344,4 +348,53 @@ struct CatchUpNotice {
   # The sender is taking a large catch-up from another region, so its neighbours postpone theirs.
 
   isComplete @0 :Bool;  # The catch-up has ended. The receiver invites a push from the sender.
+}
+
+# The remaining messages pass only between neighbours. Their UInt8 fields hold the enumerators of
+# decide_messages.hpp and crdt/store/operation.hpp, numbered from 0 in the order of their declaration.
+
+struct Candidacy {
+  # The sender's rank among the deciders of atomic calls.
+
+  rank @0 :UInt8;
+  term @1 :UInt32;      # Rises whenever the rank changes.
+  yieldsTo @2 :UInt32;  # The receiver's latest term that the sender respects, or 0.
+  after @3 :UInt64;     # A lower rank or a yield counts once the sender's writes up to here have arrived.
+}
+
+struct DecideRequest {
+  # Asks a key's decider to execute an operation.
+
+  id @0 :UInt64;
+  key @1 :Data;
+  condition @2 :UInt8;
+  action @3 :UInt8;
+  renewal @4 :UInt8;
+  keepsExpiry @5 :Bool;
+  confirms @6 :Bool;    # The decider is to confirm a resulting write with its neighbours.
+  hasLost @7 :Bool;     # The sender could not find the value of the version `lostAsOf` and `lostOrigin`.
+  ttlMs @8 :UInt32;     # Never 0. Includes the stale period of `attributes`.
+  seen @9 :UInt64;      # Identifies the entry from which the sender computed `value`; 0 if it saw none.
+  amount @10 :Int64;
+  lostAsOf @11 :UInt64;
+  lostOrigin @12 :UInt64;
+  value @13 :Data;      # At most 256 KiB.
+  attributes @14 :Data; # Of a new entry.
+  records @15 :Records; # At most one: the sender's record of the key. Its value is not large.
+}
+
+struct DecideAnswer {
+  id @0 :UInt64;
+  ruling @1 :UInt8;
+  isConfirming @2 :Bool;  # A Confirmation with the same id follows.
+  records @3 :Records;    # At most one: the sender's record of the key. Its value is not large.
+  taken @4 :Data;         # The value that an erase removed, of at most 256 KiB. Null if there was none.
+}
+
+struct Confirmation {
+  # Asks the receiver to confirm its write with its other neighbours, or answers that request.
+
+  id @0 :UInt64;
+  kind @1 :UInt8;
+  write @2 :UInt64;
 }

@@ -12,6 +12,7 @@
 #include "crdt/shard/use_order.hpp"
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
+#include "gossip/wire/decide_messages.hpp"
 
 namespace geolru::gossip {
 
@@ -41,6 +42,8 @@ inline constexpr std::uint32_t protocol_version_of_attributes = 6;
 inline constexpr std::uint32_t protocol_version_of_handover = 6;
 /// The first protocol version in which a Digest has a Testimony.
 inline constexpr std::uint32_t protocol_version_of_snapshots = 6;
+/// The first protocol version with the messages of decide_messages.hpp.
+inline constexpr std::uint32_t protocol_version_of_deciders = 7;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -397,11 +400,12 @@ struct CatchUpNotice {
   bool is_complete = false;  ///< The catch-up has ended, so the receiver should now invite a push.
 };
 
-using Message =
-    std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched, Audit,
-                 Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover, CatchUpNotice>;
+using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
+                             Audit, Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover,
+                             CatchUpNotice, Candidacy, DecideRequest, DecideAnswer, Confirmation>;
 using Received = std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch,
                               ReceivedFetched, Audit, ReceivedVersions, ChunkRequest, ReceivedChunk,
-                              ReceivedClaim, Receipt, WatermarkRequest, ReceivedHandover, CatchUpNotice>;
+                              ReceivedClaim, Receipt, WatermarkRequest, ReceivedHandover, CatchUpNotice,
+                              Candidacy, ReceivedDecideRequest, ReceivedDecideAnswer, Confirmation>;
 
 }  // namespace geolru::gossip

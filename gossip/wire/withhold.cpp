@@ -28,8 +28,10 @@ void withhold(Fetched& message) {
 /// A claim cannot carry a stub. Without its record, an offer makes the peer fetch the key, and then load it.
 void withhold(Claim& message) { message.records.clear(); }
 
-/// Only peers that understand attributes are sent a hand-over.
+/// Only peers that understand attributes are sent a hand-over or an atomic call.
 void withhold(Handover&) {}
+void withhold(DecideRequest&) {}
+void withhold(DecideAnswer&) {}
 
 /// Every kind of message with records needs an overload of `withhold`.
 template <typename Kind>

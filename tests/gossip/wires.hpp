@@ -50,6 +50,8 @@ class Wires {
     std::vector<Address> dialled;
     std::vector<FetchEnded> fetched;
     std::vector<Claimed> claimed;
+    std::vector<Decision> decisions;
+    std::vector<Confirmed> confirmed;
     std::uint64_t claims = 0;
     std::size_t inputs_at_once = 0;  ///< Wake-ups without time passing: a timer that never settles.
 
@@ -276,6 +278,8 @@ class Wires {
       if (auto* log = std::get_if<Log>(&*output)) node.logs.push_back(*log);
       if (auto* ended = std::get_if<FetchEnded>(&*output)) node.fetched.push_back(*ended);
       if (auto* claimed = std::get_if<Claimed>(&*output)) node.claimed.push_back(*claimed);
+      if (auto* decision = std::get_if<Decision>(&*output)) node.decisions.push_back(*decision);
+      if (auto* confirmed = std::get_if<Confirmed>(&*output)) node.confirmed.push_back(*confirmed);
       if (auto* resolve = std::get_if<Resolve>(&*output)) on_resolve(node, *resolve);
     }
   }

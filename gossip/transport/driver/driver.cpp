@@ -108,6 +108,35 @@ void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result)
   if (failed_) waker_->wake();
 }
 
+/// Like with_engine(), for a call that may send writes. Does nothing once the loop has ended. A failed allocation
+/// may have lost such writes, so all connections are dropped before the exception reaches the caller.
+void Driver::with_open_engine(const std::function<void(Engine&, Now)>& call) {
+  const auto call_if_open = [&](Engine& engine, Now now) NOT_CHECKED {
+    try {
+      if (!closed_) call(engine, now);
+    } catch (...) {
+      failed_ = true;
+      waker_->wake();
+      throw;
+    }
+  };
+  with_engine(std::cref(call_if_open));
+}
+
+std::optional<Decision> Driver::decide(const CallRequest& request) {
+  std::optional<Decision> decision = Decision{.id = request.id};
+  const auto call = [&](Engine& engine, Now now) { decision = engine.decide(now, request); };
+  with_open_engine(std::cref(call));
+  return decision;
+}
+
+std::optional<bool> Driver::confirm(CallId id, const Stamp& write) {
+  std::optional<bool> result = false;
+  const auto call = [&](Engine& engine, Now now) { result = engine.confirm(now, id, write); };
+  with_open_engine(std::cref(call));
+  return result;
+}
+
 void Driver::leave(Ms flush_for) {
   {
     const crdt::Lock lock{engine_mutex_};

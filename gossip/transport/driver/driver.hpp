@@ -55,6 +55,12 @@ class Driver final : private ConnectionOwner {
   void on_fetch_ended(std::function<void(const FetchEnded&)> notice) { fetch_notice_.set(std::move(notice)); }
   void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
+  [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
+  [[nodiscard]] std::optional<bool> confirm(CallId id, const Stamp& write);
+  void on_decision(std::function<void(const Decision&)> notice) { decision_notice_.set(std::move(notice)); }
+  void on_confirmed(std::function<void(const Confirmed&)> notice) {
+    confirmed_notice_.set(std::move(notice));
+  }
   void leave(Ms flush_for);
   [[nodiscard]] LogThread& log() { return log_thread_; }
   [[nodiscard]] TlsStats tls_stats() const;
@@ -101,6 +107,8 @@ class Driver final : private ConnectionOwner {
     }
   }
 
+  void with_open_engine(const std::function<void(Engine&, Now)>& call);
+
   // The engine's outputs, in driver_outputs.cpp.
   void perform_outputs();
   bool take_outputs();
@@ -112,6 +120,8 @@ class Driver final : private ConnectionOwner {
   void perform(Log& log) { log_thread_.post(std::move(log)); }
   void perform(FetchEnded& ended) { fetch_notice_(ended); }
   void perform(Claimed& claimed) { claim_notice_(claimed); }
+  void perform(Decision& decision) { decision_notice_(decision); }
+  void perform(Confirmed& confirmed) { confirmed_notice_(confirmed); }
   void flush_links();
   void disconnect(LinkId link, SteadyMs give_up_at);
   void close_delivered(SteadyMs now);
@@ -157,6 +167,8 @@ class Driver final : private ConnectionOwner {
   Notice<> progress_notice_;
   Notice<const FetchEnded&> fetch_notice_;
   Notice<const Claimed&> claim_notice_;
+  Notice<const Decision&> decision_notice_;
+  Notice<const Confirmed&> confirmed_notice_;
 
   crdt::Mutex fetch_mutex_;
   std::vector<FetchRequest> to_fetch_ GUARDED_BY(fetch_mutex_);

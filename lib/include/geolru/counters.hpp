@@ -114,6 +114,11 @@ struct ReplicationCounters {
   std::uint64_t entries_restored = 0;      ///< Entries that were loaded from a snapshot at the start.
   std::uint64_t remote_fetches = 0;        ///< Requests for a value that were sent to another region.
   std::uint64_t remote_fetches_found = 0;  ///< Of these, requests that were answered with a value.
+  std::uint64_t decisions = 0;             ///< Atomic calls that this node executed, for any node.
+  /// Atomic calls of this node that no decider answered. With `alone_if_unreachable`, it then decided alone.
+  std::uint64_t atomic_calls_unanswered = 0;
+  std::uint64_t confirmations_skipped =
+      0;  ///< Confirmations of this node's writes that left out a neighbour.
 };
 
 /// Counters of TLS, of nodes with `Options::secrets` or `Options::tls`.
@@ -207,6 +212,9 @@ inline constexpr CounterName counter_names[] = {
     {"entries_restored", &Counters::entries_restored},
     {"remote_fetches", &Counters::remote_fetches},
     {"remote_fetches_found", &Counters::remote_fetches_found},
+    {"decisions", &Counters::decisions},
+    {"atomic_calls_unanswered", &Counters::atomic_calls_unanswered},
+    {"confirmations_skipped", &Counters::confirmations_skipped},
     {"tls_handshakes", &Counters::tls_handshakes},
     {"tls_wrong_secret", &Counters::tls_wrong_secret},
     {"tls_wrong_certificate", &Counters::tls_wrong_certificate},

@@ -141,6 +141,26 @@ inline Chunk attributed_chunk() {
   return last;
 }
 
+inline DecideRequest decide_request() {
+  DecideRequest request{.id = CallId{4},
+                        .operation = {.key = "visits",
+                                      .condition = crdt::Operation::Condition::unchanged,
+                                      .action = crdt::Operation::Action::amend,
+                                      .seen = 0x0123456789abcdef,
+                                      .amount = -3,
+                                      .value = "17",
+                                      .ttl = Ms{9'000},
+                                      .entry = {.refresh_after = Ms{500}, .stale_for = Ms{2'000}},
+                                      .keeps_expiry = true,
+                                      .renewal = crdt::Renewal::half,
+                                      .lost = crdt::Version{hlc(4), origin(4)}},
+                        .confirms = true,
+                        .records = {stub({hlc(4), origin(4)}, 4)}};
+  request.operation.entry.tags.add(crdt::Tag{77});
+  request.records.front().meta.hash = crdt::hash_key("visits", rules.hash_seed);
+  return request;
+}
+
 inline std::vector<Message> all() {
   const auto member = [](std::uint64_t n, bool left, std::string at) {
     return Member{origin(n),
@@ -240,7 +260,18 @@ inline std::vector<Message> all() {
       Versions{.range = audit_range(),
                .parts = {1, 2, 3},
                .answer = true,
-               .records = {stub({hlc(7), origin(7)}, 7), deletion({hlc(8), origin(8)}, 8)}}};
+               .records = {stub({hlc(7), origin(7)}, 7), deletion({hlc(8), origin(8)}, 8)}},
+      Candidacy{.rank = Rank::spare, .term = 3, .yields_to = 2, .after = hlc(9)},
+      DecideRequest{},
+      decide_request(),
+      DecideAnswer{},
+      DecideAnswer{.id = CallId{5}, .ruling = Ruling::conflict, .records = plain_records(1).records},
+      DecideAnswer{.id = CallId{6},
+                   .ruling = Ruling::written,
+                   .is_confirming = true,
+                   .records = {deletion({hlc(8), origin(8)}, 8)},
+                   .taken = ""},
+      Confirmation{.id = CallId{7}, .kind = Confirmation::Kind::skipped, .write = hlc(7)}};
 }
 
 inline std::vector<crdt::Outgoing> resend(const std::vector<crdt::Incoming>& received) {
@@ -278,6 +309,11 @@ inline Message resend(const Received& received) {
                           .records = resend(message.records)};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedHandover>) {
           return Handover{message.kind, message.band, message.marks, resend(message.records), message.held};
+        } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideRequest>) {
+          return DecideRequest{message.id, message.operation, message.confirms, resend(message.records)};
+        } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideAnswer>) {
+          return DecideAnswer{message.id, message.ruling, message.is_confirming, resend(message.records),
+                              message.taken};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedClaim>) {
           return Claim{.hash = message.hash,
                        .kind = message.kind,
@@ -361,7 +397,7 @@ class Text {
     line("mark");
   }
   void add(const std::vector<crdt::Outgoing>& records) {
-    for (const auto& [meta, block, is_held] : records) {
+    for (const auto& [meta, block, is_held, is_written_here] : records) {
       line(static_cast<std::uint64_t>(meta.hash), meta.stamp.hlc.raw, n(meta.stamp.origin), meta.as_of.raw,
            meta.ttl_ms, meta.deleted, is_held);
       if (!block) continue;
@@ -432,6 +468,26 @@ class Text {
     add(m.records);
   }
   void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete); }
+  void add(const Candidacy& m) {
+    line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw);
+  }
+  void add(const DecideRequest& m) {
+    const crdt::Operation& o = m.operation;
+    line("decideRequest", static_cast<std::uint64_t>(m.id), m.confirms, o.key, '|', o.value);
+    line(static_cast<int>(o.condition), static_cast<int>(o.action), o.seen, o.amount, o.keeps_expiry);
+    const crdt::EntryPlan plan{o.entry, Ms{0}, o.ttl, crdt::limits::ttl_max};
+    line(static_cast<int>(o.renewal), plan.ttl().count(), plan.attributes());
+    if (o.lost) line("lost", o.lost->as_of.raw, n(o.lost->origin));
+    add(m.records);
+  }
+  void add(const DecideAnswer& m) {
+    line("decideAnswer", static_cast<std::uint64_t>(m.id), static_cast<int>(m.ruling), m.is_confirming);
+    if (m.taken) line("taken", *m.taken);
+    add(m.records);
+  }
+  void add(const Confirmation& m) {
+    line("confirmation", static_cast<std::uint64_t>(m.id), static_cast<int>(m.kind), m.write.raw);
+  }
   void add(const Receipt& m) { line("receipt", m.bytes); }
   void add(const WatermarkRequest& m) { line("watermarkRequest", m.write.hlc.raw, n(m.write.origin)); }
   void add(const Refused& m) { line("refused", m.stream, m.stamp.hlc.raw, n(m.stamp.origin), m.wait_ms); }

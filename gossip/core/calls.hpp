@@ -1,0 +1,78 @@
+// gossip/core/calls.hpp – the value types of the engine's interface for atomic calls and confirmed writes.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "gossip/wire/message.hpp"
+
+namespace geolru::gossip {
+
+enum class Reach : std::uint8_t;
+
+/// An operation that owns its bytes.
+class OwnedOperation {
+ public:
+  explicit OwnedOperation(const crdt::Operation& operation)
+      : operation_{operation}, key_{operation.key}, value_{operation.value} {}
+
+  /// The result is valid until this object is moved.
+  [[nodiscard]] crdt::Operation view() const {
+    crdt::Operation operation = operation_;
+    operation.key = key_;
+    operation.value = value_;
+    return operation;
+  }
+  [[nodiscard]] std::size_t bytes() const { return key_.size() + value_.size(); }
+  void set_lost(crdt::Version lost) { operation_.lost = lost; }
+
+ private:
+  crdt::Operation operation_;
+  std::string key_, value_;
+};
+
+/// Returns how long atomic calls and confirmations wait by default. They need a time even if fetches are off.
+[[nodiscard]] constexpr Ms call_timeout(Ms fetch_timeout) {
+  return fetch_timeout > Ms{0} ? fetch_timeout : Ms{250};
+}
+
+/// How an atomic call finds its decider. See geolru::AtomicOptions.
+struct CallTerms {
+  Ms timeout{250};
+  Reach reach{};  ///< For the fetch of a value that the decider lacks.
+  bool alone_if_unreachable = false;
+  bool is_alone = false;
+  bool has_fetched = false;
+  bool confirms = false;
+};
+
+/// An atomic call, for Engine::decide().
+struct CallRequest {
+  /// Differs from that of every call and confirmation under way. After a conflict, the key is briefly reserved
+  /// for a call with the same id.
+  CallId id{};
+  crdt::Operation operation;
+  CallTerms terms = {};
+  crdt::BlockRef copy =
+      {};  ///< The key's value as the caller saw it, which the store may have evicted since.
+};
+
+/// The result of an atomic call.
+struct Decision {
+  /// The first four are outcomes of crdt::Executed, and the others those of geolru::Decided.
+  enum class Outcome : std::uint8_t { written, kept, declined, conflict, unreachable, unknown };
+  CallId id{};
+  Outcome outcome = Outcome::unreachable;
+  Stamp stamp = {};           ///< The stamp of the write.
+  crdt::BlockRef entry = {};  ///< The key's entry after the call, or null if the key is absent.
+  crdt::BlockRef taken = {};  ///< Has the value that an erase removed.
+  bool was_alone = false;     ///< This node decided, whether or not it is the key's decider.
+};
+
+/// The result of Engine::confirm().
+struct Confirmed {
+  CallId id{};
+  bool is_everywhere = false;  ///< False if a neighbour was skipped.
+};
+
+}  // namespace geolru::gossip

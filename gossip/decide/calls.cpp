@@ -1,0 +1,255 @@
+#include "gossip/decide/calls.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace geolru::gossip {
+namespace {
+
+/// Pause before a call that no decider took is asked again.
+constexpr Backoff call_retry{Ms{1}, Ms{16}};
+/// A request carries a larger value of the caller only after the decider has said that it lacks it.
+constexpr std::size_t carried_bytes_max = 1'024;
+
+}  // namespace
+
+std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
+  if (calls_.size() >= limits::atomic_calls_max || calls_.contains(request.id)) {
+    ++stats_.atomic_calls_unanswered;
+    return Decision{.id = request.id, .outcome = Decision::Outcome::unreachable};
+  }
+  Call call{.operation = OwnedOperation{request.operation},
+            .hash = store_.hash(request.operation.key),
+            .terms = request.terms,
+            .copy = request.copy,
+            .give_up_at = now.steady + request.terms.timeout};
+  if (request.terms.has_fetched && !request.copy)
+    call.operation.set_lost(store_.wanted(call.hash, now.wall).value_or(crdt::Version{}));
+  beginning_ = request.id;
+  immediate_.reset();
+  ask(now, calls_.emplace(request.id, std::move(call)).first);
+  take_results(now);
+  beginning_.reset();
+  if (!immediate_) timers_.schedule_by(Timer::calls, now.steady + request.terms.timeout);
+  return std::exchange(immediate_, std::nullopt);
+}
+
+void Calls::ask(Now now, Table::iterator entry) {
+  auto& [id, call] = *entry;
+  call.is_withdrawn = false;
+  if (call.terms.is_alone || election_.decides(call.hash)) {
+    call.phase = Call::Phase::asking;
+    call.asked = {};
+    const Decider::Request request{.asker = {.id = id}, .confirms = call.terms.confirms, .copy = call.copy};
+    if (call.terms.is_alone) return decider_.submit_alone(now, request, call.operation.view());
+    return decider_.submit(now, request, call.operation.view());
+  }
+  Link* const link = election_.decider_of(call.hash);
+  // A silent neighbour gets no more requests, so that their outcome is known.
+  const bool is_silent = link != nullptr && overdue_[*link] > link->activity.heard_at();
+  if (link == nullptr || is_silent || !has_room_for_calls(*link)) return pause(now, call);
+  send(now, entry, *link);
+}
+
+void Calls::send(Now now, Table::iterator entry, Link& link) {
+  auto& [id, call] = *entry;
+  DecideRequest request{.id = id, .operation = call.operation.view(), .confirms = call.terms.confirms};
+  std::optional<crdt::Outgoing> record = own_record(now, call);
+  if (record && record->block && !call.carries_value && record->block->value().size() > carried_bytes_max)
+    record = {.meta = record->meta, .block = {}, .is_held = true};
+  if (request.operation.value.size() > limits::whole_value_bytes_max ||
+      (record && record->block && crdt::is_large(*record->block)))
+    return give_up(now, entry, Decision::Outcome::unreachable);
+  if (record) request.records.push_back(*std::move(record));
+  sender_.pump(now, link);  // This node's earlier clears and tag erases must precede the request.
+  if (!has_room_for_calls(link)) return pause(now, call);
+  outbox_.send(link, request);
+  call.phase = Call::Phase::asking;
+  call.asked = link.id;
+}
+
+/// Returns this node's record of the call's key, with its value if that may be served.
+std::optional<crdt::Outgoing> Calls::own_record(Now now, const Call& call) const {
+  std::optional<crdt::Outgoing> record = replica_.show(call.hash);
+  if (!record) return std::nullopt;
+  const crdt::Meta& meta = record->meta;
+  if (!record->block && !meta.deleted && call.copy && call.copy->stamp() == meta.stamp.hlc &&
+      call.copy->as_of() == meta.as_of)
+    record->block = call.copy;
+  if (record->block && !store_.serves(*record, now.wall)) record->block = {};
+  return record;
+}
+
+void Calls::pause(Now now, Call& call) {
+  call.phase = Call::Phase::pausing;
+  call.since = now.steady + call_retry.after(call.pauses++);
+  timers_.schedule_by(Timer::calls, std::min(call.since, call.give_up_at));
+}
+
+// -- Answers -----------------------------------------------------------------------------------------
+
+void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received) {
+  const auto entry = calls_.find(received.id);
+  if (entry == calls_.end() || entry->second.phase != Call::Phase::asking || entry->second.asked != link.id)
+    return;
+  Answer answer{.id = received.id, .ruling = received.ruling, .is_confirming = received.is_confirming};
+  for (const crdt::Incoming& record : received.records) {
+    if (record.meta.hash != entry->second.hash) return;
+    merge_record(now, store_, replica_, link, record);
+    answer.executed.meta = record.meta;
+    if (record.has_value) answer.executed.entry = crdt::copy_entry(record);
+  }
+  if (received.taken) answer.executed.taken = crdt::BlockRef{crdt::Block::make({}, *received.taken)};
+  if (answer.is_confirming) confirmations_.await_writer(now, answer.id, link);
+  take(now, entry, std::move(answer));
+}
+
+void Calls::take_results(Now now) {
+  for (;;) {
+    std::vector<Answer> answers = decider_.take_answers();
+    const std::vector<FetchEnded> fetches = fetcher_.take_ended_for_calls();
+    if (answers.empty() && fetches.empty()) return;
+    for (Answer& answer : answers) {
+      const auto entry = calls_.find(answer.id);
+      if (entry != calls_.end() && entry->second.phase == Call::Phase::asking)
+        take(now, entry, std::move(answer));
+    }
+    for (const FetchEnded& ended : fetches) {
+      const auto entry = calls_.find(static_cast<CallId>(ended.id));
+      if (entry == calls_.end() || entry->second.phase != Call::Phase::fetching) continue;
+      Call& call = entry->second;
+      call.copy = ended.record.block;
+      call.give_up_at += now.steady - call.since;
+      timers_.schedule_by(Timer::calls, call.give_up_at);
+      ask(now, entry);
+    }
+  }
+}
+
+void Calls::take(Now now, Table::iterator entry, Answer answer) {
+  Call& call = entry->second;
+  crdt::Executed& executed = answer.executed;
+  Decision decision{.entry = std::move(executed.entry), .taken = std::move(executed.taken)};
+  switch (answer.ruling) {
+    case Ruling::moved:
+      return pause(now, call);
+    case Ruling::queued:
+      call.give_up_at = now.steady + std::max(call.terms.timeout, 2 * queue_notice_interval);
+      return;
+    case Ruling::lacks:
+      return supply(now, entry, executed.meta ? executed.meta->version() : crdt::Version{});
+    case Ruling::too_large:
+      return give_up(now, entry, Decision::Outcome::unreachable);
+    case Ruling::written:
+      decision.outcome = Decision::Outcome::written;
+      if (executed.meta) decision.stamp = executed.meta->stamp;
+      break;
+    case Ruling::kept:
+      decision.outcome = Decision::Outcome::kept;
+      break;
+    case Ruling::declined:
+      decision.outcome = Decision::Outcome::declined;
+      break;
+    case Ruling::conflict:
+      decision.outcome = Decision::Outcome::conflict;
+      break;
+  }
+  if (!answer.is_confirming) return finish(entry, std::move(decision));
+  call.phase = Call::Phase::confirming;
+  call.decision = std::move(decision);
+}
+
+/// Asks again with the value that the decider lacks, after fetching it if necessary. If the request has no
+/// usable value then, the decider takes the lacked version for lost.
+void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
+  auto& [id, call] = *entry;
+  // Each new write of the key can make the decider lack another version.
+  if (now.steady > call.give_up_at && !call.terms.is_alone)
+    return give_up(now, entry, Decision::Outcome::unreachable);
+  call.operation.set_lost(lacked);
+  call.carries_value = true;
+  const std::optional<crdt::Outgoing> own = own_record(now, call);
+  if (own && own->block) {
+    call.copy = own->block;
+    return ask(now, entry);
+  }
+  call.phase = Call::Phase::fetching;
+  call.since = now.steady;
+  const FetchRequest request{.hash = call.hash,
+                             .id = static_cast<FetchId>(id),
+                             .reach = call.terms.reach,
+                             .purpose = FetchRequest::Purpose::rewrite,
+                             .is_for_call = true};
+  fetcher_.fetch(now, {&request, 1});
+}
+
+// -- Ending ------------------------------------------------------------------------------------------
+
+void Calls::on_withdrawn(const Link& link) {
+  for (auto& [id, call] : calls_) call.is_withdrawn = call.is_withdrawn || call.asked == link.id;
+}
+
+bool Calls::on_confirmed(const Confirmed& confirmed) {
+  const auto entry = calls_.find(confirmed.id);
+  if (entry == calls_.end() || entry->second.phase != Call::Phase::confirming) return false;
+  finish(entry, std::move(entry->second.decision));
+  return true;
+}
+
+void Calls::review(Now now, bool has_changed) {
+  timers_.stop(Timer::calls);
+  for (auto each = calls_.begin(); each != calls_.end();) {
+    const auto entry = each++;  // Advances first, because the call may end below.
+    Call& call = entry->second;
+    if (call.phase != Call::Phase::pausing && call.phase != Call::Phase::asking) continue;
+    const bool is_remote = call.phase == Call::Phase::asking && call.asked != LinkId{};
+    const Link* const link = is_remote ? links_.find(call.asked) : nullptr;
+    const bool is_lost = is_remote && link == nullptr;
+    const bool is_under_way = call.phase == Call::Phase::asking && !(is_lost && call.is_withdrawn);
+    // This node's own decider answers every call that it has queued.
+    const bool is_overdue = now.steady >= call.give_up_at && (is_remote || !is_under_way);
+    if (is_overdue || (is_lost && is_under_way)) {
+      if (link != nullptr) overdue_[*link] = now.steady;
+      give_up(now, entry, is_under_way ? Decision::Outcome::unknown : Decision::Outcome::unreachable);
+      continue;
+    }
+    if (is_remote || !is_under_way) timers_.schedule_by(Timer::calls, call.give_up_at);
+    if (is_under_way) continue;
+    if (has_changed || is_lost || now.steady >= call.since) {
+      ask(now, entry);
+    } else {
+      timers_.schedule_by(Timer::calls, call.since);
+    }
+  }
+}
+
+void Calls::give_up(Now now, Table::iterator entry, Decision::Outcome outcome) {
+  Call& call = entry->second;
+  ++stats_.atomic_calls_unanswered;
+  if (!call.terms.alone_if_unreachable) return finish(entry, {.outcome = outcome});
+  call.terms.is_alone = true;
+  ask(now, entry);
+}
+
+void Calls::finish(Table::iterator entry, Decision decision) {
+  decision.id = entry->first;
+  decision.was_alone = entry->second.terms.is_alone;
+  calls_.erase(entry);
+  if (decision.id == beginning_) {
+    immediate_ = std::move(decision);
+  } else {
+    outbox_.add(std::move(decision));
+  }
+}
+
+std::string_view Calls::check() const {
+  const auto needs_timer = [](const auto& entry) {
+    const Call& call = entry.second;
+    return call.phase == Call::Phase::pausing ||
+           (call.phase == Call::Phase::asking && call.asked != LinkId{});
+  };
+  return timers_.runs(Timer::calls) || std::ranges::none_of(calls_, needs_timer) ? "" : "atomic calls end";
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,85 @@
+// gossip/decide/calls.hpp – takes this node's atomic calls to their deciders, and ends each with one Decision.
+// Not thread-safe: the engine serialises all calls.
+//
+// A call has at most one request under way. It is asked again only after an answer which says that nothing was
+// done, so it takes effect at most once. Only `alone_if_unreachable` may repeat an unanswered call.
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "gossip/decide/decider.hpp"
+#include "gossip/fetch/fetcher.hpp"
+#include "gossip/replication/sender.hpp"
+
+namespace geolru::gossip {
+
+class Calls : Component {
+ public:
+  Calls(Context& context, Replica& replica, Sender& sender, Fetcher& fetcher, const Election& election,
+        Decider& decider, Confirmations& confirmations)
+      : Component{context},
+        replica_{replica},
+        sender_{sender},
+        fetcher_{fetcher},
+        election_{election},
+        decider_{decider},
+        confirmations_{confirmations} {}
+
+  /// See Engine::decide().
+  [[nodiscard]] std::optional<Decision> begin(Now now, const CallRequest& request);
+  void on_answer(Now now, Link& link, const ReceivedDecideAnswer& answer);
+  /// Called when a neighbour has given up its rank or says goodbye. It has answered every request that it
+  /// executed, so the others may be asked again if the link closes.
+  void on_withdrawn(const Link& link);
+  /// Returns false if no call waits for this confirmation.
+  bool on_confirmed(const Confirmed& confirmed);
+  /// Called at Timer::calls, and with `has_changed` when links or deciders have changed.
+  void review(Now now, bool has_changed);
+  /// Takes the answers of this node's own decider, and the fetches that have ended.
+  void take_results(Now now);
+
+  [[nodiscard]] std::string_view check() const;
+
+ private:
+  struct Call {
+    enum class Phase : std::uint8_t { pausing, asking, fetching, confirming };
+
+    OwnedOperation operation;
+    crdt::KeyHash hash{};
+    CallTerms terms;
+    crdt::BlockRef copy;  // The key's value as the caller or a fetch saw it. The store may have evicted it.
+    SteadyMs give_up_at{};
+
+    Phase phase = Phase::pausing;
+    SteadyMs since{};  // While fetching: when the fetch began. While pausing: when the pause ends.
+    LinkId asked{};    // While asking. Zero for this node.
+    unsigned pauses = 0;
+    bool carries_value = false;  // The decider lacks the value, so requests carry it whatever its size.
+    bool is_withdrawn = false;   // See on_withdrawn().
+    Decision decision = {};      // While confirming.
+  };
+  using Table = std::map<CallId, Call>;
+
+  void ask(Now now, Table::iterator call);
+  void send(Now now, Table::iterator call, Link& link);
+  [[nodiscard]] std::optional<crdt::Outgoing> own_record(Now now, const Call& call) const;
+  void pause(Now now, Call& call);
+  void take(Now now, Table::iterator call, Answer answer);
+  void supply(Now now, Table::iterator call, crdt::Version lacked);
+  void give_up(Now now, Table::iterator call, Decision::Outcome outcome);
+  void finish(Table::iterator call, Decision decision);
+
+  Replica& replica_;
+  Sender& sender_;
+  Fetcher& fetcher_;
+  const Election& election_;
+  Decider& decider_;
+  Confirmations& confirmations_;
+  Table calls_;                                       // Invariant: at most limits::atomic_calls_max.
+  PerLink<std::optional<SteadyMs>> overdue_{links_};  // When a request to the neighbour last timed out.
+  std::optional<CallId> beginning_;                   // The call that begin() is working on, and its result.
+  std::optional<Decision> immediate_;
+};
+
+}  // namespace geolru::gossip

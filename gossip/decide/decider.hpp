@@ -1,0 +1,86 @@
+// gossip/decide/decider.hpp – executes the atomic calls on the keys that this node decides, for itself and
+// for its neighbours. Not thread-safe: the engine serialises all calls.
+//
+// A caller that loses a compare-and-swap gets the key reserved for its next attempt. Other requests for that
+// key wait in the order of their arrival, so a slow or distant caller cannot starve.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "gossip/decide/confirmations.hpp"
+#include "gossip/replication/replica.hpp"
+
+namespace geolru::gossip {
+
+/// A decider's answer to a call.
+struct Answer {
+  CallId id{};
+  Ruling ruling = Ruling::moved;
+  crdt::Executed executed = {};  ///< `ruling` replaces its outcome.
+  bool is_confirming = false;    ///< The confirmation of the write is under way, with the call's id.
+};
+
+/// A decider tells waiting callers at this interval that their requests are still queued.
+inline constexpr Ms queue_notice_interval{100};
+
+/// Merges a neighbour's record of a key, also into a stub of the same version. Returns false if the record's
+/// stamp is too far ahead.
+bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link& link,
+                  const crdt::Incoming& record);
+
+class Decider : Component {
+ public:
+  Decider(Context& context, Replica& replica, Election& election, Confirmations& confirmations)
+      : Component{context}, replica_{replica}, election_{election}, confirmations_{confirmations} {}
+
+  struct Request {
+    Asker asker;
+    bool confirms = false;
+    crdt::BlockRef copy = {};  ///< See crdt::Execution::copy.
+  };
+  /// Executes, queues or refuses an operation. Each answer to a local asker goes to take_answers().
+  void submit(Now now, const Request& request, const crdt::Operation& operation);
+  /// Executes a local call at once, whoever decides its key.
+  void submit_alone(Now now, const Request& request, const crdt::Operation& operation) {
+    execute(now, request, operation);
+  }
+  void on_request(Now now, Link& link, const ReceivedDecideRequest& request);
+  /// Called at Timer::reservations.
+  void on_tick(Now now);
+
+  [[nodiscard]] std::vector<Answer> take_answers() { return std::exchange(answers_, {}); }
+  [[nodiscard]] std::string_view check() const {
+    return reservations_.empty() || timers_.runs(Timer::reservations) ? "" : "reservations end";
+  }
+
+ private:
+  struct Queued {
+    Request request;
+    OwnedOperation operation;
+  };
+  struct Reservation {
+    Asker holder;
+    SteadyMs until{};
+    std::deque<Queued> queue;
+  };
+  using Reservations = std::map<crdt::KeyHash, Reservation>;
+
+  Ruling execute(Now now, const Request& request, const crdt::Operation& operation);
+  void enqueue(Reservation& reservation, const Request& request, const crdt::Operation& operation);
+  void reserve(Now now, Reservation& reservation, const Asker& holder);
+  void pass_on(Now now, Reservations::iterator reservation);
+  void answer(const Asker& asker, Answer answer);
+
+  Replica& replica_;
+  Election& election_;
+  Confirmations& confirmations_;
+  Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.
+  std::size_t queued_bytes_ = 0;
+  SteadyMs noticed_at_{};  // When the queued callers were last told that they still wait.
+  std::vector<Answer> answers_;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,75 @@
+#include "gossip/decide/deciding.hpp"
+
+#include <utility>
+
+namespace geolru::gossip {
+
+std::optional<Decision> Deciding::decide(Now now, const CallRequest& request) {
+  if (election_.is_joining()) update_election(now);  // The engine may not have had any input yet.
+  return calls_.begin(now, request);
+}
+
+std::optional<bool> Deciding::confirm(Now now, CallId id, const Stamp& write) {
+  if (election_.is_joining()) update_election(now);
+  return confirmations_.begin(now, {.id = id}, write);
+}
+
+void Deciding::on_message(Now now, Link& link, const Candidacy& candidacy) {
+  election_.on_candidacy(now, link, candidacy);
+  if (candidacy.rank == Rank::none) calls_.on_withdrawn(link);
+}
+
+void Deciding::update_election(Now now) {
+  election_.update(now, {.is_joining = election_.is_joining() && sessions_.is_joining(now),
+                         .has_caught_up = replication_.catch_up_client.ever_caught_up(),
+                         .is_warm = sessions_.health().was_warm(),
+                         .is_resyncing = replication_.catch_up_client.resync().is_running(),
+                         .is_draining = cluster_.ownership.is_draining(),
+                         .is_quarantined = replication_.replica.is_quarantined(),
+                         .is_leaving = sessions_.departure().has_begun()});
+}
+
+void Deciding::settle(Now now) {
+  if (!store_.options().replicated) return;
+  update_election(now);
+  const bool has_changed = election_.take_changed();
+  if (has_changed || timers_.is_due(Timer::reservations, now.steady)) decider_.on_tick(now);
+  calls_.take_results(now);
+  if (has_changed || timers_.is_due(Timer::calls, now.steady)) {
+    calls_.review(now, has_changed);
+    calls_.take_results(now);
+  }
+  if (has_changed) confirmations_.schedule();
+  confirmations_.update(now);
+  for (const Confirmed& confirmed : confirmations_.take_ended()) {
+    if (!calls_.on_confirmed(confirmed)) outbox_.add(confirmed);
+  }
+  const bool is_watermark_due = election_.take_watermark_due();
+  if (confirmations_.take_round_due() || is_watermark_due) {
+    replication_.sender.begin_round(now, true, Sender::Audience::neighbours);
+    replication_.sender.pump_all(now);
+  }
+}
+
+const std::vector<std::string>& Deciding::other_regions(Now now) {
+  if (members_hash_ == cluster_.membership.hash()) return other_regions_;
+  for (const auto& [origin, member] : cluster_.membership.all()) {
+    const bool has_room = regions_seen_.size() < limits::members_max || regions_seen_.contains(member.region);
+    if (member.region != options_.region && has_room) regions_seen_[member.region] = now.wall;
+  }
+  const Ms kept_for = store_.options().retention() + timing::member_lifetime;
+  std::erase_if(regions_seen_, [&](const auto& region) { return now.wall - region.second > kept_for; });
+  other_regions_.clear();
+  for (const auto& [region, seen_at] : regions_seen_) other_regions_.push_back(region);
+  members_hash_ = cluster_.membership.hash();
+  return other_regions_;
+}
+
+std::string_view Deciding::check() const {
+  for (const std::string_view violated : {calls_.check(), decider_.check(), confirmations_.check()}) {
+    if (!violated.empty()) return violated;
+  }
+  return {};
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,69 @@
+// gossip/decide/deciding.hpp – the components for atomic calls and confirmed writes, and the order in which
+// they run. Not thread-safe: the engine serialises all calls.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gossip/decide/calls.hpp"
+#include "gossip/session/sessions.hpp"
+
+namespace geolru::gossip {
+
+class Deciding : Component {
+ public:
+  Deciding(Context& context, const ClusterState& cluster, Replication& replication, Fetcher& fetcher,
+           Sessions& sessions)
+      : Component{context},
+        cluster_{cluster},
+        replication_{replication},
+        sessions_{sessions},
+        election_{context, cluster},
+        confirmations_{context, election_},
+        decider_{context, replication.replica, election_, confirmations_},
+        calls_{context,  replication.replica, replication.sender, fetcher, election_,
+               decider_, confirmations_} {}
+
+  /// See the methods of the same names in engine.hpp.
+  [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
+  [[nodiscard]] std::optional<bool> confirm(Now now, CallId id, const Stamp& write);
+  [[nodiscard]] bool decides(crdt::KeyHash hash) const { return election_.decides(hash); }
+  [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
+
+  void on_message(Now now, Link& link, const Candidacy& candidacy);
+  void on_message(Now now, Link& link, const ReceivedDecideRequest& request) {
+    decider_.on_request(now, link, request);
+  }
+  void on_message(Now now, Link& link, const ReceivedDecideAnswer& answer) {
+    calls_.on_answer(now, link, answer);
+  }
+  void on_message(Now now, Link& link, const Confirmation& message) {
+    confirmations_.on_message(now, link, message);
+  }
+  void on_goodbye(const Link& link) { calls_.on_withdrawn(link); }
+  void on_heartbeat() { confirmations_.schedule(); }
+  void on_round() { election_.schedule(); }
+  /// Called after each input of the engine. Does the work that has become due.
+  void settle(Now now);
+
+  [[nodiscard]] std::string_view check() const;
+
+ private:
+  void update_election(Now now);
+
+  const ClusterState& cluster_;
+  Replication& replication_;
+  Sessions& sessions_;
+  Election election_;
+  Confirmations confirmations_;
+  Decider decider_;
+  Calls calls_;
+
+  std::map<std::string, WallMs> regions_seen_;  // When each other region last had a member here.
+  std::vector<std::string> other_regions_;      // The keys of `regions_seen_`.
+  std::optional<std::uint64_t> members_hash_;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,187 @@
+#include "gossip/decide/election.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace geolru::gossip {
+namespace {
+
+/// A neighbour keeps its keys for this long after its link has closed, because a duplicate link may be about
+/// to take its place.
+constexpr Ms relink_wait{50};
+
+}  // namespace
+
+void Election::update(Now now, const Fitness& fitness) {
+  const bool links_changed =
+      links_opened_ != stats_.links_opened || links_established_ != links_.established().size();
+  const bool may_end_wait =
+      timers_.runs(Timer::election) && watermarks_revision_ != cluster_.watermarks.revision();
+  if (!is_due_ && !links_changed && !may_end_wait && fitness == fitness_ &&
+      !timers_.is_due(Timer::election, now.steady))
+    return;
+  fitness_ = fitness;
+  has_changed_ = has_changed_ || links_changed;
+  review(now);
+  is_due_ = false;
+  links_opened_ = stats_.links_opened;
+  links_established_ = links_.established().size();
+  watermarks_revision_ = cluster_.watermarks.revision();
+}
+
+void Election::on_candidacy(Now now, const Link& link, const Candidacy& candidacy) {
+  Neighbour& neighbour = neighbours_[link.peer().origin];
+  if (candidacy.term < neighbour.heard.term) return;  // A message on another link has overtaken it.
+  neighbour.heard = candidacy;
+  neighbour.rank = std::max(neighbour.rank, candidacy.rank);
+  neighbour.yields_to = std::min(neighbour.yields_to, candidacy.yields_to);
+  neighbour.pending_since = neighbour.pending_since.value_or(now.steady);
+  is_due_ = true;
+}
+
+Link* Election::decider_of(crdt::KeyHash hash) const {
+  if (!announced_) return nullptr;
+  const auto first = neighbours_.find(announced_->ranked(hash, 1).front());
+  // A neighbour that has announced a lower rank may already have given the key up.
+  if (first == neighbours_.end() || first->second.heard.rank < first->second.rank) return nullptr;
+  return links_.with(first->first);
+}
+
+void Election::review(Now now) {
+  timers_.stop(Timer::election);
+  has_joined_ = has_joined_ || !fitness_.is_joining;
+  if (std::exchange(origin_, store_.self()) != store_.self()) {
+    rank_ = acts_at_ = Rank::none;
+    last_decision_ = {};
+    neighbours_.clear();
+  }
+  review_neighbours(now);
+  review_rank(now);
+  review_yields(now);
+  announce();
+  divide(announced_, rank_);
+  divide(acting_, is_paused_ || acts_at_ == Rank::none ? std::nullopt : std::optional{acts_at_});
+}
+
+/// Returns true once `patience` has passed since the first call with this `since`.
+bool Election::has_waited(Now now, std::optional<SteadyMs>& since, Ms patience) {
+  since = since.value_or(now.steady);
+  if (now.steady >= *since + patience) return true;
+  timers_.schedule_by(Timer::election, *since + patience);
+  return false;
+}
+
+void Election::review_neighbours(Now now) {
+  for (const auto& [origin, link] : links_.established()) {
+    // The order depends on nothing but each node's own hello, so all nodes agree on it.
+    if (speaks_decide(*link))
+      neighbours_[origin].member = {origin, link->peer().capacity, link->peer().identity};
+  }
+  for (auto each = neighbours_.begin(); each != neighbours_.end();) {
+    auto& [origin, neighbour] = *each;
+    if (const Link* const link = links_.with(origin)) {
+      neighbour.unlinked_since.reset();
+      neighbour.is_live = is_live_neighbour(now, *link);
+    } else if (has_waited(now, neighbour.unlinked_since, relink_wait)) {
+      each = neighbours_.erase(each);
+      continue;
+    }
+    if (neighbour.pending_since && (cluster_.watermarks.of(origin) >= neighbour.heard.after ||
+                                    has_waited(now, neighbour.pending_since, timing::suspect_after))) {
+      neighbour.rank = neighbour.heard.rank;
+      neighbour.yields_to = neighbour.heard.yields_to;
+      neighbour.pending_since.reset();
+    }
+    ++each;
+  }
+}
+
+Rank Election::rank_deserved() const {
+  if (!has_joined_) return Rank::none;
+  // A node without neighbours is the only candidate, whatever its state. But one that leaves has lost them by
+  // closing its links.
+  if (neighbours_.empty()) return fitness_.is_leaving ? rank_ : Rank::full;
+  if (fitness_.is_leaving || fitness_.is_quarantined || !fitness_.has_caught_up) return Rank::none;
+  if (options_.advertise.empty()) return Rank::undialable;
+  return fitness_.is_warm && !fitness_.is_resyncing && !fitness_.is_draining ? Rank::full : Rank::spare;
+}
+
+/// Returns true if this node has a link with every running neighbour, or has waited long enough for that.
+bool Election::has_met_neighbours(Now now) {
+  const auto is_missing = [&](const Member* member) {
+    return member->region == options_.region && links_.with(member->origin) == nullptr &&
+           !(member->address.empty() && options_.advertise.empty()) &&
+           cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
+  };
+  return std::ranges::none_of(cluster_.freshness.running_members(), is_missing) ||
+         has_waited(now, meeting_since_, timing::suspect_after);
+}
+
+void Election::review_rank(Now now) {
+  const Rank deserved = rank_deserved();
+  // Neighbours give up keys as soon as they hear a higher rank, so it is announced only when all can yield.
+  // A node that has lost its neighbours goes on deciding at its old rank meanwhile.
+  if (deserved > rank_ && !has_met_neighbours(now)) return;
+  meeting_since_.reset();
+  if (deserved == rank_) return;
+  ++term_;
+  if (deserved > rank_) raised_in_ = term_;
+  rank_ = deserved;
+  acts_at_ = std::min(acts_at_, rank_);
+}
+
+void Election::review_yields(Now now) {
+  bool have_all_yielded = true;
+  is_paused_ = false;
+  for (auto& [origin, neighbour] : neighbours_) {
+    if (rank_ == Rank::none || !neighbour.is_live || neighbour.yields_to >= raised_in_) {
+      neighbour.awaited_since.reset();
+    } else if (!has_waited(now, neighbour.awaited_since, timing::suspect_after)) {
+      have_all_yielded = false;
+      // This neighbour respects no rank of this node, as after a partition, so it may have decided any key.
+      is_paused_ = is_paused_ || (neighbour.yields_to == 0 && neighbour.rank != Rank::none);
+    }
+  }
+  if (have_all_yielded) acts_at_ = rank_;
+}
+
+/// Sends a Candidacy on each link whose last one is outdated. A link without room gets it in a later round.
+void Election::announce() {
+  for (const auto& [origin, link] : links_.established()) {
+    if (!speaks_decide(*link)) continue;
+    const Neighbour& neighbour = neighbours_[origin];
+    const Candidacy candidacy{rank_, term_, neighbour.is_live ? neighbour.heard.term : 0, last_decision_};
+    std::optional<Candidacy>& told = told_[*link];
+    if (told && told->term == candidacy.term && told->yields_to == candidacy.yields_to) continue;
+    if (!has_room_for_calls(*link)) continue;
+    outbox_.send(*link, candidacy);
+    told = candidacy;
+    is_watermark_due_ = is_watermark_due_ || link->progress.watermarks().find(store_.self()) < last_decision_;
+  }
+}
+
+/// Sets `deciders` to the nodes of the highest rank. Clears it if there are none, or without `own_rank`.
+void Election::divide(std::optional<crdt::Owners>& deciders, std::optional<Rank> own_rank) {
+  std::vector<crdt::Owners::Member> members;
+  Rank highest = Rank::undialable;
+  const auto consider = [&](Rank rank, crdt::Owners::Member member) {
+    if (rank < highest) return;
+    if (std::exchange(highest, rank) < rank) members.clear();
+    member.weight = std::max<std::uint64_t>(member.weight, 1);
+    members.push_back(member);
+  };
+  if (own_rank) {
+    consider(*own_rank, {store_.self(), capacity_of(store_.options()), options_.identity});
+    for (const auto& [origin, neighbour] : neighbours_) {
+      if (neighbour.is_live) consider(neighbour.rank, neighbour.member);
+    }
+  }
+  std::ranges::sort(members, {}, &crdt::Owners::Member::origin);
+  if (deciders ? deciders->members() == members : members.empty()) return;
+  deciders.reset();
+  if (!members.empty()) deciders.emplace(std::move(members), store_.self(), 1);
+  has_changed_ = true;
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,111 @@
+// gossip/decide/election.hpp – determines which node of the region decides each key's atomic calls.
+// Not thread-safe: the engine serialises all calls.
+//
+// A key's decider is the first in rendezvous order among the live neighbours of the highest rank. While links
+// work, every node's view of another's rank is at least the rank at which that node acts, so at most one node
+// sees itself first. A node acts at a higher rank only after its neighbours have yielded to it, and acts at a
+// lower rank before it announces that. A yield or a lower rank counts only once the sender's last decision has
+// arrived, so a key's next decider has all earlier decisions.
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "crdt/eviction/owners.hpp"
+#include "gossip/cluster/cluster_state.hpp"
+#include "gossip/link/context.hpp"
+
+namespace geolru::gossip {
+
+/// Returns true if the peer is a neighbour that takes part in atomic calls.
+[[nodiscard]] inline bool speaks_decide(const Link& link) {
+  return link.is_near() && link.peer().version >= protocol_version_of_deciders;
+}
+
+/// Returns true if a request or an answer may be sent. Each has a caller that waits, and a send window is often
+/// full for only a moment, so they may exceed it a little.
+[[nodiscard]] inline bool has_room_for_calls(const Link& link) {
+  return link.window.unsent() < limits::link_window_bytes + limits::link_request_bytes / 2;
+}
+
+/// The state of this node from which its rank follows.
+struct Fitness {
+  bool is_joining = false;
+  bool has_caught_up = false;
+  bool is_warm = false;
+  bool is_resyncing = false;
+  bool is_draining = false;
+  bool is_quarantined = false;
+  bool is_leaving = false;
+
+  friend bool operator==(const Fitness&, const Fitness&) = default;
+};
+
+class Election : Component {
+ public:
+  Election(Context& context, const ClusterState& cluster) : Component{context}, cluster_{cluster} {}
+
+  /// Called after every input. Cheap unless something has changed.
+  void update(Now now, const Fitness& fitness);
+  void schedule() { is_due_ = true; }
+  void on_candidacy(Now now, const Link& link, const Candidacy& candidacy);
+  /// Called when this node has written as a decider.
+  void on_decided(Hlc stamp) { last_decision_ = stamp; }
+
+  /// Returns true if this node may execute the key's calls now.
+  [[nodiscard]] bool decides(crdt::KeyHash hash) const {
+    return acting_ && acting_->ranked(hash, 1).front() == store_.self();
+  }
+  /// Returns the link to the neighbour that should get the key's calls now, or null if there is none.
+  [[nodiscard]] Link* decider_of(crdt::KeyHash hash) const;
+  [[nodiscard]] bool is_joining() const { return !has_joined_; }
+  /// Returns true once after the links or the deciders have changed.
+  [[nodiscard]] bool take_changed() { return std::exchange(has_changed_, false); }
+  /// Returns true once after a Candidacy was sent whose receiver may wait for this node's watermark.
+  [[nodiscard]] bool take_watermark_due() { return std::exchange(is_watermark_due_, false); }
+
+ private:
+  struct Neighbour {
+    crdt::Owners::Member member;
+    Candidacy heard;  // The latest message.
+    // What counts here. Until the writes up to `heard.after` have arrived, it is the less permissive of
+    // `heard` and the earlier messages.
+    Rank rank = Rank::none;
+    std::uint32_t yields_to = 0;
+    std::optional<SteadyMs> pending_since;  // Since when `heard` waits for those writes.
+    std::optional<SteadyMs> awaited_since;  // Since when this node waits for the neighbour to yield.
+    std::optional<SteadyMs> unlinked_since;
+    bool is_live = false;
+  };
+
+  void review(Now now);
+  void review_neighbours(Now now);
+  [[nodiscard]] Rank rank_deserved() const;
+  [[nodiscard]] bool has_met_neighbours(Now now);
+  void review_rank(Now now);
+  void review_yields(Now now);
+  void announce();
+  void divide(std::optional<crdt::Owners>& deciders, std::optional<Rank> own_rank);
+  [[nodiscard]] bool has_waited(Now now, std::optional<SteadyMs>& since, Ms patience);
+
+  const ClusterState& cluster_;
+  Fitness fitness_;
+  bool has_joined_ = false;
+  Origin origin_ = Origin::none;  // This node's origin at the last review.
+  Rank rank_ = Rank::none;        // The rank that this node announces.
+  Rank acts_at_ = Rank::none;     // Invariant: at most `rank_`.
+  bool is_paused_ = false;        // A neighbour that may be deciding has not yielded.
+  std::uint32_t term_ = 0;
+  std::uint32_t raised_in_ = 0;  // The term in which `rank_` last rose.
+  Hlc last_decision_;
+  std::optional<SteadyMs> meeting_since_;   // Since when a higher rank waits for links to all neighbours.
+  std::map<Origin, Neighbour> neighbours_;  // Those with a link, or whose link has just closed.
+  PerLink<std::optional<Candidacy>> told_{links_};
+  std::optional<crdt::Owners> announced_, acting_;  // The deciders with this node at `rank_`, and `acts_at_`.
+
+  bool is_due_ = true, has_changed_ = false, is_watermark_due_ = false;
+  std::uint64_t links_opened_ = 0, watermarks_revision_ = 0;
+  std::size_t links_established_ = 0;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,134 @@
+#include "gossip/wire/decide_fields.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "gossip/wire/columns.hpp"
+#include "gossip/wire/decoding.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+capnp::Data::Reader data_of(std::string_view bytes) {
+  return kj::arrayPtr(bytes.data(), bytes.size()).asBytes();
+}
+
+template <typename Enum>
+Enum enumerator_up_to(Enum last, std::uint8_t from) {
+  decoding::require(from <= static_cast<std::uint8_t>(last), "an unknown enumerator of an atomic call");
+  return static_cast<Enum>(from);
+}
+
+std::string_view bytes_up_to(std::size_t most, capnp::Data::Reader from) {
+  decoding::require(from.size() <= most, "a key or value of an atomic call too long");
+  return decoding::chars(from);
+}
+
+std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const DecodeRules& rules) {
+  std::vector<crdt::Incoming> records = decoding::decode_records(from, rules).records;
+  decoding::require(records.size() <= 1, "too many records");
+  decoding::require(records.empty() || records.front().large_bytes == 0, "a large value in an atomic call");
+  return records;
+}
+
+}  // namespace
+
+std::size_t words_beside_records(const DecideRequest& request) {
+  return capnp::sizeInWords<schema::DecideRequest>() + words(request.operation.key.size()) +
+         words(request.operation.value.size()) + words(crdt::Attributes::bytes_max);
+}
+
+std::size_t words_beside_records(const DecideAnswer& answer) {
+  return capnp::sizeInWords<schema::DecideAnswer>() + words(answer.taken ? answer.taken->size() : 0);
+}
+
+void fill_fields(const Candidacy& from, schema::Candidacy::Builder to) {
+  to.setRank(static_cast<std::uint8_t>(from.rank));
+  to.setTerm(from.term);
+  to.setYieldsTo(from.yields_to);
+  to.setAfter(from.after.raw);
+}
+
+Candidacy read_fields(schema::Candidacy::Reader from) {
+  return {enumerator_up_to(Rank::full, from.getRank()), from.getTerm(), from.getYieldsTo(),
+          Hlc{from.getAfter()}};
+}
+
+void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
+  const crdt::Operation& operation = from.operation;
+  const crdt::EntryPlan plan{operation.entry, Ms::zero(), operation.ttl, limits::ttl_max};
+  to.setId(static_cast<std::uint64_t>(from.id));
+  to.setCondition(static_cast<std::uint8_t>(operation.condition));
+  to.setAction(static_cast<std::uint8_t>(operation.action));
+  to.setRenewal(static_cast<std::uint8_t>(operation.renewal));
+  to.setKeepsExpiry(operation.keeps_expiry);
+  to.setConfirms(from.confirms);
+  to.setTtlMs(static_cast<std::uint32_t>(plan.ttl().count()));
+  to.setSeen(operation.seen);
+  to.setAmount(operation.amount);
+  to.setHasLost(operation.lost.has_value());
+  to.setLostAsOf(operation.lost.value_or(crdt::Version{}).as_of.raw);
+  to.setLostOrigin(static_cast<std::uint64_t>(operation.lost.value_or(crdt::Version{}).origin));
+  if (!operation.key.empty()) to.setKey(data_of(operation.key));
+  if (!operation.value.empty()) to.setValue(data_of(operation.value));
+  if (!plan.attributes().empty()) to.setAttributes(data_of(plan.attributes()));
+}
+
+ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const DecodeRules& rules) {
+  using crdt::Operation;
+  Operation operation{.key = bytes_up_to(limits::key_bytes_max, from.getKey()),
+                      .condition = enumerator_up_to(Operation::Condition::unchanged, from.getCondition()),
+                      .action = enumerator_up_to(Operation::Action::increment, from.getAction()),
+                      .seen = from.getSeen(),
+                      .amount = from.getAmount(),
+                      .value = bytes_up_to(limits::whole_value_bytes_max, from.getValue()),
+                      .keeps_expiry = from.getKeepsExpiry(),
+                      .renewal = enumerator_up_to(crdt::Renewal::full, from.getRenewal())};
+  const std::string_view attributes = decoding::chars(from.getAttributes());
+  decoding::require(crdt::are_valid_attributes(attributes, operation.value.size()), "invalid attributes");
+  const Ms ttl{from.getTtlMs()};
+  operation.entry = crdt::options_of(crdt::Attributes{attributes}, ttl);
+  operation.ttl = ttl - operation.entry.stale_for;
+  decoding::require(operation.ttl > Ms::zero(), "an atomic call without a TTL");
+  if (from.getHasLost())
+    operation.lost = crdt::Version{Hlc{from.getLostAsOf()}, Origin{from.getLostOrigin()}};
+
+  ReceivedDecideRequest to{CallId{from.getId()}, operation, from.getConfirms(),
+                           single_record(from.getRecords(), rules)};
+  decoding::require(
+      to.records.empty() || to.records.front().meta.hash == crdt::hash_key(operation.key, rules.hash_seed),
+      "a record of something else");
+  return to;
+}
+
+void fill_fields(const DecideAnswer& from, schema::DecideAnswer::Builder to) {
+  to.setId(static_cast<std::uint64_t>(from.id));
+  to.setRuling(static_cast<std::uint8_t>(from.ruling));
+  to.setIsConfirming(from.is_confirming);
+  if (from.taken)
+    std::ranges::copy(data_of(*from.taken), to.initTaken(static_cast<unsigned>(from.taken->size())).begin());
+}
+
+ReceivedDecideAnswer read_fields(schema::DecideAnswer::Reader from, const DecodeRules& rules) {
+  ReceivedDecideAnswer to{.id = CallId{from.getId()},
+                          .ruling = enumerator_up_to(Ruling::queued, from.getRuling()),
+                          .is_confirming = from.getIsConfirming(),
+                          .records = single_record(from.getRecords(), rules)};
+  if (from.hasTaken()) to.taken = bytes_up_to(limits::whole_value_bytes_max, from.getTaken());
+  return to;
+}
+
+void fill_fields(const Confirmation& from, schema::Confirmation::Builder to) {
+  to.setId(static_cast<std::uint64_t>(from.id));
+  to.setKind(static_cast<std::uint8_t>(from.kind));
+  to.setWrite(from.write.raw);
+}
+
+Confirmation read_fields(schema::Confirmation::Reader from) {
+  return {CallId{from.getId()}, enumerator_up_to(Confirmation::Kind::skipped, from.getKind()),
+          Hlc{from.getWrite()}};
+}
+
+}  // namespace geolru::gossip

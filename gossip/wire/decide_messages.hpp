@@ -1,0 +1,78 @@
+// gossip/wire/decide_messages.hpp – the messages for atomic calls and confirmed writes, as plain values. They
+// pass only between neighbours, since protocol 7.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "crdt/shard/outgoing.hpp"
+#include "crdt/store/operation.hpp"
+
+namespace geolru::gossip {
+
+/// Identifies an atomic call or a confirmation among those of one node, which chooses it.
+enum class CallId : std::uint64_t {};
+
+/// How fit a node is to decide. The nodes of the highest rank in a region divide all keys among them.
+enum class Rank : std::uint8_t {
+  none,        ///< The node is joining, leaving or quarantined, and decides nothing.
+  undialable,  ///< The node has no address, so some neighbours may have no link with it.
+  spare,       ///< The node is draining, resyncing or not warm yet.
+  full,
+};
+
+/// Tells a neighbour the sender's rank, and that the sender respects the neighbour's.
+struct Candidacy {
+  Rank rank = Rank::none;
+  std::uint32_t term = 0;       ///< Rises whenever the sender's rank changes.
+  std::uint32_t yields_to = 0;  ///< The receiver's latest term that the sender respects, or 0.
+  crdt::Hlc after;              ///< The stamp of the last write that the sender has made as a decider.
+};
+
+/// Asks a key's decider to execute an operation. It is never sent again unless it was answered.
+template <typename Record>
+struct BasicDecideRequest {
+  CallId id{};
+  crdt::Operation operation;
+  bool confirms = false;  ///< The decider is to confirm a resulting write with its neighbours.
+  /// At most one: the sender's record of the key. If it `is_held`, the sender has omitted its value.
+  std::vector<Record> records = {};
+};
+using DecideRequest = BasicDecideRequest<crdt::Outgoing>;
+using ReceivedDecideRequest = BasicDecideRequest<crdt::Incoming>;
+
+/// The first six are the outcomes of crdt::Executed.
+enum class Ruling : std::uint8_t {
+  written,
+  kept,
+  declined,
+  conflict,
+  lacks,
+  too_large,
+  moved,   ///< The sender does not decide the key now, and has done nothing.
+  queued,  ///< The key is reserved for another call. The request waits, and a further answer follows.
+};
+
+template <typename Record>
+struct BasicDecideAnswer {
+  CallId id{};
+  Ruling ruling = Ruling::moved;
+  bool is_confirming = false;  ///< A Confirmation with the same id follows.
+  /// At most one: the decider's record of the key. It has a value exactly if the key is present.
+  std::vector<Record> records = {};
+  std::optional<std::string_view> taken = std::nullopt;  ///< The value that an erase removed.
+};
+using DecideAnswer = BasicDecideAnswer<crdt::Outgoing>;
+using ReceivedDecideAnswer = BasicDecideAnswer<crdt::Incoming>;
+
+/// Asks a neighbour to confirm one of its own writes with its other neighbours, or answers that request.
+struct Confirmation {
+  enum class Kind : std::uint8_t { ask, applied, skipped };
+  CallId id{};
+  Kind kind = Kind::ask;
+  crdt::Hlc write;  ///< In `ask`.
+};
+
+}  // namespace geolru::gossip

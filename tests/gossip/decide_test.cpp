@@ -1,0 +1,268 @@
+// Atomic calls and confirmed writes between engines. The simulator checks them under random faults.
+#include <algorithm>
+#include <string>
+
+#include "tests/gossip/sharing.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace decide_test {
+
+using Action = crdt::Operation::Action;
+using Condition = crdt::Operation::Condition;
+using Outcome = Decision::Outcome;
+using Node = Wires::Node;
+
+crdt::Operation plus_one(std::string_view key) {
+  return {.key = key, .action = Action::increment, .amount = 1, .ttl = hour, .keeps_expiry = true};
+}
+
+std::string value_of(const Decision& decision) {
+  return decision.entry ? std::string{decision.entry->value()} : "-";
+}
+
+/// Three nodes of one region. `first` decides the key "k", `second` would be next, and `third` is the other.
+struct Deciders : Region {
+  Node &first = *ranked("k")[0], &second = *ranked("k")[1], &third = *ranked("k")[2];
+  std::uint64_t last_id = 0;
+
+  Deciders() : Region{3} {}
+
+  CallId begin(Node& node, const crdt::Operation& operation, CallTerms terms = {}, CallId id = {}) {
+    if (id == CallId{}) id = CallId{++last_id};
+    std::erase_if(node.decisions, [&](const Decision& each) { return each.id == id; });
+    wires.act(node, [&](Engine& engine, Now at) {
+      if (auto decision = engine.decide(at, {id, operation, terms})) node.decisions.push_back(*decision);
+    });
+    return id;
+  }
+  static bool has_ended(const Node& node, CallId id) {
+    return std::ranges::find(node.decisions, id, &Decision::id) != node.decisions.end();
+  }
+  Decision await(Node& node, CallId id) {
+    REQUIRE(wires.run_until([&] { return has_ended(node, id); }, 10s));
+    return *std::ranges::find(node.decisions, id, &Decision::id);
+  }
+  Decision call(Node& node, const crdt::Operation& operation, CallTerms terms = {}) {
+    return await(node, begin(node, operation, terms));
+  }
+  bool confirm(Node& node, const Stamp& write) {
+    std::optional<bool> result;
+    node.confirmed.clear();
+    wires.act(node, [&](Engine& engine, Now at) { result = engine.confirm(at, CallId{++last_id}, write); });
+    if (result) return *result;
+    REQUIRE(wires.run_until([&] { return !node.confirmed.empty(); }, 10s));
+    return node.confirmed.front().is_everywhere;
+  }
+  template <typename Work>
+  Ms time_of(Work work) {
+    const SteadyMs began = wires.steady;
+    work();
+    return wires.steady - began;
+  }
+};
+
+TEST_CASE(
+    "decide: a key's first owner decides, without a message for itself and in one round trip for others",
+    "[decide]") {
+  Deciders region;
+  const crdt::KeyHash hash = region.first.store->hash("k");
+  CHECK(std::ranges::count_if(region.nodes, [&](Node* node) { return node->engine->decides(hash); }) == 1);
+  CHECK(region.time_of([&] { CHECK(value_of(region.call(region.first, plus_one("k"))) == "1"); }) == 0ms);
+  CHECK(region.time_of([&] { CHECK(value_of(region.call(region.third, plus_one("k"))) == "2"); }) == 2ms);
+  CHECK(region.wires.get(region.third, "k") == "2");
+  CHECK(region.first.stats().decisions == 2);
+}
+
+TEST_CASE("decide: a node that is alone in its region decides at once", "[decide]") {
+  Wires wires;
+  Node& node = wires.add();
+  wires.act(node, [](Engine& engine, Now at) {
+    CHECK(engine.decide(at, {CallId{1}, plus_one("k")}).value_or(Decision{}).outcome == Outcome::written);
+  });
+}
+
+TEST_CASE("decide: a call sees a write that has reached its node but not the decider", "[decide]") {
+  Deciders region;
+  const std::string value(GENERATE(10, 5'000), 'v');
+  region.wires.stall(region.second, region.first);
+  region.wires.set(region.second, "k", value);
+  region.wires.run(5ms);
+  const Decision taken =
+      region.call(region.third, {.key = "k", .condition = Condition::present, .action = Action::erase});
+  REQUIRE(taken.taken);
+  CHECK(taken.taken->value() == value);
+}
+
+TEST_CASE("decide: a call sees its node's clear, which has not been sent yet", "[decide]") {
+  Deciders region;
+  region.call(region.third, plus_one("k"));
+  region.wires.run(5ms);
+  region.third.store->clear(region.wires.wall(region.third));
+  CHECK(value_of(region.call(region.third, plus_one("k"))) == "1");
+}
+
+TEST_CASE("decide: a value that the decider and the caller have evicted is fetched", "[decide]") {
+  Deciders region;
+  region.wires.set(region.second, "k", "41");
+  region.wires.run(5ms);
+  for (Node* node : {&region.first, &region.third}) {
+    for (crdt::ScanPoint at; !node->store->drop_unconfirmed(node->store->clock().last(), {}, at, 1'000);) {
+    }
+    REQUIRE(region.wires.get(*node, "k") == "-");
+  }
+  CHECK(value_of(region.call(GENERATE(true, false) ? region.first : region.third, plus_one("k"))) == "42");
+}
+
+TEST_CASE("decide: a successor waits for the last decision of a node that drains", "[decide]") {
+  Deciders region;
+  region.wires.stall(region.first, region.second);
+  region.wires.stall(region.first, region.third);
+  region.call(region.first, plus_one("k"));
+  region.wires.act(region.first, [](Engine& engine, Now at) { engine.drain(at); });
+  const CallId id = region.begin(region.second, plus_one("k"));
+  region.wires.run(20ms);
+  region.wires.stall(region.first, region.second, false);
+  CHECK(value_of(region.await(region.second, id)) == "2");
+  CHECK(region.second.engine->decides(region.first.store->hash("k")));
+}
+
+TEST_CASE("decide: a request that crosses the decider's goodbye goes to the successor", "[decide]") {
+  Deciders region;
+  region.wires.stall(region.third, region.first);
+  const CallId id = region.begin(region.third, plus_one("k"));
+  region.wires.act(region.first, [](Engine& engine, Now at) { engine.leave(at, 50ms); });
+  CHECK(value_of(region.await(region.third, id)) == "1");
+  CHECK(region.second.stats().decisions == 1);
+}
+
+TEST_CASE("decide: a joining node decides only after every neighbour has yielded", "[decide]") {
+  Deciders region;
+  Node& joiner = region.wires.add(sharing(joining({&region.first, &region.second, &region.third})));
+  region.nodes.push_back(&joiner);
+  std::string key = "k";
+  while (region.ranked(key)[0] != &joiner || region.ranked(key)[1] != &region.third) key += 'k';
+  const crdt::KeyHash hash = joiner.store->hash(key);
+  REQUIRE(region.wires.run_until([&] { return streams(joiner, region.third); }));
+  region.wires.stall(joiner, region.third);
+  for (int i = 0; i < 1'000; ++i) {
+    region.wires.run(1ms);
+    REQUIRE_FALSE((joiner.engine->decides(hash) && region.third.engine->decides(hash)));
+  }
+  region.wires.stall(joiner, region.third, false);
+  CHECK(region.wires.run_until([&] { return joiner.engine->decides(hash); }, 1s));
+}
+
+TEST_CASE("decide: the last node of a region goes on deciding while it drains", "[decide]") {
+  Deciders region;
+  for (Node* node : region.nodes) region.wires.act(*node, [](Engine& engine, Now at) { engine.drain(at); });
+  for (Node* node : region.nodes) CHECK(region.call(*node, plus_one("k")).outcome == Outcome::written);
+  CHECK(region.wires.get(*region.nodes.back(), "k") == "3");
+}
+
+TEST_CASE("decide: an unanswered call is unknown and is not sent again, and a silent decider gets no more",
+          "[decide]") {
+  Deciders region;
+  region.wires.run(5ms);
+  region.wires.stall(region.first, region.third);
+  CHECK(region.call(region.third, plus_one("k")).outcome == Outcome::unknown);
+  CHECK(region.call(region.third, plus_one("k")).outcome == Outcome::unreachable);
+  CHECK(region.wires.get(region.first, "k") == "1");
+  CHECK(region.third.stats().atomic_calls_unanswered == 2);
+  const Decision alone = region.call(region.third, plus_one("k"), {.alone_if_unreachable = true});
+  CHECK((alone.outcome == Outcome::written && alone.was_alone));
+}
+
+TEST_CASE("decide: the successor takes over from a decider whose links are lost", "[decide]") {
+  Deciders region;
+  region.call(region.third, plus_one("k"));
+  region.wires.cut(region.first, region.second);
+  region.wires.cut(region.first, region.third);
+  region.wires.run(1ms);
+  CHECK(value_of(region.call(region.third, plus_one("k"))) == "2");
+}
+
+TEST_CASE("decide: a swap that has lost gets the next turn, but holds other calls up only briefly",
+          "[decide]") {
+  Deciders region;
+  region.call(region.first, plus_one("k"));
+  crdt::Operation swap{
+      .key = "k", .condition = Condition::unchanged, .action = Action::amend, .value = "10", .ttl = hour};
+  const Decision lost = region.call(region.third, swap);
+  REQUIRE(lost.outcome == Outcome::conflict);
+  const CallId waiting = region.begin(region.first, plus_one("k"));
+  if (GENERATE(true, false)) {
+    swap.seen = crdt::identify_entry(lost.entry.get());
+    CHECK(region.await(region.third, region.begin(region.third, swap, {}, lost.id)).outcome ==
+          Outcome::written);
+    CHECK(value_of(region.await(region.first, waiting)) == "11");
+  } else {
+    CHECK(region.time_of([&] { CHECK(value_of(region.await(region.first, waiting)) == "2"); }) <= 50ms);
+  }
+}
+
+TEST_CASE("decide: calls beyond the limit are refused at once", "[decide]") {
+  Deciders region;
+  region.wires.stall(region.third, region.first);
+  for (std::size_t i = 0; i < limits::atomic_calls_max; ++i) region.begin(region.third, plus_one("k"));
+  CHECK(region.third.decisions.empty());
+  CHECK(Deciders::has_ended(region.third, region.begin(region.third, plus_one("k"))));
+  CHECK(region.third.engine->check().empty());
+}
+
+TEST_CASE("decide: a neighbour of protocol 6 gets none of the new messages, and is not waited for",
+          "[decide]") {
+  Wires wires;
+  Node& node = wires.add();
+  Wires::Stranger& old = wires.stranger(node);
+  Hello hello = hello_of(wires, node);
+  hello.version = protocol_version_of_deciders - 1;
+  wires.say(old, hello);
+  wires.run(500ms);
+  CHECK(node.engine->decides(node.store->hash("k")));
+  CHECK_FALSE(heard(old, [](const Received& message) { return std::holds_alternative<Candidacy>(message); }));
+}
+
+TEST_CASE("confirm: a write is on every neighbour after one round trip", "[decide]") {
+  Deciders region;
+  const Stamp write = region.wires.set(region.third, "k", "v");
+  CHECK(region.time_of([&] { CHECK(region.confirm(region.third, write)); }) == 2ms);
+  for (Node* node : region.nodes) CHECK(region.wires.get(*node, "k") == "v");
+}
+
+TEST_CASE("confirm: a silent neighbour is waited for once, and again after it has caught up", "[decide]") {
+  Deciders region;
+  const auto write = [&] { return region.confirm(region.third, region.wires.set(region.third, "k", "v")); };
+  region.wires.stall(region.third, region.second);
+  CHECK(region.time_of([&] { CHECK_FALSE(write()); }) == 250ms);
+  CHECK(region.time_of([&] { CHECK_FALSE(write()); }) <= 2ms);
+  CHECK(region.third.stats().confirmations_skipped == 2);
+  region.wires.stall(region.third, region.second, false);
+  region.wires.run(20ms);
+  CHECK(write());
+}
+
+TEST_CASE("confirm: a decider confirms its write for the caller", "[decide]") {
+  Deciders region;
+  const bool is_in_call = GENERATE(true, false);
+  region.wires.stall(region.first, region.second);
+  const CallId id = region.begin(region.third, plus_one("k"), {.confirms = is_in_call});
+  region.wires.run(100ms);
+  CHECK(Deciders::has_ended(region.third, id) == !is_in_call);
+  region.wires.stall(region.first, region.second, false);
+  const Decision decision = region.await(region.third, id);
+  CHECK((is_in_call || region.confirm(region.third, decision.stamp)));
+  CHECK(region.wires.get(region.second, "k") == "1");
+}
+
+TEST_CASE("confirm: an invented write fails at once, and no neighbour is skipped for it", "[decide]") {
+  Deciders region;
+  const Hlc future = Hlc::at(region.wires.wall(region.third) + hour);
+  CHECK_FALSE(region.confirm(region.third, {future, region.third.origin()}));
+  CHECK_FALSE(region.confirm(region.third, {future, region.first.origin()}));
+  CHECK_FALSE(region.confirm(region.third, {future, Origin{77}}));
+  CHECK(region.confirm(region.third, region.wires.set(region.third, "k", "v")));
+}
+
+}  // namespace decide_test
+}  // namespace geolru::gossip
