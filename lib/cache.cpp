@@ -66,12 +66,15 @@ WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions o
   check_value(value);
   impl().policy.check(options);
   const auto [ttl, entry] = impl().policy.for_set(options);
-  const WriteThrottle::Permit permit{impl().throttle, key.size() + value.size()};
-  if (!entry.empty()) [[unlikely]]
-    return impl().wrote(impl().store.set(key, value, ttl, impl().clock.now(), entry));
-  crdt::Store::Draft draft = impl().store.draft(key, value);
-  const crdt::Written written = impl().store.set(std::move(draft), ttl, impl().clock.now());
-  return impl().wrote(written);
+  crdt::Written written;
+  if (const WriteThrottle::Permit permit{impl().throttle, key.size() + value.size()}; entry.empty())
+      [[likely]] {
+    crdt::Store::Draft draft = impl().store.draft(key, value);
+    written = impl().store.set(std::move(draft), ttl, impl().clock.now());
+  } else {
+    written = impl().store.set(key, value, ttl, impl().clock.now(), entry);
+  }
+  return impl().confirmed(impl().wrote(written));
 }
 
 WriteToken Cache::set(std::string_view key, std::span<const std::byte> value, SetOptions options) {
@@ -114,16 +117,19 @@ std::optional<WriteToken> Cache::update_with(
     const crdt::Store::Expected expected{.entry = held.get(), .keeps_expiry = held && options.keep_ttl};
     if (expected.keeps_expiry) entry = {};
     if (held && entry.tags.empty()) entry.tags = held->attributes().tags();
-    const WriteThrottle::Permit permit{cache.throttle, key.size() + value->size()};
-    if (const auto written = cache.store.set_if(expected, key, *value, ttl, cache.clock.now(), entry))
-      return cache.wrote(*written);
+    std::optional<crdt::Written> written;
+    {
+      const WriteThrottle::Permit permit{cache.throttle, key.size() + value->size()};
+      written = cache.store.set_if(expected, key, *value, ttl, cache.clock.now(), entry);
+    }
+    if (written) return cache.confirmed(cache.wrote(*written));
   }
 }
 
 WriteToken Cache::erase(std::string_view key) {
   check_key(key);
   const crdt::Written written = impl().store.erase(key, impl().clock.now());
-  return impl().wrote(written);
+  return impl().confirmed(impl().wrote(written));
 }
 
 WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
@@ -137,12 +143,12 @@ WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
 
 WriteToken Cache::clear() {
   const crdt::Written written = impl().store.clear(impl().clock.now());
-  return impl().wrote(written);
+  return impl().confirmed(impl().wrote(written));
 }
 
 WriteToken Cache::erase_tag(std::string_view tag) {
   const crdt::Written written = impl().store.erase_tag(impl().store.tag(tag), impl().clock.now());
-  return impl().wrote(written);
+  return impl().confirmed(impl().wrote(written));
 }
 
 // -- Inspector ---------------------------------------------------------------------------------------

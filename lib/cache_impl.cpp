@@ -49,12 +49,18 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       loader{
           {store, clock, throttle, policy, peers, [this](const crdt::Written& written) { wrote(written); }},
           loop},
+      atomic_calls{{store, clock, loop, throttle, policy, peers, region,
+                    [this](const crdt::Written& written) { wrote(written); }},
+                   options},
+      confirms_writes{replicated && options.confirm_writes},
       loop{with_restore(std::move(setup.loop)), store, clock} {
   log_snapshot_lines();
   if (!replicated) return;
   loop.on_progress([this] { note_progress(); });
   loop.on_fetch_ended([this](const gossip::FetchEnded& ended) { peers.on_fetch_ended(ended); });
   loop.on_claimed([this](const gossip::Claimed& claimed) { peers.on_claimed(claimed); });
+  loop.on_decision([this](const gossip::Decision& decision) { atomic_calls.on_decision(decision); });
+  loop.on_confirmed([this](const gossip::Confirmed& result) { atomic_calls.on_confirmed(result); });
 }
 
 /// The snapshot is loaded, and so deleted, only after the port is bound. A start that fails then loses
@@ -100,6 +106,7 @@ void Cache::Impl::close() {
       loop.close(flush_for);
       closed.store(true, std::memory_order_release);
       peers.close();
+      atomic_calls.close();
       note_progress();
       save_snapshot();
     }

@@ -21,6 +21,7 @@
 #include "crdt/mutex.hpp"
 #include "crdt/store/store.hpp"
 #include "gossip/transport/loop.hpp"
+#include "lib/atomic/atomic_calls.hpp"
 #include "lib/config/entry_policy.hpp"
 #include "lib/config/setup.hpp"
 #include "lib/forking.hpp"
@@ -84,11 +85,29 @@ struct GEOLRU_HIDDEN Cache::Impl {
     if (written.wake) loop.wake();
     if (closed.load(std::memory_order_relaxed)) [[unlikely]]
       keep_up();
+    return token_of(written.stamp);
+  }
+  [[nodiscard]] static WriteToken token_of(const crdt::Stamp& stamp) {
     WriteToken token;
-    token.time_ = written.stamp.hlc.raw;
-    token.origin_ = static_cast<std::uint64_t>(written.stamp.origin);
+    token.time_ = stamp.hlc.raw;
+    token.origin_ = static_cast<std::uint64_t>(stamp.origin);
     return token;
   }
+  [[nodiscard]] static crdt::Stamp stamp_of(WriteToken token) {
+    return {.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}};
+  }
+  /// Called last by every call that writes, except for loads. Applies `Options::confirm_writes`.
+  WriteToken confirmed(WriteToken token) {
+    if (confirms_writes) [[unlikely]]
+      confirm(token);
+    return token;
+  }
+  // These are defined in atomic/cache_atomic.cpp.
+  bool confirm(WriteToken token);
+  [[nodiscard]] static Decided to_decided(const gossip::Decision& decision);
+  [[nodiscard]] Swapped to_swapped(gossip::Decision decision);
+  void ask_async(const gossip::CallRequest& request, DecidedCallback done);
+
   void keep_up();
   /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies
   /// `bytes_of(i)` bytes. Returns the token of the last write.
@@ -120,7 +139,7 @@ struct GEOLRU_HIDDEN Cache::Impl {
       }
       token = wrote({.stamp = last.stamp, .wake = wake});
     }
-    return token;
+    return confirmed(token);
   }
 
   /// Waits until `holds` returns true. Calls `hurry` at once and then at intervals, since a message may be
@@ -149,7 +168,9 @@ struct GEOLRU_HIDDEN Cache::Impl {
   Peers peers;
   Loader loader;
   AsyncCalls async{loader};
+  AtomicCalls atomic_calls;
   PrefixTypes prefix_types;
+  const bool confirms_writes;
   std::atomic<bool> closed{false};
   std::atomic<std::uint32_t> writes_after_close{0};
 

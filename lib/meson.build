@@ -2,7 +2,11 @@ lib_inc = include_directories('include')
 
 lib_sources = files(
   'async/scheduler.cpp',
+  'atomic/atomic_calls.cpp',
+  'atomic/cache_atomic.cpp',
+  'atomic/operations.cpp',
   'c/async.cpp',
+  'c/atomic.cpp',
   'c/errors.cpp',
   'c/inspect.cpp',
   'c/observe.cpp',

@@ -112,6 +112,8 @@ constexpr OptionSetter option_setters[] = {
     {{"reach", Type::word,
       "Whether a miss waits for other regions: automatic, region or everywhere (automatic)"},
      assign<&Options::reach, parse_reach>},
+    {{"confirm_writes", Type::boolean, "A write returns once the live neighbours have applied it (false)"},
+     assign<&Options::confirm_writes, parse_boolean>},
 };
 
 /// Runs a setter, and puts `source` in front of its error message.

@@ -38,7 +38,9 @@ enum {
   GEOLRU_ERROR_MISUSE = 6,     ///< For example, a loader waits for itself, or a forked child uses the cache.
   GEOLRU_ERROR_CALLBACK = 7,   ///< A loader or an updater failed.
   GEOLRU_ERROR_TIMEOUT = 8,    ///< The awaited condition did not come true in time.
-  GEOLRU_ERROR_OTHER = 9
+  GEOLRU_ERROR_OTHER = 9,
+  GEOLRU_ERROR_UNREACHABLE = 10,  ///< No decider took an atomic call, and nothing changed.
+  GEOLRU_ERROR_UNKNOWN = 11       ///< The decider did not answer, so the call may have taken effect.
 };
 
 /// Returns the text of this thread's last error; never NULL. It is valid until the thread's next call that
@@ -325,6 +327,75 @@ GEOLRU_API geolru_status geolru_erase_many(geolru_cache* cache, const geolru_byt
 GEOLRU_API geolru_status geolru_erase_tag(geolru_cache* cache, const char* tag, size_t tag_size,
                                           geolru_token* out);
 GEOLRU_API geolru_status geolru_clear(geolru_cache* cache, geolru_token* out);
+
+// -- Sliding expiry, confirmations, atomic calls and counters ----------------------------------------
+
+/// geolru::TouchOptions. NULL means a slack of 1/16 without renewal.
+typedef struct geolru_touch_options {
+  double slack;
+  bool renews;
+} geolru_touch_options;
+
+/// Returns GEOLRU_MISS if this node has no value. `out_ms`, which may be NULL, receives the remaining TTL.
+GEOLRU_API geolru_status geolru_touch(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
+                                      const geolru_touch_options* options, int64_t* out_ms);
+
+/// The status is GEOLRU_ERROR_TIMEOUT if a neighbour was skipped. `done` gets no value.
+GEOLRU_API geolru_status geolru_confirm(geolru_cache* cache, geolru_token token);
+GEOLRU_API geolru_status geolru_confirm_async(geolru_cache* cache, geolru_token token, geolru_done done,
+                                              void* context);
+
+/// geolru::AtomicOptions. NULL, or a struct of zeros, means the defaults.
+typedef struct geolru_atomic_options {
+  const geolru_entry_options* entry;
+  int64_t timeout_ms;
+  bool alone_if_unreachable;
+  bool renews;
+} geolru_atomic_options;
+
+/// The atomic calls return GEOLRU_OK if they wrote, GEOLRU_MISS if they were declined, and otherwise
+/// GEOLRU_ERROR_UNREACHABLE, GEOLRU_ERROR_UNKNOWN or another error. Their `out` may be NULL.
+GEOLRU_API geolru_status geolru_add(geolru_cache* cache, const char* key, size_t key_size, const char* value,
+                                    size_t value_size, const geolru_atomic_options* options,
+                                    geolru_token* out);
+GEOLRU_API geolru_status geolru_take(geolru_cache* cache, const char* key, size_t key_size,
+                                     const geolru_atomic_options* options, geolru_value** out);
+GEOLRU_API geolru_status geolru_increment(geolru_cache* cache, const char* key, size_t key_size,
+                                          int64_t amount, const geolru_atomic_options* options, int64_t* out);
+GEOLRU_API geolru_status geolru_expire(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
+                                       const geolru_atomic_options* options, geolru_token* out);
+GEOLRU_API geolru_status geolru_modify(geolru_cache* cache, const char* key, size_t key_size,
+                                       geolru_updater updater, void* context,
+                                       const geolru_atomic_options* options, geolru_token* out);
+/// Returns GEOLRU_ERROR_UNKNOWN if there is no sum.
+GEOLRU_API geolru_status geolru_count(geolru_cache* cache, const char* name, size_t name_size, int64_t amount,
+                                      int64_t window_ms, const geolru_atomic_options* options, int64_t* out);
+
+/// With GEOLRU_OK, `done` gets the value that was written or taken.
+GEOLRU_API geolru_status geolru_add_async(geolru_cache* cache, const char* key, size_t key_size,
+                                          const char* value, size_t value_size,
+                                          const geolru_atomic_options* options, geolru_done done,
+                                          void* context);
+GEOLRU_API geolru_status geolru_take_async(geolru_cache* cache, const char* key, size_t key_size,
+                                           const geolru_atomic_options* options, geolru_done done,
+                                           void* context);
+GEOLRU_API geolru_status geolru_expire_async(geolru_cache* cache, const char* key, size_t key_size,
+                                             int64_t ttl_ms, const geolru_atomic_options* options,
+                                             geolru_done done, void* context);
+/// `updater` and `done` get the same context.
+GEOLRU_API geolru_status geolru_modify_async(geolru_cache* cache, const char* key, size_t key_size,
+                                             geolru_updater updater, const geolru_atomic_options* options,
+                                             geolru_done done, void* context);
+
+/// Like geolru_done. `number` is 0 unless `status` is GEOLRU_OK.
+typedef void (*geolru_number_done)(void* context, geolru_status status, int64_t number);
+GEOLRU_API geolru_status geolru_increment_async(geolru_cache* cache, const char* key, size_t key_size,
+                                                int64_t amount, const geolru_atomic_options* options,
+                                                geolru_number_done done, void* context);
+GEOLRU_API geolru_status geolru_count_async(geolru_cache* cache, const char* name, size_t name_size,
+                                            int64_t amount, int64_t window_ms,
+                                            const geolru_atomic_options* options, geolru_number_done done,
+                                            void* context);
 
 // -- Waiting -----------------------------------------------------------------------------------------
 // These return GEOLRU_OK or GEOLRU_ERROR_TIMEOUT. With a timeout of 0 they check once.

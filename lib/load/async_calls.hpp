@@ -50,6 +50,8 @@ class AsyncCalls {
   void refresh(Refreshes::Attempt attempt, AsyncLoader source, SetOptions options) noexcept;
   void refresh(Refreshes::Attempt attempt, const Loader::LoadOne& source) noexcept;
 
+  [[nodiscard]] Scheduler& callbacks() { return *callbacks_; }
+
   /// Ends the calls that are under way, and waits for their callbacks. Later calls throw std::logic_error.
   void stop() {
     loader_.context().failure_log.mute();  // The loads that end now need no warning.

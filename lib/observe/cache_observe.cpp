@@ -5,6 +5,7 @@
 
 #include <geolru/cache.hpp>
 
+#include "lib/atomic/operations.hpp"
 #include "lib/cache_impl.hpp"
 
 namespace geolru {
@@ -16,8 +17,9 @@ std::vector<Found> Cache::scan(Cursor& cursor, std::size_t count, std::string_vi
   crdt::Listing listing = cache.store.list(cursor.position_, count, prefix, cache.clock.now());
   std::vector<Found> found;
   found.reserve(listing.entries.size());
-  for (crdt::Listed& each : listing.entries)
-    found.push_back({std::move(each.key), each.ttl, each.value_bytes});
+  for (crdt::Listed& each : listing.entries) {
+    if (!is_counter_cell(each.key)) found.push_back({std::move(each.key), each.ttl, each.value_bytes});
+  }
   cursor.position_ = listing.next;
   cursor.done_ = listing.next == 0;
   return found;

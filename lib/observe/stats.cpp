@@ -112,7 +112,7 @@ Health Cache::health() const {
 Stats Cache::stats() const {
   Stats stats;
   stats.origin = to_hexadecimal(impl().store.self());
-  add(stats, impl().store.stats(), impl().clock.now());
+  geolru::add(stats, impl().store.stats(), impl().clock.now());
   stats.writes_delayed = impl().throttle.delayed();
   impl().loader.counts().add_to(stats);
   stats.fetch_wait_us = impl().peers.waited_us();

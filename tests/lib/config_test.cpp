@@ -146,6 +146,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
                         {"GEOLRU_SNAPSHOT_MAX_AGE", "1h"},
                         {"GEOLRU_SERVE_UNCONFIRMED_SNAPSHOT", "true"},
                         {"GEOLRU_REACH", "Everywhere"},
+                        {"GEOLRU_CONFIRM_WRITES", "yes"},
                         {"GEOLRU_SECRET_FILE", "/s"}};
   REQUIRE(variables.size() == option_table().size());
   const Environment environment{variables};
@@ -173,6 +174,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
   CHECK(got.snapshot_max_age == 1h);
   CHECK(got.serve_unconfirmed_snapshot);
   CHECK(got.reach == Reach::everywhere);
+  CHECK(got.confirm_writes);
 }
 
 TEST_CASE("config: a blank variable keeps the default, and GEOLRU_SECRET is one secret as given", "[lib]") {

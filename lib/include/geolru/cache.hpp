@@ -20,6 +20,7 @@
 
 #include <geolru/arguments.hpp>
 #include <geolru/async.hpp>
+#include <geolru/atomic.hpp>
 #include <geolru/entry.hpp>
 #include <geolru/export.hpp>
 #include <geolru/health.hpp>
@@ -29,28 +30,9 @@
 #include <geolru/value.hpp>
 #include <geolru/watch.hpp>
 #include <geolru/why.hpp>
+#include <geolru/write_token.hpp>
 
 namespace geolru {
-
-/// Names one write of one cache. Of two writes of the same cache the later one has the greater token, and
-/// waiting for it waits for the earlier one as well. A default token names no write.
-class WriteToken {
- public:
-  WriteToken() = default;
-  friend auto operator<=>(const WriteToken&, const WriteToken&) = default;
-
-  /// 33 characters, digits, `a` to `f` and a hyphen, as for a cookie: another node of the cluster can wait
-  /// for the write.
-  [[nodiscard]] GEOLRU_API std::string to_string() const;
-  /// The token that `to_string` wrote; nullopt for any other text. An invented token names no write: waiting
-  /// for it takes the whole timeout.
-  [[nodiscard]] GEOLRU_API static std::optional<WriteToken> from_string(std::string_view text);
-
- private:
-  friend class Cache;
-  std::uint64_t time_ = 0;
-  std::uint64_t origin_ = 0;
-};
 
 /// The acknowledgements that `Cache::wait` waits for.
 struct WaitFor {
@@ -60,7 +42,7 @@ struct WaitFor {
 
 /// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. Only these calls block:
 /// `fetch`, `get_or_load` and their `_many` forms; `get`, `read` and `get_many` with `Options::loader`; the
-/// `wait` calls, `drain` and `close`. Any call may throw std::bad_alloc.
+/// `wait` calls, `confirm`, `drain` and `close`; the atomic calls; and writes with `Options::confirm_writes`. Any call may throw std::bad_alloc.
 ///
 /// Calls for many keys take a span of views, any other range of strings, or a braced list: `{"a", "b"}`.
 ///
@@ -322,7 +304,7 @@ class GEOLRU_API Cache {
   /// The write still overwrites the old value: the key has none then, on any node. `why` and
   /// `Stats::too_large` tell of it. If another node wrote the value, only this node lacks it.
   ///
-  /// A write never waits for the network. It may wait for memory where values pile up beyond the capacity:
+  /// A write waits for the network only with `Options::confirm_writes`. It may wait for memory where values pile up beyond the capacity:
   /// with more busy threads than cores, or with several values of megabytes at once. It waits about 1 ms at
   /// most for each 16 KiB. Writes of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the
   /// waits.
@@ -360,7 +342,7 @@ class GEOLRU_API Cache {
   /// if `options` has none; see also `SetOptions::keep_ttl`. Throws like `set`, and what `change` throws.
   ///
   /// **This is atomic on this node only.** If two nodes update a key at once, the later write wins and the
-  /// other is lost, so it is no distributed lock or counter. It neither fetches nor loads a missing value.
+  /// other is lost; `modify` is atomic in the region. It neither fetches nor loads a missing value.
   template <typename Change>
   std::optional<WriteToken> update(std::string_view key, Change&& change, const SetOptions& options = {}) {
     return update(key, FetchedEntry{}, change, options);
@@ -422,6 +404,89 @@ class GEOLRU_API Cache {
   /// Returns false after `timeout` (zero or less: checks once), and at once where the write cannot arrive: in
   /// a local cache, and after `close`.
   bool wait_applied(WriteToken token, std::chrono::milliseconds timeout);
+
+  /// Waits until every live neighbour has applied the write, so that the next read on any node of the region
+  /// sees it. That takes one local round trip, and also covers the earlier writes of the same writer. Returns
+  /// false if a neighbour was skipped: one that does not answer within `Options::fetch_timeout` is left out
+  /// until it has caught up. Also returns false for a write of a node that is no linked neighbour. Returns true
+  /// at once in a cache without peers, and for a token that names no write.
+  bool confirm(WriteToken token);
+  /// Like `confirm`, but returns at once, and passes the result to `done(bool)`. See `fetch_async`.
+  void confirm_async(WriteToken token, ConfirmCallback done);
+
+  // -- Sliding expiry, atomic calls and counters -------------------------------------------------------
+
+  /// Makes the entry of `key` expire `ttl` from now, and returns its remaining TTL; nullopt: this node has no
+  /// value. Unlike a `set` of the same value, it never undoes a set, erase, clear or tag erase that another node
+  /// has made meanwhile, except for one within a millisecond of the value's own write. It never waits.
+  ///
+  /// The entry keeps its tags, and ends at most `Options::max_ttl` after its value was set; see
+  /// `TouchOptions::renews`. A TTL of up to `Options::max_drift` may not be lengthened. Throws
+  /// std::invalid_argument if `ttl` is not positive.
+  std::optional<std::chrono::milliseconds> touch(std::string_view key, std::chrono::milliseconds ttl,
+                                                 TouchOptions options = {});
+
+  /// Sets `key` if it is absent. Otherwise the outcome is `declined`, with the value that was found.
+  ///
+  /// These rules hold for `add`, `take`, `increment`, `expire`, `modify` and `swap`:
+  ///   - One node of the region, the key's decider, executes them. That costs one local round trip, or no
+  ///     message if it is this node.
+  ///   - The calls on one key are linearizable within a region whose nodes answer in time, also while nodes
+  ///     join, drain and close. A call sees this node's earlier writes, and later reads here see its result.
+  ///   - **They are no lock for correctness.** Regions and the sides of a partition decide independently, a
+  ///     crash can lose a decider's last results, and a key that all nodes have evicted is absent.
+  ///   - In a cache with peers, values have at most 256 KiB unless `AtomicOptions::alone_if_unreachable` is
+  ///     set. A larger argument throws std::length_error, and a larger entry may make a call `unreachable`.
+  ///   - The asynchronous forms follow the rules of `fetch_async`, with 2,048 calls at a time.
+  Decided add(std::string_view key, std::string_view value, const AtomicOptions& options = {});
+  /// Erases `key` and returns its value. If the key is absent, the outcome is `declined` and nothing is erased.
+  Decided take(std::string_view key, const AtomicOptions& options = {});
+  /// Adds `amount` to the value of `key`, which is decimal text, and returns the sum as such text. An absent key
+  /// counts as 0 and is created with `options.set`; an existing one keeps its expiry and tags. The outcome is
+  /// `declined` if the value is no 64-bit integer or the sum overflows.
+  Decided increment(std::string_view key, std::int64_t amount, const AtomicOptions& options = {});
+  /// Like `touch` without slack, but in order with the key's other atomic calls. Returns the value, or the
+  /// outcome `declined` if the key is absent.
+  Decided expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options = {});
+  /// Like `update`, but atomic in the region. `change` runs on this node, first with the value that this node
+  /// holds, and again if the decider has another. If it returns nullopt, the outcome is `declined`. The entry
+  /// keeps its tags, and gets the TTL of `options.set` unless `keep_ttl` is set there.
+  template <typename Change>
+  Decided modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
+    static_assert(std::is_invocable_r_v<std::optional<std::string>, Change&, std::optional<std::string_view>>,
+                  "geolru: modify takes std::optional<std::string>(std::optional<std::string_view>)");
+    auto call = [&change](std::optional<std::string_view> held) -> std::optional<std::string> {
+      return std::invoke(change, held);
+    };
+    return modify_with(key, call, options);
+  }
+  /// One step of `modify`, for callers that need the entry's TTL or run the loop themselves. Applies `change` if
+  /// the key still has the entry `seen`, which this cache has returned, or is still absent.
+  Swapped swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
+               const AtomicOptions& options = {});
+
+  /// Adds `amount`, which may be 0, to the counter `name`, and returns its sum over all regions in the current
+  /// window. Windows begin at multiples of `window` since 1970. The sum has all of this region's counts and
+  /// those that have arrived from other regions, for which the call never waits. Returns nullopt if this
+  /// region's decider did not answer, or on an overflow. Counters are separate from keys, and `erase_tag(name)`
+  /// resets one. Throws std::invalid_argument unless `window` is positive and at most `Options::max_ttl`.
+  std::optional<std::int64_t> count(std::string_view name, std::int64_t amount,
+                                    std::chrono::milliseconds window, const AtomicOptions& options = {});
+
+  void add_async(std::string_view key, std::string_view value, DecidedCallback done,
+                 const AtomicOptions& options = {});
+  void take_async(std::string_view key, DecidedCallback done, const AtomicOptions& options = {});
+  void increment_async(std::string_view key, std::int64_t amount, DecidedCallback done,
+                       const AtomicOptions& options = {});
+  void expire_async(std::string_view key, std::chrono::milliseconds ttl, DecidedCallback done,
+                    const AtomicOptions& options = {});
+  /// `change` runs on the calling thread or the callback thread. Its exception ends up in `Decided::error`.
+  void modify_async(std::string_view key, ValueChange change, DecidedCallback done,
+                    const AtomicOptions& options = {});
+  void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
+                  SwappedCallback done, const AtomicOptions& options = {});
+  void count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
+                   CountCallback done, const AtomicOptions& options = {});
 
   // -- The cluster -------------------------------------------------------------------------------------
 
@@ -530,6 +595,8 @@ class GEOLRU_API Cache {
       std::string_view key, const crdt::Block* fetched,
       const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
       const SetOptions& options);
+
+  Decided modify_with(std::string_view key, ValueChange change, const AtomicOptions& options);
 
   /// Throws std::logic_error in a child of the process that made the cache.
   [[nodiscard]] Impl& impl() const;

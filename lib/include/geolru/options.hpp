@@ -246,6 +246,11 @@ struct Options {
   /// Whether fetches and loads wait for other regions. `FetchOptions` and `SetOptions` can replace it for a
   /// single call.
   Reach reach = Reach::automatic;
+
+  /// A write returns only once every live neighbour has applied it, so the next request sees it on any node of
+  /// the region; see `Cache::confirm`. That takes one local round trip, also for a whole batch. Loads and
+  /// `Cache::touch` never wait. An event loop leaves this off, and calls `Cache::confirm_async`.
+  bool confirm_writes = false;
 };
 
 /// Options of a single fetch.

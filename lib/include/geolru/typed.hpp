@@ -19,6 +19,7 @@
 
 #include <geolru/cache.hpp>
 #include <geolru/codec.hpp>
+#include <geolru/typed_atomic.hpp>
 #include <geolru/typed_load.hpp>
 
 namespace geolru {
@@ -39,7 +40,7 @@ struct TypedEvent {
 /// and `Stats::decode_misses`, and not as a hit. Calls throw what those of Cache throw, and what the codec
 /// throws.
 template <typename T>
-class TypedCache {
+class TypedCache : public TypedAtomicCalls<T> {
   static_assert(std::movable<T>,
                 "geolru: TypedCache<T> needs a T that is movable, and not const or a reference");
   static_assert(
@@ -272,6 +273,8 @@ class TypedCache {
   }
 
  private:
+  friend class TypedAtomicCalls<T>;
+
   /// One call of `get_or_load_async`, which its callbacks share.
   struct AsyncLoad {
     static void start(const std::shared_ptr<AsyncLoad>& call, const Value* rejected) {

@@ -1,0 +1,249 @@
+// lib/atomic/cache_atomic.cpp – `touch`, confirmations and the atomic calls of a Cache; see geolru/cache.hpp.
+#include <algorithm>
+#include <new>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include <geolru/cache.hpp>
+
+#include "lib/atomic/operations.hpp"
+#include "lib/atomic/running.hpp"
+#include "lib/cache_impl.hpp"
+
+namespace geolru {
+namespace {
+
+using Action = crdt::Operation::Action;
+using Condition = crdt::Operation::Condition;
+
+crdt::Ms checked_ttl(const char* call, crdt::Ms ttl, const crdt::Store& store) {
+  if (ttl > crdt::Ms::zero()) return std::min(ttl, store.options().max_ttl);
+  throw std::invalid_argument{std::string{"geolru: the TTL of "} + call + " is " +
+                              std::to_string(ttl.count()) + " ms; make it positive, or erase the key"};
+}
+
+gossip::CallRequest add_request(AtomicCalls& calls, std::string_view key, std::string_view value,
+                                const AtomicOptions& options) {
+  return calls.prepare({.key = key, .condition = Condition::absent, .action = Action::set, .value = value},
+                       options);
+}
+
+gossip::CallRequest take_request(AtomicCalls& calls, std::string_view key, const AtomicOptions& options) {
+  return calls.prepare({.key = key, .condition = Condition::present, .action = Action::erase}, options);
+}
+
+gossip::CallRequest increment_request(AtomicCalls& calls, std::string_view key, std::int64_t amount,
+                                      const AtomicOptions& options) {
+  return calls.prepare({.key = key, .action = Action::increment, .amount = amount, .keeps_expiry = true},
+                       options);
+}
+
+gossip::CallRequest expire_request(AtomicCalls& calls, std::string_view key, crdt::Ms ttl,
+                                   const AtomicOptions& options) {
+  gossip::CallRequest request = calls.prepare({.key = key, .action = Action::expire}, options);
+  request.operation.ttl = checked_ttl("expire", ttl, calls.cache().store);
+  return request;
+}
+
+gossip::CallRequest modify_request(AtomicCalls& calls, std::string_view key, const AtomicOptions& options) {
+  return calls.prepare({.key = key, .keeps_expiry = options.set.keep_ttl}, options);
+}
+
+gossip::CallRequest swap_request(AtomicCalls& calls, std::string_view key,
+                                 const std::optional<FetchedEntry>& seen, const EntryChange& change,
+                                 const AtomicOptions& options) {
+  static_assert(static_cast<int>(EntryChange::Kind::erase) == static_cast<int>(Action::erase));
+  const crdt::Block* const entry = seen ? seen->block.get() : nullptr;
+  if (seen && (entry == nullptr || !entry->has_key(key)))
+    throw std::invalid_argument{"geolru: swap was given an entry that the cache did not return for this key"};
+  gossip::CallRequest request = calls.prepare({.key = key,
+                                               .condition = Condition::unchanged,
+                                               .action = static_cast<Action>(change.kind),
+                                               .seen = crdt::identify_entry(entry),
+                                               .value = change.value,
+                                               .keeps_expiry = change.keeps_ttl},
+                                              options);
+  // An absent key has no expiry to change, and `declined` must mean a conflict.
+  if (!seen && change.kind == EntryChange::Kind::expire) request.operation.action = Action::keep;
+  if (change.turn != 0) request.id = gossip::CallId{change.turn};
+  request.copy = crdt::BlockRef::share(entry);
+  return request;
+}
+
+Decided::Outcome outcome_of(const gossip::Decision& decision) {
+  switch (decision.outcome) {
+    case gossip::Decision::Outcome::written:
+      return Decided::Outcome::written;
+    case gossip::Decision::Outcome::unreachable:
+      return Decided::Outcome::unreachable;
+    case gossip::Decision::Outcome::unknown:
+      return Decided::Outcome::unknown;
+    default:
+      return Decided::Outcome::declined;
+  }
+}
+
+}  // namespace
+
+Decided Cache::Impl::to_decided(const gossip::Decision& decision) {
+  Decided decided{.outcome = outcome_of(decision), .token = token_of(decision.stamp)};
+  if (const crdt::BlockRef& block = decision.taken ? decision.taken : decision.entry)
+    decided.value.emplace(*block, block->value());
+  return decided;
+}
+
+Swapped Cache::Impl::to_swapped(gossip::Decision decision) {
+  Swapped swapped{.outcome = outcome_of(decision), .token = token_of(decision.stamp)};
+  if (decision.outcome == gossip::Decision::Outcome::kept) swapped.outcome = Decided::Outcome::written;
+  if (decision.outcome == gossip::Decision::Outcome::conflict && !decision.was_alone)
+    swapped.turn = static_cast<std::uint64_t>(decision.id);
+  try {
+    swapped.entry = to_entry(std::move(decision.entry));
+  } catch (const std::bad_alloc&) {
+    swapped.outcome = Decided::Outcome::unknown;
+  }
+  return swapped;
+}
+
+void Cache::Impl::ask_async(const gossip::CallRequest& request, DecidedCallback done) {
+  auto finish = [then = std::move(done)](const gossip::Decision& decision) {
+    deliver(then, to_decided(decision));
+  };
+  run_async<Asking>(async.callbacks(), atomic_calls, std::move(finish), request);
+}
+
+// -- Sliding expiry ----------------------------------------------------------------------------------
+
+std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std::chrono::milliseconds ttl,
+                                                      TouchOptions options) {
+  Impl& cache = impl();
+  ttl = checked_ttl("touch", ttl, cache.store);
+  if (!(options.slack >= 0 && options.slack <= 1)) {
+    throw std::invalid_argument{"geolru: TouchOptions::slack is " + std::to_string(options.slack) +
+                                "; set it to a share of the TTL, from 0 to 1"};
+  }
+  const crdt::BlockRef held = cache.store.get_held(key, cache.clock.now());  // Records the use.
+  if (!held) {
+    cache.peers.fetch_in_background(key);
+    return std::nullopt;
+  }
+  const WriteThrottle::Permit permit{cache.throttle, held->content().size()};
+  const crdt::Operation operation{.key = key,
+                                  .action = Action::expire,
+                                  .ttl = ttl,
+                                  .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none};
+  const crdt::Executed executed = cache.atomic_calls.execute_here(
+      operation, {.copy = held.get(), .slack = std::chrono::floor<crdt::Ms>(options.slack * ttl)});
+  if (!executed.entry) return std::nullopt;
+  return std::max(executed.entry->fresh_until() - cache.store.clock().now(cache.clock.now()), crdt::Ms{1});
+}
+
+// -- Confirmations -----------------------------------------------------------------------------------
+
+bool Cache::Impl::confirm(WriteToken token) {
+  return run_blocking<Confirming>(atomic_calls, stamp_of(token));
+}
+
+bool Cache::confirm(WriteToken token) { return impl().confirm(token); }
+
+void Cache::confirm_async(WriteToken token, ConfirmCallback done) {
+  Impl& cache = impl();
+  if (cache.loop.is_alone()) return deliver(done, true);
+  auto finish = [then = std::move(done)](bool is_everywhere) { deliver(then, is_everywhere); };
+  run_async<Confirming>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
+                        Impl::stamp_of(token));
+}
+
+// -- Atomic calls ------------------------------------------------------------------------------------
+
+Decided Cache::add(std::string_view key, std::string_view value, const AtomicOptions& options) {
+  AtomicCalls& calls = impl().atomic_calls;
+  return Impl::to_decided(run_blocking<Asking>(calls, add_request(calls, key, value, options)));
+}
+
+Decided Cache::take(std::string_view key, const AtomicOptions& options) {
+  AtomicCalls& calls = impl().atomic_calls;
+  return Impl::to_decided(run_blocking<Asking>(calls, take_request(calls, key, options)));
+}
+
+Decided Cache::increment(std::string_view key, std::int64_t amount, const AtomicOptions& options) {
+  AtomicCalls& calls = impl().atomic_calls;
+  return Impl::to_decided(run_blocking<Asking>(calls, increment_request(calls, key, amount, options)));
+}
+
+Decided Cache::expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options) {
+  AtomicCalls& calls = impl().atomic_calls;
+  return Impl::to_decided(run_blocking<Asking>(calls, expire_request(calls, key, ttl, options)));
+}
+
+Decided Cache::modify_with(std::string_view key, ValueChange change, const AtomicOptions& options) {
+  AtomicCalls& calls = impl().atomic_calls;
+  const auto [decision, error] =
+      run_blocking<Modifying>(calls, modify_request(calls, key, options), std::move(change));
+  if (error) std::rethrow_exception(error);
+  return Impl::to_decided(decision);
+}
+
+Swapped Cache::swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
+                    const AtomicOptions& options) {
+  AtomicCalls& calls = impl().atomic_calls;
+  return impl().to_swapped(run_blocking<Asking>(calls, swap_request(calls, key, seen, change, options)));
+}
+
+std::optional<std::int64_t> Cache::count(std::string_view name, std::int64_t amount,
+                                         std::chrono::milliseconds window, const AtomicOptions& options) {
+  return run_blocking<Counting>(impl().atomic_calls, name, amount, window, options);
+}
+
+void Cache::add_async(std::string_view key, std::string_view value, DecidedCallback done,
+                      const AtomicOptions& options) {
+  impl().ask_async(add_request(impl().atomic_calls, key, value, options), std::move(done));
+}
+
+void Cache::take_async(std::string_view key, DecidedCallback done, const AtomicOptions& options) {
+  impl().ask_async(take_request(impl().atomic_calls, key, options), std::move(done));
+}
+
+void Cache::increment_async(std::string_view key, std::int64_t amount, DecidedCallback done,
+                            const AtomicOptions& options) {
+  impl().ask_async(increment_request(impl().atomic_calls, key, amount, options), std::move(done));
+}
+
+void Cache::expire_async(std::string_view key, std::chrono::milliseconds ttl, DecidedCallback done,
+                         const AtomicOptions& options) {
+  impl().ask_async(expire_request(impl().atomic_calls, key, ttl, options), std::move(done));
+}
+
+void Cache::modify_async(std::string_view key, ValueChange change, DecidedCallback done,
+                         const AtomicOptions& options) {
+  Impl& cache = impl();
+  if (!change) throw std::invalid_argument{"geolru: modify_async was given an empty function"};
+  auto finish = [then = std::move(done)](const Modifying::Result& result) {
+    Decided decided = Impl::to_decided(result.decision);
+    if ((decided.error = result.error)) decided.outcome = Decided::Outcome::declined;
+    deliver(then, std::move(decided));
+  };
+  run_async<Modifying>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
+                       modify_request(cache.atomic_calls, key, options), std::move(change));
+}
+
+void Cache::swap_async(std::string_view key, const std::optional<FetchedEntry>& seen,
+                       const EntryChange& change, SwappedCallback done, const AtomicOptions& options) {
+  Impl& cache = impl();
+  auto finish = [&cache, then = std::move(done)](gossip::Decision decision) {
+    deliver(then, cache.to_swapped(std::move(decision)));
+  };
+  run_async<Asking>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
+                    swap_request(cache.atomic_calls, key, seen, change, options));
+}
+
+void Cache::count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
+                        CountCallback done, const AtomicOptions& options) {
+  Impl& cache = impl();
+  auto finish = [then = std::move(done)](std::optional<std::int64_t> sum) { deliver(then, sum); };
+  run_async<Counting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish), name, amount, window,
+                      options);
+}
+
+}  // namespace geolru

@@ -1,0 +1,204 @@
+#include "lib/atomic/operations.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <utility>
+
+#include "lib/load/key_load.hpp"
+
+namespace geolru {
+namespace {
+
+using Outcome = gossip::Decision::Outcome;
+
+/// The engine ends every call by itself. A caller gives up this much later than its timeout in case a failed
+/// allocation has lost the result.
+constexpr crdt::Ms result_lost_after{60'000};
+constexpr std::string_view cell_prefix{"\0count\0", 7};
+
+static_assert(static_cast<int>(crdt::Executed::Outcome::conflict) == static_cast<int>(Outcome::conflict));
+
+}  // namespace
+
+// -- Asking ------------------------------------------------------------------------------------------
+
+Poll Asking::poll(Waker& waker) {
+  if (!wait_) {
+    request_.operation = operation_.view();
+    const WriteThrottle::Permit permit{calls_.cache().throttle, operation_.bytes()};
+    if (calls_.is_local()) {
+      decide_here();
+      return finished;
+    }
+    wait_.emplace(calls_.decisions_, request_.id, waker);
+    decision_.outcome = Outcome::unknown;
+    if (std::optional<gossip::Decision> decision = calls_.cache().loop.decide(request_)) {
+      decision_ = *std::move(decision);
+      return finished;
+    }
+    deadline_ = deadline_after(request_.terms.timeout + result_lost_after);
+  }
+  if (wait_->is_pending() && gossip::steady_now() < deadline_) return deadline_;
+  if (std::optional<gossip::Decision> decision = wait_->take_answer()) {
+    decision_ = *std::move(decision);
+  } else if (request_.terms.alone_if_unreachable) {
+    decide_here();
+  }
+  return finished;
+}
+
+void Asking::decide_here() {
+  crdt::Executed executed = calls_.execute_here(request_.operation, {.copy = request_.copy.get()});
+  decision_ = {.id = request_.id,
+               .outcome = static_cast<Outcome>(executed.outcome),
+               .entry = std::move(executed.entry),
+               .taken = std::move(executed.taken),
+               .was_alone = true};
+  if (decision_.outcome == Outcome::written) decision_.stamp = executed.meta->stamp;
+}
+
+// -- Modifying ---------------------------------------------------------------------------------------
+
+Modifying::Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change)
+    : calls_{calls}, key_{request.operation.key}, request_{request}, change_{std::move(change)} {
+  request_.operation.key = key_;
+  request_.operation.condition = crdt::Operation::Condition::unchanged;
+  request_.copy = calls.cache().store.get_unused(key_, calls.cache().clock.now());
+}
+
+Poll Modifying::poll(Waker& waker) {
+  for (;;) {
+    if (!asking_) attempt();
+    if (const Poll until = asking_->poll(waker)) return until;
+    last_ = asking_->result();
+    asking_.reset();
+    if (last_.outcome != Outcome::conflict) return finished;
+    request_.copy = std::move(last_.entry);
+    request_.terms.is_alone = last_.was_alone;
+    last_.outcome = Outcome::unreachable;
+  }
+}
+
+/// An exception of the change counts like "leave the key alone". So it ends the call only if the value that
+/// caused it was current, and it releases the key's reservation.
+void Modifying::attempt() {
+  const crdt::Block* const seen = request_.copy.get();
+  std::optional<std::string> value;
+  error_ = nullptr;
+  try {
+    value = change_(seen != nullptr ? std::optional{seen->value()} : std::nullopt);
+    if (value) calls_.check_value(value->size(), request_.terms);
+  } catch (...) {
+    if (is_thread_ending()) throw;
+    error_ = current_error();
+    value.reset();
+  }
+  if (calls_.home().is_inherited()) refuse_inherited();
+  crdt::Operation& operation = request_.operation;
+  operation.seen = crdt::identify_entry(seen);
+  operation.action = value ? crdt::Operation::Action::amend : crdt::Operation::Action::keep;
+  operation.value = value ? std::string_view{*value} : std::string_view{};
+  asking_.emplace(calls_, request_);
+}
+
+// -- Counting ----------------------------------------------------------------------------------------
+
+bool is_counter_cell(std::string_view key) { return key.starts_with(cell_prefix); }
+
+Counting::Counting(AtomicCalls& calls, std::string_view name, std::int64_t amount, crdt::Ms window,
+                   const AtomicOptions& options)
+    : calls_{calls} {
+  const AtomicCalls::Parts& cache = calls.cache();
+  const crdt::StoreOptions& rules = cache.store.options();
+  if (window <= crdt::Ms::zero() || window > rules.max_ttl) {
+    throw std::invalid_argument{"geolru: the window of a count is " + std::to_string(window.count()) +
+                                " ms; make it positive and at most Options::max_ttl, which is " +
+                                std::to_string(rules.max_ttl.count()) + " ms"};
+  }
+  const crdt::Ms now = cache.store.clock().now(cache.clock.now()).time_since_epoch();
+  const std::string window_name = std::to_string(window.count()) + ':' + std::to_string(now / window) + ':';
+  const auto cell_of = [&](std::string_view region) {
+    return std::string{cell_prefix}.append(window_name).append(region).append(1, '\0').append(name);
+  };
+
+  const std::string key = cell_of(cache.region);
+  using Action = crdt::Operation::Action;
+  gossip::CallRequest request = calls.prepare(
+      {.key = key, .action = amount == 0 ? Action::keep : Action::increment, .amount = amount}, options);
+  // A node whose clock is behind still reads the cell for up to max_drift after the window.
+  request.operation.ttl = std::min(window - now % window + rules.max_drift, rules.max_ttl);
+  request.operation.keeps_expiry = true;
+  request.operation.entry = {};
+  request.operation.entry.tags.add(cache.store.tag(name));
+  request.terms.reach = gossip::Reach::region;
+  request.terms.confirms = false;  // Every reader in the region asks the decider.
+  own_.emplace(calls, request);
+
+  if (!rules.replicated) return;
+  cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now at) {
+    for (const std::string& region : engine.other_regions(at)) other_keys_.push_back(cell_of(region));
+  });
+}
+
+Poll Counting::poll(Waker& waker) {
+  const Poll own_until = has_own_ ? finished : own_->poll(waker);
+  has_own_ = !own_until;
+  if (!std::exchange(has_begun_, true)) read_others(waker);
+  const Poll others_until = fetching_ ? fetching_->poll() : finished;
+  if (own_until || others_until)
+    return std::min(own_until.value_or(no_deadline), others_until.value_or(no_deadline));
+  add_up();
+  return finished;
+}
+
+/// Reads the cells that this node holds, and asks its neighbours for the others.
+void Counting::read_others(Waker& waker) {
+  const AtomicCalls::Parts& cache = calls_.cache();
+  other_values_.resize(other_keys_.size());
+  std::vector<Miss> misses;
+  for (std::size_t i = 0; i < other_keys_.size(); ++i) {
+    const Miss miss{.key = other_keys_[i], .value = &other_values_[i], .options = {.reach = Reach::region}};
+    if (const crdt::BlockRef cell = cache.store.get_held(miss.key, cache.clock.now())) {
+      miss.fill(*cell);
+    } else {
+      misses.push_back(miss);
+    }
+  }
+  if (!misses.empty()) fetching_.emplace(cache.peers, misses, Fetching::Then::returns, waker);
+}
+
+void Counting::add_up() {
+  const gossip::Decision own = own_->result();
+  if (own.outcome != Outcome::written && own.outcome != Outcome::kept) return;
+  std::int64_t sum = own.entry ? crdt::parse_decimal(own.entry->value()).value_or(0) : 0;
+  for (std::size_t i = 0; i < other_keys_.size(); ++i) {
+    // If this region has evicted another region's cell, a later call finds it again.
+    if (!other_values_[i]) calls_.cache().peers.fetch_in_background(other_keys_[i]);
+    const std::int64_t cell =
+        other_values_[i] ? crdt::parse_decimal(other_values_[i]->view()).value_or(0) : 0;
+    if (__builtin_add_overflow(sum, cell, &sum)) return;
+  }
+  sum_ = sum;
+}
+
+// -- Confirming --------------------------------------------------------------------------------------
+
+Poll Confirming::poll(Waker& waker) {
+  if (!wait_) {
+    gossip::Loop& loop = calls_.cache().loop;
+    is_everywhere_ = write_.hlc.is_zero() || calls_.is_local() || loop.is_alone();
+    if (is_everywhere_) return finished;
+    const gossip::CallId id = calls_.next_id();
+    wait_.emplace(calls_.confirmations_, id, waker);
+    if (const std::optional<bool> result = loop.confirm(id, write_)) {
+      is_everywhere_ = *result;
+      return finished;
+    }
+    deadline_ = deadline_after(2 * calls_.defaults_.timeout + result_lost_after);
+  }
+  if (wait_->is_pending() && gossip::steady_now() < deadline_) return deadline_;
+  is_everywhere_ = wait_->take_answer().value_or(gossip::Confirmed{}).is_everywhere;
+  return finished;
+}
+
+}  // namespace geolru

@@ -1,0 +1,113 @@
+// lib/atomic/operations.hpp – the atomic calls and confirmations as polled operations (see wakeup.hpp). Each is
+// used by one thread at a time.
+//
+// An operation's `result` may be taken before it has finished, and then says that no answer came.
+#pragma once
+
+#include <cstdint>
+#include <exception>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/atomic/atomic_calls.hpp"
+#include "lib/load/fetching.hpp"
+
+namespace geolru {
+
+/// One request to a key's decider.
+class Asking {
+ public:
+  using Result = gossip::Decision;
+
+  Asking(AtomicCalls& calls, const gossip::CallRequest& request)
+      : calls_{calls}, request_{request}, operation_{request.operation} {}
+
+  [[nodiscard]] Poll poll(Waker& waker);
+  [[nodiscard]] Result result() { return std::move(decision_); }
+
+ private:
+  void decide_here();
+
+  AtomicCalls& calls_;
+  gossip::CallRequest request_;
+  gossip::OwnedOperation operation_;
+  gossip::Decision decision_;
+  std::optional<Waits<gossip::CallId, gossip::Decision>::Wait> wait_;
+  gossip::SteadyMs deadline_{};
+};
+
+/// Computes a key's new value from the present one, and swaps it in. Repeats that after each conflict.
+class Modifying {
+ public:
+  struct Result {
+    gossip::Decision decision;
+    std::exception_ptr error = nullptr;
+  };
+
+  /// `request` has the key and the terms of the write.
+  Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change);
+
+  [[nodiscard]] Poll poll(Waker& waker);
+  [[nodiscard]] Result result() { return {asking_ ? asking_->result() : std::move(last_), error_}; }
+
+ private:
+  void attempt();
+
+  AtomicCalls& calls_;
+  const std::string key_;
+  gossip::CallRequest request_;  // Its `copy` is the entry from which the next value is computed.
+  ValueChange change_;
+  std::optional<Asking> asking_;
+  gossip::Decision last_;
+  std::exception_ptr error_;
+};
+
+/// Adds to this region's cell of a counter, and reads the cells of the other regions meanwhile.
+class Counting {
+ public:
+  using Result = std::optional<std::int64_t>;
+
+  /// Throws std::invalid_argument for a bad window or bad options, and std::length_error for a long name.
+  Counting(AtomicCalls& calls, std::string_view name, std::int64_t amount, crdt::Ms window,
+           const AtomicOptions& options);
+
+  [[nodiscard]] Poll poll(Waker& waker);
+  [[nodiscard]] Result result() const { return sum_; }
+
+ private:
+  void read_others(Waker& waker);
+  void add_up();
+
+  AtomicCalls& calls_;
+  std::optional<Asking> own_;
+  bool has_own_ = false;
+  std::vector<std::string> other_keys_;
+  std::vector<std::optional<Value>> other_values_;
+  std::optional<Fetching> fetching_;
+  bool has_begun_ = false;
+  Result sum_;
+};
+
+/// Returns whether a key is that of a counter's cell, which listings leave out.
+[[nodiscard]] bool is_counter_cell(std::string_view key);
+
+/// Waits until the neighbours have applied a write.
+class Confirming {
+ public:
+  using Result = bool;
+
+  Confirming(AtomicCalls& calls, const crdt::Stamp& write) : calls_{calls}, write_{write} {}
+
+  [[nodiscard]] Poll poll(Waker& waker);
+  [[nodiscard]] Result result() const { return is_everywhere_; }
+
+ private:
+  AtomicCalls& calls_;
+  const crdt::Stamp write_;
+  bool is_everywhere_ = false;
+  std::optional<Waits<gossip::CallId, gossip::Confirmed>::Wait> wait_;
+  gossip::SteadyMs deadline_{};
+};
+
+}  // namespace geolru

@@ -1,0 +1,68 @@
+// lib/atomic/running.hpp – runs the operations of operations.hpp to their end, on the calling thread or as jobs
+// of the callback thread.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "lib/atomic/atomic_calls.hpp"
+#include "lib/load/async_calls.hpp"
+
+namespace geolru {
+
+template <typename Operation, typename... Arguments>
+typename Operation::Result run_blocking(AtomicCalls& calls, Arguments&&... arguments) {
+  Sleeper sleeper;  // Declared first, because the operation's waits refer to it.
+  Operation operation{calls, std::forward<Arguments>(arguments)...};
+  sleeper.block_on([&] { return operation.poll(sleeper); });
+  return operation.result();
+}
+
+/// Passes an operation's result to `Finish`, after it has released everything of the cache.
+template <typename Operation, typename Finish>
+class AtomicJob final : public Scheduler::Job {
+ public:
+  template <typename... Arguments>
+  AtomicJob(Scheduler& scheduler, AtomicCalls& calls, Finish finish, Arguments&&... arguments)
+      : Job{scheduler},
+        calls_{calls},
+        finish_{std::move(finish)},
+        operation_{std::in_place, calls, std::forward<Arguments>(arguments)...} {}
+
+ private:
+  Poll poll(bool is_cancelled) override {
+    try {
+      if (const Poll until = is_cancelled ? finished : advance()) return until;
+    } catch (...) {  // Without memory or a thread, the result says that no answer came.
+      if (is_thread_ending()) throw;
+    }
+    if (is_inherited()) return finished;
+    typename Operation::Result result = operation_->result();
+    operation_.reset();
+    turn_.reset();
+    finish_(std::move(result));
+    return finished;
+  }
+
+  Poll advance() {
+    if (!turn_) turn_.emplace(calls_.turns(), 1, *this);
+    const Poll until = turn_->is_granted() ? operation_->poll(*this) : no_deadline;
+    if (until) require_thread();
+    return until;
+  }
+
+  AtomicCalls& calls_;
+  Finish finish_;
+  std::optional<Turns::Turn> turn_;
+  std::optional<Operation> operation_;
+};
+
+/// `finish` must not throw. It runs before the call returns if the operation does not have to wait.
+template <typename Operation, typename Finish, typename... Arguments>
+void run_async(Scheduler& scheduler, AtomicCalls& calls, Finish finish, Arguments&&... arguments) {
+  scheduler.start_here(std::make_shared<AtomicJob<Operation, Finish>>(scheduler, calls, std::move(finish),
+                                                                      std::forward<Arguments>(arguments)...));
+}
+
+}  // namespace geolru

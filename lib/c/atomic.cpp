@@ -1,0 +1,235 @@
+// lib/c/atomic.cpp – the sliding expiry, confirmations, atomic calls and counters of <geolru.h>.
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "crdt/store/operation.hpp"
+#include "lib/c/handles.hpp"
+
+namespace geolru::c_api {
+namespace {
+
+AtomicOptions atomic_options_of(const geolru_atomic_options* options) {
+  if (options == nullptr) return {};
+  AtomicOptions converted{.set = options_of(options->entry),
+                          .alone_if_unreachable = options->alone_if_unreachable,
+                          .renews = options->renews};
+  if (options->timeout_ms != 0) converted.timeout = std::chrono::milliseconds{options->timeout_ms};
+  return converted;
+}
+
+geolru_status status_of_call(const Decided& decided) {
+  if (decided.error) return fail(decided.error);
+  if (decided.outcome == Decided::Outcome::unreachable)
+    return fail(GEOLRU_ERROR_UNREACHABLE, "geolru: no decider took the call in time, and nothing changed");
+  if (decided.outcome == Decided::Outcome::unknown)
+    return fail(GEOLRU_ERROR_UNKNOWN,
+                "geolru: the decider did not answer, so the call may have taken effect");
+  return decided ? GEOLRU_OK : GEOLRU_MISS;
+}
+
+geolru_status status_of_confirmation(bool is_everywhere) {
+  return is_everywhere ? GEOLRU_OK
+                       : fail(GEOLRU_ERROR_TIMEOUT, "geolru: a neighbour has not confirmed the write");
+}
+
+geolru_status status_of_count(std::optional<std::int64_t> sum) {
+  return sum ? GEOLRU_OK
+             : fail(GEOLRU_ERROR_UNKNOWN, "geolru: the decider did not answer, or the count overflows");
+}
+
+std::int64_t number_of(const Decided& decided) {
+  return decided && decided.value ? crdt::parse_decimal(decided.value->view()).value_or(0) : 0;
+}
+
+/// Runs an atomic call whose only result is a token.
+template <typename Call>
+geolru_status guarded_call(geolru_token* out, Call call) {
+  store_token({}, out);
+  return guarded([&] {
+    const Decided decided = call();
+    store_token(decided.token, out);
+    return status_of_call(decided);
+  });
+}
+
+DecidedCallback report_call(geolru_done done, void* context) {
+  required(done, "done");
+  return [done, context](Decided decided) {
+    const geolru_value handle{std::move(decided.value).value_or(Value{})};
+    const geolru_status status = status_of_call(decided);
+    done(context, status, status == GEOLRU_OK ? &handle : nullptr);
+  };
+}
+
+ValueChange change_by(geolru_updater updater, void* context) {
+  required(updater, "updater");
+  return [updater, context](std::optional<std::string_view> held) -> std::optional<std::string> {
+    const geolru_bytes current{held ? held->data() : nullptr, held ? held->size() : 0};
+    auto produced =
+        produce([&](geolru_result* result) { return updater(context, held ? &current : nullptr, result); });
+    if (!produced) return std::nullopt;
+    return std::move(produced->value);
+  };
+}
+
+}  // namespace
+}  // namespace geolru::c_api
+
+geolru_status geolru_touch(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
+                           const geolru_touch_options* options, int64_t* out_ms) {
+  if (out_ms != nullptr) *out_ms = 0;
+  return c_api::guarded([&] {
+    const auto left = c_api::cache_of(cache).touch(
+        c_api::bytes_of(key, key_size, "key"), std::chrono::milliseconds{ttl_ms},
+        options != nullptr ? geolru::TouchOptions{options->slack, options->renews} : geolru::TouchOptions{});
+    if (left && out_ms != nullptr) *out_ms = left->count();
+    return left ? GEOLRU_OK : GEOLRU_MISS;
+  });
+}
+
+geolru_status geolru_confirm(geolru_cache* cache, geolru_token token) {
+  return c_api::guarded(
+      [&] { return c_api::status_of_confirmation(c_api::cache_of(cache).confirm(c_api::token_of(token))); });
+}
+
+geolru_status geolru_confirm_async(geolru_cache* cache, geolru_token token, geolru_done done, void* context) {
+  return c_api::guarded([&] {
+    c_api::required(done, "done");
+    c_api::cache_of(cache).confirm_async(c_api::token_of(token), [done, context](bool is_everywhere) {
+      done(context, c_api::status_of_confirmation(is_everywhere), nullptr);
+    });
+  });
+}
+
+geolru_status geolru_add(geolru_cache* cache, const char* key, size_t key_size, const char* value,
+                         size_t value_size, const geolru_atomic_options* options, geolru_token* out) {
+  return c_api::guarded_call(out, [&] {
+    return c_api::cache_of(cache).add(c_api::bytes_of(key, key_size, "key"),
+                                      c_api::bytes_of(value, value_size, "value"),
+                                      c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_take(geolru_cache* cache, const char* key, size_t key_size,
+                          const geolru_atomic_options* options, geolru_value** out) {
+  if (out != nullptr) *out = nullptr;
+  return c_api::guarded([&] {
+    auto handle = std::make_unique<geolru_value>();  // Allocated first, so that a taken value cannot be lost.
+    geolru::Decided decided =
+        c_api::cache_of(cache).take(c_api::bytes_of(key, key_size, "key"), c_api::atomic_options_of(options));
+    if (decided && decided.value && out != nullptr) {
+      handle->value = *std::move(decided.value);
+      *out = handle.release();
+    }
+    return c_api::status_of_call(decided);
+  });
+}
+
+geolru_status geolru_increment(geolru_cache* cache, const char* key, size_t key_size, int64_t amount,
+                               const geolru_atomic_options* options, int64_t* out) {
+  if (out != nullptr) *out = 0;
+  return c_api::guarded([&] {
+    const geolru::Decided decided = c_api::cache_of(cache).increment(
+        c_api::bytes_of(key, key_size, "key"), amount, c_api::atomic_options_of(options));
+    if (out != nullptr) *out = c_api::number_of(decided);
+    return c_api::status_of_call(decided);
+  });
+}
+
+geolru_status geolru_expire(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
+                            const geolru_atomic_options* options, geolru_token* out) {
+  return c_api::guarded_call(out, [&] {
+    return c_api::cache_of(cache).expire(c_api::bytes_of(key, key_size, "key"),
+                                         std::chrono::milliseconds{ttl_ms},
+                                         c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_modify(geolru_cache* cache, const char* key, size_t key_size, geolru_updater updater,
+                            void* context, const geolru_atomic_options* options, geolru_token* out) {
+  return c_api::guarded_call(out, [&] {
+    return c_api::cache_of(cache).modify(c_api::bytes_of(key, key_size, "key"),
+                                         c_api::change_by(updater, context),
+                                         c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_count(geolru_cache* cache, const char* name, size_t name_size, int64_t amount,
+                           int64_t window_ms, const geolru_atomic_options* options, int64_t* out) {
+  if (out != nullptr) *out = 0;
+  return c_api::guarded([&] {
+    const auto sum =
+        c_api::cache_of(cache).count(c_api::bytes_of(name, name_size, "name"), amount,
+                                     std::chrono::milliseconds{window_ms}, c_api::atomic_options_of(options));
+    if (out != nullptr) *out = sum.value_or(0);
+    return c_api::status_of_count(sum);
+  });
+}
+
+geolru_status geolru_add_async(geolru_cache* cache, const char* key, size_t key_size, const char* value,
+                               size_t value_size, const geolru_atomic_options* options, geolru_done done,
+                               void* context) {
+  return c_api::guarded([&] {
+    c_api::cache_of(cache).add_async(c_api::bytes_of(key, key_size, "key"),
+                                     c_api::bytes_of(value, value_size, "value"),
+                                     c_api::report_call(done, context), c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_take_async(geolru_cache* cache, const char* key, size_t key_size,
+                                const geolru_atomic_options* options, geolru_done done, void* context) {
+  return c_api::guarded([&] {
+    c_api::cache_of(cache).take_async(c_api::bytes_of(key, key_size, "key"),
+                                      c_api::report_call(done, context), c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_expire_async(geolru_cache* cache, const char* key, size_t key_size, int64_t ttl_ms,
+                                  const geolru_atomic_options* options, geolru_done done, void* context) {
+  return c_api::guarded([&] {
+    c_api::cache_of(cache).expire_async(c_api::bytes_of(key, key_size, "key"),
+                                        std::chrono::milliseconds{ttl_ms}, c_api::report_call(done, context),
+                                        c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_modify_async(geolru_cache* cache, const char* key, size_t key_size,
+                                  geolru_updater updater, const geolru_atomic_options* options,
+                                  geolru_done done, void* context) {
+  return c_api::guarded([&] {
+    c_api::cache_of(cache).modify_async(c_api::bytes_of(key, key_size, "key"),
+                                        c_api::change_by(updater, context), c_api::report_call(done, context),
+                                        c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_increment_async(geolru_cache* cache, const char* key, size_t key_size, int64_t amount,
+                                     const geolru_atomic_options* options, geolru_number_done done,
+                                     void* context) {
+  return c_api::guarded([&] {
+    c_api::required(done, "done");
+    const auto report = [done, context](const geolru::Decided& decided) {
+      done(context, c_api::status_of_call(decided), c_api::number_of(decided));
+    };
+    c_api::cache_of(cache).increment_async(c_api::bytes_of(key, key_size, "key"), amount, report,
+                                           c_api::atomic_options_of(options));
+  });
+}
+
+geolru_status geolru_count_async(geolru_cache* cache, const char* name, size_t name_size, int64_t amount,
+                                 int64_t window_ms, const geolru_atomic_options* options,
+                                 geolru_number_done done, void* context) {
+  return c_api::guarded([&] {
+    c_api::required(done, "done");
+    const auto report = [done, context](std::optional<std::int64_t> sum) {
+      done(context, c_api::status_of_count(sum), sum.value_or(0));
+    };
+    c_api::cache_of(cache).count_async(c_api::bytes_of(name, name_size, "name"), amount,
+                                       std::chrono::milliseconds{window_ms}, report,
+                                       c_api::atomic_options_of(options));
+  });
+}

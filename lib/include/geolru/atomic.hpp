@@ -1,0 +1,125 @@
+// geolru/atomic.hpp – the options and results of `Cache::touch`, of confirmed writes, and of the calls that
+// are atomic within a region: `add`, `take`, `increment`, `expire`, `modify`, `swap` and `count`.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <exception>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <geolru/async.hpp>
+#include <geolru/entry.hpp>
+#include <geolru/options.hpp>
+#include <geolru/value.hpp>
+#include <geolru/write_token.hpp>
+
+namespace geolru {
+
+/// The options of `Cache::touch`.
+struct TouchOptions {
+  /// The call writes nothing if it would add less than this share of the TTL, so that a busy session is
+  /// seldom replicated. From 0 to 1.
+  double slack = 1.0 / 16;
+
+  /// Without this, an entry ends at most `Options::max_ttl` after its value was set. With it, the entry can
+  /// always reach `max_ttl` / 2 from now. The price is that the call may undo an erase which takes longer than
+  /// `max_ttl` / 2 to arrive, as in a long partition.
+  bool renews = false;
+};
+
+/// The options of the atomic calls.
+struct AtomicOptions {
+  /// The TTL and tags of an entry that the call creates. `reach` applies if the value must be fetched first.
+  SetOptions set = {};
+
+  /// How long the call waits for the key's decider. A fetch of the value, and the wait behind other calls on
+  /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero.
+  std::optional<std::chrono::milliseconds> timeout = std::nullopt;
+
+  /// If no decider answers in time, or the value has more than 256 KiB, this node decides by itself. The call
+  /// then always has a result, but is atomic on this node only, and may take effect twice if only the answer
+  /// was lost.
+  bool alone_if_unreachable = false;
+
+  /// See `TouchOptions::renews`.
+  bool renews = false;
+
+  /// Like `renews`, for callers that must get nearly any TTL that they ask for. The entry can reach 15/16 of
+  /// `max_ttl` from now, and the call may undo an erase that takes longer than `max_ttl` / 16 to arrive. A TTL
+  /// of up to `Options::max_drift`, which otherwise cannot be lengthened, is lengthened by an ordinary `set`.
+  bool renews_fully = false;
+
+  /// This node decides at once, so the call is atomic on this node only.
+  bool alone = false;
+
+  /// The caller has just fetched the key with `FetchOptions::rewrites`. If this node has no value, the call
+  /// does not look for the same version again.
+  bool has_fetched = false;
+
+  /// Whether a call that writes waits until every live neighbour has applied the write. Unset:
+  /// `Options::confirm_writes`.
+  std::optional<bool> confirm = std::nullopt;
+};
+
+/// The result of an atomic call.
+struct Decided {
+  enum class Outcome : std::uint8_t {
+    written,      ///< The call took effect.
+    declined,     ///< The key's state ruled the call out, and nothing changed.
+    unreachable,  ///< No decider took the call, and nothing changed.
+    unknown,      ///< The decider did not answer. The call may have taken effect, or may still do so.
+  };
+  Outcome outcome = Outcome::unreachable;
+  std::optional<Value> value = std::nullopt;  ///< The value that was written, found or taken.
+  WriteToken token = {};                      ///< Names the write, which the decider made.
+  /// For `Cache::modify_async`: the exception that ended the call. The outcome is then `declined`.
+  std::exception_ptr error = nullptr;
+
+  explicit operator bool() const { return outcome == Outcome::written; }
+};
+
+/// What `Cache::swap` does to a key that still has the entry which the caller saw.
+struct EntryChange {
+  enum class Kind : std::uint8_t {
+    keep,    ///< Nothing. The result only tells whether the entry is still current.
+    expire,  ///< Gives the entry the TTL of `AtomicOptions::set`, like `Cache::expire`.
+    /// Changes the value, like `Cache::modify`: the entry keeps its tags, and loses to a concurrent set or
+    /// erase. For an absent key it is the same as `set`.
+    amend,
+    set,  ///< Writes a new entry, like `Cache::set`. With `keeps_ttl`, it has the tags of the old one.
+    erase,
+  };
+  Kind kind = Kind::keep;
+  std::string_view value = {};  ///< Copied before the call returns.
+  /// For `amend` and `set` of an existing entry: the expiry stays. Otherwise `AtomicOptions::set` decides.
+  bool keeps_ttl = true;
+  /// When a swap is repeated after a conflict: the `Swapped::turn` of that conflict.
+  std::uint64_t turn = 0;
+};
+
+/// The result of `Cache::swap`.
+struct Swapped {
+  /// `written` if the entry was still current, also for `EntryChange::Kind::keep`. `declined` is a conflict.
+  Decided::Outcome outcome = Decided::Outcome::unreachable;
+  std::optional<FetchedEntry> entry = std::nullopt;  ///< The key's entry after the call, if it has one.
+  WriteToken token = {};                             ///< Names the write, if there was one.
+  /// After a conflict, the decider holds other calls on the key back for up to 50 ms, until a swap with this
+  /// `EntryChange::turn` arrives. So no caller starves.
+  std::uint64_t turn = 0;
+};
+
+/// Receives true if every live neighbour has applied the write, and false if one was skipped.
+using ConfirmCallback = Callback<bool>;
+/// Receives the result of an asynchronous atomic call.
+using DecidedCallback = Callback<Decided>;
+/// Receives the result of `Cache::swap_async`.
+using SwappedCallback = Callback<Swapped>;
+/// Receives the result of `Cache::count_async`.
+using CountCallback = Callback<std::optional<std::int64_t>>;
+/// Returns the new value of a key from its present one, or nullopt to leave the key alone.
+using ValueChange = std::function<std::optional<std::string>(std::optional<std::string_view>)>;
+
+}  // namespace geolru

@@ -1,0 +1,34 @@
+// geolru/write_token.hpp – names a write, so that a caller can wait for it.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <geolru/export.hpp>
+
+namespace geolru {
+
+/// Names one write of one cache. Of two writes of the same cache the later one has the greater token, and
+/// waiting for it waits for the earlier one as well. A default token names no write.
+class WriteToken {
+ public:
+  WriteToken() = default;
+  friend auto operator<=>(const WriteToken&, const WriteToken&) = default;
+
+  /// 33 characters, digits, `a` to `f` and a hyphen, as for a cookie: another node of the cluster can wait
+  /// for the write.
+  [[nodiscard]] GEOLRU_API std::string to_string() const;
+  /// The token that `to_string` wrote; nullopt for any other text. An invented token names no write: waiting
+  /// for it takes the whole timeout.
+  [[nodiscard]] GEOLRU_API static std::optional<WriteToken> from_string(std::string_view text);
+
+ private:
+  friend class Cache;
+  std::uint64_t time_ = 0;
+  std::uint64_t origin_ = 0;
+};
+
+}  // namespace geolru
