@@ -71,6 +71,7 @@ crdt_tests = files(
   'crdt/store_confirm_test.cpp',
   'crdt/store_drain_test.cpp',
   'crdt/store_idle_test.cpp',
+  'crdt/store_atomic_test.cpp',
   'crdt/store_load_test.cpp',
   'crdt/store_memory_test.cpp',
   'crdt/store_replication_test.cpp',
@@ -115,6 +116,7 @@ gossip_tests = files(
   'gossip/backlog_test.cpp',
   'gossip/catch_up_test.cpp',
   'gossip/claim_test.cpp',
+  'gossip/decide_test.cpp',
   'gossip/dialer_test.cpp',
   'gossip/engine_test.cpp',
   'gossip/fetch_test.cpp',
@@ -167,6 +169,7 @@ lib_tests = files(
   'lib/c_api_test.cpp',
   'lib/c_load_test.cpp',
   'lib/async_test.cpp',
+  'lib/atomic_test.cpp',
   'lib/cache_test.cpp',
   'lib/callback_test.cpp',
   'lib/capnp_test.cpp',
@@ -214,6 +217,7 @@ lib_bad_alloc_tests = files(
 
 sim_tests = files(
   'demo/cache_load_test.cpp',
+  'demo/call_check_test.cpp',
   'demo/checker_test.cpp',
   'demo/pooled_lru_test.cpp',
   'demo/restart_test.cpp',

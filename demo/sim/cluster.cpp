@@ -3,8 +3,6 @@
 
 namespace geolru::sim {
 
-namespace {
-
 WorldOptions world_options(const Faults& f) {
   WorldOptions options;
   options.seed = f.seed;
@@ -46,6 +44,8 @@ NodeSpec node_spec(const Faults& f, unsigned i) {
   spec.saves_snapshots = i < f.snapshots;
   return spec;
 }
+
+namespace {
 
 /// A link of which nothing comes is given up within this.
 constexpr Us links_last = 12s;

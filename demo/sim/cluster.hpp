@@ -23,6 +23,10 @@
 
 namespace geolru::sim {
 
+/// Return the options of the world that `faults` describe, and of its node number `i`.
+[[nodiscard]] WorldOptions world_options(const Faults& f);
+[[nodiscard]] NodeSpec node_spec(const Faults& f, unsigned i);
+
 class Cluster {
  public:
   /// `out`, if not null, gets the transcript as text.

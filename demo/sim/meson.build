@@ -8,6 +8,8 @@ endif
 sim_sources = files(
   'agreement.cpp',
   'cache_load.cpp',
+  'call_check.cpp',
+  'call_users.cpp',
   'checker.cpp',
   'cluster.cpp',
   'decompress.cpp',

@@ -13,6 +13,7 @@
 #include <stdexcept>
 
 #include "crdt/units.hpp"
+#include "demo/sim/call_check.hpp"
 #include "demo/sim/cluster.hpp"
 #include "demo/sim/drain_check.hpp"
 #include "demo/sim/late_joiner.hpp"
@@ -251,6 +252,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   Cluster cluster{faults, options.transcript};
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
+  CallCheck calls;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -262,12 +264,14 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     cluster.loads_between_clocks();
     if (faults.seed % 8 == 7 && faults.nodes > 1)
       outcome.transcript = check_late_joiner(faults, options.transcript);
+    calls = check_calls(faults.seed, options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
-  outcome.transcript ^= cluster.transcript_hash();
+  outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript;
   outcome.tally = tally_of(cluster);
+  outcome.tally.emplace_back("atomic calls checked", calls.atomic_calls);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }

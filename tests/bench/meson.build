@@ -40,7 +40,10 @@ bench_peer = executable('bench-peer', 'replication/commands.cpp', 'replication/m
   implicit_include_directories : false, build_by_default : false)
 bench_proxy = executable('bench-proxy', 'replication/proxy_main.cpp', build_by_default : false)
 
-bench_targets = [bench_local, bench_peer, bench_proxy]
+bench_atomic = executable('bench-atomic', 'atomic_main.cpp', dependencies : [lib_dep, threads_dep],
+  implicit_include_directories : false, build_by_default : false)
+
+bench_targets = [bench_atomic, bench_local, bench_peer, bench_proxy]
 nfq_dep = dependency('libnetfilter_queue', required : false)
 if nfq_dep.found()
   bench_targets += executable('bench-delay', 'replication/delay_main.cpp', dependencies : nfq_dep,

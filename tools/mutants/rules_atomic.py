@@ -1,0 +1,45 @@
+"""Mutants of amendments, deciders and confirmed writes.
+
+Each entry is the rule, the file, the text to replace, and its replacement.
+"""
+
+AMENDMENT = "crdt/amendment.cpp"
+ELECTION = "gossip/decide/election.cpp"
+DECIDER = "gossip/decide/decider.cpp"
+CALLS = "gossip/decide/calls.cpp"
+CONFIRMATIONS = "gossip/decide/confirmations.cpp"
+
+MUTANTS: list[tuple[str, str, str, str]] = [
+    ("amendment: it competes as of the value that it read", "crdt/store/store_atomic.cpp",
+     "is_set || !options_.replicated", "true"),
+    ("amendment: a change beats a touch", AMENDMENT, "change_step = 16", "change_step = 1"),
+    ("amendment: a node's own touches keep their version", AMENDMENT,
+     "keeps_version ? held.as_of :", "keeps_version && changes_value ? held.as_of :"),
+    ("amendment: it ends by max_ttl after its version", AMENDMENT,
+     "has_ttl ? std::min(expires, latest) : latest", "has_ttl ? expires : latest"),
+    ("amendment: a renewal keeps its margin", AMENDMENT,
+     "std::min(needed, rules.now - margin)", "std::min(needed, rules.now)"),
+    ("amendment: a short-lived load is not lengthened", AMENDMENT,
+     "held.as_of.raw % 2 == 1 &&", "held.as_of.raw % 2 == 2 &&"),
+    ("amendment: a first TTL beats concurrent changes", AMENDMENT, "has_ttl && !had_ttl", "false"),
+    ("amendment: first TTLs do not push the clock ahead", AMENDMENT, "Ms{0}, Ms{31}", "Ms{0}, Ms{0}"),
+    ("decide: a stub is not an absent key", "crdt/store/store_atomic.cpp",
+     "return {meta, {}, true};", "return {meta, {}, false};"),
+    ("decide: a higher rank waits for the neighbours to yield", ELECTION,
+     "if (have_all_yielded) acts_at_", "if (have_all_yielded || !is_paused_) acts_at_"),
+    ("decide: a lower rank counts only after its node's decisions", ELECTION,
+     "cluster_.watermarks.of(origin) >= neighbour.heard.after", "origin != Origin::none"),
+    ("decide: a request carries the caller's record", CALLS,
+     "if (record) request.records.push_back(*std::move(record));", ""),
+    ("decide: a request follows the caller's writes", CALLS, "sender_.pump(now, link);", ""),
+    ("decide: a request that a leaving decider ignored is asked again", CALLS,
+     "!(is_lost && call.is_withdrawn)", "true"),
+    ("decide: a silent decider gets no requests", CALLS,
+     "if (link != nullptr) overdue_[*link] = now.steady;", ""),
+    ("decide: a lost swap reserves its key", DECIDER,
+     "reserve(now, reservations_[hash], request.asker);", "return;"),
+    ("confirm: a neighbour that missed a write is skipped", CONFIRMATIONS,
+     "missed_[*link] = waiter.write;", ""),
+    ("confirm: the neighbours are asked at once", CONFIRMATIONS,
+     "is_round_due_ || waiter.writer == LinkId{}", "false"),
+]
