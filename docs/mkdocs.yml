@@ -27,6 +27,7 @@ nav:
   - Use it:
       - Getting started: getting-started.md
       - Guide: guide.md
+      - Sessions and counters: atomic.md
       - Python: python.md
       - Python's decorator: python-decorator.md
       - C: c.md

@@ -3,9 +3,7 @@
 // The cache is the only place that has the sessions, so any of them may be forgotten: its user logs in again.
 // What must not happen is that a session that was ended comes back. The last write of a key wins, so a
 // request that wrote the session anew to prolong it could undo a logout made meanwhile in another region.
-// Here nobody does:
-//   session:ID  is written once, at the login, and erased at the logout;
-//   active:ID   is written by requests, and means nothing without the other.
+// Requests therefore use `touch`, which loses to any logout. A session ends at most `max_ttl` after its login.
 //
 // A region that is cut off misses logins and logouts. A new session is unknown there, and an ended session
 // stays valid until the link is back or the session expires. `end` reports whether that may be the case.
@@ -30,18 +28,15 @@ using namespace std::chrono_literals;
 /// Thread-safe, as the cache is.
 class Sessions {
  public:
-  /// A session ends `lifetime` after its login, and earlier where no request came for `idle`. `other_regions`
-  /// are to know of it.
-  Sessions(geolru::Cache& cache, std::size_t other_regions, std::chrono::milliseconds lifetime,
-           std::chrono::milliseconds idle)
-      : cache_{cache}, other_regions_{other_regions}, lifetime_{lifetime}, idle_{idle} {}
+  /// A session ends when no request has come for `idle`. `other_regions` are to know of it.
+  Sessions(geolru::Cache& cache, std::size_t other_regions, std::chrono::milliseconds idle)
+      : cache_{cache}, other_regions_{other_regions}, idle_{idle} {}
 
   /// Returns the session's id, for a cookie. A node of every region knows it by then, unless one is slow or
   /// cut off.
   std::string begin(std::string_view user) {
     std::string id = new_id();
-    cache_.set("active:" + id, "", {.ttl = idle_});
-    reaches_all(cache_.set("session:" + id, user, {.ttl = lifetime_}));
+    reaches_all(cache_.set("session:" + id, user, {.ttl = idle_}));
     return id;
   }
 
@@ -49,9 +44,8 @@ class Sessions {
   std::optional<std::string> user_of(const std::string& id) {
     // Not `get`: a full node holds only some of the sessions, and has to ask its neighbours for the others.
     const auto user = cache_.fetch("session:" + id);
-    if (!user || !cache_.fetch("active:" + id)) return std::nullopt;
-    // One write for many requests: they all would say the same.
-    if (cache_.ttl("active:" + id).value_or(0ms) < idle_ / 2) cache_.set("active:" + id, "", {.ttl = idle_});
+    if (!user) return std::nullopt;
+    cache_.touch("session:" + id, idle_);  // Only the first request in each sixteenth of `idle` writes.
     return std::string{user->view()};
   }
 
@@ -77,7 +71,6 @@ class Sessions {
 
   geolru::Cache& cache_;
   const std::size_t other_regions_;
-  const std::chrono::milliseconds lifetime_;
   const std::chrono::milliseconds idle_;
 };
 
@@ -91,22 +84,27 @@ int main() {
   // Two nodes of a cluster. In production, each runs in its own service.
   geolru::Cache europe{{.region = "eu-west", .listen = "127.0.0.1:0"}};
   geolru::Cache america{{.region = "us-east", .seeds = {europe.members().front().address}}};
-  Sessions here{europe, 1, 12h, 30min};
-  Sessions there{america, 1, 12h, 30min};
+  Sessions here{europe, 1, 30min};
+  Sessions there{america, 1, 30min};
   show("two regions have met", europe.wait(europe.set("hello", ""), 1, 10s));
 
   const std::string id = here.begin("Ada");
   show("who logs in in Europe is known in America", there.user_of(id) == "Ada");
   show("nobody is known by an id that was made up", !there.user_of("0123456789abcdef"));
 
-  show("who logs out in America is told that all regions know", there.end(id));
-  show("and is not known in Europe any more", !here.user_of(id));
+  // A request in Europe prolongs the session while the logout is on its way there.
+  std::this_thread::sleep_for(5ms);
+  const geolru::WriteToken logout = america.erase("session:" + id);
+  europe.touch("session:" + id, 1h);
+  show("a request that races a logout does not undo it", america.wait(logout, 1, 10s) &&
+                                                             europe.wait(europe.set("hello", ""), 1, 10s) &&
+                                                             !here.user_of(id) && !there.user_of(id));
 
-  // As a request would that found the session just before it was ended.
-  europe.set("active:" + id, "", {.ttl = 30min});
-  show("a request that raced the logout does not undo it", !here.user_of(id) && !there.user_of(id));
+  const std::string second = here.begin("Ada");
+  show("who logs out in America is told that all regions know", there.end(second));
+  show("and is not known in Europe any more", !here.user_of(second));
 
-  Sessions impatient{europe, 1, 12h, 100ms};
+  Sessions impatient{europe, 1, 100ms};
   const std::string forgotten = impatient.begin("Bob");
   std::this_thread::sleep_for(200ms);
   show("a session that nobody uses ends by itself", !impatient.user_of(forgotten));

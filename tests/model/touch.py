@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""tests/model/touch.py: shows why there is no call that changes only the expiry of an entry.
+"""tests/model/touch.py: shows why a touch, which has the form "above", can beat an erase that ties with its value.
 
 A record has one origin. That origin breaks ties between versions, and it names the log whose watermark covers
 the record. Nodes of protocol 5 rely on both. So a touch of another node's value has three possible forms:
