@@ -40,7 +40,7 @@ class GcFloor {
   }
   /// Returns whether a time is at or below the GC horizon that a pending resync will adopt.
   [[nodiscard]] bool is_pending_for(Hlc time) const {
-    return time.raw <= pending_.load(std::memory_order_acquire);
+    return Hlc{pending_.load(std::memory_order_acquire)} >= time;
   }
   /// Returns a counter that increases whenever a GC horizon rises.
   [[nodiscard]] std::uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
