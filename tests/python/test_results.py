@@ -56,6 +56,12 @@ class Page(typing.Generic[T]):
     items: list[T]
 
 
+@dataclasses.dataclass(kw_only=True)
+class Named(typing.Generic[T]):
+    items: list[T]
+    kind: typing.Literal[Status.OPEN] = Status.OPEN
+
+
 @attrs.define
 class Badge:
     status: Status
@@ -72,6 +78,11 @@ class Account(pydantic.BaseModel):
     roles: set[Status] = set()
     friends: list["Account"] = []
     due: datetime.date | None = None
+
+
+class Priced(pydantic.BaseModel):
+    price: decimal.Decimal = pydantic.Field(gt=0)
+    count: int = pydantic.Field(1, ge=0)
 
 
 class Loud(pydantic.BaseModel):
@@ -97,6 +108,7 @@ RESULTS = [
     (datetime.date, datetime.date(2030, 1, 2)), (datetime.time, datetime.time(3, 4)),
     (datetime.datetime, datetime.datetime(2030, 1, 2, 3)), (datetime.timedelta, datetime.timedelta(-1, 2, 3)),
     (Line, Line(decimal.Decimal(1), BERLIN)), (Tree, GROWN), (Page[Point], Page([Point(1)])),
+    (Named[Point], Named(items=[Point(1)])), (Priced, Priced(price="1.50")),
     (Badge, Badge(Status.OPEN, 7)), (Row, {"id": uuid.UUID(int=1)}), (Account, ADA), (Loud, Loud("a")),
     (list[Account] | None, [ADA]), (typing.Optional[Line], None), (Line | Point | int, Point(1)),
     (datetime.date | datetime.datetime, datetime.datetime(2030, 1, 2)), (int | str, "7"), (str | int, 7),

@@ -59,6 +59,18 @@ def _is_open(kind: Any) -> bool:
     return kind in (Any, object, Loaded) or isinstance(kind, typing.TypeVar)
 
 
+def _unchanged(plain: Any) -> Any:
+    return plain
+
+
+def _substituted(hint: Any, given: dict[Any, Any]) -> Any:
+    """Puts the arguments of a generic class into the type of one of its fields."""
+    if isinstance(hint, typing.TypeVar):
+        return given.get(hint, hint)
+    variables = getattr(hint, "__parameters__", ()) if get_origin(hint) else ()
+    return hint[tuple(given.get(each, each) for each in variables)] if variables else hint
+
+
 def _datetime(plain: Any) -> datetime.datetime:
     if isinstance(plain, datetime.datetime):
         return plain
@@ -113,11 +125,11 @@ class Rebuilder:
 
     def _rules(self) -> list[tuple[Callable[[Any], bool], Callable[[Any], Rebuild]]]:
         return [
-            (_has_validator, _validator),
             (lambda kind: _class_of(kind) in _COLLECTIONS, self._collection),
             (lambda kind: _class_of(kind) in _MAPPINGS, self._mapping),
             (lambda kind: _is_subclass(kind, _keys.SHOWN_AS_TEXT),
              lambda kind: lambda plain: _from_text(plain, kind)),
+            (_has_validator, _validator),
             (lambda kind: get_origin(kind) in (typing.Union, types.UnionType), self._union),
             (lambda kind: _is_subclass(_class_of(kind), tuple) and hasattr(_class_of(kind), "_fields"),
              self._named_tuple),
@@ -142,7 +154,7 @@ class Rebuilder:
 
     def _for(self, kind: Any) -> Rebuild:
         if _is_open(kind):
-            return lambda plain: plain
+            return _unchanged
         if isinstance(kind, (type, type(None))) and kind in _PLAIN:
             accepted = _PLAIN[kind]
             return lambda plain: plain if type(plain) in accepted else _checked(plain, *accepted)
@@ -201,12 +213,11 @@ class Rebuilder:
         self._learn_names(record)
         given = dict(zip(getattr(record, "__parameters__", ()), get_args(kind)))
         hints = typing.get_type_hints(record, localns={record.__name__: record})
-        return {name: self._for(given.get(hint, hint) if isinstance(hint, typing.TypeVar) else hint)
-                for name, hint in hints.items()}
+        return {name: self._for(_substituted(hint, given)) for name, hint in hints.items()}
 
     def _named_tuple(self, kind: Any) -> Rebuild:
         record, typed = _class_of(kind), self._fields(kind)
-        parts = [typed.get(name, self._for(Any)) for name in record._fields]
+        parts = [typed.get(name, _unchanged) for name in record._fields]
         return lambda plain: record._make(
             part(each) for part, each in zip(parts, _checked(plain, *_ARRAYS), strict=True))
 
@@ -223,21 +234,30 @@ class Rebuilder:
         record = _class_of(kind)
         self._learn_names(record)
         fields = getattr(record, "__attrs_attrs__", None) or dataclasses.fields(record)
-        later = [field.name for field in fields if not field.init]
-        parts = self._fields(kind) if later else {}
-        construct = cattrs.gen.make_dict_structure_fn(
-            kind, self._converter, _cattrs_detailed_validation=False, _cattrs_use_linecache=False,
-            **{name: cattrs.gen.override(omit=True) for name in later})
         names = {field.name for field in fields}
+        # The cattrs of Debian 12 passes every field to the constructor, and by position.
+        is_regular = all(field.init and not field.kw_only for field in fields)
+        construct = self._by_keywords(kind, fields) if not is_regular else cattrs.gen.make_dict_structure_fn(
+            kind, self._converter, _cattrs_detailed_validation=False, _cattrs_use_linecache=False)
 
         def rebuild(plain: Any) -> Any:
             if _checked(plain, dict).keys() != names:
                 raise KeyError(plain.keys() ^ names)
-            value = construct(plain, kind)
-            for name in later:
-                object.__setattr__(value, name, parts[name](plain[name]))
-            return value
+            return construct(plain, kind)
         return rebuild
+
+    def _by_keywords(self, kind: Any, fields: Any) -> Hook:
+        parts = self._fields(kind)
+
+        def construct(plain: Any, _: Any) -> Any:
+            values = [(field, parts.get(field.name, _unchanged)(plain[field.name])) for field in fields]
+            record = _class_of(kind)(**{getattr(field, "alias", None) or field.name: value
+                                        for field, value in values if field.init})
+            for field, value in values:
+                if not field.init:
+                    object.__setattr__(record, field.name, value)
+            return record
+        return construct
 
     def _model(self, model: Any) -> Rebuild:
         """The stored fields have been validated. Validating them again could change them."""
