@@ -45,6 +45,19 @@ std::optional<Value> Cache::Impl::find(std::string_view key, std::optional<Refre
   return std::optional<Value>{std::in_place, *block, block->value()};
 }
 
+bool Cache::reuse(const FetchedEntry& entry) {
+  Impl& cache = impl();
+  const crdt::Block* const block = entry.block.get();
+  if (block == nullptr) return false;
+  const crdt::WallMs wall = cache.clock.coarse_now();
+  const crdt::WallMs due = std::min(block->refresh_at(), block->fresh_until());
+  if (due - cache.store.clock().now(wall) <= coarse_lag_max) return false;
+  // The first look-up counts nothing, since the caller's own read follows if it fails.
+  if (cache.store.get_held(block->key(), wall).get() != block) return false;
+  const auto reading = cache.store.begin_reading();
+  return cache.store.find(reading, block->key(), cache.store.prepare(reading, block->key()), wall) == block;
+}
+
 std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::string_view> keys,
                                                          std::vector<bool>* hits,
                                                          const OnAttributes& on_attributes) {

@@ -69,3 +69,18 @@ TEST_CASE("tags: one record erases a group in another region", "[lib][net][tags]
   REQUIRE(east.wait_applied(west.erase_tag("odd"), 20s));
   for (int i = 0; i < 100; ++i) CHECK(east.contains(std::to_string(i)) == (i % 2 == 0));
 }
+
+TEST_CASE("tags: an entry is reused, as a hit, only until it is replaced or erased", "[lib][tags]") {
+  Cache cache{{}};
+  cache.set("k", "same", {.tags = {"books"}});
+  const FetchedEntry first = cache.peek("k").value();
+  CHECK(cache.reuse(first));
+  cache.set("k", "same", {.tags = {"books"}});
+  CHECK_FALSE(cache.reuse(first));
+  const FetchedEntry second = cache.peek("k").value();
+  cache.erase_tag("books");
+  CHECK_FALSE(cache.reuse(second));
+  CHECK_FALSE(cache.reuse({}));
+  CHECK(cache.stats().hits == 1);
+  CHECK(cache.stats().misses == 0);
+}

@@ -267,6 +267,11 @@ class GEOLRU_API Cache {
   /// expired. That stays true after an eviction, as long as this node remembers the key's version.
   [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
 
+  /// For callers that keep what they have decoded from `entry`, which this cache returned. If `get` would
+  /// return that very entry, and it is not about to be due for a refresh, counts a hit, marks the entry as used
+  /// and returns true. Otherwise the caller reads or loads the key as usual. Takes no lock.
+  [[nodiscard]] bool reuse(const FetchedEntry& entry);
+
   /// The hash by which the nodes of this cluster know a tag. See `FetchedEntry::tags`.
   [[nodiscard]] std::uint64_t tag_hash(std::string_view tag) const;
 
