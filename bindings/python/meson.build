@@ -18,6 +18,7 @@ core_sources = files(
   'core/options.cpp',
   'core/reader.cpp',
   'core/reports.cpp',
+  'core/shelf.cpp',
 )
 core_exports = meson.current_source_dir() / 'core/exports.map'
 

@@ -62,6 +62,7 @@ def subjects(keys, value, client):
         found["redis-py, msgpack"] = lambda key: msgpack.unpackb(client.get(key))
     return {**found, "geolru get, msgpack": packed.get, "cachetools.TTLCache": ttl_cache.__getitem__,
             "geolru cached, msgpack": packed.cached(key="{key}")(lambda key: value),
+            "geolru cached, copy=False": packed.cached(key="{key}", copy=False)(lambda key: value),
             "cachetools.cached": cachetools.cached(cachetools.TTLCache(len(keys), 3600))(lambda key: value)}
 
 

@@ -34,6 +34,8 @@ void define_options(PyObject* module);
 void define_node(PyObject* module);
 /// Adds `_core.Watch`.
 void define_watch(PyObject* module);
+/// Adds `_core.Witness`, and the functions that reuse decoded objects.
+void define_shelf(PyObject* module);
 /// Adds `_core.Reader`, the base class of `geolru.Cache`.
 void define_reader(PyObject* module);
 

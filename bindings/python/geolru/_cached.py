@@ -8,11 +8,12 @@ from typing import Any
 from . import _borrowing, _functions, _keys_0_2, _namespaces, _rules, _task_loads, _thread_loads, _warnings
 from ._arguments import Completer
 from ._base import Base
-from ._core import MISSING, Call
+from ._core import MISSING, Call, call_of, reuse_call, reuse_key
 from ._methods import Bound, Method
 from ._options import EntryOptions, Key
 from ._results import Results
 from ._rules import KeyRule, Rules, TagRule
+from ._shelf import Shelf, ShelfCodec
 from ._terms import Refresh, Terms, borrowing_rule
 
 
@@ -28,6 +29,7 @@ class Choices:
     condition: Callable[[Any], object] | None
     type: Any
     refresh: Refresh
+    copy: bool
 
 
 def _namespace_of(function: Any, key: KeyRule) -> str:
@@ -56,20 +58,23 @@ class _Cached:
         self.rules = Rules(function, choices.key, choices.ignore)
         self._key_of = _rules.with_version(self.rules.for_key(self._on_left_out), choices.version)
         self._options_of = self.rules.for_options(choices.options, choices.tags)
+        self._typed = cache._make_typed(self._result_type, function)
+        namespace = _namespace_of(function, choices.key)
+        self._shelf = Shelf(cache, namespace)
         self._terms = Terms(
-            cache._make_typed(self._result_type, function), _namespace_of(function, choices.key),
+            self._typed, namespace,
             choices.condition, borrowing_rule(choices.refresh, _borrowing.function_borrows),
             needs_thread=choices.refresh is None and callable(choices.key))
         names = () if choices.key is not None else (_functions.name_of(function), _keys_0_2.name_of(function))
         self._results = Results(
             cache, self._terms, Completer(self.rules.parameters, self.rules.unused(), self.rules.is_method),
             self._key_of, self.rules.for_key_of_0_2(), self._options_of or (lambda *_, **__: choices.options),
-            [f"{name}(" for name in set(names)])
+            [f"{name}(" for name in set(names)], self._shelf.drop)
 
     def note_owner(self, owner: type) -> None:
         self._owner = owner
-        if self._terms.typed:
-            self._terms.typed.owner = owner
+        if self._typed:
+            self._typed.owner = owner
 
     def _result_type(self) -> Any:
         given = self._choices.type
@@ -135,9 +140,47 @@ class _Cached:
         return (key, functools.partial(self._function, *args, **kwargs), options,
                 dataclasses.replace(self._terms, reloads=True))
 
+    def _sharing(self, is_async: bool) -> Any:
+        """Returns the wrapper for `copy=False`. With simple arguments, a hit makes no key."""
+        cache, shelf, rows, unused = self._cache, self._shelf, self._shelf.rows, self.rules.unused_places()
+        follows_arguments = not callable(self._choices.key) and self.rules.has_constant_defaults()
+        prepare = functools.cache(self._prepare)
+
+        def load(key: Key, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+            prepare()
+            options = self._options_of(*args, **kwargs) if self._options_of else self._choices.options
+            terms = dataclasses.replace(self._terms,
+                                        typed=ShelfCodec(shelf, key, self._typed or cache._codec))
+            get_or_load: Any = _task_loads.get_or_load if is_async else _thread_loads.get_or_load
+            return get_or_load(cache, key, functools.partial(self._function, *args, **kwargs), options, terms)
+
+        def call(*args: Any, **kwargs: Any) -> Any:
+            if (value := reuse_call(rows, args, kwargs, unused)) is not MISSING:
+                return value
+            key = self._key_of(*args, **kwargs)
+            if (value := reuse_key(rows, key)) is MISSING:
+                value = load(key, args, kwargs)
+            if follows_arguments:
+                shelf.alias(call_of(args, kwargs, unused), key)
+            return value
+
+        async def acall(*args: Any, **kwargs: Any) -> Any:
+            if (value := reuse_call(rows, args, kwargs, unused)) is not MISSING:
+                return value
+            key = self._key_of(*args, **kwargs)
+            if (value := reuse_key(rows, key)) is MISSING:
+                value = await load(key, args, kwargs)
+            if follows_arguments:
+                shelf.alias(call_of(args, kwargs, unused), key)
+            return value
+
+        return acall if is_async else call
+
     def wrapper(self) -> Any:
         is_async = any(map(inspect.iscoroutinefunction, (self._function, type(self._function).__call__)))
         call, refresh = self._asynchronous() if is_async else self._blocking()
+        if not self._choices.copy:
+            call = self._sharing(is_async)
         wrapper: Any = functools.wraps(self._function)(call)
         wrapper.refresh = refresh
         for name in ("cache_key", "invalidate", "invalidate_all", "set"):

@@ -126,14 +126,14 @@ class Loading(Base):
                empty_ttl: Duration | None = None, wait_at_most: Duration | None = None,
                reach: Reach | None = None, type: Any = None, refresh: Refresh = None,
                ignore: str | Iterable[str] = (), version: int | str | None = None,
-               condition: Callable[[Any], object] | None = None) -> Decorator: ...
+               condition: Callable[[Any], object] | None = None, copy: bool = True) -> Decorator: ...
 
     def cached(self, function: Any = None, /, *, ttl: Duration | None = None, key: KeyRule = None,
                tags: TagRule = (), refresh_after: Duration | None = None,
                stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
                refresh: Refresh = None, ignore: str | Iterable[str] = (), version: int | str | None = None,
-               condition: Callable[[Any], object] | None = None) -> Any:
+               condition: Callable[[Any], object] | None = None, copy: bool = True) -> Any:
         """Decorates a function, method or coroutine function, so that its calls go through `get_or_load`.
 
         `key` and `tags` are templates over the parameters, such as "user:{user_id}", or functions that take
@@ -144,12 +144,14 @@ class Loading(Base):
             ignore: Parameters that are no part of the key, such as a session, a request or "self".
             version: A part of the key. Change it when the meaning of the results changes.
             condition: A result for which this function returns False is returned, and not stored.
+            copy: With False, hits return one shared object, as with functools.lru_cache. Never change it.
             type: Replaces the return annotation, by which results are rebuilt.
             refresh: "background" or "caller". By default, a refresh runs in the background only if all
                 arguments are immutable and `key` is no function.
         """
         choices = _cached.Choices(
             entry_options(ttl, (), refresh_after, stale_if_error, empty_ttl, wait_at_most, reach), key, tags,
-            ignore if isinstance(ignore, str) else tuple(ignore or ()), version, condition, type, refresh)
+            ignore if isinstance(ignore, str) else tuple(ignore or ()), version, condition, type, refresh,
+            copy)
         decorator = functools.partial(_cached.decorate, self, choices)
         return decorator if function is None else decorator(function)

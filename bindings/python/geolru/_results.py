@@ -14,7 +14,7 @@ class Results:
 
     def __init__(self, cache: _core.Reader, terms: Terms, completer: Completer, key_of: Callable[..., Key],
                  key_of_0_2: Callable[..., Key], options_of: Callable[..., EntryOptions | None],
-                 prefixes: list[str]) -> None:
+                 prefixes: list[str], on_replaced: Callable[[Key | None], object]) -> None:
         self._cache = cache
         self._terms = terms
         self._completer = completer
@@ -22,6 +22,7 @@ class Results:
         self._key_of_0_2 = key_of_0_2
         self._options_of = options_of
         self._prefixes = prefixes
+        self._on_replaced = on_replaced  # Gets a key whose result goes, or None for all.
 
     def _calls(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Iterator[tuple[Key, Arguments]]:
         """Yields each call that the arguments may mean, with its key. Raises if there is none."""
@@ -52,10 +53,13 @@ class Results:
         """Erases every call that the arguments may mean, since a load is cheaper than an old value."""
         keys = [each for key, call in self._calls(args, kwargs)
                 for each in (*self._keys_of_0_2(key, call), key)]
+        for key in keys:
+            self._on_replaced(key)
         return self._cache._node().erase_many(tuple(dict.fromkeys(keys)))
 
     def invalidate_all(self) -> WriteToken:
         assert self._terms.namespace
+        self._on_replaced(None)
         return _namespaces.erase(self._cache._node(), self._terms.namespace, self._prefixes)
 
     def set(self, value: Any, /, *args: Any, **kwargs: Any) -> WriteToken:
@@ -65,6 +69,7 @@ class Results:
         result = Loaded(None, stale_if_error=0) if value is None else value
         row = _terms.encoded(replica, result, options, self._terms)
         self.erase_key_of_0_2(key, call)
+        self._on_replaced(key)
         if row is None:
             return replica.node.erase(key)
         chosen = _terms.in_namespace(row[1], options, self._terms, False) or NO_OPTIONS

@@ -7,7 +7,7 @@ import types
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import _functions, _keys, _keys_0_2
+from . import _borrowing, _functions, _keys, _keys_0_2
 from ._options import NO_OPTIONS, EntryOptions, Key, as_tags
 
 KeyRule = str | Callable[..., Key] | None
@@ -89,6 +89,21 @@ class Rules:
         if isinstance(self._key, str):
             return frozenset(self._names).difference(_fields_of(self._key))
         return self._ignored
+
+    def unused_places(self) -> frozenset[int | str]:
+        """Returns the positions and keywords by which a call passes the unused parameters."""
+        unused, places = self.unused(), set[int | str](self._ignored.difference(self._names))
+        for position, each in enumerate(self._parameters):
+            if each.name in unused and each.kind in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD):
+                places.add(position)
+            if each.name in unused and each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY):
+                places.add(each.name)
+        return frozenset(places)
+
+    def has_constant_defaults(self) -> bool:
+        """Returns False if a default that the key uses can change, and with it the key of the same call."""
+        unused = self.unused()
+        return all(each.name in unused or _borrowing.is_immutable(each.default) for each in self._parameters)
 
     def _compile(self, expression: str, **helpers: Any) -> Callable[..., Any]:
         """The names of the helpers must not be those of parameters, so they begin with `geolru_`."""

@@ -7,6 +7,7 @@ from typing import Any, Literal
 from . import _borrowing
 from ._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, entry_options
 from ._replica import MISSING, Replica
+from ._shelf import ShelfCodec
 from ._typed import Typed
 
 Refresh = Literal["background", "caller"] | None
@@ -19,7 +20,7 @@ NO_ROW: Any = object()
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Terms:
-    typed: Typed | None = None  # Replaces the cache's codec.
+    typed: Typed | ShelfCodec | None = None  # Replaces the cache's codec.
     namespace: str | None = None  # A tag that the entry gets if it has room. See `_namespaces`.
     condition: Callable[[Any], object] | None = None
     # Whether a load must end with its caller. It is asked only when a loader is about to run.

@@ -38,6 +38,7 @@ modules = [
   '_results.py',
   '_rules.py',
   '_running.py',
+  '_shelf.py',
   '_signature.py',
   '_task_loads.py',
   '_terms.py',
