@@ -181,7 +181,7 @@ def test_a_change_of_type_is_reported_once(cache, declared, cause):
         assert function() == function.refresh() == [1, "open"]
     [warning] = caught
     assert warning.category is geolru.ResultTypeWarning and cause in str(warning.message)
-    with pytest.raises(TypeError, match=f"cannot encode this Line.*{cause}"):
+    with pytest.raises(TypeError, match=f"this Line.*{cause}"):
         returning(cache, declared, Line(decimal.Decimal(1)), version=2)[0]()
 
 
@@ -190,8 +190,13 @@ def test_a_subclass_is_not_cut_down_to_its_declared_base(cache):
     class Oak(Tree):
         pass
 
-    with pytest.raises(TypeError, match="cannot be rebuilt"):
+    with pytest.raises(TypeError, match="cannot be rebuilt as .*come back as a Tree that differs"):
         returning(cache, Tree, Oak([]))[0]()
+
+
+def test_a_refusal_names_the_part_that_cannot_be_stored(cache):
+    with pytest.raises(TypeError, match="this Page is not cached.*'complex'"):
+        returning(cache, Page[complex], Page([1j]))[0]()
 
 
 def test_values_that_release_0_2_could_store_keep_their_bytes():

@@ -38,7 +38,7 @@ class Typed:
             return None
         if kind is Any:
             return None
-        self._obstacle = f"it cannot be rebuilt as {kind}; correct the annotation, or pass type="
+        self._obstacle = f"it cannot be rebuilt as {kind}; check the annotation or type=, or choose a codec"
         try:
             return _rebuilder(kind, self.owner)
         except ImportError:
@@ -61,18 +61,12 @@ class Typed:
                 return plain
             raise
 
-    def _comes_back(self, value: Any, data: bytes, exactly: bool = True) -> bool:
+    def _comes_back(self, value: Any, data: bytes) -> bool:
         try:
             rebuild = self._rebuild
-            return rebuild is not None and is_same(value, rebuild(self._codec.decode(data)), exactly)
+            return rebuild is not None and is_same(value, rebuild(self._codec.decode(data)))
         except Exception:
             return False
-
-    def _flattened(self, value: Any) -> bytes | None:
-        try:
-            return self._codec.encode(flatten(value)) if self._rebuild else None
-        except (TypeError, RecursionError):
-            return None
 
     def encode(self, value: Any, /) -> bytes:
         try:
@@ -91,13 +85,27 @@ class Typed:
         return marked
 
     def _encode_refused(self, value: Any, refusal: TypeError) -> bytes:
-        data = self._flattened(value)
-        if data is not None and self._comes_back(value, data):
-            return data
-        if data is not None and self._comes_back(value, data, exactly=False):
-            self._note_change(value, self.decode(data))
-            return data
-        raise TypeError(f"{refusal}. Its type is not used, because {self._obstacle}") from refusal
+        if self._rebuild is None:
+            raise TypeError(f"{refusal}. Its type is not used, because {self._obstacle}") from refusal
+        try:
+            data = self._codec.encode(flatten(value))
+            back = self._rebuild(self._codec.decode(data))
+            if is_same(value, back):
+                return data
+            is_similar = is_same(value, back, exactly=False)
+        except Exception as error:
+            cause = error.__cause__ or error
+            raise self._misfit(value, f"{type(cause).__name__}: {cause}") from error
+        if not is_similar:
+            raise self._misfit(value, f"it would come back as a {type(back).__name__} that differs from it. "
+                               "Causes include a subclass, classes of a union with the same fields, a "
+                               "changed private attribute, and a __post_init__ that changes a field")
+        self._note_change(value, back)
+        return data
+
+    def _misfit(self, value: Any, cause: str) -> TypeError:
+        return TypeError(f"geolru: this {type(value).__name__} is not cached, because {self._obstacle}. The "
+                         f"check of the result found: {cause}")
 
     def _note_change(self, value: Any, back: Any) -> None:
         name = type(value).__name__
