@@ -18,6 +18,8 @@ import pytest
 import sqlalchemy
 import sqlalchemy.orm
 from django.utils.datastructures import MultiValueDict
+from django.utils.safestring import mark_safe
+from markupsafe import Markup
 from werkzeug.datastructures import MultiDict
 
 import geolru
@@ -178,7 +180,20 @@ def test_rows_of_sqlalchemy_are_known_by_their_identity_without_a_query(cache):
         assert session.get(User, 1).permissions.cache_key() == key
     with pytest.raises(TypeError, match="no key"):
         key_of(User(role="not saved"))
+    other = sqlalchemy.create_engine("sqlite:///:memory:")
+    User.metadata.create_all(other)
+    with sqlalchemy.orm.Session(other) as session:
+        session.add(stranger := User(role="guest"))
+        session.flush()
+        with pytest.warns(geolru.AmbiguousKeyWarning, match="the database of a User"):
+            stranger.permissions()
     engine.dispose()
+    other.dispose()
+
+
+def test_text_that_is_marked_as_safe_html_differs_from_plain_text(cache):
+    key_of = cache.cached(anything).cache_key
+    assert key_of("<b>") != key_of(mark_safe("<b>")) == key_of(Markup("<b>"))
 
 
 def test_methods_of_a_model_are_cached_by_its_current_fields(cache):

@@ -75,6 +75,8 @@ class _Receiver(NamedTuple):
 
 
 _receivers: dict[int, _Receiver] = {}
+# The database from which the first row of each class came.
+_databases: weakref.WeakKeyDictionary[type, object] = weakref.WeakKeyDictionary()
 
 
 def _forget(identity: int, _: object) -> None:
@@ -106,10 +108,17 @@ class KeyWriter:
         if isinstance(value, enum.Enum):
             return self._scalar(value) or f"{name_of(kind)}<{self.argument(value.value)}>"
         if _objects.is_row(value) and (identity := _objects.identity_of_row(value)) is not None:
-            return f"{name_of(kind)}<{self.argument(identity)}>"
+            return self._row(value, identity)
         if hasattr(kind, "_meta") and getattr(value, "pk", None) is not None:  # A saved model of Django.
-            return f"{name_of(kind)}<{self.argument(value.pk)}>"
+            return self._row(value, value.pk)
         return None
+
+    def _row(self, row: Any, primary_key: Any) -> str:
+        """The database is left out, since a row from a replica must have the key of its primary's row."""
+        kind, database = row.__class__, _objects.database_of(row)
+        if database is not None and _databases.setdefault(kind, database) != database:
+            self._on_left_out(f"the database of a {kind.__name__}, though such rows have come from several")
+        return f"{name_of(kind)}<{self.argument(primary_key)}>"
 
     def _content(self, value: Any) -> str:
         kind = value.__class__
@@ -128,7 +137,7 @@ class KeyWriter:
         if _objects.is_model_class(kind):
             return name_of(kind) + self.argument(_objects.fields_of(value))
         if text := self._scalar(value):
-            return text
+            return f"html<{text}>" if hasattr(kind, "__html__") else text  # Templates do not escape it.
         if kind.__module__.startswith("pydantic") and hasattr(kind, "unicode_string"):
             return f"Url<{str(value)!a}>"
         raise TypeError(f"geolru: a {kind.__name__} has no key that is the same in every process; pass key= "

@@ -38,6 +38,14 @@ def identity_of_row(row: Any) -> Any:
     return key if state.identity_token is None else [key, state.identity_token]  # The token names a shard.
 
 
+def database_of(row: Any) -> object:
+    """Returns the alias or URL of the database from which a row of Django or SQLAlchemy came, if known."""
+    if not is_row(row):
+        return getattr(getattr(row, "_state", None), "db", None)
+    bind = getattr(row._sa_instance_state.session, "bind", None)
+    return bind and bind.engine.url
+
+
 def fields_of(value: Any) -> dict[str, Any] | None:
     """Returns the fields of a dataclass, attrs class or model, and None for other values."""
     kind = value.__class__
