@@ -37,13 +37,12 @@ Hlc renewed_time(Hlc as_of, WallMs needed, const AmendmentWish& wish, const Amen
   return std::max(as_of, Hlc::at(std::min(needed, rules.now - margin), 1));
 }
 
-/// Plans an entry whose times count from `from`, and which keeps the attributes of `held`.
-Amendment ending_at(WallMs expires, std::optional<Hlc> as_of, const Meta& held, const Attributes& attributes,
+/// Plans an entry whose times count from `from`, and which keeps `options`, the attributes of `held`.
+Amendment ending_at(WallMs expires, std::optional<Hlc> as_of, const Meta& held, EntryOptions options,
                     WallMs now) {
   const WallMs from = as_of ? as_of->ms() : now;
   const Ms age = std::max(now - from, Ms{0});
   const Ms limit = std::max(expires - from, Ms{1});
-  EntryOptions options = options_of(attributes, Ms{held.ttl_ms});
   if (options.refresh_after)
     options.refresh_after = std::max(held.as_of.ms() + *options.refresh_after - from, Ms{0}) - age;
   const EntryPlan plan{options, age, std::max(limit - age - options.stale_for, Ms{1}), limit};
@@ -55,11 +54,14 @@ Amendment ending_at(WallMs expires, std::optional<Hlc> as_of, const Meta& held, 
 EntryOptions options_of(const Attributes& attributes, Ms ttl) {
   return {.tags = attributes.tags(),
           .refresh_after = attributes.refresh_after(),
-          .stale_for = ttl - std::min(attributes.fresh_for().value_or(ttl), ttl)};
+          .stale_for = ttl - std::min(attributes.fresh_for().value_or(ttl), ttl),
+          .is_hash = attributes.is_hash()};
 }
 
 Amendment plan_amendment(const Meta& held, const Attributes& attributes, const AmendmentWish& wish,
                          const AmendmentRules& rules) {
+  EntryOptions kept = options_of(attributes, Ms{held.ttl_ms});
+  if (wish.changes_value) kept.is_hash = wish.is_hash;
   const bool had_ttl = Ms{held.ttl_ms} < rules.max_ttl;
   const bool has_ttl = wish.ttl ? *wish.ttl < rules.max_ttl : had_ttl;
   // The entry ends by this long after its version. Otherwise a chain of touches could outlive the tombstone
@@ -68,7 +70,7 @@ Amendment plan_amendment(const Meta& held, const Attributes& attributes, const A
   WallMs expires = held.expires();
   if (wish.ttl) {
     expires = rules.now + std::min(*wish.ttl, rules.max_ttl);
-    expires += options_of(attributes, Ms{held.ttl_ms}).stale_for;
+    expires += kept.stale_for;
   } else if (!has_ttl && wish.renewal != Renewal::none) {
     expires = rules.now + rules.max_ttl;
   }
@@ -77,13 +79,13 @@ Amendment plan_amendment(const Meta& held, const Attributes& attributes, const A
   const bool is_short_lived = held.as_of.raw % 2 == 1 && Ms{held.ttl_ms} <= rules.max_drift;
   const bool is_rewritten = is_short_lived && expires > held.expires() && wish.renewal == Renewal::full;
   if (wish.is_ordinary || is_rewritten)
-    return ending_at(std::min(expires, rules.now + limit), std::nullopt, held, attributes, rules.now);
+    return ending_at(std::min(expires, rules.now + limit), std::nullopt, held, kept, rules.now);
 
   Hlc as_of = time_after(held, attributes, wish.changes_value, has_ttl && !had_ttl, rules);
-  if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, attributes, rules.now);
+  if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
   as_of = renewed_time(as_of, expires - limit, wish, rules);
   const WallMs latest = as_of.ms() + limit;
-  return ending_at(has_ttl ? std::min(expires, latest) : latest, as_of, held, attributes, rules.now);
+  return ending_at(has_ttl ? std::min(expires, latest) : latest, as_of, held, kept, rules.now);
 }
 
 }  // namespace geolru::crdt

@@ -26,6 +26,7 @@ struct AmendmentWish {
   std::optional<Ms> ttl = std::nullopt;  ///< Counts from now. Nullopt keeps the expiry.
   Renewal renewal = Renewal::none;
   bool is_ordinary = false;  ///< The write competes as of its own stamp.
+  bool is_hash = false;      ///< Of the new value, if it changes.
 };
 
 /// The state of the amending node.

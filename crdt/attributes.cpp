@@ -13,7 +13,7 @@ Tags Attributes::tags() const {
 bool are_valid_attributes(std::string_view bytes, std::size_t value_bytes) {
   if (bytes.empty()) return true;
   const Attributes attributes{bytes};
-  if (attributes.head() == 0 || (attributes.head() & Attributes::reserved_bit) != 0) return false;
+  if (attributes.head() == 0 || (attributes.is_hash() && attributes.is_absent())) return false;
   if (attributes.tag_count() > Tags::size_max || bytes.size() != Attributes::size_for(bytes[0])) return false;
   for (std::size_t i = 1; i < attributes.tag_count(); ++i) {
     if (attributes.tag(i - 1) >= attributes.tag(i)) return false;
@@ -30,7 +30,8 @@ EntryPlan::EntryPlan(const EntryOptions& options, Ms age, Ms ttl, Ms limit) {
 
   const std::size_t head = options.tags.size() | (refreshes ? Attributes::refresh_bit : 0) |
                            (fresh_for < ttl_ ? Attributes::expiry_bit : 0) |
-                           (options.is_absent ? Attributes::absent_bit : 0);
+                           (options.is_absent ? Attributes::absent_bit : 0) |
+                           (options.is_hash ? Attributes::hash_bit : 0);
   if (head == 0) return;
   append(head, 1);
   if (refreshes)

@@ -3,7 +3,7 @@
 // Blocks, messages and snapshots all hold the same bytes. An entry without attributes has none. Otherwise:
 //
 //   1 byte        bits 0 to 3: number of tags; bit 4: has a refresh time; bit 5: has a logical expiry;
-//                 bit 6: the entry records that the source has no value; bit 7: zero
+//                 bit 6: the entry records that the source has no value; bit 7: the value is a hash
 //   4 bytes       the refresh time, if any
 //   4 bytes       the logical expiry, if any
 //   5 bytes each  the tags, in ascending order
@@ -29,9 +29,10 @@ struct EntryOptions {
   std::optional<Ms> refresh_after = {};  ///< The entry should be loaded again at this age.
   Ms stale_for{};                        ///< The entry is kept for this long after its TTL.
   bool is_absent = false;                ///< The source has no value. The entry's value must be empty.
+  bool is_hash = false;  ///< The value is one of the server's hashes, which reads of bytes miss.
 
   [[nodiscard]] bool empty() const {
-    return tags.empty() && !refresh_after && stale_for == Ms::zero() && !is_absent;
+    return tags.empty() && !refresh_after && stale_for == Ms::zero() && !is_absent && !is_hash;
   }
 };
 
@@ -53,6 +54,7 @@ class Attributes {
 
   [[nodiscard]] std::string_view bytes() const { return bytes_; }
   [[nodiscard]] bool is_absent() const { return (head() & absent_bit) != 0; }
+  [[nodiscard]] bool is_hash() const { return (head() & hash_bit) != 0; }
   [[nodiscard]] std::optional<Ms> refresh_after() const { return time_if(refresh_bit, 1); }
   [[nodiscard]] std::optional<Ms> fresh_for() const {
     return time_if(expiry_bit, tags_offset(head()) - time_bytes);
@@ -71,7 +73,7 @@ class Attributes {
   static constexpr unsigned refresh_bit = 0x10;
   static constexpr unsigned expiry_bit = 0x20;
   static constexpr unsigned absent_bit = 0x40;
-  static constexpr unsigned reserved_bit = 0x80;
+  static constexpr unsigned hash_bit = 0x80;
 
   [[nodiscard]] static constexpr std::size_t tags_offset(unsigned head) {
     return 1 + ((head & refresh_bit) != 0 ? time_bytes : 0) + ((head & expiry_bit) != 0 ? time_bytes : 0);

@@ -280,6 +280,10 @@ class Siege {
         return Confirmation{CallId{input_.next() & 3u}, static_cast<Confirmation::Kind>(input_.next() % 3),
                             hlc()};
       default:
+        if (const std::uint32_t choice = input_.next(); choice >= 192) {
+          if (choice % 2 == 0) return ListKeys{.id = number(), .position = number(), .count = choice - 191};
+          return KeyList{.id = number(), .next = number()};
+        }
         return Goodbye{.reason = std::string(input_.next(), '\x1b'), .leaving = input_.flag()};
     }
   }

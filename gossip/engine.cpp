@@ -99,6 +99,8 @@ struct Engine::State::Dispatch {
   void to_deciding(const auto& message) const {
     if (speaks_decide(link)) s.deciding.on_message(now, link, message);
   }
+  void operator()(const ListKeys& request) const { s.key_lister.on_request(now, link, request); }
+  void operator()(const KeyList& page) const { s.key_lister.on_page(link, page); }
   void operator()(const Audit& audit) const { r.auditor.on_audit(now, link, audit); }
   void operator()(const ReceivedVersions& versions) const { r.auditor.on_versions(now, link, versions); }
   void operator()(const ChunkRequest& request) const { r.transfers.on_chunk_request(now, link, request); }
@@ -308,6 +310,17 @@ std::optional<bool> Engine::confirm(Now now, CallId id, const Stamp& write) {
 }
 
 const std::vector<std::string>& Engine::other_regions(Now now) { return state_->deciding.other_regions(now); }
+
+ListingId Engine::begin_listing(Now now, std::span<const PeerPosition> peers, std::size_t count,
+                                std::string_view prefix) {
+  return state_->key_lister.begin(now, peers, count, prefix);
+}
+
+std::optional<PeerPages> Engine::poll_listing(Now now, ListingId id) {
+  return state_->key_lister.poll(now, id);
+}
+
+void Engine::cancel_listing(ListingId id) { state_->key_lister.cancel(id); }
 
 void Engine::request_watermark(const Stamp& write) { state_->replication.watermark_requests.request(write); }
 

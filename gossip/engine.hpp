@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "crdt/store/engine_store.hpp"
+#include "gossip/core/listing.hpp"
 #include "gossip/core/skew.hpp"
 #include "gossip/core/types.hpp"
 #include "gossip/core/wall_time.hpp"
@@ -88,6 +89,12 @@ class Engine {
   [[nodiscard]] std::optional<bool> confirm(Now now, CallId id, const Stamp& write);
   /// Returns the other regions that have had a member within the last `max_ttl`, until the next input.
   [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
+  /// Asks each peer for a page of its keys. The caller then polls, at least twice a second, until it gets the
+  /// result or cancels.
+  [[nodiscard]] ListingId begin_listing(Now now, std::span<const PeerPosition> peers, std::size_t count,
+                                        std::string_view prefix);
+  [[nodiscard]] std::optional<PeerPages> poll_listing(Now now, ListingId id);
+  void cancel_listing(ListingId id);
   /// Asks peers for a watermark at or above `write`, so that has_applied() need not wait for a heartbeat.
   void request_watermark(const Stamp& write);
   /// Gives up this node's share of the region's keys for good, and begins to hand the values to their new
@@ -121,7 +128,7 @@ class Engine {
     std::size_t regions = 0, neighbours = 0;
   };
   [[nodiscard]] Acknowledged acknowledged(const Stamp& written) const;
-  /// Returns a counter that changes whenever a peer may have acknowledged a write or a hand-over.
+  /// Returns a counter that changes whenever a peer may have acknowledged a write or a hand-over, or has listed keys.
   [[nodiscard]] std::uint64_t acknowledgements() const;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;

@@ -4,6 +4,7 @@
 
 #include "gossip/decide/deciding.hpp"
 #include "gossip/engine.hpp"
+#include "gossip/fetch/key_lister.hpp"
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {
@@ -22,6 +23,7 @@ struct Engine::State : Context {
   Sessions sessions;
   Incarnation incarnation;
   Deciding deciding;
+  KeyLister key_lister{*this};
 
  private:
   struct Dispatch;

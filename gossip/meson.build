@@ -41,6 +41,7 @@ engine_sources = files(
   'replication/watermark_requests.cpp',
   'fetch/fetcher.cpp',
   'fetch/fetcher_answers.cpp',
+  'fetch/key_lister.cpp',
   'fetch/leases_claimed.cpp',
   'fetch/leases_granted.cpp',
   'fetch/probes.cpp',

@@ -102,7 +102,8 @@ Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {
 }
 
 std::uint64_t Engine::acknowledgements() const {
-  return state_->replication.receiver.heartbeats() + state_->replication.handover_sender.walks();
+  return state_->replication.receiver.heartbeats() + state_->replication.handover_sender.walks() +
+         state_->key_lister.pages_received();
 }
 
 std::vector<Origin> Engine::owners() const {

@@ -51,9 +51,7 @@ void Cache::close() {
 
 // -- Reading -----------------------------------------------------------------------------------------
 
-bool Cache::contains(std::string_view key) const {
-  return impl().store.ttl(key, impl().clock.now()).has_value();
-}
+bool Cache::contains(std::string_view key) const { return ttl(key).has_value(); }
 
 std::optional<std::chrono::milliseconds> Cache::ttl(std::string_view key) const {
   return impl().store.ttl(key, impl().clock.now());
@@ -109,7 +107,8 @@ std::optional<WriteToken> Cache::update_with(
     crdt::BlockRef held = impl().store.get_unused(key, impl().clock.now());
     if (!held && fetched != nullptr && fetched->has_key(key) && impl().values.is_latest(*fetched))
       held = crdt::BlockRef::share(fetched);
-    const std::optional<std::string> value = change(held ? std::optional{held->value()} : std::nullopt);
+    const std::optional<std::string> value =
+        change(held && !held->is_hash() ? std::optional{held->value()} : std::nullopt);
     if (!value) return std::nullopt;
     check_value(*value);
     Impl& cache = impl();  // Throws in the child if `change` has forked.

@@ -21,6 +21,7 @@ std::optional<FetchedEntry> Cache::Impl::to_entry(crdt::BlockRef block) {
                      .expires = SystemTime{expires.time_since_epoch()}};
   for (const crdt::Tag tag : block->attributes().tags())
     entry.tags.push_back(static_cast<std::uint64_t>(tag));
+  entry.is_hash = block->is_hash();
   const auto owner = std::make_shared<crdt::BlockRef>(std::move(block));
   entry.block = {owner, owner->get()};
   return entry;
@@ -65,12 +66,13 @@ void Cache::fetch_entries_async(std::span<const EntryRequest> requests, FetchEnt
 }
 
 KeyPresence Cache::presence(std::string_view key) const {
-  if (contains(key)) return KeyPresence::held;
   Impl& cache = impl();
+  const auto is_held = [&] { return static_cast<bool>(cache.store.get_unused(key, cache.clock.now())); };
+  if (is_held()) return KeyPresence::held;
   if (!cache.peers.has_any()) return KeyPresence::absent;
   const std::optional<crdt::Version> wanted = cache.store.wanted(cache.store.hash(key), cache.clock.now());
   if (wanted && *wanted != crdt::Version{}) return KeyPresence::elsewhere;
-  if (contains(key)) return KeyPresence::held;  // The value arrived between the two look-ups.
+  if (is_held()) return KeyPresence::held;  // The value arrived between the two look-ups.
   return wanted || cache.loop.is_joining() ? KeyPresence::unknown : KeyPresence::absent;
 }
 

@@ -13,16 +13,17 @@ namespace geolru {
 /// Reads use the coarse clock, which is usually one tick of the kernel behind. This bounds that lag generously.
 constexpr crdt::Ms coarse_lag_max{50};
 
-/// Reads the exact clock for a hit that is about to expire, and returns null if it has expired.
+/// Reads the exact clock for a hit that is about to expire, and returns null if it has expired. Also
+/// returns null for a hash.
 [[gnu::always_inline]] inline const crdt::Block* Cache::Impl::unless_expired(const crdt::Block* hit,
                                                                              crdt::WallMs coarse_now) {
-  if (hit == nullptr || hit->fresh_until() - coarse_now > coarse_lag_max) [[likely]]
+  if (hit == nullptr || (hit->fresh_until() - coarse_now > coarse_lag_max && !hit->is_hash())) [[likely]]
     return hit;
   return check_expiry(*hit);
 }
 
 [[gnu::noinline]] const crdt::Block* Cache::Impl::check_expiry(const crdt::Block& hit) {
-  if (hit.fresh_until() > clock.now()) return &hit;
+  if (!hit.is_hash() && hit.fresh_until() > clock.now()) return &hit;
   loader.counts().revoke_hit();
   return nullptr;
 }

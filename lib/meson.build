@@ -35,6 +35,7 @@ lib_sources = files(
   'observe/log.cpp',
   'observe/metric_table.cpp',
   'observe/metrics.cpp',
+  'observe/scan_peers.cpp',
   'observe/stats.cpp',
   'observe/watchers.cpp',
   'observe/why.cpp',

@@ -93,6 +93,7 @@ class Block {
   }
   /// Whether the entry records that the source has no value for the key.
   [[nodiscard]] bool is_absent() const { return attributes().is_absent(); }
+  [[nodiscard]] bool is_hash() const { return attributes().is_hash(); }
   /// Returns the logical expiry. From then until `expires()`, the entry is stale.
   [[nodiscard]] WallMs fresh_until() const {
     return std::min(as_of().ms() + attributes().fresh_for().value_or(Ms{ttl_ms_}), expires());

@@ -21,6 +21,8 @@ static_assert(std::bit_width(limits::shards_max - 1) + position_place_bits <= 53
 constexpr std::size_t looks_per_listed = 16;
 constexpr std::size_t listing_looks_min = 4'096;
 constexpr std::size_t listing_step_min = 32;
+/// A call ends at this size of its keys, so that its result fits a message.
+constexpr std::size_t listing_key_bytes_max = 256 * 1024;
 
 std::uint64_t position_of(ScanPoint at) {
   return std::uint64_t{at.shard} << position_place_bits |
@@ -33,10 +35,12 @@ ScanPoint point_at(std::uint64_t position) {
 
 }  // namespace
 
-Listing CallerStore::list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall) {
+Listing StoreCore::list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const std::size_t step = std::clamp(count, listing_step_min, limits::slots_per_hold_max);
   Listing listing;
+  listing.is_partial = gc_floor_.covers(Hlc::at(std::max(now - options_.max_ttl, WallMs{}), 1));
+  std::size_t key_bytes = 0;
   ScanPoint at = point_at(position);
   std::vector<Slot> slots;
   for (std::size_t looks = 0; at.shard < shards_.size(); looks += std::max(step, slots.size())) {
@@ -49,15 +53,18 @@ Listing CallerStore::list(std::uint64_t position, std::size_t count, std::string
     std::ranges::sort(slots, {}, &Slot::place);
     for (const Slot& slot : slots) {
       const Block* const block = slot.block();
+      if (block == nullptr && !listing.is_partial)
+        listing.is_partial = shard->may_revive(shard->find(lookup_key(slot.meta.hash)), now);
       if (block == nullptr || !shard->is_hit(*block, now) || !block->key().starts_with(prefix)) continue;
       // A position is rounded down, so the call must not end before it has advanced.
       const std::uint64_t here = position_of({at.shard, slot.place});
-      if (listing.entries.size() >= count && here != position) {
+      if ((listing.entries.size() >= count || key_bytes >= listing_key_bytes_max) && here != position) {
         listing.next = here;
         return listing;
       }
       listing.entries.push_back(
-          {std::string{block->key()}, block->fresh_until() - now, block->value().size()});
+          {std::string{block->key()}, block->fresh_until() - now, block->value().size(), block->is_hash()});
+      key_bytes += block->key().size();
     }
     at.from = end;
     if (end == Place{}) ++at.shard;

@@ -26,6 +26,7 @@ std::variant<BlockRef, Load> CallerStore::find_or_begin_load(std::string_view ke
   const LockedKey locked{*this, lookup_key(hash(key), key)};
   const WallMs now = clock_.now(wall);
   const Block* held = locked.known.block();
+  if (held != nullptr && held->is_hash()) held = nullptr;
   if (held != nullptr && locked.shard.serves(locked.meta(), held, now) && held->key() == key &&
       held->fresh_until() > now && (held->is_absent() || held->value() != rejected))
     return BlockRef::share(held);

@@ -22,7 +22,7 @@ std::optional<Ms> CallerStore::ttl(std::string_view key, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(hash(key), key)};
   const Block* block = locked.served(now);
-  return block == nullptr ? std::nullopt : std::optional{block->fresh_until() - now};
+  return block == nullptr || block->is_hash() ? std::nullopt : std::optional{block->fresh_until() - now};
 }
 
 BlockRef CallerStore::get_unused(std::string_view key, WallMs wall) {

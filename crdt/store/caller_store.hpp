@@ -7,7 +7,6 @@
 #include <variant>
 
 #include "crdt/store/explanation.hpp"
-#include "crdt/store/listing.hpp"
 #include "crdt/store/load.hpp"
 #include "crdt/store/store_core.hpp"
 #include "crdt/store/write.hpp"
@@ -25,7 +24,7 @@ class CallerStore : public virtual StoreCore {
   [[nodiscard]] BlockRef get(std::string_view key, WallMs wall);
   /// Like `get`, but also returns an entry that is stale or known to be absent, and counts no hit or miss.
   [[nodiscard]] BlockRef get_held(std::string_view key, WallMs wall);
-  /// Returns the remaining TTL of `key`, or nullopt on a miss. Does not change the LRU order.
+  /// Returns the remaining TTL of `key`, or nullopt on a miss or for a hash. Does not change the LRU order.
   [[nodiscard]] std::optional<Ms> ttl(std::string_view key, WallMs wall);
   /// Like `get`, but does not record a use, because the fetch that brought the value already counted as one.
   [[nodiscard]] BlockRef get_unused(std::string_view key, WallMs wall);
@@ -34,9 +33,6 @@ class CallerStore : public virtual StoreCore {
   /// Reports which write of `key` won here, how it arrived, and why it is or is not served. Does not change
   /// the LRU order.
   [[nodiscard]] Explanation explain(std::string_view key, WallMs wall);
-  /// Returns up to `count` entries that reads would hit and whose keys begin with `prefix`, from `position`
-  /// on. If few keys match, it may return fewer before the end. Records no use.
-  [[nodiscard]] Listing list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall);
   /// Sets the listener of all changes, or removes it. The old one may still be told of a clear that is under
   /// way. Only one thread may call this at a time.
   void listen(ChangeListener* listener);

@@ -114,7 +114,8 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
   const AmendmentWish wish{.changes_value = operation.action != Action::expire,
                            .ttl = keeps_expiry ? std::nullopt : std::optional{operation.ttl},
                            .renewal = operation.renewal,
-                           .is_ordinary = is_set || !options_.replicated};
+                           .is_ordinary = is_set || !options_.replicated,
+                           .is_hash = operation.entry.is_hash};
   return plan_amendment(*seen.meta, seen.entry->attributes(), wish,
                         {options_.max_ttl, options_.max_drift, self(), wall, now});
 }

@@ -19,6 +19,7 @@
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
 #include "crdt/store/gc_floor.hpp"
+#include "crdt/store/listing.hpp"
 #include "crdt/store/operation.hpp"
 #include "crdt/store/options.hpp"
 #include "crdt/store/overdraft.hpp"
@@ -110,6 +111,9 @@ class StoreCore {
            std::min(options_.capacity_bytes, bytes_.load(std::memory_order_relaxed));
   }
   [[nodiscard]] StoreStats stats();
+  /// Returns up to `count` entries that reads would hit and whose keys begin with `prefix`, from `position`
+  /// on. If few keys match or they are long, it may return fewer before the end. Records no use.
+  [[nodiscard]] Listing list(std::uint64_t position, std::size_t count, std::string_view prefix, WallMs wall);
   /// Returns the fingerprint of the slots whose stamp is above `above` and at most `up_to`, each looked up by
   /// the slot's origin.
   [[nodiscard]] Fingerprint fingerprint(const Stamps& above, const Stamps& up_to, std::uint64_t key);

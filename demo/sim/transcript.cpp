@@ -248,6 +248,10 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::Confirmation>(&received))
     return m->kind == gossip::Confirmation::Kind::ask ? "asks to confirm " + short_stamp(m->write)
                                                       : "confirms";
+  if (const auto* m = std::get_if<gossip::ListKeys>(&received))
+    return "list " + std::to_string(m->count) + " keys";
+  if (const auto* m = std::get_if<gossip::KeyList>(&received))
+    return std::to_string(m->entries.size()) + " keys";
   if (const auto* m = std::get_if<gossip::Digest>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::Heartbeat>(&received)) return describe(*m);
   if (const auto* m = std::get_if<gossip::Hello>(&received)) return "hello from " + origin(m->origin);

@@ -53,6 +53,7 @@ enum class Topic : std::uint8_t {
   resync,
   values_dropped,  // A resync dropped values.
   audit,
+  key_list,  // A peer did not list its keys.
   ingress,
   unsent,  // The node closed with unacknowledged writes.
   snapshot,

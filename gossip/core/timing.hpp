@@ -75,6 +75,8 @@ inline constexpr Ms long_list_wait{50};  ///< Minimum gap between member lists i
 inline constexpr Ms hedge_after_min{10}, hedge_after_max{200};
 /// Interval at which a fetch that waits for this node to join looks for its value.
 inline constexpr Ms joining_check{5};
+/// A request for a page of a peer's keys is repeated at this interval, and given up after at least this time.
+inline constexpr Ms key_list_retry{500}, key_list_max{2'000};
 inline constexpr Ms chunk_wait{30'000};  ///< Timeout of a chunk request; another peer is asked next.
 /// A leaving node waits this long in case a peer requests another chunk of a large value.
 inline constexpr Ms chunk_request_wait{500};

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "gossip/fetch/leases.hpp"
+#include "gossip/wire/withhold.hpp"
 
 namespace geolru::gossip {
 
@@ -190,7 +191,7 @@ std::optional<crdt::Outgoing> Leases::value_for(Now now, crdt::KeyHash hash, con
   // An offer without a record ends the claim. If the claimant cannot use the value, it needs the lease
   // instead.
   const Link* const link = links_.find(claimant.who);
-  if (link != nullptr && link->peer().version < protocol_version_of_attributes) return std::nullopt;
+  if (link != nullptr && is_withheld(*held->block, link->peer().version)) return std::nullopt;
   const bool has_record = link != nullptr && !crdt::is_large(*held->block);
   if (!has_record && held->block->fresh_until() <= store_.clock().now(now.wall)) return std::nullopt;
   return held;

@@ -22,8 +22,7 @@ Frame Outbox::encode_once(const Message& message) {
 }
 
 Frame Outbox::encode_for(const Link& link, const Message& message) {
-  if (link.peer().version >= protocol_version_of_attributes) return encode_once(message);
-  const std::optional<Message> withheld = without_attributed_values(message);
+  const std::optional<Message> withheld = without_withheld_values(message, link.peer().version);
   return encode_once(withheld ? *withheld : message);
 }
 

@@ -300,7 +300,7 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
     if (!own.empty()) return send_records(now, link, own, {});
   }
   std::vector<crdt::Outgoing>& records = is_whole ? batch.records : batch.for_full;
-  if (link.peer().version < protocol_version_of_attributes && has_attributes(records))
+  if (has_withheld_values(records, link.peer().version))
     return send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
   send_frame(now, link, frame_of(is_whole ? batch.frame : batch.frame_for_full, records), records);
 }

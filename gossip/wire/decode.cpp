@@ -195,6 +195,28 @@ KeyVersion wanted(const auto& from) {
   return {crdt::KeyHash{from.getHash()}, {Hlc{from.getAsOf()}, origin(from.getOrigin())}};
 }
 
+ListKeys decode_one(schema::ListKeys::Reader from) {
+  const std::string_view prefix = chars(from.getPrefix());
+  require(from.getCount() >= 1 && from.getCount() <= listed_keys_max, "a count of keys out of range");
+  require(prefix.size() <= limits::key_bytes_max, "a prefix too long");
+  return {from.getId(), from.getPosition(), from.getCount(), std::string{prefix}};
+}
+
+KeyList decode_one(schema::KeyList::Reader from, Reading& reading) {
+  const auto list = from.getEntries();
+  // A page may end a few keys late, because positions are rounded.
+  require(list.size() <= 2 * listed_keys_max, "too many keys");
+  KeyList to{from.getId(), from.getNext()};
+  for (const auto entry : list) {
+    const auto listed = reading.inspect(entry);
+    const std::string_view key = chars(listed.getKey());
+    require(key.size() <= limits::key_bytes_max, "a key too long");
+    to.entries.push_back(
+        {std::string{key}, Ms{listed.getTtlMs()}, listed.getValueBytes(), listed.getIsHash()});
+  }
+  return to;
+}
+
 ChunkRequest decode_one(schema::ChunkRequest::Reader from) {
   return {.wanted = wanted(from), .offset = from.getOffset(), .begins = from.getBegins()};
 }
@@ -343,6 +365,10 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return read_fields(reading.inspect(root.getDecideAnswer()), reading.rules);
     case schema::Message::CONFIRMATION:
       return read_fields(reading.inspect(root.getConfirmation()));
+    case schema::Message::LIST_KEYS:
+      return decode_one(reading.inspect(root.getListKeys()));
+    case schema::Message::KEY_LIST:
+      return decode_one(reading.inspect(root.getKeyList()), reading);
     case schema::Message::CHUNK_REQUEST:
       return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:

@@ -411,6 +411,36 @@ Frame encode_one(const Handover& handover) {
   });
 }
 
+Frame encode_one(const ListKeys& request) {
+  const std::size_t size = capnp::sizeInWords<schema::ListKeys>() + words(request.prefix.size());
+  return build(size, [&](schema::Message::Builder root) {
+    auto to = root.initListKeys();
+    to.setId(request.id);
+    to.setPosition(request.position);
+    to.setCount(request.count);
+    to.setPrefix(text(request.prefix).asBytes());
+  });
+}
+
+Frame encode_one(const KeyList& page) {
+  std::size_t size = capnp::sizeInWords<schema::KeyList>() + 1;  // A list of structs starts with a tag word.
+  for (const crdt::Listed& each : page.entries)
+    size += capnp::sizeInWords<schema::ListedKey>() + words(each.key.size());
+  return build(size, [&](schema::Message::Builder root) {
+    auto to = root.initKeyList();
+    to.setId(page.id);
+    to.setNext(page.next);
+    auto list = to.initEntries(static_cast<unsigned>(page.entries.size()));
+    for (unsigned i = 0; i < list.size(); ++i) {
+      const crdt::Listed& from = page.entries[i];
+      list[i].setKey(text(from.key).asBytes());
+      list[i].setTtlMs(to_u32(from.ttl));
+      list[i].setValueBytes(static_cast<std::uint32_t>(from.value_bytes));
+      list[i].setIsHash(from.is_hash);
+    }
+  });
+}
+
 Frame encode_one(const CatchUpNotice& notice) {
   return build_packed(capnp::sizeInWords<schema::CatchUpNotice>(), [&](schema::Message::Builder root) {
     root.initCatchUpNotice().setIsComplete(notice.is_complete);

@@ -34,6 +34,8 @@ struct Message {
     decideRequest @19 :DecideRequest;        # Since protocol 7.
     decideAnswer @20 :DecideAnswer;          # Since protocol 7.
     confirmation @21 :Confirmation;          # Since protocol 7.
+    listKeys @22 :ListKeys;                  # Since protocol 7.
+    keyList @23 :KeyList;                    # Since protocol 7.
   }
 }
 
@@ -342,6 +344,30 @@ struct Handover {
   heldUpTo @5 :UInt64;
   # In `ask`: the sender already has the values with stamps up to `heldUpTo` that it owns among the owners with
   # the fingerprint `heldOwners`. A receiver whose owners have that fingerprint does not offer those values.
+}
+
+struct ListKeys {
+  # Asks for one page of the keys that the receiver serves.
+
+  id @0 :UInt64;
+  position @1 :UInt64;  # 0, or the `next` of the receiver's previous page.
+  count @2 :UInt32;     # From 1 to 2,048.
+  prefix @3 :Data;      # At most 32 KiB.
+}
+
+struct ListedKey {
+  key @0 :Data;
+  ttlMs @1 :UInt32;
+  valueBytes @2 :UInt32;
+  isHash @3 :Bool;
+}
+
+struct KeyList {
+  # Answers the ListKeys with the same id.
+
+  id @0 :UInt64;
+  next @1 :UInt64;      # 0 after the last page.
+  entries @2 :List(ListedKey);
 }
 
 struct CatchUpNotice {

@@ -13,6 +13,7 @@
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
 #include "gossip/wire/decide_messages.hpp"
+#include "gossip/wire/key_lists.hpp"
 
 namespace geolru::gossip {
 
@@ -38,6 +39,8 @@ inline constexpr std::uint32_t protocol_version_of_rounds = 6;
 inline constexpr std::uint32_t protocol_version_of_receipts = 6;
 /// The first protocol version in which values have attributes. See withhold.hpp.
 inline constexpr std::uint32_t protocol_version_of_attributes = 6;
+/// The first protocol version in which a value may be a hash. See withhold.hpp.
+inline constexpr std::uint32_t protocol_version_of_hashes = 7;
 /// The first protocol version with Handover, CatchUpNotice and the `identity` of Hello.
 inline constexpr std::uint32_t protocol_version_of_handover = 6;
 /// The first protocol version in which a Digest has a Testimony.
@@ -400,12 +403,14 @@ struct CatchUpNotice {
   bool is_complete = false;  ///< The catch-up has ended, so the receiver should now invite a push.
 };
 
-using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
-                             Audit, Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover,
-                             CatchUpNotice, Candidacy, DecideRequest, DecideAnswer, Confirmation>;
-using Received = std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch,
-                              ReceivedFetched, Audit, ReceivedVersions, ChunkRequest, ReceivedChunk,
-                              ReceivedClaim, Receipt, WatermarkRequest, ReceivedHandover, CatchUpNotice,
-                              Candidacy, ReceivedDecideRequest, ReceivedDecideAnswer, Confirmation>;
+using Message =
+    std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched, Audit,
+                 Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover, CatchUpNotice,
+                 Candidacy, DecideRequest, DecideAnswer, Confirmation, ListKeys, KeyList>;
+using Received =
+    std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch, ReceivedFetched,
+                 Audit, ReceivedVersions, ChunkRequest, ReceivedChunk, ReceivedClaim, Receipt,
+                 WatermarkRequest, ReceivedHandover, CatchUpNotice, Candidacy, ReceivedDecideRequest,
+                 ReceivedDecideAnswer, Confirmation, ListKeys, KeyList>;
 
 }  // namespace geolru::gossip

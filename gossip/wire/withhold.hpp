@@ -1,7 +1,8 @@
-// gossip/wire/withhold.hpp – keeps values with attributes from peers that predate them. Thread-safe.
+// gossip/wire/withhold.hpp – keeps values from peers that predate their attributes. Thread-safe.
 //
-// Such a peer would ignore the attributes. It would serve a value after the erase of its tag or after its
-// logical expiry, and an empty value for a key that is known to be absent. So it gets only the version.
+// A peer of protocol 5 would ignore all attributes. It would serve a value after the erase of its tag or after
+// its logical expiry, and an empty value for a key that is known to be absent. A peer of protocol 6 would reject
+// a hash. So such a peer gets only the version.
 #pragma once
 
 #include <optional>
@@ -11,10 +12,12 @@
 
 namespace geolru::gossip {
 
-[[nodiscard]] bool has_attributes(std::span<const crdt::Outgoing> records);
+// `version` is the peer's protocol version.
+[[nodiscard]] bool is_withheld(const crdt::Block& value, std::uint32_t version);
+[[nodiscard]] bool has_withheld_values(std::span<const crdt::Outgoing> records, std::uint32_t version);
 
-/// Returns the message as a node would send it that had evicted every value with attributes. Returns nullopt
-/// if the message has no such value.
-[[nodiscard]] std::optional<Message> without_attributed_values(const Message& message);
+/// Returns the message as a node would send it that had evicted every withheld value. Returns nullopt if the
+/// message has no such value.
+[[nodiscard]] std::optional<Message> without_withheld_values(const Message& message, std::uint32_t version);
 
 }  // namespace geolru::gossip

@@ -88,7 +88,8 @@ Decided::Outcome outcome_of(const gossip::Decision& decision) {
 
 Decided Cache::Impl::to_decided(const gossip::Decision& decision) {
   Decided decided{.outcome = outcome_of(decision), .token = token_of(decision.stamp)};
-  if (const crdt::BlockRef& block = decision.taken ? decision.taken : decision.entry)
+  if (const crdt::BlockRef& block = decision.taken ? decision.taken : decision.entry;
+      block && !block->is_hash())
     decided.value.emplace(*block, block->value());
   return decided;
 }

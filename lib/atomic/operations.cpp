@@ -86,7 +86,7 @@ void Modifying::attempt() {
   std::optional<std::string> value;
   error_ = nullptr;
   try {
-    value = change_(seen != nullptr ? std::optional{seen->value()} : std::nullopt);
+    value = change_(seen != nullptr && !seen->is_hash() ? std::optional{seen->value()} : std::nullopt);
     if (value) calls_.check_value(value->size(), request_.terms);
   } catch (...) {
     if (is_thread_ending()) throw;

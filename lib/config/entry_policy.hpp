@@ -33,8 +33,10 @@ class EntryPolicy {
   /// These take checked options. Each call draws a new jitter.
   [[nodiscard]] EntryTerms for_set(const SetOptions& options) const {
     if (is_plain_ && !options.refresh_after && !options.stale_if_error && options.tags.empty()) [[likely]]
-      return {std::min(options.ttl.value_or(ttl_), max_ttl_)};
-    return for_value(options, std::nullopt);
+      return {std::min(options.ttl.value_or(ttl_), max_ttl_), {.is_hash = options.is_hash}};
+    EntryTerms terms = for_value(options, std::nullopt);
+    terms.attributes.is_hash = options.is_hash;
+    return terms;
   }
   [[nodiscard]] EntryTerms for_load(const SetOptions& options) const {
     return for_value(options, refresh_after_);

@@ -21,6 +21,7 @@ struct Miss {
   crdt::BlockRef* block = nullptr;  ///< If not null, receives the entry of the result.
 
   [[nodiscard]] bool accepts(const crdt::Block& entry) const {
+    if (entry.is_hash()) return block != nullptr;
     return rejected == nullptr || entry.is_absent() || rejected->view() != entry.value();
   }
   /// An entry which records that the source has no value leaves the result empty.

@@ -18,9 +18,11 @@ std::vector<Found> Cache::scan(Cursor& cursor, std::size_t count, std::string_vi
   std::vector<Found> found;
   found.reserve(listing.entries.size());
   for (crdt::Listed& each : listing.entries) {
-    if (!is_counter_cell(each.key)) found.push_back({std::move(each.key), each.ttl, each.value_bytes});
+    if (!is_counter_cell(each.key))
+      found.push_back({std::move(each.key), each.ttl, each.value_bytes, each.is_hash});
   }
   cursor.position_ = listing.next;
+  cursor.is_partial_ = cursor.is_partial_ || (listing.is_partial && cache.replicated);
   cursor.done_ = listing.next == 0;
   return found;
 }

@@ -31,7 +31,8 @@ Event event_of(const crdt::Change& change) {
               .local = change.is_local,
               .has_key = change.key.has_value(),
               .key_hash = static_cast<std::uint64_t>(change.hash)};
-  if (change.value != nullptr) event.value.emplace(*change.value, change.value->value());
+  if (change.value != nullptr && !change.value->is_hash())
+    event.value.emplace(*change.value, change.value->value());
   return event;
 }
 

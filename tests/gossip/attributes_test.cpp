@@ -86,7 +86,7 @@ TEST_CASE("attributes: the decoder rejects invalid ones, in records and in chunk
   for (const std::size_t bytes : {value_sizes[0], value_sizes[1]}) {
     CHECK(rejection_of("\2cccccddddd", bytes).empty());
     for (const char* invalid :
-         {"\2bbbbbaaaaa", "\1aaaaabbbbb", "\3aaaaabbbbb", "\102aaaaabbbbb", "\202aaaaabbbbb"})
+         {"\2bbbbbaaaaa", "\1aaaaabbbbb", "\3aaaaabbbbb", "\102aaaaabbbbb", "\302aaaaabbbbb"})
       CHECK_FALSE(rejection_of(invalid, bytes).empty());
   }
 }
@@ -171,8 +171,42 @@ TEST_CASE("attributes: a peer of protocol 5 gets no such value by any path", "[a
 TEST_CASE("attributes: a claim for a peer of protocol 5 loses its record", "[attributes]") {
   const crdt::Outgoing record{{}, crdt::BlockRef{crdt::Block::make("k", "v", false, "\1aaaaa")}};
   const Message withheld =
-      without_attributed_values(Claim{.kind = Claim::Kind::ends, .records = {record}}).value_or(Message{});
+      without_withheld_values(Claim{.kind = Claim::Kind::ends, .records = {record}}, 5).value_or(Message{});
   CHECK(std::get<Claim>(withheld).records.empty());
+}
+
+TEST_CASE("attributes: a peer of protocol 6 gets the stub of a hash, but other values whole",
+          "[attributes]") {
+  for (const std::uint32_t version : {protocol_version_of_hashes - 1, protocol_version_of_hashes}) {
+    Wires wires;
+    auto& node = wires.add(roomy());
+    auto& peer = wires.stranger(node);
+    Hello hello = hello_of(wires, node);
+    hello.version = version;
+    wires.say(peer, hello);
+    wires.say(peer, Digest{.request = Request::catch_up, .role = Role::member});
+    wires.run(10ms);
+    peer.heard.clear();
+    node.store->set("hash", "fields", 1min, wires.wall(node), {.is_hash = true});
+    wake(wires, node);
+    wires.run(300ms);
+    CHECK(heard(peer, is_a<ReceivedRecords>));
+    CHECK(heard(peer, has_any_value) == (version >= protocol_version_of_hashes));
+    set_tagged(wires, node, "tagged", 1);
+    wires.run(300ms);
+    CHECK(heard(peer, has_any_value));
+  }
+}
+
+TEST_CASE("attributes: a hand-over to a peer of protocol 6 loses its hashes and their marks",
+          "[attributes]") {
+  const crdt::Outgoing hash{{}, crdt::BlockRef{crdt::Block::make("h", "v", false, "\x80")}};
+  const crdt::Outgoing plain{{}, crdt::BlockRef{crdt::Block::make("p", "v")}};
+  const Handover values{
+      .kind = HandoverKind::values, .marks = {false, true, false}, .records = {hash, plain, hash}};
+  const Message withheld = without_withheld_values(values, 6).value_or(Message{});
+  CHECK(std::get<Handover>(withheld).marks == std::vector{true});
+  CHECK(std::get<Handover>(withheld).records.at(0).block->key() == "p");
 }
 
 TEST_CASE("attributes: one node refreshes a value that all hold, and the others take its result",

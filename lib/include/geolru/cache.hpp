@@ -282,6 +282,13 @@ class GEOLRU_API Cache {
   [[nodiscard]] std::vector<Found> scan(Cursor& cursor, std::size_t count,
                                         std::string_view prefix = {}) const;
 
+  /// Like `scan`, but finds the entries of all other members, in every region. Each call waits for up to
+  /// `count` entries, at most 2,048, from each member. A key comes once from each member that holds it, unless
+  /// this node knows that it is gone. A member without a link, of release 0.2 or earlier, or silent for 2 s is
+  /// left out, which is logged and counted in `scans_unanswered`.
+  [[nodiscard]] std::vector<Found> scan_peers(PeerCursor& cursor, std::size_t count,
+                                              std::string_view prefix = {});
+
   /// Calls `callback` for each later change of an entry that this node holds or receives, until the
   /// subscription or the cache is destroyed.
   ///   - Each watch has a thread of its own. Its events come one at a time, in order for each key, and after

@@ -118,7 +118,8 @@ struct ReplicationCounters {
   /// Atomic calls of this node that no decider answered. With `alone_if_unreachable`, it then decided alone.
   std::uint64_t atomic_calls_unanswered = 0;
   std::uint64_t confirmations_skipped =
-      0;  ///< Confirmations of this node's writes that left out a neighbour.
+      0;                               ///< Confirmations of this node's writes that left out a neighbour.
+  std::uint64_t scans_unanswered = 0;  ///< Times that `Cache::scan_peers` went on without a member.
 };
 
 /// Counters of TLS, of nodes with `Options::secrets` or `Options::tls`.
@@ -215,6 +216,7 @@ inline constexpr CounterName counter_names[] = {
     {"decisions", &Counters::decisions},
     {"atomic_calls_unanswered", &Counters::atomic_calls_unanswered},
     {"confirmations_skipped", &Counters::confirmations_skipped},
+    {"scans_unanswered", &Counters::scans_unanswered},
     {"tls_handshakes", &Counters::tls_handshakes},
     {"tls_wrong_secret", &Counters::tls_wrong_secret},
     {"tls_wrong_certificate", &Counters::tls_wrong_certificate},

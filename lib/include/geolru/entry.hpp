@@ -25,6 +25,7 @@ struct FetchedEntry {
   std::vector<std::uint64_t> tags = {};
   /// For the library's use. It lets `Cache::is_current` and `Cache::update` recognise the write.
   std::shared_ptr<const crdt::Block> block = nullptr;
+  bool is_hash = false;  ///< See `SetOptions::is_hash`.
 };
 
 /// One key of `Cache::fetch_entries_async`.

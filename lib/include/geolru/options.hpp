@@ -294,6 +294,11 @@ struct SetOptions {
 
   /// For loads: replaces `Options::reach`.
   std::optional<Reach> reach = std::nullopt;
+
+  /// For `geolru-server`, whose hashes are encoded values with this mark. Only the calls that return a
+  /// FetchedEntry, and scans, see such an entry. All other reads miss it, and nodes of release 0.2 or earlier
+  /// do not get it. Loads ignore this member.
+  bool is_hash = false;
 };
 
 /// A loader's value, with options that depend on what the loader read.

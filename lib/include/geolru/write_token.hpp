@@ -18,6 +18,9 @@ class WriteToken {
   WriteToken() = default;
   friend auto operator<=>(const WriteToken&, const WriteToken&) = default;
 
+  /// Whether one cache made both writes. The writes of atomic calls are made by their deciders.
+  [[nodiscard]] bool has_same_writer(const WriteToken& other) const { return origin_ == other.origin_; }
+
   /// 33 characters, digits, `a` to `f` and a hyphen, as for a cookie: another node of the cluster can wait
   /// for the write.
   [[nodiscard]] GEOLRU_API std::string to_string() const;

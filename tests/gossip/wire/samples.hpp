@@ -232,6 +232,8 @@ inline std::vector<Message> all() {
                .marks = {true, false},
                .records = plain_records(2).records},
       CatchUpNotice{.is_complete = true},
+      ListKeys{.id = 3, .position = 1ULL << 50, .count = 100, .prefix = "page:"},
+      KeyList{.id = 3, .next = 7, .entries = {{"page:1", Ms{5'000}, 9, true}, {"", Ms{1}, 0, false}}},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -487,6 +489,12 @@ class Text {
   }
   void add(const Confirmation& m) {
     line("confirmation", static_cast<std::uint64_t>(m.id), static_cast<int>(m.kind), m.write.raw);
+  }
+  void add(const ListKeys& m) { line("listKeys", m.id, m.position, m.count, m.prefix); }
+  void add(const KeyList& m) {
+    line("keyList", m.id, m.next);
+    for (const crdt::Listed& each : m.entries)
+      line(each.key, each.ttl.count(), each.value_bytes, each.is_hash);
   }
   void add(const Receipt& m) { line("receipt", m.bytes); }
   void add(const WatermarkRequest& m) { line("watermarkRequest", m.write.hlc.raw, n(m.write.origin)); }
