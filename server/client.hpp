@@ -10,6 +10,7 @@
 
 #include "server/error.hpp"
 #include "server/resp/reply.hpp"
+#include "server/write_set.hpp"
 
 namespace geolru::server {
 
@@ -25,7 +26,9 @@ struct Client {
   Protocol protocol = Protocol::resp2;
   bool is_authenticated = false;
   unsigned database = 0;
-  WriteToken last_write;  ///< The write that WAIT waits for.
+  WriteSet writes;          ///< Those that WAIT waits for.
+  bool has_waited = false;  ///< The next write begins a new set, so that a lost write stalls only one WAIT.
+  WriteSet unconfirmed_writes;  ///< Replies wait until the neighbours have applied these.
 
   TrackingMode tracking = TrackingMode::off;
   bool skips_own_writes = false;   ///< NOLOOP: the client's own writes do not invalidate its cache.

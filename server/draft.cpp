@@ -25,7 +25,9 @@ Draft::Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& t
     : seen_{std::move(seen)},
       rules_{rules},
       total_bytes_{&total_bytes},
-      type_{seen_ ? Type::string : Type::none} {}
+      type_{!seen_           ? Type::none
+            : seen_->is_hash ? Type::hash
+                             : Type::string} {}
 
 std::optional<std::string_view> Draft::value(Type wanted) const {
   if (!exists()) return std::nullopt;
@@ -63,6 +65,11 @@ void Draft::amend(Type type, std::string value) {
   const bool derives_from_seen = exists() && change_ != Change::replaced;
   replace(type, std::move(value), {Lifetime::Kind::kept});
   if (derives_from_seen) change_ = Change::amended;
+}
+
+void Draft::add(std::int64_t amount, std::int64_t sum) {
+  amend(Type::string, std::to_string(sum));
+  added_ = amount;
 }
 
 void Draft::set_lifetime(Lifetime lifetime) {

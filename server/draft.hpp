@@ -87,6 +87,8 @@ class Draft {
   void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
   /// Changes the value, and keeps the expiry and tags. Creates a missing key.
   void amend(Type type, std::string value);
+  /// Like `amend` of a string, for a `sum` that is the old value plus `amount`.
+  void add(std::int64_t amount, std::int64_t sum);
   /// The key must exist.
   void set_lifetime(Lifetime lifetime);
   void erase();
@@ -95,6 +97,8 @@ class Draft {
 
   [[nodiscard]] Change change() const { return change_; }
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
+  /// The amount of the last `add`.
+  [[nodiscard]] std::int64_t added() const { return added_; }
   [[nodiscard]] Lifetime lifetime() const { return lifetime_; }
   [[nodiscard]] const std::vector<std::string>& tags() const { return tags_; }
 
@@ -107,6 +111,7 @@ class Draft {
   std::string value_;  // Unless the change is `none` or `lifetime`.
   Lifetime lifetime_{Lifetime::Kind::kept};
   std::vector<std::string> tags_;
+  std::int64_t added_ = 0;
 };
 
 using DraftsByKey = std::map<std::string, Draft, std::less<>>;

@@ -48,6 +48,12 @@ void Fetches::gather_also(const std::vector<std::string>& keys) {
   has_asked_ = false;
 }
 
+void Fetches::correct(std::string_view key, std::optional<FetchedEntry> entry) {
+  Result& result = results_[std::string{key}];
+  result.entry = std::move(entry);
+  result.request = request_;
+}
+
 bool Fetches::knows(std::string_view key) {
   const auto found = results_.find(key);
   return (found != results_.end() && found->second.request == request_) || settle(key, Need::look);

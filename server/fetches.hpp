@@ -39,6 +39,8 @@ class Fetches {
   /// Makes the next `gather` fetch these keys too, which the current request has turned out to need. Throws
   /// CommandError if the request does this too often.
   void gather_also(const std::vector<std::string>& keys);
+  /// Replaces the entry of a gathered key by that of its decider.
+  void correct(std::string_view key, std::optional<FetchedEntry> entry);
   /// Returns whether the key was gathered, or this node can tell its state without a fetch.
   [[nodiscard]] bool knows(std::string_view key);
   /// Returns the entry of a gathered key, or else what this node holds.

@@ -1,15 +1,36 @@
 #include "server/keyspace.hpp"
 
-#include <optional>
+#include <algorithm>
+#include <array>
 
 #include "server/databases.hpp"
 
 namespace geolru::server {
 
-Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Options& options)
+namespace {
+
+/// A call whose answer is late may take effect twice, so a busy host must not make it late.
+constexpr Ms decider_timeout_min{2'000};
+
+EntryChange::Kind kind_of(Draft::Change change) {
+  using Kind = EntryChange::Kind;
+  constexpr std::array kinds{Kind::keep, Kind::expire, Kind::amend, Kind::set, Kind::erase};
+  return kinds.at(static_cast<std::size_t>(change));
+}
+
+}  // namespace
+
+Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
     : cache_{cache},
       tracking_{tracking},
-      rules_{.max_ttl = options.max_ttl, .standard_ttl = options.ttl.value_or(options.max_ttl)} {}
+      rules_{.max_ttl = settings.cache.max_ttl,
+             .standard_ttl = settings.cache.ttl.value_or(settings.cache.max_ttl)},
+      atomic_options_{.timeout = std::max(settings.cache.fetch_timeout, decider_timeout_min),
+                      .alone_if_unreachable = settings.decide_alone,
+                      .renews_fully = true,
+                      .has_fetched = true,
+                      .confirm = false},
+      confirms_writes_{settings.cache.confirm_writes} {}
 
 void Keyspace::commit(Client& writer, const DraftsByKey& drafts) {
   for (const auto& [key, draft] : drafts)
@@ -20,49 +41,60 @@ void Keyspace::commit(Client& writer, const DraftsByKey& drafts) {
 void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) {
   if (draft.change() == Draft::Change::none) return;
   if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
-  const std::string_view value = *draft.value(draft.type());
-  Lifetime lifetime = draft.lifetime();
-  const bool is_kept = lifetime.kind == Lifetime::Kind::kept;
-  if (draft.change() == Draft::Change::replaced && !is_kept)
-    return note_write(writer, cache_.set(key, value, options_for(database_of(key), lifetime, draft.tags())),
-                      key);
+  auto [change, options] = swap_for(key, draft);
+  if (change.kind == EntryChange::Kind::set && !change.keeps_ttl)
+    return note_write(writer, cache_.set(key, change.value, options.set), key);
+  // A conflict means that another node's write has just arrived, which then counts as the later one.
+  options.alone = true;
+  if (const Swapped swapped = cache_.swap(key, draft.seen(), change, options); swapped.token != WriteToken{})
+    note_write(writer, swapped.token, key);
+}
 
-  if (is_kept && draft.expiry()->is_persistent) lifetime.kind = Lifetime::Kind::persistent;
-  SetOptions options = options_for(database_of(key), lifetime, {});
-  options.tags.clear();  // The entry keeps its tags only if the options have none.
-  // A write of another node that has arrived since the command read the key counts as the later one.
-  const auto unless_overtaken = [&](std::optional<std::string_view> held) {
-    return held == draft.seen()->value.view() ? std::optional<std::string>{value} : std::nullopt;
-  };
-  if (const auto token = cache_.update(key, *draft.seen(), unless_overtaken, options))
-    note_write(writer, *token, key);
+std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft) const {
+  constexpr std::size_t decided_bytes_max = std::size_t{256} << 10;
+  EntryChange change{.kind = kind_of(draft.change()),
+                     .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept};
+  if (change.kind == EntryChange::Kind::amend || change.kind == EntryChange::Kind::set)
+    change.value = *draft.value(draft.type());
+  AtomicOptions options = atomic_options_;
+  options.set = options_for(database_of(key), draft.lifetime(), draft.tags());
+  options.set.is_hash = draft.type() == Type::hash;
+  options.alone =
+      std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > decided_bytes_max;
+  return {change, std::move(options)};
 }
 
 void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime) {
-  writer.last_write = cache_.set_many(entries, options_for(writer.database, lifetime, {}));
+  note_token(writer, cache_.set_many(entries, options_for(writer.database, lifetime, {})));
   if (!tracking_.is_active()) return;
   for (const Entry& entry : entries) tracking_.on_write(entry.first, writer);
 }
 
-void Keyspace::erase_tag(Client& writer, std::string_view tag) { writer.last_write = cache_.erase_tag(tag); }
+void Keyspace::erase_tag(Client& writer, std::string_view tag) { note_token(writer, cache_.erase_tag(tag)); }
 
 void Keyspace::flush(Client& writer, unsigned database) {
-  writer.last_write = database == 0 ? cache_.clear() : cache_.erase_tag(database_tag(database));
+  note_token(writer, database == 0 ? cache_.clear() : cache_.erase_tag(database_tag(database)));
   tracking_.invalidate_all();
 }
 
 SetOptions Keyspace::options_for(unsigned database, Lifetime lifetime, std::vector<std::string> tags) const {
   SetOptions options;
-  options.keep_ttl = lifetime.kind == Lifetime::Kind::kept;
   options.stale_if_error = Ms::zero();  // Only loaders can use an expired value, and clients have none.
-  if (!options.keep_ttl && lifetime.kind != Lifetime::Kind::standard) options.ttl = rules_.ttl_of(lifetime);
+  if (lifetime.kind == Lifetime::Kind::limited || lifetime.kind == Lifetime::Kind::persistent)
+    options.ttl = rules_.ttl_of(lifetime);
   options.tags = std::move(tags);
   if (database != 0) options.tags.push_back(database_tag(database));
   return options;
 }
 
-void Keyspace::note_write(Client& writer, WriteToken token, std::string_view key) {
-  writer.last_write = token;
+void Keyspace::note_token(Client& writer, WriteToken token, bool is_confirmed) const {
+  if (std::exchange(writer.has_waited, false)) writer.writes.clear();
+  writer.writes.add(token);
+  if (confirms_writes_ && !is_confirmed) writer.unconfirmed_writes.add(token);
+}
+
+void Keyspace::note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed) {
+  note_token(writer, token, is_confirmed);
   if (tracking_.is_active()) tracking_.on_write(key, writer);
 }
 

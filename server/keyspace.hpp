@@ -11,6 +11,7 @@
 
 #include "server/client.hpp"
 #include "server/draft.hpp"
+#include "server/settings.hpp"
 #include "server/tracking.hpp"
 
 namespace geolru::server {
@@ -18,15 +19,22 @@ namespace geolru::server {
 using Entry = std::pair<std::string_view, std::string_view>;
 
 /// Every write of a client goes through this class, which tags it with the client's database, notes it for
-/// WAIT, and invalidates the caches of tracking clients. Keys are stored keys, with their database's prefix.
+/// WAIT and for its confirmation, and invalidates the caches of tracking clients. Keys are stored keys, with their database's prefix.
 class Keyspace {
  public:
-  Keyspace(Cache& cache, Tracking& tracking, const Options& options);
+  Keyspace(Cache& cache, Tracking& tracking, const Settings& settings);
 
   [[nodiscard]] ExpiryRules rules() const { return rules_; }
 
-  /// Writes the changes of a command.
+  /// Writes the changes of a command on this node alone, without asking deciders.
   void commit(Client& writer, const DraftsByKey& drafts);
+
+  /// Returns the arguments of `Cache::swap_async` that commit a draft. They refer to the draft.
+  [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key,
+                                                               const Draft& draft) const;
+  [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
+  /// Called when a decider has written a key for the client.
+  void note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed = false);
 
   /// Sets strings without reading them. `lifetime` must be neither over nor kept.
   void set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime);
@@ -40,11 +48,13 @@ class Keyspace {
   void commit(Client& writer, std::string_view key, const Draft& draft);
   [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
                                        std::vector<std::string> tags) const;
-  void note_write(Client& writer, WriteToken token, std::string_view key);
+  void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;
 
   Cache& cache_;
   Tracking& tracking_;
   ExpiryRules rules_;
+  AtomicOptions atomic_options_;
+  bool confirms_writes_;
 };
 
 }  // namespace geolru::server

@@ -3,15 +3,24 @@
 #include "server/session.hpp"
 
 namespace geolru::server {
+namespace {
+
+/// The loop must never wait for a neighbour, so sessions confirm their writes themselves.
+Options without_blocking(Options options) {
+  options.confirm_writes = false;
+  return options;
+}
+
+}  // namespace
 
 Node::Node(Settings given)
     : settings{std::move(given)},
-      cache{settings.cache},
+      cache{without_blocking(settings.cache)},
       tracking{cache, mailbox, settings.max_tracking_bytes,
                [this](ClientId id, std::optional<std::string_view> key) {
                  if (Session* session = find_session(id)) session->invalidate(key);
                }},
-      keyspace{cache, tracking, settings.cache} {
+      keyspace{cache, tracking, settings} {
   metrics.loading.set(cache.health().joining);
 }
 

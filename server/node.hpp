@@ -16,6 +16,7 @@
 #include "server/keyspace.hpp"
 #include "server/mailbox.hpp"
 #include "server/resp/parser.hpp"
+#include "server/scans.hpp"
 #include "server/script/interpreter.hpp"
 #include "server/settings.hpp"
 #include "server/tracking.hpp"
@@ -85,6 +86,7 @@ struct Node {
   Workspace workspace;
   std::mt19937_64 random{std::random_device{}()};  ///< For RANDOMKEY and HRANDFIELD.
   std::optional<Interpreter> interpreter;          ///< Starts with the first script.
+  Scans scans{random()};
   Mailbox mailbox;
   Cache cache;
   Tracking tracking;

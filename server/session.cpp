@@ -25,10 +25,22 @@ std::string why_refused(const Command* command, Arguments arguments, const Clien
   return {};
 }
 
+/// Returns the key whose decider must agree to the command's drafts, if there is one.
+std::optional<std::string_view> decided_key(Call& call) {
+  const DraftsByKey& drafts = call.drafts.all();
+  if (drafts.empty() || call.command.need_of(call.arguments) != Need::rewrite) return std::nullopt;
+  if (call.command.has(Command::takes_first_key)) return call.keys[0];
+  return drafts.size() == 1 ? std::optional<std::string_view>{drafts.begin()->first} : std::nullopt;
+}
+
 }  // namespace
 
 Session::Session(Node& node, Transport& transport, ClientId id)
-    : node_{node}, transport_{transport}, waits_{node, transport, id}, fetches_{node, waits_} {
+    : node_{node},
+      transport_{transport},
+      waits_{node, transport, id},
+      fetches_{node, waits_},
+      decision_{node, waits_, fetches_, client} {
   client.id = id;
   client.is_authenticated = node.settings.password.empty();
   client.connected_at = client.active_at = node.now;
@@ -52,11 +64,12 @@ void Session::on_loaded() {
 }
 
 std::size_t Session::serve(std::string_view input, Buffer& out) {
-  if (!job_reply_.empty()) out.append(std::exchange(job_reply_, {}).view());
+  if (confirmations_ == 0 && !unconfirmed_replies_.empty()) out = std::exchange(unconfirmed_replies_, {});
   input_ = input;
   while (!has_ended_ && out.size() < output_bytes_per_call) {
+    if (!late_reply_.empty()) out.append(std::exchange(late_reply_, {}).view());
     const bool is_queued = is_executing_transaction();
-    is_mid_array_ = is_queued || (is_mid_array_ && has_job_);
+    is_mid_array_ = is_queued || (is_mid_array_ && is_waiting());
     // An invalidation must not overtake a value that was read before it, or the client would cache that
     // value.
     if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read())
@@ -67,9 +80,24 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     if (is_queued && executing_.empty()) client.overrides_caching = false;
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
   }
+  hold_until_confirmed(out);
   const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
   if (consumed != 0) client.active_at = node_.now;
   return consumed;
+}
+
+/// Replies wait until the neighbours have applied the writes before them, so that the client's next request
+/// sees those writes on any server of the region.
+void Session::hold_until_confirmed(Buffer& out) {
+  for (const WriteToken token : client.unconfirmed_writes.tokens()) {
+    ++confirmations_;
+    waits_.start<bool>([&](auto done) { node_.cache.confirm_async(token, std::move(done)); },
+                       [this](bool) { --confirmations_; });
+  }
+  client.unconfirmed_writes.clear();
+  if (confirmations_ == 0) return;
+  unconfirmed_replies_.append(out.view());
+  out.truncate(0);
 }
 
 std::size_t Session::serve_next(std::string_view input, Buffer& out) {
@@ -152,6 +180,7 @@ bool Session::run(const Command& command, const Request& request, Buffer& out) {
     node_.metrics.command_errors.add();
   }
   fetches_.drop_strings();
+  decision_.end_request();
   return true;
 }
 
@@ -159,6 +188,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
   const Arguments keys = node_.workspace.keys;
   const Pipeline rest = pipeline_behind(request.size);
   for (const std::size_t size_before = out.size();; out.truncate(size_before)) {
+    if (decision_.is_proposed() && decision_.conclude(out)) return true;
     Drafts drafts{fetches_, node_.keyspace.rules()};
     Call call{node_, *this, client, command, request.arguments, keys, drafts, out, {out, client.protocol}};
     if (command.has(Command::reads_strings) && fetches_.can_read_strings()) {
@@ -168,11 +198,24 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       return false;
     }
     command.handler(call);
-    if (drafts.unfetched().empty()) {
+    if (!drafts.unfetched().empty()) {
+      fetches_.gather_also(drafts.unfetched());
+      continue;
+    }
+    const std::optional<std::string_view> key = decided_key(call);
+    if (!key) {
       node_.keyspace.commit(client, drafts.all());
       return true;
     }
-    fetches_.gather_also(drafts.unfetched());
+    decision_.propose({.key = std::string{*key},
+                       .drafts = std::move(drafts.all()),
+                       .reply = std::string{out.view().substr(size_before)},
+                       .is_increment = command.has(Command::increments),
+                       .is_last = rest.queued.empty() && rest.input.empty()});
+    if (waits_.is_waiting()) {
+      out.truncate(size_before);
+      return false;
+    }
   }
 }
 
@@ -205,7 +248,7 @@ std::string_view Session::stored_key(std::string_view key) {
 void Session::start_job(Job job) {
   if (node_.jobs.size() >= jobs_max)
     throw CommandError{"ERR " + std::to_string(jobs_max) +
-                       " clients are in WAIT, KEYS, DBSIZE or RANDOMKEY; try again"};
+                       " clients are in WAIT, KEYS, SCAN, DBSIZE or RANDOMKEY; try again"};
   auto work = [&node = node_, id = client.id, protocol = client.protocol,
                write_reply = std::move(job)](const std::stop_token& stop) {
     const auto out = std::make_shared<Buffer>();
@@ -220,7 +263,7 @@ void Session::start_job(Job job) {
       node.jobs.erase(id);
       Session* const session = node.find_session(id);
       if (session == nullptr) return;
-      session->job_reply_ = std::move(*out);
+      session->late_reply_ = std::move(*out);
       session->has_job_ = false;
       session->transport_.wake();
     });

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "server/client.hpp"
+#include "server/decision.hpp"
 #include "server/fetches.hpp"
 #include "server/node.hpp"
 #include "server/resp/buffer.hpp"
@@ -50,7 +51,7 @@ class Session {
   /// The session waits for other nodes or for a job, and will wake its transport.
   [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || waits_for_loading_; }
   /// The connection should be closed once the output is sent.
-  [[nodiscard]] bool has_ended() const { return has_ended_; }
+  [[nodiscard]] bool has_ended() const { return has_ended_ && confirmations_ == 0; }
   /// The violation of the protocol that ended the session, if any.
   [[nodiscard]] const std::string& violation() const { return violation_; }
   /// The size of queued commands and of invalidations that `serve` has not passed on yet.
@@ -66,6 +67,15 @@ class Session {
 
   [[nodiscard]] const Transport& transport() const { return transport_; }
   [[nodiscard]] bool is_executing_transaction() const { return !executing_.empty(); }
+
+  /// Calls `begin(done)`, which passes `done` to the cache. `write(Result, Reply&)` then writes the reply.
+  template <typename Result, typename Begin, typename Write>
+  void reply_later(Begin begin, Write write) {
+    waits_.start<Result>(begin, [this, write](Result result) {
+      Reply reply{late_reply_, client.protocol};
+      write(std::move(result), reply);
+    });
+  }
 
   /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
   using Job = std::function<void(const std::stop_token&, Reply&)>;
@@ -90,6 +100,7 @@ class Session {
   bool run(const Command& command, const Request& request, Buffer& out);
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
+  void hold_until_confirmed(Buffer& out);
   void reject(const Command* command, const std::string& error, Reply& reply);
   void collect_keys(const Command& command, std::span<const std::string_view> arguments);
   [[nodiscard]] std::string_view stored_key(std::string_view key);
@@ -103,13 +114,16 @@ class Session {
   Parser parser_;
   Waits waits_;
   Fetches fetches_;
+  Decision decision_;
   std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
   bool has_job_ = false;
   bool is_mid_array_ = false;  // The reply of EXEC still lacks elements.
   bool waits_for_loading_ = false;
   bool has_ended_ = false;
-  Buffer job_reply_;
-  Buffer executing_;  // The requests of a transaction that EXEC has started.
+  unsigned confirmations_ = 0;  // The number of those under way.
+  Buffer unconfirmed_replies_;
+  Buffer late_reply_;  // Of a job, or from `reply_later`.
+  Buffer executing_;   // The requests of a transaction that EXEC has started.
   Buffer invalidations_;
   std::string violation_;
 };

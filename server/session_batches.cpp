@@ -42,7 +42,12 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
   std::size_t hits = 0;
   do {
     const std::optional<Value>& value = (*values)[served++];
-    value ? reply.bulk(value->view()) : reply.null();
+    if (value) {
+      reply.bulk(value->view());
+    } else {
+      const std::optional<FetchedEntry> other = node_.cache.peek(space.keys[served - 1]);
+      other && other->is_hash ? reply.error(wrong_type) : reply.null();
+    }
     hits += value.has_value();
   } while (served < values->size() && out.size() < output_bytes_max);
   fetches_.drop_strings(served);

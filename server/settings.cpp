@@ -122,8 +122,11 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
     {{"allow_flush", "BOOL", "Allow FLUSHDB and FLUSHALL, which reach the whole cluster (true)"},
      [](Settings& s, Text t) { s.allow_flush = parse_boolean(t); }},
     {{"allow_conditional", "BOOL",
-      "Allow INCR and conditional writes, which are atomic on one server only (true)"},
+      "Allow INCR and conditional writes, which are atomic within one region only (true)"},
      [](Settings& s, Text t) { s.allow_conditional = parse_boolean(t); }},
+    {{"decide_alone", "BOOL",
+      "If a key's decider does not answer, act alone instead of replying TRYAGAIN (true)"},
+     [](Settings& s, Text t) { s.decide_alone = parse_boolean(t); }},
     {{"allow_scripts", "BOOL", "Allow EVAL and its relatives (true)"},
      [](Settings& s, Text t) { s.allow_scripts = parse_boolean(t); }},
     {{"script_timeout", "TIME", "Time that a script may run, while all other clients wait (1s)"},
@@ -197,8 +200,11 @@ std::vector<SettingInfo> all_settings() {
   std::vector<SettingInfo> all;
   all.reserve(own_settings.size());
   for (const OwnSetting& each : own_settings) all.push_back(each.info);
-  for (const OptionInfo& option : describe_options())
+  for (const OptionInfo& option : describe_options()) {
     all.push_back({option.name, option.type_name(), option.help, true});
+    if (option.name == "confirm_writes")
+      all.back().help = "Reply to a write once the neighbours have applied it (true)";
+  }
   return all;
 }
 

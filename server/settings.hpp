@@ -23,7 +23,7 @@ struct HostPort {
 
 /// The table in settings.cpp describes each member.
 struct Settings {
-  Options cache;
+  Options cache = {.confirm_writes = true};
 
   std::vector<std::string> bind = {"localhost"};
   Port port = 6379;
@@ -45,6 +45,7 @@ struct Settings {
 
   bool allow_flush = true;
   bool allow_conditional = true;
+  bool decide_alone = true;
   bool allow_scripts = true;
   std::chrono::milliseconds script_timeout{1'000};
   std::size_t max_script_bytes = std::size_t{64} << 20;

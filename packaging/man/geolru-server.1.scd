@@ -11,10 +11,10 @@ geolru-server - a node of a geo-distributed cache that Redis clients can use
 # DESCRIPTION
 
 *geolru-server* is a node of a geolru cluster that speaks RESP2 and RESP3. Every server takes reads and writes, and
-replicates the writes to all regions. It has Redis' commands for strings and keys, scripts, MULTI, WAIT and client-side caching.
+replicates the writes to all regions. It has Redis' commands for strings, hashes and keys, scripts, MULTI, WAIT and client-side caching.
 
-Conditional writes and INCR are atomic on one server only. Between servers the last write wins, so they are no lock and no
-exact counter. No key lives longer than *--max-ttl*. The manual in the package geolru-doc lists all differences from Redis.
+Conditional writes, INCR and scripts with one key are atomic within a region. Regions decide independently, so these are no
+lock for correctness. No key lives longer than *--max-ttl*. The manual in the package geolru-doc lists all differences from Redis.
 
 Without *--listen* and *--seeds* the server is a local cache. It accepts clients beyond the loopback only with a password
 or with client certificates.

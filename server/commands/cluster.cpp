@@ -1,4 +1,4 @@
-// server/commands/cluster.cpp – WAIT, and the GEOLRU commands that show the cluster.
+// server/commands/cluster.cpp – WAIT, and the GEOLRU commands that concern the whole cluster.
 #include <algorithm>
 #include <array>
 #include <set>
@@ -9,13 +9,22 @@
 namespace geolru::server {
 namespace {
 
-/// Returns the number of other regions that have acknowledged the write.
-std::size_t regions_with(Cache& cache, WriteToken write, const std::string& own_region) {
+using Steady = std::chrono::steady_clock;
+
+/// Returns whether `regions` other regions have acknowledged all writes by the deadline.
+bool wait_for_all(Cache& cache, const WriteSet& writes, std::size_t regions, Steady::time_point deadline) {
+  return std::ranges::all_of(writes.tokens(), [&](WriteToken write) {
+    return cache.wait(write, regions, std::chrono::ceil<Ms>(deadline - Steady::now()));
+  });
+}
+
+/// Returns the number of other regions that have acknowledged the writes.
+std::size_t regions_with(Cache& cache, const WriteSet& writes, const std::string& own_region) {
   std::set<std::string> regions;
   for (const Member& member : cache.members())
     if (member.linked && member.region != own_region) regions.insert(member.region);
   std::size_t count = 0;
-  while (count < regions.size() && cache.wait(write, count + 1, Ms::zero())) ++count;
+  while (count < regions.size() && wait_for_all(cache, writes, count + 1, Steady::now())) ++count;
   return count;
 }
 
@@ -27,27 +36,26 @@ void wait_for_regions(Call& call) {
   if (*timeout_ms < 0) throw CommandError{"ERR timeout is negative"};
 
   Cache& cache = call.node.cache;
-  const auto count = [&cache, write = call.client.last_write, &region = call.node.settings.cache.region] {
-    return regions_with(cache, write, region);
+  call.client.has_waited = true;
+  const auto count = [&cache, writes = call.client.writes, &region = call.node.settings.cache.region] {
+    return regions_with(cache, writes, region);
   };
   const std::size_t present = count();
   if (present >= wanted || call.session.is_executing_transaction()) return call.reply.integer(present);
 
-  using Steady = std::chrono::steady_clock;
   constexpr Ms forever = std::chrono::hours{24 * 365};
   const auto deadline = Steady::now() + (*timeout_ms == 0 ? forever : std::min(Ms{*timeout_ms}, forever));
-  call.session.start_job(
-      [=, &cache, write = call.client.last_write](const std::stop_token& stop, Reply& reply) {
-        constexpr Steady::duration slice = Ms{100};  // How soon the job notices that its client has gone.
-        while (!stop.stop_requested() && Steady::now() < deadline) {
-          const auto slice_end = std::min(Steady::now() + slice, deadline);
-          cache.wait(write, wanted, std::chrono::ceil<Ms>(slice_end - Steady::now()));
-          if (const std::size_t reached = count(); reached >= wanted) return reply.integer(reached);
-          // `wait` returns at once in a cache without peers, and if the client has not written.
-          std::this_thread::sleep_until(slice_end);
-        }
-        reply.integer(count());
-      });
+  call.session.start_job([=, &cache, writes = call.client.writes](const std::stop_token& stop, Reply& reply) {
+    constexpr Steady::duration slice = Ms{100};  // How soon the job notices that its client has gone.
+    while (!stop.stop_requested() && Steady::now() < deadline) {
+      const auto slice_end = std::min(Steady::now() + slice, deadline);
+      wait_for_all(cache, writes, wanted, slice_end);
+      if (const std::size_t reached = count(); reached >= wanted) return reply.integer(reached);
+      // `wait` returns at once in a cache without peers, and if the client has not written.
+      std::this_thread::sleep_until(slice_end);
+    }
+    reply.integer(count());
+  });
 }
 
 std::string_view state_name(MemberState state) {
@@ -100,6 +108,25 @@ void report_health(Call& call) {
   }
 }
 
+/// GEOLRU.COUNT name amount window-ms
+void count_in_window(Call& call) {
+  const std::int64_t amount = call.integer(2);
+  const Ms window{call.integer(3)};
+  if (window <= Ms::zero() || window > call.node.settings.cache.max_ttl)
+    throw CommandError{"ERR the window must be from 1 to " +
+                       std::to_string(call.node.settings.cache.max_ttl.count()) + " ms (max_ttl)"};
+  AtomicOptions options = call.node.keyspace.atomic_options();
+  options.has_fetched = false;
+  call.session.reply_later<std::optional<std::int64_t>>(
+      [&](auto done) {
+        call.node.cache.count_async(call.arguments[1], amount, window, std::move(done), options);
+      },
+      [](std::optional<std::int64_t> sum, Reply& reply) {
+        sum ? reply.integer(*sum)
+            : reply.error("TRYAGAIN the counter's decider did not answer, or the sum overflows");
+      });
+}
+
 void erase_tag(Call& call) {
   if (call.arguments[1].starts_with(reserved_tag_prefix))
     throw CommandError{R"(ERR tags that begin with "geolru:db" mark the keys of a database; use FLUSHDB)"};
@@ -117,6 +144,7 @@ std::span<const Command> cluster_commands() {
       {"geolru.members", 1, list_members},
       {"geolru.staleness", 1, report_staleness},
       {"geolru.health", 1, report_health},
+      {"geolru.count", 4, count_in_window, Command::writes},
       {"geolru.erasetag", 2, erase_tag, Command::writes},
   });
   return commands;

@@ -49,7 +49,7 @@ void add(Call& call, std::int64_t amount) {
   const std::optional<std::int64_t> number = to_integer(text_or(call, "0"));
   if (!number) throw CommandError{not_an_integer};
   const std::int64_t sum = checked_sum(*number, amount);
-  call.draft().amend(Type::string, std::to_string(sum));
+  call.draft().add(amount, sum);
   call.reply.integer(sum);
 }
 
@@ -69,6 +69,10 @@ void incrbyfloat(Call& call) {
   call.draft().amend(Type::string, std::move(text));
 }
 
+constexpr Command counting(std::string_view name, int arity, void (*handler)(Call&)) {
+  return {name, arity, handler, Command::writes | Command::increments, one_key, Need::rewrite};
+}
+
 }  // namespace
 
 std::span<const Command> edit_commands() {
@@ -77,10 +81,10 @@ std::span<const Command> edit_commands() {
       reading("getrange", 4, getrange),
       rewriting("append", 3, append),
       rewriting("setrange", 4, setrange),
-      rewriting("incr", 2, [](Call& call) { add(call, 1); }),
-      rewriting("decr", 2, [](Call& call) { add(call, -1); }),
-      rewriting("incrby", 3, [](Call& call) { add(call, call.integer(2)); }),
-      rewriting("decrby", 3, decrby),
+      counting("incr", 2, [](Call& call) { add(call, 1); }),
+      counting("decr", 2, [](Call& call) { add(call, -1); }),
+      counting("incrby", 3, [](Call& call) { add(call, call.integer(2)); }),
+      counting("decrby", 3, decrby),
       rewriting("incrbyfloat", 3, incrbyfloat),
   });
   return commands;

@@ -88,6 +88,7 @@ void add_activity(InfoText& info, const Node& node, const Stats& stats) {
     info.field("geolru_remote_fetches", stats.remote_fetches);
     info.field("geolru_remote_fetches_found", stats.remote_fetches_found);
     info.field("geolru_fetch_wait_us", stats.fetch_wait_us);
+    info.field("geolru_scans_unanswered", stats.scans_unanswered);
   }
   if (info.section("Replication")) {
     info.field("role", "master");

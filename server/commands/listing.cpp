@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <set>
 
 #include "server/commands/scan_options.hpp"
 #include "server/commands/table.hpp"
@@ -10,100 +11,116 @@
 namespace geolru::server {
 namespace {
 
-/// Lists the keys of one database that match a pattern. It may be used on any thread.
+using Names = std::vector<std::string>;
+
+constexpr std::size_t pattern_bytes_max = 1024;
+constexpr std::size_t job_step_keys = 1024;
+
+/// Lists the keys of one database that match a pattern and a type. It may be used on any thread.
 class KeyFilter {
  public:
-  KeyFilter(Cache& cache, unsigned database, std::string_view pattern)
-      : cache_{cache},
-        is_database_zero_{database == 0},
+  KeyFilter(const Call& call, std::string_view pattern, std::optional<std::string_view> type = std::nullopt)
+      : cache_{call.node.cache},
+        is_database_zero_{call.client.database == 0},
+        wants_strings_{!type || is_word(*type, "string")},
+        wants_hashes_{!type || is_word(*type, "hash")},
         pattern_{pattern},
-        prefix_{database_prefix(database).append(literal_prefix(pattern))} {
-    constexpr std::size_t pattern_bytes_max = 1024;
+        prefix_{database_prefix(call.client.database).append(literal_prefix(pattern))} {
     if (pattern.size() > pattern_bytes_max)
       throw CommandError{"ERR a pattern may have " + std::to_string(pattern_bytes_max) + " bytes"};
   }
 
-  /// Calls `visit(name)` for the matches among the next `count` keys at most. Returns the number of keys
-  /// tested.
-  template <typename Visit>
-  std::size_t step(Cursor& cursor, std::size_t count, Visit visit) const {
-    const std::vector<Found> found = cache_.scan(cursor, count, prefix_);
-    for (const Found& each : found) {
-      if (is_database_zero_ && is_reserved(each.key)) continue;
-      if (const std::string_view name = client_key(each.key); matches_glob(pattern_, name)) visit(name);
-    }
-    return found.size();
+  /// Returns the matches among this node's next `count` keys at most.
+  [[nodiscard]] Names step(Cursor& cursor, std::size_t count) const {
+    return matches(cache_.scan(cursor, count, prefix_));
   }
 
-  template <typename Visit>
-  void visit_all(const std::stop_token& stop, Visit visit) const {
-    for (Cursor cursor; !cursor.done() && !stop.stop_requested();) step(cursor, 1024, visit);
+  /// The same for a scan of the cluster. It blocks if `state.asks_peers()`.
+  [[nodiscard]] Names step(ScanState& state, std::size_t count) const {
+    // Each step waits for the most distant member, so it should bring more than a few keys.
+    constexpr std::size_t peer_keys_min = 250;
+    if (!state.asks_peers()) return step(state.local, count);
+    Names names = matches(cache_.scan_peers(state.peers, std::max(count, peer_keys_min), prefix_));
+    std::ranges::sort(names);
+    names.erase(std::unique(names.begin(), names.end()), names.end());
+    return names;
   }
 
  private:
+  [[nodiscard]] Names matches(const std::vector<Found>& found) const {
+    Names names;
+    for (const Found& each : found) {
+      const bool is_hidden = is_database_zero_ && is_reserved(each.key);
+      const std::string_view name = client_key(each.key);
+      if (!is_hidden && (each.is_hash ? wants_hashes_ : wants_strings_) && matches_glob(pattern_, name))
+        names.emplace_back(name);
+    }
+    return names;
+  }
+
   Cache& cache_;
   bool is_database_zero_;
+  bool wants_strings_;
+  bool wants_hashes_;
   std::string pattern_;
   std::string prefix_;
 };
 
 void keys(Call& call) {
-  const KeyFilter filter{call.node.cache, call.client.database, call.arguments[1]};
+  const KeyFilter filter{call, call.arguments[1]};
   const std::size_t bytes_max = call.node.settings.max_buffer_bytes;
   call.session.start_job([filter, bytes_max](const std::stop_token& stop, Reply& reply) {
     constexpr std::size_t framing_bytes = 10;
-    std::vector<std::string> names;
+    std::set<std::string> names;
     std::size_t bytes = 0;
-    filter.visit_all(stop, [&](std::string_view name) {
-      bytes += name.size() + framing_bytes;
+    for (ScanState state; !state.is_done() && !stop.stop_requested();) {
+      for (const std::string& name : filter.step(state, job_step_keys))
+        if (names.insert(name).second) bytes += name.size() + framing_bytes;
       if (bytes > bytes_max) throw CommandError{"ERR the reply would exceed max_buffer_bytes; use SCAN"};
-      names.emplace_back(name);
-    });
-    // A scan may meet a key twice if it is written meanwhile.
-    std::ranges::sort(names);
-    names.erase(std::unique(names.begin(), names.end()), names.end());
+    }
     reply.bulks(names);
   });
 }
 
 void dbsize(Call& call) {
-  const KeyFilter filter{call.node.cache, call.client.database, "*"};
-  call.session.start_job([filter](const std::stop_token& stop, Reply& reply) {
+  call.session.start_job([filter = KeyFilter{call, "*"}](const std::stop_token& stop, Reply& reply) {
     std::size_t count = 0;
-    filter.visit_all(stop, [&](std::string_view) { ++count; });
+    for (Cursor cursor; !cursor.done() && !stop.stop_requested();)
+      count += filter.step(cursor, job_step_keys).size();
     reply.integer(count);
   });
 }
 
 /// Picks one of the keys that follow a random position of a scan.
 void randomkey(Call& call) {
-  const KeyFilter filter{call.node.cache, call.client.database, "*"};
+  const KeyFilter filter{call, "*"};
   call.session.start_job([filter, chance = call.node.random()](const std::stop_token& stop, Reply& reply) {
-    std::vector<std::string> names;
+    Names names;
     // Positions are below 2^53, but a small cache uses only the lower ones.
     for (const std::uint64_t start :
          {chance >> 11, chance >> 13, chance >> 15, chance >> 17, std::uint64_t{0}})
       for (Cursor cursor{start}; names.empty() && !cursor.done() && !stop.stop_requested();)
-        filter.step(cursor, 64, [&](std::string_view name) { names.emplace_back(name); });
+        names = filter.step(cursor, 64);
     names.empty() ? reply.null() : reply.bulk(names[chance % names.size()]);
   });
 }
 
 void scan(Call& call) {
-  // Other clients wait for a SCAN, so its work is bounded whatever COUNT says.
+  // Other clients wait for a step through this node's keys, so its work is bounded whatever COUNT says.
   constexpr std::size_t count_max = 2'000;
-  Cursor cursor{parse_cursor(call.arguments[1])};
+  const std::uint64_t cursor = parse_cursor(call.arguments[1]);
   const ScanOptions options = parse_scan_options(call, 2);
   if (!options.has_values) throw CommandError{syntax_error};
-  const bool wants_strings = !options.type || is_word(*options.type, "string");
-  const KeyFilter filter{call.node.cache, call.client.database, options.pattern};
-  std::vector<std::string> names;
-  if (wants_strings)
-    filter.step(cursor, std::min(options.count, count_max),
-                [&](std::string_view name) { names.emplace_back(name); });
-  call.reply.array(2);
-  call.reply.bulk(std::to_string(wants_strings ? cursor.position() : 0));
-  call.reply.bulks(names);
+  const ScanState begun = call.node.scans.resume(cursor);
+  auto step = [&scans = call.node.scans, filter = KeyFilter{call, options.pattern, options.type}, begun,
+               cursor, count = std::min(options.count, count_max)](const std::stop_token&, Reply& reply) {
+    ScanState state = begun;
+    const Names names = filter.step(state, count);
+    reply.array(2);
+    reply.bulk(std::to_string(scans.suspend(std::move(state), cursor)));
+    reply.bulks(names);
+  };
+  begun.asks_peers() ? call.session.start_job(std::move(step)) : step({}, call.reply);
 }
 
 }  // namespace
@@ -133,7 +150,6 @@ ScanOptions parse_scan_options(const Call& call, std::size_t first) {
       throw CommandError{syntax_error};
     }
   }
-  constexpr std::size_t pattern_bytes_max = 1024;
   check_size("pattern", options.pattern.size(), pattern_bytes_max);
   return options;
 }

@@ -33,7 +33,7 @@ std::optional<long double> to_float(std::string_view text) {
 
 std::int64_t checked_sum(std::int64_t a, std::int64_t b) {
   std::int64_t sum = 0;
-  if (__builtin_add_overflow(a, b, &sum)) throw CommandError{"ERR increment or decrement would overflow"};
+  if (__builtin_add_overflow(a, b, &sum)) throw CommandError{sum_overflows};
   return sum;
 }
 

@@ -8,6 +8,7 @@
 
 namespace geolru::server {
 
+inline constexpr const char* sum_overflows = "ERR increment or decrement would overflow";
 inline constexpr const char* not_a_float = "ERR value is not a valid float";
 
 /// Parses a number as Redis does: as a long double, without blanks, and not NaN.

@@ -18,10 +18,9 @@ constexpr auto missing_commands = std::to_array<Missing>({
     {" fcall fcall_ro function ", "has no functions; use EVAL"},
     {" watch unwatch ",
      "cannot guard a transaction, because it learns of other regions' writes only later; use EVAL"},
-    {" hset hsetnx hget hmset hmget hgetall hdel hexists hincrby hincrbyfloat hkeys hvals hlen hscan hstrlen "
-     "hrandfield hexpire ",
-     "has no hashes, because regions replicate whole values; store each field as a key, or all as one "
-     "string"},
+    {" hexpire hpexpire hexpireat hpexpireat hexpiretime hpexpiretime httl hpttl hpersist hgetex hsetex ",
+     "gives fields no TTLs of their own, because a hash is one value; expire the key, or store fields as "
+     "keys"},
     {" lpush lpushx rpush rpushx lpop rpop blpop brpop llen lrange lindex linsert lrem lset ltrim lpos lmove "
      "blmove lmpop blmpop rpoplpush brpoplpush ",
      "has no lists, because regions replicate whole values, and concurrent changes would be lost"},
@@ -29,7 +28,8 @@ constexpr auto missing_commands = std::to_array<Missing>({
      "sinterstore sunion sunionstore sdiff sdiffstore zadd zrem zrange zrangebyscore zrevrange "
      "zrevrangebyscore zscore zcard zcount zincrby zrank zrevrank zremrangebyscore zremrangebyrank zpopmin "
      "zpopmax zscan ",
-     "has no sets, because regions replicate whole values; to group keys, use GEOLRU.SET with TAGS"},
+     "has no sets, because a member that is lost to eviction or another region would be a missed "
+     "invalidation; to group keys, use GEOLRU.SET with TAGS, and GEOLRU.ERASETAG"},
 });
 
 bool has_subcommands(std::string_view name) {
@@ -62,9 +62,9 @@ std::int64_t Call::integer(std::size_t index) const {
 const std::vector<Command>& all_commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> commands;
-    for (const auto group :
-         {client_commands(), cluster_commands(), connection_commands(), edit_commands(), info_commands(),
-          key_commands(), listing_commands(), script_commands(), string_commands(), subscription_commands()})
+    for (const auto group : {client_commands(), cluster_commands(), connection_commands(), edit_commands(),
+                             hash_commands(), info_commands(), key_commands(), listing_commands(),
+                             script_commands(), string_commands(), subscription_commands()})
       commands.insert(commands.end(), group.begin(), group.end());
     std::ranges::sort(commands, {}, &Command::name);
     return commands;
@@ -140,8 +140,8 @@ std::string wrong_arity(const Command& command) {
 void require_conditional_writes(const Call& call) {
   if (!call.node.settings.allow_conditional)
     throw CommandError{
-        "ERR conditional writes and counters are disabled (allow_conditional), because they are atomic on "
-        "one server only"};
+        "ERR conditional writes and counters are disabled (allow_conditional), because they are atomic "
+        "within one region only"};
 }
 
 void check_not_reserved(std::string_view key, unsigned database) {

@@ -75,7 +75,9 @@ struct Command {
     while_subscribed = 32,  ///< Allowed for a RESP2 client that has subscribed.
     has_set_options = 64,   ///< Needs nothing without one of the options NX, XX, GET and KEEPTTL.
     runs_script = 128,
-    in_scripts = 256,  ///< Scripts may call it although it has no keys.
+    in_scripts = 256,        ///< Scripts may call it although it has no keys.
+    increments = 512,        ///< Only calls `Draft::add`, and replies with the sum.
+    takes_first_key = 1024,  ///< Has several keys, but the decider of the first must agree to its change.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".
@@ -105,6 +107,7 @@ struct Command {
 [[nodiscard]] std::span<const Command> cluster_commands();
 [[nodiscard]] std::span<const Command> connection_commands();
 [[nodiscard]] std::span<const Command> edit_commands();
+[[nodiscard]] std::span<const Command> hash_commands();
 [[nodiscard]] std::span<const Command> info_commands();
 [[nodiscard]] std::span<const Command> key_commands();
 [[nodiscard]] std::span<const Command> listing_commands();

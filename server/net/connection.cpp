@@ -143,7 +143,7 @@ void Connection::serve(std::string_view fresh) {
     send("-ERR closing the connection: " + why + "\r\n");
     return end_session();
   }
-  if (!session_->violation().empty()) {
+  if (session_->has_ended() && !session_->violation().empty()) {
     node.metrics.protocol_errors.add();
     warn(in_quotes(session_->violation()));
   }

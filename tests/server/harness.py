@@ -243,6 +243,19 @@ class World:
         second.wait_for_links(1)
         return first, second
 
+    def start_region(self, count, *flags):
+        """Returns linked servers of one region."""
+        servers = []
+        for _ in range(count):
+            seed = ["--seed", servers[0].node_address()] if servers else []
+            servers.append(self.start("--region", "eu", "--listen", "127.0.0.1:0", *seed, *flags))
+        for server in servers:
+            server.wait_for_links(count - 1)
+            client = server.connect(3)
+            eventually(lambda: client("GEOLRU.HEALTH")["warm"], "the warm-up")
+            client.close()
+        return servers
+
     def check(self, *flags, environment=None):
         """Runs --check-config. Returns the exit status and all output."""
         done = subprocess.run([self.program, "--check-config", *map(str, flags)], text=True, timeout=PATIENCE,

@@ -74,7 +74,8 @@ def test_a_pipeline_of_dels_asks_no_other_region(aged):
     writer = aged.regions[1][0].connect()
     assert writer.pipeline([*(["SET", key, VALUE] for key in evicted), ["WAIT", 1, 0]])[-1] == 1
     aged.push_out()
-    assert not client("KEYS", "evicted:*")
+    whys = client.pipeline([["GEOLRU.WHY", key] for key in evicted])
+    assert not any(why.startswith(b"served") for why in whys)
     with aged.counting("remote_fetches") as counted:
         assert client.pipeline([["DEL", key] for key in evicted]) == [1] * 50
         assert client.pipeline([["UNLINK", key] for key in keys_of("unknown", 50)]) == [0] * 50
@@ -123,11 +124,10 @@ def test_a_small_region_finds_the_values_of_a_large_one_also_without_their_stubs
 @pytest.fixture
 def regions(aged):
     """A server of each region; the second has restarted. The cluster is full of the past and nothing else."""
-    clients = [server.connect() for server in aged.servers]
-    for client in clients:
-        for database in range(5):
-            if keys := client.pipeline([["SELECT", database], ["KEYS", "*"]])[1]:
-                assert client.pipeline([["DEL", *keys], ["WAIT", 1, 0]])[1] == 1
+    client = aged.servers[0].connect()
+    for database in range(5):
+        if keys := client.pipeline([["SELECT", database], ["KEYS", "*"]])[1]:
+            assert client.pipeline([["DEL", *keys], ["WAIT", 1, 0]])[1] == 1
     for server in aged.servers:
         server.close_clients()
     return aged.regions[0][1], aged.regions[1][2]

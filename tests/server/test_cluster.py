@@ -173,7 +173,7 @@ def start_small_and_large(world):
     """Returns a node that is far too small for KEYS, and a neighbour that holds them all."""
     large = world.start("--listen", "127.0.0.1:0")
     small = world.start("--listen", "127.0.0.1:0", "--seed", large.node_address(), "--capacity", "512KiB",
-                        "--fetch-timeout", "1m")
+                        "--fetch-timeout", "1m", "--confirm-writes=false")
     small.wait_for_links(1)
     large.connect().pipeline([["SET", key, value_of(key)] for key in KEYS])
     client = small.connect()
@@ -184,8 +184,8 @@ def start_small_and_large(world):
 
 
 def keys_elsewhere(client):
-    held = set(client("KEYS", "*"))
-    return [key for key in KEYS if key not in held]
+    states = client.pipeline([["GEOLRU.WHY", key] for key in KEYS])
+    return [key for key, why in zip(KEYS, states) if not why.startswith(b"served")]
 
 
 def test_a_full_region_that_stops_keeps_its_keys_in_its_snapshots(world):
@@ -199,7 +199,7 @@ def test_a_full_region_that_stops_keeps_its_keys_in_its_snapshots(world):
         return first, second
 
     def keys_held():
-        return len({key for client in clients for key in client("KEYS", "*")})
+        return len({key for client in clients for key in set(KEYS) - set(keys_elsewhere(client))})
 
     servers = start_both()
     clients = [server.connect() for server in servers]

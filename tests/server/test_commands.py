@@ -70,7 +70,8 @@ def test_scan_returns_every_key_in_bounded_steps(client):
     assert found == keys
 
 
-def test_one_scan_examines_a_bounded_part_of_the_keys(client):
+def test_one_scan_examines_a_bounded_part_of_the_keys(world):
+    client = world.start().connect()
     for first in range(0, 100_000, 10_000):
         client("MSET", *(word for i in range(first, first + 10_000) for word in (i, 1)))
     for count in (10, 10**9):
@@ -125,7 +126,7 @@ def test_tags_survive_expire_and_incr(client, database):
 
 @pytest.mark.parametrize("words, reason", [
     (["FCALL", "f", 0], "use EVAL"), (["WATCH", "a"], "cannot guard"),
-    (["HSET", "a", 1, 2], "no hashes"), (["lpush", "a", 1], "no lists"), (["SADD", "a", 1], "no sets"),
+    (["HEXPIRE", "a", 1], "no TTLs"), (["lpush", "a", 1], "no lists"), (["SADD", "a", 1], "no sets"),
     (["CLUSTER", "SLOTS"], "serves every key"),
 ], ids=str)
 def test_a_command_that_is_missing_by_design_says_why(client, words, reason):

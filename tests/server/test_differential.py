@@ -15,6 +15,7 @@ BAD_TIMES = [0, -1, -2**63, 2**63, "soon", "", "1.5"]
 PATTERNS = ["*", "?", "user:*", "user:?", "*:2?", "[a-b]", "[^a]", "[b-a]", "x\\*y", "*e*r*", "[", "[ab",
             "\\", "[\\]a]", "user:1", "none"]
 FLOATS = ["1", "0.25", "-1.5e3", "5.0e3", "3.0", "x", "", " 1", "inf", "nan", "1e5000", "0x10"]
+FIELDS = [b"a", b"b", b"", b"user:1", b"\x00\r\n"]
 OFFSETS = [0, 1, 3, -1, -3, 100, -100, "x"]
 SCRIPTS = [
     "if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end "
@@ -27,6 +28,8 @@ SCRIPTS = [
     "redis.call('DEL', KEYS[1]) return {redis.call('APPEND', KEYS[1], 'x'), redis.call('TTL', KEYS[1])}",
     "return {redis.call('MGET', unpack(KEYS)), redis.call('TYPE', KEYS[1]), redis.call('DEL', KEYS[1], 'b')}",
     "return {redis.call('MSET', KEYS[1], 1, 'n', 2), redis.call('RENAME', 'n', 'b'), redis.call('GET', 'n')}",
+    "redis.call('HSET', KEYS[1], 'a', ARGV[1]) redis.call('EXPIRE', KEYS[1], 7000) "
+    "return redis.call('HGETALL', KEYS[1])",
     "return {pcall(redis.call, 'DECRBY', KEYS[1], 'x')}", "return redis.pcall('GETDEL', KEYS[1])",
 ]
 # These replies depend on the moment of the call. Other tests check their exact values.
@@ -60,6 +63,18 @@ class Generator:
         word = self.pick("NX", "XX", "GET", "KEEPTTL", "PERSIST", "EX", "PX", "EXAT", "PXAT", "EX", "other")
         return [self.pick(word, word.lower()), *([self.time(word)] if word[:2] in ("EX", "PX") else [])]
 
+    def hash_command(self, key, value):
+        pick = self.pick
+        field, fields = pick(*FIELDS), self.some(lambda: [pick(*FIELDS)], 30)
+        pairs = [word for each in fields for word in (each, pick(*VALUES)[:60])]
+        return pick(
+            [pick("HSET", "HSET", "HMSET", "HSETNX"), key, field, value], ["HSET", key, field, value, *pairs],
+            [pick("HGET", "HEXISTS", "HSTRLEN"), key, field], [pick("HDEL", "HMGET"), key, field, *fields],
+            [pick("HGETALL", "HKEYS", "HVALS", "HLEN"), key], ["HINCRBY", key, field, pick(*NUMBERS)],
+            ["HINCRBYFLOAT", key, field, pick(*FLOATS)],
+            ["HSCAN", key, 0, *pick([], ["MATCH", pick(*PATTERNS)], ["COUNT", 0], ["MATCH"])],
+        )
+
     def data_command(self):
         pick, key, value = self.pick, self.pick(*KEYS), self.pick(*VALUES)
         keys = [key, *self.some(lambda: [pick(*KEYS)], 3)]
@@ -81,6 +96,8 @@ class Generator:
                          ["COPY", key, pick(*KEYS), *pick([], ["REPLACE"], ["DB", pick(0, 1, 16)], ["DB"])]),
             lambda: [pick("EVAL", "EVAL", "EVAL_RO"), pick(*SCRIPTS), pick(1, 1, 1, 2, 3, -1, "x"),
                      key, value[:30]],
+            lambda: self.hash_command(key, value[:60]),
+            lambda: self.hash_command(key, value[:60]),
             lambda: [pick("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"), key],
             lambda: [expire, key, self.time(unit),
                      *self.some(lambda: [pick("NX", "XX", "gt", "LT", "?")], 2)],

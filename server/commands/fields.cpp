@@ -1,0 +1,69 @@
+#include "server/commands/fields.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/error.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::size_t size_bytes = 4;
+constexpr std::size_t searches_without_index_max = 16;
+
+std::string_view take_sized(std::string_view& rest) {
+  std::size_t size = 0;
+  for (std::size_t i = 0; i < std::min(size_bytes, rest.size()); ++i)
+    size |= std::size_t{static_cast<unsigned char>(rest[i])} << 8 * i;
+  if (rest.size() < size_bytes + size) throw CommandError{"ERR the stored hash is malformed; delete the key"};
+  const std::string_view bytes = rest.substr(size_bytes, size);
+  rest.remove_prefix(size_bytes + size);
+  return bytes;
+}
+
+void append_sized(std::string& out, std::string_view bytes) {
+  for (std::size_t i = 0; i < size_bytes; ++i) out += static_cast<char>(bytes.size() >> 8 * i);
+  out += bytes;
+}
+
+}  // namespace
+
+Fields::Fields(std::string_view encoded) {
+  while (!encoded.empty()) {
+    const std::string_view name = take_sized(encoded);
+    fields_.push_back({name, take_sized(encoded)});
+  }
+}
+
+Fields::Field* Fields::find(std::string_view name) {
+  if (++searches_ <= searches_without_index_max) {
+    const auto found = std::ranges::find(fields_, name, &Field::name);
+    return found != fields_.end() ? &*found : nullptr;
+  }
+  for (std::size_t i = index_.size(); i < fields_.size(); ++i) index_.emplace(fields_[i].name, i);
+  const auto found = index_.find(name);
+  return found != index_.end() ? &fields_[found->second] : nullptr;
+}
+
+std::optional<std::string_view> Fields::get(std::string_view name) {
+  const Field* const field = find(name);
+  return field != nullptr ? field->content : std::nullopt;
+}
+
+bool Fields::set(std::string_view name, std::optional<std::string_view> content) {
+  if (Field* const field = find(name)) return std::exchange(field->content, content).has_value();
+  if (content) fields_.push_back({name, content});
+  return false;
+}
+
+std::string Fields::encode() const {
+  std::string encoded;
+  for (const Field& field : fields_) {
+    if (!field.content) continue;
+    append_sized(encoded, field.name);
+    append_sized(encoded, *field.content);
+  }
+  return encoded;
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,71 @@
+// server/decision.hpp – commits a command that writes what it read, through the decider of its key.
+// Loop-bound.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <geolru/atomic.hpp>
+
+#include "server/client.hpp"
+#include "server/draft.hpp"
+#include "server/fetches.hpp"
+#include "server/node.hpp"
+#include "server/waits.hpp"
+
+namespace geolru::server {
+
+/// This is optimistic concurrency control. The command runs here, on the entry that this node has. The decider
+/// applies the draft if the key still has that entry, and only then does the client get the reply. Otherwise
+/// the decider returns its entry and reserves the key briefly, and the command runs again. An increment needs
+/// no such repetition, because the decider adds by itself.
+class Decision {
+ public:
+  Decision(Node& node, Waits& waits, Fetches& fetches, Client& client)
+      : node_{node}, waits_{waits}, fetches_{fetches}, client_{client} {}
+
+  struct Proposal {
+    std::string key;
+    DraftsByKey drafts;  ///< Those of other keys are committed on this node once the decider agrees.
+    std::string reply;
+    bool is_increment = false;
+    /// No request follows, so the decider confirms the write itself, which saves a round trip.
+    bool is_last = false;
+  };
+  /// The answer may come during the call, or else the session waits for it.
+  void propose(Proposal proposal);
+  [[nodiscard]] bool is_proposed() const { return proposal_ != nullptr; }
+
+  /// Called once the answer is there. Writes the reply, or returns false if the command must run again. Throws
+  /// CommandError if there was no decision.
+  [[nodiscard]] bool conclude(Buffer& out);
+
+  /// Called when the request is answered. Gives up the key's reservation, if it is unused.
+  void end_request();
+
+ private:
+  [[nodiscard]] bool confirms_at_once(const Proposal& proposal) const;
+
+  Node& node_;
+  Waits& waits_;
+  Fetches& fetches_;
+  Client& client_;
+
+  struct Pending {
+    Proposal proposal;
+    Swapped answer = {};
+    std::optional<Value> sum = std::nullopt;  ///< For an increment: the value that it wrote or declined.
+  };
+  struct Reservation {
+    std::string key;
+    std::uint64_t turn = 0;
+  };
+  std::unique_ptr<Pending> proposal_;
+  std::optional<Reservation> reservation_;
+  unsigned conflicts_ = 0;  // Of the current request.
+};
+
+}  // namespace geolru::server

@@ -1,0 +1,66 @@
+"""Real rate limiters and locks, unchanged, against three servers of one region.
+
+One process runs for each server. It takes its task's name and the port, prints "ready", waits for a line, and
+then prints how many of its 60 attempts succeeded. A limiter's attempts all count against one limit of 100. A
+lock's attempts each try another name, and none is released until all processes have printed their result.
+Then each process gets another line, and releases its locks.
+"""
+import contextlib
+import subprocess
+import sys
+
+import pytest
+
+from harness import PATIENCE, clean_environment
+from test_clients import CLIENTS, EXIT_IF_NOT_INSTALLED, require
+
+PYTHON = [sys.executable, CLIENTS / "python_limits.py"]
+NODE = ["node", CLIENTS / "node_limits.cjs"]
+PHP = ["php", CLIENTS / "php_limits.php"]
+
+
+@pytest.fixture(scope="module")
+def region(shared_world):
+    return shared_world.start_region(3, "--fetch-timeout", "10s")
+
+
+def successes(world, region, command, task):
+    require(command[0], task)
+    region[0].connect()("FLUSHALL")
+    environment = {**clean_environment(), "NODE_PATH": str(world.build / "server-tests/node_modules")}
+    with contextlib.ExitStack() as stack:
+        programs = [stack.enter_context(subprocess.Popen(
+            [*command, task, str(server.port)], text=True, env=environment, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE)) for server in region]
+        for program in programs:
+            stack.callback(program.kill)
+        for program in programs:
+            said = program.stdout.readline()
+            if not said and program.wait() == EXIT_IF_NOT_INSTALLED:
+                pytest.skip(f"{task} is not installed")
+            assert said == "ready\n"
+        for program in programs:
+            print(file=program.stdin, flush=True)
+        counts = [int(program.stdout.readline()) for program in programs]
+        for program in programs:
+            assert program.communicate("\n", PATIENCE)[0] == "" and program.returncode == 0
+    return sum(counts)
+
+
+@pytest.mark.parametrize("command, task", [
+    (PYTHON, "limits"), (PYTHON, "django-redis incr"), (NODE, "rate-limiter-flexible"),
+    (PHP, "laravel limiter"),
+], ids=lambda each: each if isinstance(each, str) else "")
+def test_a_limit_of_100_admits_exactly_100(shared_world, region, command, task):
+    assert successes(shared_world, region, command, task) == 100
+
+
+@pytest.mark.parametrize("command, task", [(PYTHON, "redis-py lock"), (PHP, "laravel lock")],
+                         ids=lambda each: each if isinstance(each, str) else "")
+def test_a_lock_has_one_holder_and_is_released(shared_world, region, command, task):
+    assert successes(shared_world, region, command, task) == 60
+    assert region[0].connect()("KEYS", "*") == []
+
+
+def test_the_cache_of_laravel_adds_each_key_once(shared_world, region):
+    assert successes(shared_world, region, PHP, "laravel cache") == 60
