@@ -8,6 +8,7 @@ if not have_python
 endif
 
 core_sources = files(
+  'core/atomic.cpp',
   'core/call.cpp',
   'core/callbacks.cpp',
   'core/convert.cpp',

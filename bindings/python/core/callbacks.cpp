@@ -89,7 +89,8 @@ Ref node_update(Node& node, Arguments arguments) {
     if (changed.get() == Py_None) return std::nullopt;
     return std::string{bytes_of(changed.get())};
   };
-  return to_python(node.cache().update(key, change, options));
+  const std::optional<WriteToken> token = node.cache().update(key, change, options);
+  return token ? node.confirmed(*token) : Ref::none();
 }
 
 Ref node_watch(Node& node, Arguments arguments) {

@@ -54,8 +54,8 @@ Ref create_module() {
       PyModule_AddObjectRef(module.get(), "MISSING", missing) != 0 ||
       PyModule_AddStringConstant(module.get(), "version", GEOLRU_VERSION) != 0)
     throw ErrorIsSet{};
-  for (const auto define :
-       {define_mailbox, define_call, define_options, define_node, define_watch, define_reader, define_shelf})
+  for (const auto define : {define_mailbox, define_call, define_options, define_node, define_atomic,
+                            define_watch, define_reader, define_shelf})
     define(module.get());
   return module;
 }

@@ -69,7 +69,8 @@ Ref node_set(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   const std::string_view value = bytes_of(arguments[1]);
   SetOptions options = set_options_of(arguments[2]);
-  return to_python(run_write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); }));
+  return node.confirmed(
+      run_write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); }));
 }
 
 Ref node_set_many(Node& node, Arguments arguments) {
@@ -79,26 +80,26 @@ Ref node_set_many(Node& node, Arguments arguments) {
   std::vector<std::pair<std::string_view, std::string_view>> entries;
   entries.reserve(keys.size());
   for (std::size_t i = 0; i < keys.size(); ++i) entries.emplace_back(keys[i], values.at(i));
-  return to_python(run_write(total_size(keys) + total_size(values),
-                             [&] { return node.cache().set_many(entries, options); }));
+  return node.confirmed(run_write(total_size(keys) + total_size(values),
+                                  [&] { return node.cache().set_many(entries, options); }));
 }
 
 Ref node_erase(Node& node, Arguments arguments) {
-  return to_python(node.cache().erase(key_of(arguments[0])));
+  return node.confirmed(node.cache().erase(key_of(arguments[0])));
 }
 
 Ref node_erase_many(Node& node, Arguments arguments) {
   const std::vector<std::string_view> keys = keys_of(arguments[0]);
-  return to_python(run_write(total_size(keys), [&] { return node.cache().erase_many(keys); }));
+  return node.confirmed(run_write(total_size(keys), [&] { return node.cache().erase_many(keys); }));
 }
 
 Ref node_erase_tag(Node& node, Arguments arguments) {
   const std::string_view tag = key_of(arguments[0]);
-  return to_python(without_gil([&] { return node.cache().erase_tag(tag); }));
+  return node.confirmed(without_gil([&] { return node.cache().erase_tag(tag); }));
 }
 
 Ref node_clear(Node& node, Arguments) {
-  return to_python(without_gil([&] { return node.cache().clear(); }));
+  return node.confirmed(without_gil([&] { return node.cache().clear(); }));
 }
 
 Ref node_wait(Node& node, Arguments arguments) {
@@ -146,6 +147,16 @@ void define_node(PyObject* module) {
       entry<node_erase_many>("erase_many"),
       entry<node_erase_tag>("erase_tag"),
       entry<node_clear>("clear"),
+      entry<node_write_unconfirmed>("write_unconfirmed"),
+      entry<node_confirm>("confirm"),
+      entry<node_touch>("touch"),
+      entry<node_add>("add"),
+      entry<node_take>("take"),
+      entry<node_increment>("increment"),
+      entry<node_expire>("expire"),
+      entry<node_peek>("peek"),
+      entry<node_swap>("swap"),
+      entry<node_count>("count"),
       entry<node_wait>("wait"),
       entry<node_wait_applied>("wait_applied"),
       entry<node_wait_ready>("wait_ready"),

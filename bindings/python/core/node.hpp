@@ -4,6 +4,7 @@
 #include "bindings/python/core/interpreter.hpp"
 
 #include <memory>
+#include <utility>
 
 #include <geolru/cache.hpp>
 
@@ -14,8 +15,11 @@ namespace geolru::python {
 /// The content of a `_core.Node`: an open cache whose values are bytes.
 class Node {
  public:
+  /// The node confirms writes itself, so that it can release the GIL meanwhile, and `aset` need not block.
   explicit Node(Options options)
-      : cache_{without_gil([&] { return std::make_unique<Cache>(std::move(options)); })} {}
+      : confirms_writes_{std::exchange(options.confirm_writes, false) &&
+                         !(options.listen.empty() && options.seeds.empty())},
+        cache_{without_gil([&] { return std::make_unique<Cache>(std::move(options)); })} {}
   ~Node() {
     without_gil([this] { cache_.reset(); });
   }
@@ -23,8 +27,12 @@ class Node {
   Node& operator=(const Node&) = delete;
 
   [[nodiscard]] Cache& cache() { return *cache_; }
+  [[nodiscard]] bool confirms_writes() const { return confirms_writes_; }
+  /// Returns the token of a write to Python, after applying `Options::confirm_writes`.
+  [[nodiscard]] Ref confirmed(WriteToken token);
 
  private:
+  const bool confirms_writes_;
   std::unique_ptr<Cache> cache_;
 };
 
@@ -32,6 +40,8 @@ class Node {
 void define_options(PyObject* module);
 /// Adds `_core.Node`.
 void define_node(PyObject* module);
+/// Adds `_core.Pending` and `_core.Entry`.
+void define_atomic(PyObject* module);
 /// Adds `_core.Watch`.
 void define_watch(PyObject* module);
 /// Adds `_core.Witness`, and the functions that reuse decoded objects.
@@ -43,6 +53,18 @@ void define_reader(PyObject* module);
 Ref node_load_many(Node& node, Arguments arguments);
 Ref node_update(Node& node, Arguments arguments);
 Ref node_watch(Node& node, Arguments arguments);
+
+// The methods of `_core.Node` in atomic.cpp.
+Ref node_write_unconfirmed(Node& node, Arguments arguments);
+Ref node_confirm(Node& node, Arguments arguments);
+Ref node_touch(Node& node, Arguments arguments);
+Ref node_add(Node& node, Arguments arguments);
+Ref node_take(Node& node, Arguments arguments);
+Ref node_increment(Node& node, Arguments arguments);
+Ref node_expire(Node& node, Arguments arguments);
+Ref node_peek(Node& node, Arguments arguments);
+Ref node_swap(Node& node, Arguments arguments);
+Ref node_count(Node& node, Arguments arguments);
 
 // The methods of `_core.Node` that describe the cache and its cluster. They return dicts.
 Ref node_scan(Node& node, Arguments arguments);

@@ -90,6 +90,7 @@ Ref options_summary(Options& options, Arguments) {
   return Fields{}
       .add("replicated", !options.listen.empty() || !options.seeds.empty())
       .add("connect_timeout", options.connect_timeout)
+      .add("confirm_writes", options.confirm_writes)
       .add("max_ttl", options.max_ttl)
       .add("refresh_after", options.refresh_after)
       .add("stale_if_error", options.stale_if_error)

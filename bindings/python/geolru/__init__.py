@@ -8,9 +8,10 @@
 Each process holds a replica, so a hit is a memory read. Writes reach the other processes a network hop later.
 """
 from . import _interpreter  # noqa: F401
-from ._cache import KEEP, Cache
+from ._cache import Cache
 from ._codecs import Codec
 from ._core import version as __version__
+from ._decisions import KEEP, Unreachable
 from ._options import Duration, Key, Loaded, ManualClock, Reach, WriteToken
 from ._protocols import CachedFunction
 from ._records import Event, Found, Health, Member, Problem, Staleness, Stats, Why
@@ -21,5 +22,5 @@ from ._workers import open_all
 __all__ = [
     "KEEP", "AmbiguousKeyWarning", "Cache", "CachedFunction", "Codec", "Duration", "Event", "Found", "Health",
     "Key", "Loaded", "ManualClock", "Member", "Problem", "Reach", "ResultTypeWarning", "Staleness", "Stats",
-    "Subscription", "Why", "WriteToken", "__version__", "open_all",
+    "Subscription", "Unreachable", "Why", "WriteToken", "__version__", "open_all",
 ]

@@ -6,10 +6,11 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from . import _namespaces, _thread_loads
+from . import _decisions, _namespaces, _thread_loads
 from ._borrowing import borrows_always
-from ._cache import KEEP, Cache
-from ._options import entry_options
+from ._cache import Cache
+from ._decisions import KEEP, CallTerms, run
+from ._options import entry_options, milliseconds
 from ._process import logger
 from ._replica import MISSING
 from ._terms import Terms
@@ -17,12 +18,15 @@ from ._terms import Terms
 FOR_EVER = math.inf
 """A TTL that the library cuts to `max_ttl`."""
 
+_DECIDER_TIMEOUT_MS = 2000
+"""A back end then decides by itself, which can lose or repeat a call. So it outwaits a busy worker."""
+
 _cut: weakref.WeakSet[Cache] = weakref.WeakSet()  # The caches that have warned of a timeout.
 
 
 def make_cache(settings: Mapping[str, Any]) -> Cache:
     """Both frameworks cache their own response objects, so the codec is pickle unless another is set."""
-    options: dict[str, Any] = {"codec": "pickle", **settings}
+    options: dict[str, Any] = {"codec": "pickle", "confirm_writes": True, **settings}
     return Cache.from_env(**options) if options.pop("from_env", True) else Cache(**options)
 
 
@@ -38,6 +42,7 @@ class Backend:
         self._cache = cache
         self._tag = namespace
         self._is_replicated: bool = summary["replicated"]
+        self._confirms: bool = summary["confirm_writes"]
         self._max_ttl: float = summary["max_ttl"]
         has_rivals = has_rivals and self._is_replicated
         self._suffix = "@" + hashlib.sha256(namespace.encode()).hexdigest()[:12] if has_rivals else ""
@@ -95,28 +100,37 @@ class Backend:
     def _update(self, place: str, change: Callable[[Any], Any], ttl: float) -> bool:
         return bool(self._cache.update(place, change, self._checked(ttl), default=MISSING, tags=self._tag))
 
+    def _terms(self, ttl: float | None = None) -> CallTerms:
+        """The terms of an atomic call on a key that has just been fetched."""
+        return CallTerms(entry_options(ttl, self._tag), _DECIDER_TIMEOUT_MS, alone_if_unreachable=True,
+                         renews_fully=True, has_fetched=True)
+
     def store(self, entries: Mapping[str, Any], ttl: float) -> list[str]:
         """Erases and returns the keys whose values are too large. A TTL that has passed erases all keys."""
         if ttl <= 0:
             self.delete_many(list(entries))
             return []
-        refused = []
+        refused, token, replica = [], None, self._cache._own()
+        options = entry_options(self._checked(ttl), self._tag)
         for (key, value), place in zip(entries.items(), self._places(list(entries))):
             try:
-                self._cache.set(place, value, self._checked(ttl), tags=self._tag)
+                token = replica.node.write_unconfirmed(place, replica.codec.encode(value), options)
             except ValueError as error:  # A page that is too large to cache must still be served.
-                self._cache.erase(place)
+                token = replica.node.write_unconfirmed(place, None, None)
                 logger.warning("%r is not cached: %s", key, error)
                 refused.append(key)
+        if token and self._confirms and self._is_replicated:
+            self._cache.confirm(token)
         return refused
 
     def add(self, key: str, value: Any, ttl: float) -> bool:
-        """Stores the value unless the key has one. Atomic on this node only."""
+        """Stores the value unless the key has one."""
         place, exists = self._find(key)
-        if exists:
-            return False
+        if ttl <= 0:
+            return not exists
+        replica = self._cache._own()
         try:
-            return ttl <= 0 or self._update(place, lambda old: value if old is MISSING else KEEP, ttl)
+            return run(replica, _decisions.add(replica, place, value, self._terms(self._checked(ttl))))
         except ValueError as error:
             logger.warning("%r is not cached: %s", key, error)
             return False
@@ -144,26 +158,22 @@ class Backend:
             return load() if value is MISSING else value
 
     def touch(self, key: str, ttl: float) -> bool:
-        """Writes the key's value again with a new TTL."""
+        """Gives the key a new TTL, in a way that cannot undo a concurrent logout."""
         place, exists = self._find(key)
-        if not exists:
-            return False
         if ttl <= 0:
-            self._cache.erase(place)
-            return True
-        return self._update(place, lambda old: KEEP if old is MISSING else old, ttl)
+            if exists:
+                self._cache.erase(place)
+            return exists
+        replica, new_ttl = self._cache._own(), milliseconds("timeout", self._checked(ttl))
+        return run(replica, _decisions.expire(replica, place, new_ttl, self._terms()))
 
     def increment(self, key: str, delta: int, start: Any = MISSING, ttl: float | None = None) -> Any:
         """Returns the new number, or MISSING if there is neither a value nor a `start`. Keeps the expiry."""
-        result = MISSING
-
         def step(old: Any) -> Any:
-            nonlocal result
-            result = MISSING if old is MISSING else old + delta
-            return KEEP if result is MISSING else result
+            return KEEP if old is MISSING else old + delta
 
-        self._cache.update(self._find(key)[0], step, ttl, default=start, tags=self._tag, keep_ttl=True)
-        return result
+        place, replica = self._find(key)[0], self._cache._own()
+        return run(replica, _decisions.modify_or(replica, place, step, start, True, self._terms(ttl)))
 
     # -- Erasing -------------------------------------------------------------------------------------------
 

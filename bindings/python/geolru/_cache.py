@@ -1,11 +1,12 @@
 """The class Cache, with the calls that write and report. Its base classes have the others."""
-import enum
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from . import _records
+from ._atomic import Atomic
 from ._base import K, Tags, as_keys
+from ._decisions import KEEP
 from ._loading import Loading
 from ._options import Duration, Key, WriteToken, entry_options, timeout_of
 from ._reading import Reading
@@ -16,15 +17,7 @@ from ._watch import Subscription
 _SCAN_STEP = 1000
 
 
-class _Keep(enum.Enum):
-    KEEP = enum.auto()
-
-
-KEEP = _Keep.KEEP
-"""What the function of `Cache.update` returns to leave the key alone."""
-
-
-class Cache(Constructible, Reading, Loading):
+class Cache(Constructible, Reading, Loading, Atomic):
     """This process's replica of a cache that all nodes of a cluster share. Thread-safe.
 
     The keyword arguments are the options of the C++ library, such as `capacity_bytes`, `ttl`, `region`,
@@ -71,7 +64,7 @@ class Cache(Constructible, Reading, Loading):
                default: Any = None, tags: Tags = (), keep_ttl: bool = False) -> WriteToken | None:
         """Sets `key` to `function(value)`, or to `function(default)` if this node has no value.
 
-        This is atomic on this node only, so it is no distributed lock or counter. `function` runs again if
+        This is atomic on this node only; `modify` is atomic in the region. `function` runs again if
         the key changes meanwhile. If it returns `geolru.KEEP`, nothing is written and the result is None.
         With `keep_ttl`, an existing entry keeps its expiry and tags.
         """

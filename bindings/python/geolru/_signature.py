@@ -47,7 +47,8 @@ class Constructible(Base):
                 secret_file: Path = None, refresh_after: Time = None, stale_if_error: Time = None,
                 empty_ttl: Time = None, ttl_jitter: Number = None, share_port: Flag = None,
                 snapshot_dir: Path = None, snapshot_max_age: Time = None,
-                serve_unconfirmed_snapshot: Flag = None, reach: Reach | None = None) -> None: ...
+                serve_unconfirmed_snapshot: Flag = None, reach: Reach | None = None,
+                confirm_writes: Flag = None) -> None: ...
 
         from_env = _Factory(__init__)
     else:

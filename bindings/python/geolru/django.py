@@ -78,7 +78,7 @@ def make_configured_caches() -> None:
 
 
 class GeolruCache(BaseCache):  # type: ignore
-    """`add` and `incr` are atomic within one process only. `cache` is the underlying geolru.Cache."""
+    """`add` and `incr` are atomic within a healthy region. `cache` is the underlying geolru.Cache."""
 
     def __init__(self, location: str, params: Mapping[str, Any]) -> None:
         super().__init__(params)

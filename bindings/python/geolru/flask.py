@@ -33,7 +33,7 @@ def _known(options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 class GeolruCache(BaseCache):  # type: ignore
-    """`add` and `inc` are atomic within one process only. `cache` is the underlying geolru.Cache."""
+    """`add` and `inc` are atomic within a healthy region. `cache` is the underlying geolru.Cache."""
 
     def __init__(self, default_timeout: int = 300, key_prefix: str = "", **options: Any) -> None:
         super().__init__(default_timeout=default_timeout)  # type: ignore

@@ -1,0 +1,234 @@
+// bindings/python/core/atomic.cpp – the methods of `_core.Node` for sliding expiry, confirmations and atomic
+// calls. Those that may wait return a `_core.Pending`, for which Python waits as for a `_core.Call`.
+#include "bindings/python/core/node.hpp"
+
+#include <condition_variable>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "bindings/python/core/call.hpp"
+#include "bindings/python/core/convert.hpp"
+#include "bindings/python/core/mailbox.hpp"
+
+namespace geolru::python {
+namespace {
+
+/// The result of any of these calls.
+struct CallResult {
+  Decided::Outcome outcome = Decided::Outcome::unknown;
+  std::optional<Value> value = std::nullopt;
+  std::optional<FetchedEntry> entry = std::nullopt;
+  std::int64_t number = 0;  ///< The sum of a count, or the turn of a swap.
+};
+
+/// The meeting point of the library's callback and the Python caller. Thread-safe.
+class Pending {
+ public:
+  void finish(CallResult result) {
+    std::unique_lock lock{mutex_};
+    result_ = std::move(result);
+    finished_.notify_all();
+    post_if_due(std::move(lock));
+  }
+  [[nodiscard]] bool wait(Ms timeout) {
+    std::unique_lock lock{mutex_};
+    return result_ || (timeout != Ms::zero() &&
+                       finished_.wait_for(lock, timeout, [this] { return result_.has_value(); }));
+  }
+  /// Has `listener(None)` posted once the call has ended.
+  void listen(SharedMailbox mailbox, Kept listener) {
+    std::unique_lock lock{mutex_};
+    mailbox_ = std::move(mailbox);
+    listener_ = std::move(listener);
+    post_if_due(std::move(lock));
+  }
+  [[nodiscard]] CallResult result() {
+    const std::lock_guard lock{mutex_};
+    return result_.value_or(CallResult{});
+  }
+
+ private:
+  void post_if_due(std::unique_lock<std::mutex> lock) {
+    if (!result_ || !mailbox_) return;
+    const SharedMailbox mailbox = std::move(mailbox_);
+    Kept kept = std::move(listener_);
+    lock.unlock();
+    mailbox->offer([listener = std::move(kept)] { return tuple_of(listener.get(), Ref::none()); });
+  }
+
+  std::mutex mutex_;  // Guards the members below.
+  std::condition_variable finished_;
+  std::optional<CallResult> result_;
+  SharedMailbox mailbox_;
+  Kept listener_;
+};
+using SharedPending = std::shared_ptr<Pending>;
+
+/// Calls `start(SharedPending)`, which copies about `bytes` bytes, and returns the `_core.Pending`.
+template <typename Start>
+Ref begin_pending(std::size_t bytes, Start start) {
+  auto pending = std::make_unique<SharedPending>(std::make_shared<Pending>());
+  run_write(bytes, [&] { start(*pending); });
+  return Box<SharedPending>::wrap(std::move(pending));
+}
+
+DecidedCallback finish_decided(SharedPending pending) {
+  return [to = std::move(pending)](Decided decided) {
+    to->finish({decided.outcome, std::move(decided.value)});
+  };
+}
+
+std::int64_t amount_of(PyObject* object) {
+  const std::int64_t amount = PyLong_AsLongLong(object);
+  if (amount == -1 && PyErr_Occurred() != nullptr) throw ErrorIsSet{};
+  return amount;
+}
+
+/// Reads a `geolru._atomic.CallTerms`.
+AtomicOptions atomic_options_of(const Node& node, PyObject* terms) {
+  AtomicOptions options{.set = set_options_of(item_of(terms, 0)),
+                        .alone_if_unreachable = flag_of(item_of(terms, 2)),
+                        .renews = flag_of(item_of(terms, 3)),
+                        .renews_fully = flag_of(item_of(terms, 4)),
+                        .has_fetched = flag_of(item_of(terms, 5)),
+                        .confirm = node.confirms_writes()};
+  if (PyObject* const timeout = item_of(terms, 1); timeout != Py_None) options.timeout = duration_of(timeout);
+  return options;
+}
+
+Ref wrap_entry(std::optional<FetchedEntry> entry) {
+  return entry ? Box<FetchedEntry>::wrap(std::make_unique<FetchedEntry>(*std::move(entry))) : Ref::none();
+}
+
+Ref entry_data(FetchedEntry& entry, Arguments) { return to_python(entry.value); }
+
+Ref pending_has_ended(SharedPending& pending, Arguments) { return to_python(pending->wait(Ms::zero())); }
+
+Ref pending_wait(SharedPending& pending, Arguments) {
+  while (!without_gil([&] { return pending->wait(signal_interval); })) check_signals();
+  return Ref::none();
+}
+
+Ref pending_listen(SharedPending& pending, Arguments arguments) {
+  pending->listen(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
+  return Ref::none();
+}
+
+Ref pending_result(SharedPending& pending, Arguments) {
+  CallResult result = pending->result();
+  return tuple_of(static_cast<int>(result.outcome), result.value, wrap_entry(std::move(result.entry)),
+                  result.number);
+}
+
+}  // namespace
+
+Ref Node::confirmed(WriteToken token) {
+  if (confirms_writes_) without_gil([&] { return cache_->confirm(token); });
+  return to_python(token);
+}
+
+/// Arguments: the key; the value, or None to erase the key; and the entry's options.
+Ref node_write_unconfirmed(Node& node, Arguments arguments) {
+  const std::string_view key = key_of(arguments[0]);
+  if (arguments[1] == Py_None) return to_python(node.cache().erase(key));
+  const std::string_view value = bytes_of(arguments[1]);
+  SetOptions options = set_options_of(arguments[2]);
+  return to_python(run_write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); }));
+}
+
+Ref node_confirm(Node& node, Arguments arguments) {
+  const WriteToken token = token_of(arguments[0]);
+  return begin_pending(0, [&](const SharedPending& pending) {
+    node.cache().confirm_async(token, [pending](bool is_everywhere) {
+      pending->finish({is_everywhere ? Decided::Outcome::written : Decided::Outcome::declined});
+    });
+  });
+}
+
+Ref node_touch(Node& node, Arguments arguments) {
+  const double slack = PyFloat_AsDouble(arguments[2]);
+  if (PyErr_Occurred() != nullptr) throw ErrorIsSet{};
+  const TouchOptions options{.slack = slack, .renews = flag_of(arguments[3])};
+  return to_python(node.cache().touch(key_of(arguments[0]), duration_of(arguments[1]), options).has_value());
+}
+
+Ref node_add(Node& node, Arguments arguments) {
+  const std::string_view key = key_of(arguments[0]);
+  const std::string_view value = bytes_of(arguments[1]);
+  const AtomicOptions options = atomic_options_of(node, arguments[2]);
+  return begin_pending(value.size(), [&](const SharedPending& pending) {
+    node.cache().add_async(key, value, finish_decided(pending), options);
+  });
+}
+
+Ref node_take(Node& node, Arguments arguments) {
+  return begin_pending(0, [&](const SharedPending& pending) {
+    node.cache().take_async(key_of(arguments[0]), finish_decided(pending),
+                            atomic_options_of(node, arguments[1]));
+  });
+}
+
+Ref node_increment(Node& node, Arguments arguments) {
+  return begin_pending(0, [&](const SharedPending& pending) {
+    node.cache().increment_async(key_of(arguments[0]), amount_of(arguments[1]), finish_decided(pending),
+                                 atomic_options_of(node, arguments[2]));
+  });
+}
+
+Ref node_expire(Node& node, Arguments arguments) {
+  return begin_pending(0, [&](const SharedPending& pending) {
+    node.cache().expire_async(key_of(arguments[0]), duration_of(arguments[1]), finish_decided(pending),
+                              atomic_options_of(node, arguments[2]));
+  });
+}
+
+Ref node_peek(Node& node, Arguments arguments) { return wrap_entry(node.cache().peek(key_of(arguments[0]))); }
+
+/// Arguments: the key; the entry that was seen, or None; the new value, or None to keep the entry; whether to
+/// keep the TTL; the turn; and the terms.
+Ref node_swap(Node& node, Arguments arguments) {
+  const std::string_view key = key_of(arguments[0]);
+  std::optional<FetchedEntry> seen;
+  if (arguments[1] != Py_None) seen = Box<FetchedEntry>::unwrap(arguments[1]);
+  EntryChange change{.keeps_ttl = flag_of(arguments[3]),
+                     .turn = static_cast<std::uint64_t>(amount_of(arguments[4]))};
+  if (arguments[2] != Py_None) {
+    change.kind = EntryChange::Kind::amend;
+    change.value = bytes_of(arguments[2]);
+  }
+  const AtomicOptions options = atomic_options_of(node, arguments[5]);
+  return begin_pending(change.value.size(), [&](const SharedPending& pending) {
+    const auto finish = [pending](Swapped swapped) {
+      pending->finish(
+          {swapped.outcome, std::nullopt, std::move(swapped.entry), static_cast<std::int64_t>(swapped.turn)});
+    };
+    node.cache().swap_async(key, seen, change, finish, options);
+  });
+}
+
+Ref node_count(Node& node, Arguments arguments) {
+  return begin_pending(0, [&](const SharedPending& pending) {
+    const auto finish = [pending](std::optional<std::int64_t> sum) {
+      pending->finish({.outcome = sum ? Decided::Outcome::written : Decided::Outcome::unknown,
+                       .number = sum.value_or(0)});
+    };
+    node.cache().count_async(key_of(arguments[0]), amount_of(arguments[1]), duration_of(arguments[2]), finish,
+                             atomic_options_of(node, arguments[3]));
+  });
+}
+
+void define_atomic(PyObject* module) {
+  static PyMethodDef of_pending[] = {entry<pending_has_ended>("has_ended"),
+                                     entry<pending_wait>("wait"),
+                                     entry<pending_listen>("listen"),
+                                     entry<pending_result>("result"),
+                                     {}};
+  static PyMethodDef of_entry[] = {entry<entry_data>("data"), {}};
+  Box<SharedPending>::define(module, "geolru._core.Pending", of_pending);
+  Box<FetchedEntry>::define(module, "geolru._core.Entry", of_entry);
+}
+
+}  // namespace geolru::python

@@ -1,0 +1,171 @@
+"""The calls of Cache for sliding expiry, confirmed writes, atomic calls and counters."""
+from collections.abc import Callable
+from typing import Any
+
+from . import _decisions
+from ._base import Base, Tags
+from ._decisions import CallTerms, arun, run
+from ._options import Duration, Key, WriteToken, entry_options, milliseconds
+from ._replica import Replica
+
+
+def _terms(ttl: Duration | None, tags: Tags, timeout: Duration | None, alone_if_unreachable: bool,
+           renews: bool = False) -> CallTerms:
+    return CallTerms(entry_options(ttl, tags), None if timeout is None else milliseconds("timeout", timeout),
+                     alone_if_unreachable, renews)
+
+
+class Atomic(Base):
+    def _joined(self, key: Key) -> Replica:
+        replica = self._own()
+        replica.join((key,))
+        return replica
+
+    async def _ajoined(self, key: Key) -> Replica:
+        replica = self._own()
+        await replica.ajoin((key,))
+        return replica
+
+    def touch(self, key: Key, ttl: Duration, *, slack: float = 1 / 16, renews: bool = False) -> bool:
+        """Makes `key` expire `ttl` from now. Returns False if this node has no value. Never waits.
+
+        Unlike a `set` of the same value, it never undoes another node's erase. It writes nothing if it would
+        add less than `slack` times the TTL. The entry ends at most `max_ttl` after its value was set. With
+        `renews`, it can always reach half of `max_ttl` from now, but may undo an erase that is that late.
+        """
+        return self._node().touch(key, milliseconds("ttl", ttl), slack, renews)
+
+    async def atouch(self, key: Key, ttl: Duration, *, slack: float = 1 / 16, renews: bool = False) -> bool:
+        """`touch` for asyncio."""
+        return self.touch(key, ttl, slack=slack, renews=renews)
+
+    # -- Confirmed writes ----------------------------------------------------------------------------------
+
+    def confirm(self, token: str) -> bool:
+        """Waits until every live neighbour has applied the write. Returns False if one was skipped.
+
+        With the option `confirm_writes`, every write does this before it returns.
+        """
+        return run(self._own(), _decisions.confirm(self._own(), token))
+
+    async def aconfirm(self, token: str) -> bool:
+        """`confirm` for asyncio."""
+        return await arun(self._own(), _decisions.confirm(self._own(), token))
+
+    async def aset(self, key: Key, value: Any, ttl: Duration | None = None, *, tags: Tags = (),
+                   refresh_after: Duration | None = None, stale_if_error: Duration | None = None,
+                   type: Any = None) -> WriteToken:
+        """Sets `key`, and awaits the write's confirmation, whether or not `confirm_writes` is set."""
+        options = entry_options(ttl, tags, refresh_after, stale_if_error)
+        token = self._node().write_unconfirmed(key, (self._typed(type) or self._codec).encode(value), options)
+        await self.aconfirm(token)
+        return token
+
+    async def aerase(self, key: Key) -> WriteToken:
+        """Erases `key`, and awaits the write's confirmation, whether or not `confirm_writes` is set."""
+        token = self._node().write_unconfirmed(key, None, None)
+        await self.aconfirm(token)
+        return token
+
+    # -- Atomic calls and counters -------------------------------------------------------------------------
+
+    def add(self, key: Key, value: Any, ttl: Duration | None = None, *, tags: Tags = (),
+            timeout: Duration | None = None, alone_if_unreachable: bool = False) -> bool:
+        """Sets `key` if it is absent, and returns whether it was.
+
+        `add`, `take`, `increment`, `expire` and `modify` are atomic within a healthy region, and cost one
+        local round trip. They are no lock for correctness: regions and the sides of a partition decide
+        independently. They raise Unreachable if the key's decider does not answer within `timeout`, which
+        defaults to `fetch_timeout`. With `alone_if_unreachable`, this node then decides by itself.
+        """
+        replica = self._joined(key)
+        terms = _terms(ttl, tags, timeout, alone_if_unreachable)
+        return run(replica, _decisions.add(replica, key, value, terms))
+
+    async def aadd(self, key: Key, value: Any, ttl: Duration | None = None, *, tags: Tags = (),
+                   timeout: Duration | None = None, alone_if_unreachable: bool = False) -> bool:
+        """`add` for asyncio."""
+        replica = await self._ajoined(key)
+        terms = _terms(ttl, tags, timeout, alone_if_unreachable)
+        return await arun(replica, _decisions.add(replica, key, value, terms))
+
+    def take(self, key: Key, default: Any = None, *, timeout: Duration | None = None,
+             alone_if_unreachable: bool = False) -> Any:
+        """Erases `key` and returns its value, which only one caller of the region gets."""
+        replica = self._joined(key)
+        terms = _terms(None, (), timeout, alone_if_unreachable)
+        return run(replica, _decisions.take(replica, key, default, terms))
+
+    async def atake(self, key: Key, default: Any = None, *, timeout: Duration | None = None,
+                    alone_if_unreachable: bool = False) -> Any:
+        """`take` for asyncio."""
+        replica = await self._ajoined(key)
+        terms = _terms(None, (), timeout, alone_if_unreachable)
+        return await arun(replica, _decisions.take(replica, key, default, terms))
+
+    def increment(self, key: Key, amount: int = 1, ttl: Duration | None = None, *, tags: Tags = (),
+                  renews: bool = False, timeout: Duration | None = None,
+                  alone_if_unreachable: bool = False) -> int:
+        """Adds `amount` to the integer under `key`, and returns the sum.
+
+        An absent key counts as 0, and is created with `ttl` and `tags`. Raises ValueError for other values.
+        """
+        replica = self._joined(key)
+        terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
+        return run(replica, _decisions.increment(replica, key, amount, terms))
+
+    async def aincrement(self, key: Key, amount: int = 1, ttl: Duration | None = None, *, tags: Tags = (),
+                         renews: bool = False, timeout: Duration | None = None,
+                         alone_if_unreachable: bool = False) -> int:
+        """`increment` for asyncio."""
+        replica = await self._ajoined(key)
+        terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
+        return await arun(replica, _decisions.increment(replica, key, amount, terms))
+
+    def expire(self, key: Key, ttl: Duration, *, renews: bool = False, timeout: Duration | None = None,
+               alone_if_unreachable: bool = False) -> bool:
+        """Like `touch`, but without slack, and in order with the key's other atomic calls."""
+        replica = self._joined(key)
+        terms = _terms(None, (), timeout, alone_if_unreachable, renews)
+        return run(replica, _decisions.expire(replica, key, milliseconds("ttl", ttl), terms))
+
+    async def aexpire(self, key: Key, ttl: Duration, *, renews: bool = False, timeout: Duration | None = None,
+                      alone_if_unreachable: bool = False) -> bool:
+        """`expire` for asyncio."""
+        replica = await self._ajoined(key)
+        terms = _terms(None, (), timeout, alone_if_unreachable, renews)
+        return await arun(replica, _decisions.expire(replica, key, milliseconds("ttl", ttl), terms))
+
+    def modify(self, key: Key, function: Callable[[Any], Any], ttl: Duration | None = None, *,
+               default: Any = None, tags: Tags = (), keep_ttl: bool = False, renews: bool = False,
+               timeout: Duration | None = None, alone_if_unreachable: bool = False) -> Any:
+        """Like `update`, but atomic in the region. Returns the new value, or after KEEP the old one."""
+        replica = self._joined(key)
+        terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
+        return run(replica, _decisions.modify_or(replica, key, function, default, keep_ttl, terms))
+
+    async def amodify(self, key: Key, function: Callable[[Any], Any], ttl: Duration | None = None, *,
+                      default: Any = None, tags: Tags = (), keep_ttl: bool = False, renews: bool = False,
+                      timeout: Duration | None = None, alone_if_unreachable: bool = False) -> Any:
+        """`modify` for asyncio."""
+        replica = await self._ajoined(key)
+        terms = _terms(ttl, tags, timeout, alone_if_unreachable, renews)
+        return await arun(replica, _decisions.modify_or(replica, key, function, default, keep_ttl, terms))
+
+    def count(self, name: Key, amount: int, window: Duration, *, timeout: Duration | None = None,
+              alone_if_unreachable: bool = False) -> int:
+        """Adds `amount`, which may be 0, and returns the sum over all regions in the current window.
+
+        It never waits for another region. Counters are separate from keys, and `erase_tag(name)` resets one.
+        """
+        replica = self._joined(name)
+        terms = _terms(None, (), timeout, alone_if_unreachable)
+        return run(replica, _decisions.count(replica, name, amount, milliseconds("window", window), terms))
+
+    async def acount(self, name: Key, amount: int, window: Duration, *, timeout: Duration | None = None,
+                     alone_if_unreachable: bool = False) -> int:
+        """`count` for asyncio."""
+        replica = await self._ajoined(name)
+        terms = _terms(None, (), timeout, alone_if_unreachable)
+        steps = _decisions.count(replica, name, amount, milliseconds("window", window), terms)
+        return await arun(replica, steps)

@@ -1,0 +1,156 @@
+"""The atomic calls as generators, which yield each request that they wait for, for threads and tasks."""
+import asyncio
+import enum
+import functools
+from collections.abc import Callable, Generator
+from typing import Any, NamedTuple, TypeVar, cast
+
+from . import _codecs, _core
+from ._options import EntryOptions, Key
+from ._replica import MISSING, Replica, resolve
+
+R = TypeVar("R")
+Steps = Generator[_core.Pending, None, R]
+
+_WRITTEN, _DECLINED, _UNREACHABLE, _UNKNOWN = range(4)
+
+
+class _Keep(enum.Enum):
+    KEEP = enum.auto()
+
+
+KEEP = _Keep.KEEP
+"""What the function of `Cache.update` or `Cache.modify` returns to leave the key alone."""
+
+
+class Unreachable(TimeoutError):
+    """The node that decides a key's atomic calls did not answer in time."""
+
+    def __init__(self, may_have_run: bool = True) -> None:
+        super().__init__("geolru: the key's decider did not answer, so the call may have taken effect"
+                         if may_have_run else "geolru: no decider took the call in time, and nothing changed")
+        self.may_have_run = may_have_run
+        """False if the call certainly took no effect."""
+
+    def __reduce__(self) -> Any:
+        return Unreachable, (self.may_have_run,)
+
+
+class CallTerms(NamedTuple):
+    """The library's AtomicOptions. The extension module reads the fields by position."""
+
+    entry: EntryOptions | None = None
+    timeout: int | None = None
+    alone_if_unreachable: bool = False
+    renews: bool = False
+    renews_fully: bool = False
+    has_fetched: bool = False
+
+
+class _Result(NamedTuple):
+    is_written: bool
+    data: bytes | None
+    entry: _core.Entry | None
+    number: int
+
+
+def run(replica: Replica, steps: Steps[R]) -> R:
+    while True:
+        try:
+            pending = next(steps)
+        except StopIteration as end:
+            return cast(R, end.value)
+        replica.blocking(cast(_core.Call, pending)).wait()
+
+
+async def arun(replica: Replica, steps: Steps[R]) -> R:
+    while True:
+        try:
+            pending = next(steps)
+        except StopIteration as end:
+            return cast(R, end.value)
+        done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        replica.listen(cast(_core.Call, pending), functools.partial(resolve, done))
+        await done
+
+
+def _result(pending: _core.Pending) -> Steps[_Result]:
+    if not pending.has_ended():
+        yield pending
+    outcome, data, entry, number = pending.result()
+    if outcome in (_UNREACHABLE, _UNKNOWN):
+        raise Unreachable(outcome == _UNKNOWN)
+    return _Result(outcome == _WRITTEN, data, entry, number)
+
+
+def confirm(replica: Replica, token: str) -> Steps[bool]:
+    return (yield from _result(replica.node.confirm(token))).is_written
+
+
+def add(replica: Replica, key: Key, value: Any, terms: CallTerms) -> Steps[bool]:
+    result = yield from _result(replica.node.add(key, replica.codec.encode(value), terms))
+    if result.is_written or replica.decode(result.data, False) is not MISSING:
+        return result.is_written
+    # A value that does not decode counts as absent.
+    return (yield from modify(replica, key, lambda old: value if old is MISSING else KEEP, False, terms))[0]
+
+
+def take(replica: Replica, key: Key, default: Any, terms: CallTerms) -> Steps[Any]:
+    value = replica.decode((yield from _result(replica.node.take(key, terms))).data, False)
+    return default if value is MISSING else value
+
+
+def expire(replica: Replica, key: Key, ttl: int, terms: CallTerms) -> Steps[bool]:
+    return (yield from _result(replica.node.expire(key, ttl, terms))).is_written
+
+
+def count(replica: Replica, name: Key, amount: int, window: int, terms: CallTerms) -> Steps[int]:
+    return (yield from _result(replica.node.count(name, amount, window, terms))).number
+
+
+def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl: bool,
+           terms: CallTerms) -> Steps[tuple[bool, Any]]:
+    """Returns whether the key was written, and its value. `function` gets MISSING for an absent key.
+
+    An exception of `function` counts only once the decider has said that its argument was current.
+    """
+    seen, turn = replica.node.peek(key), 0
+    while True:
+        old = new = replica.decode(seen.data(), False) if seen else MISSING
+        data, error = None, None
+        try:
+            if (new := function(old)) is not KEEP:
+                data = replica.codec.encode(new)
+        except Exception as raised:
+            error = raised
+        result = yield from _result(replica.node.swap(key, seen, data, keep_ttl, turn, terms))
+        if result.is_written and error:
+            raise error
+        if result.is_written:
+            return (False, old) if data is None else (True, new)
+        seen, turn = result.entry, result.number
+
+
+def modify_or(replica: Replica, key: Key, function: Callable[[Any], Any], default: Any, keep_ttl: bool,
+              terms: CallTerms) -> Steps[Any]:
+    """Like `modify`, with `default` in place of MISSING. Returns only the value."""
+    _, value = yield from modify(replica, key, lambda old: function(default if old is MISSING else old),
+                                 keep_ttl, terms)
+    return default if value is MISSING else value
+
+
+def increment(replica: Replica, key: Key, amount: int, terms: CallTerms) -> Steps[int]:
+    def plus(old: Any) -> int:
+        if old is not MISSING and (not isinstance(old, int) or isinstance(old, bool)):
+            raise ValueError(f"geolru: {key!r} holds a {type(old).__name__}, so it cannot be incremented")
+        return amount if old is MISSING else cast(int, old) + amount
+
+    if not isinstance(amount, int):
+        raise TypeError(f"geolru: the amount is a {type(amount).__name__}; pass an int, or use modify()")
+    if isinstance(replica.codec, (_codecs.Raw, _codecs.Json)):  # These store numbers as decimal text.
+        result = yield from _result(replica.node.increment(key, amount, terms))
+        if result.is_written:
+            return int(result.data or b"")
+        if isinstance(replica.codec, _codecs.Raw):
+            raise ValueError(f"geolru: {key!r} holds no decimal 64-bit integer, or the sum overflows")
+    return cast(int, (yield from modify(replica, key, plus, True, terms))[1])
