@@ -188,13 +188,14 @@ class Siege {
   }
 
   Handover handover() {
-    Handover handover{.kind = static_cast<HandoverKind>(input_.next() % 6),
+    Handover handover{.kind = static_cast<HandoverKind>(input_.next() % 8),
                       .band = static_cast<std::uint8_t>(input_.next() % crdt::UseOrder::bands)};
     for (crdt::Outgoing& record : records()) {
       if (!record.block) continue;
-      if (handover.kind != HandoverKind::values) record.block = {};
+      const bool is_spare = handover.kind == HandoverKind::spare;
+      if (is_spare ? input_.flag() : handover.kind != HandoverKind::values) record.block = {};
       handover.records.push_back(std::move(record));
-      handover.marks.push_back(input_.flag());
+      if (!is_spare) handover.marks.push_back(input_.flag());
     }
     return handover;
   }

@@ -18,6 +18,7 @@ Engine::State::State(EngineOptions engine_options, crdt::EngineStore& engine_sto
                   [this](crdt::KeyHash hash) {
                     leases.end_transfer(hash);
                     replication.handover_receiver.schedule();
+                    replication.spare_keeper.schedule();
                     timers.now(Timer::fetches);  // A fetch may be waiting for the value.
                   }},
       leases{*this, replication.replica, cluster.ownership, replication.transfers, replication.sender},
@@ -60,6 +61,7 @@ struct Engine::State::Dispatch {
   void operator()(const ReceivedRecords& records) { verdict = r.receiver.on_records(now, link, records); }
   void operator()(const Heartbeat& heartbeat) const {
     r.receiver.on_heartbeat(now, link, heartbeat);
+    r.spare_sender.on_heartbeat(link, heartbeat);
     s.deciding.on_heartbeat();
   }
   void operator()(const Refused& refused) const { r.sender.on_refused(now, link, refused); }
@@ -90,6 +92,10 @@ struct Engine::State::Dispatch {
         return r.handover_receiver.on_offer(now, link, message);
       case HandoverKind::values:
         return r.handover_receiver.on_values(now, link, message);
+      case HandoverKind::spare:
+        return r.spare_keeper.on_offer(now, link, message);
+      case HandoverKind::lacks:
+        return r.spare_sender.on_lacks(now, link, message.marks);
     }
   }
   void operator()(const Candidacy& message) const { to_deciding(message); }
@@ -182,6 +188,7 @@ void Engine::wake(Now now) {
   if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
   s.deciding.settle(now);
   r.sender.pump_all(now);
+  if (is_due(Timer::spares)) r.spare_sender.pump(now);
   r.backlog.release_streamed(now);
   s.sessions.finish_leaving(now);
 }
@@ -205,6 +212,8 @@ void Engine::State::on_round(Now now) {
   replication.handover_sender.schedule();
   replication.handover_receiver.schedule();
   deciding.on_round();
+  replication.spare_sender.on_tick();
+  replication.spare_keeper.schedule();
   sessions.settle(now);
 }
 
@@ -323,6 +332,10 @@ std::optional<PeerPages> Engine::poll_listing(Now now, ListingId id) {
 void Engine::cancel_listing(ListingId id) { state_->key_lister.cancel(id); }
 
 void Engine::request_watermark(const Stamp& write) { state_->replication.watermark_requests.request(write); }
+
+bool Engine::secure(Now now, const Stamp& write) {
+  return write.origin != state_->store.self() || state_->replication.spare_sender.secure(now, write.hlc);
+}
 
 void Engine::drain(Now now) { state_->replication.handover_sender.drain(now); }
 

@@ -97,6 +97,10 @@ class Engine {
   void cancel_listing(ListingId id);
   /// Asks peers for a watermark at or above `write`, so that has_applied() need not wait for a heartbeat.
   void request_watermark(const Stamp& write);
+  /// Returns true if a neighbour has held the value of `write` and those of this node's recent earlier writes,
+  /// or cannot hold them. Otherwise begins to send spare copies; ask again when acknowledgements() changes.
+  /// Always true for the write of another origin.
+  [[nodiscard]] bool secure(Now now, const Stamp& write);
   /// Gives up this node's share of the region's keys for good, and begins to hand the values to their new
   /// owners. is_drained() is true while nothing is left to hand over.
   void drain(Now now);
@@ -128,7 +132,8 @@ class Engine {
     std::size_t regions = 0, neighbours = 0;
   };
   [[nodiscard]] Acknowledged acknowledged(const Stamp& written) const;
-  /// Returns a counter that changes whenever a peer may have acknowledged a write or a hand-over, or has listed keys.
+  /// Returns a counter that changes whenever a peer may have acknowledged a write, a hand-over or a spare copy,
+  /// or has listed keys.
   [[nodiscard]] std::uint64_t acknowledgements() const;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;

@@ -37,6 +37,8 @@ engine_sources = files(
   'replication/sender_early.cpp',
   'replication/sender_heartbeats.cpp',
   'replication/sender_scans.cpp',
+  'replication/spare_keeper.cpp',
+  'replication/spare_sender.cpp',
   'replication/transfers.cpp',
   'replication/watermark_requests.cpp',
   'fetch/fetcher.cpp',

@@ -102,7 +102,8 @@ Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {
 }
 
 std::uint64_t Engine::acknowledgements() const {
-  return state_->replication.receiver.heartbeats() + state_->replication.handover_sender.walks() +
+  const Replication& r = state_->replication;
+  return r.receiver.heartbeats() + r.handover_sender.walks() + r.spare_sender.passes() +
          state_->key_lister.pages_received();
 }
 

@@ -49,9 +49,10 @@ bool Cache::wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds tim
   if ((wanted.regions == 0 && wanted.neighbours == 0) || token == WriteToken{}) return true;
   if (!cache.replicated) return false;
   const crdt::Stamp write{.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}};
-  const auto is_acknowledged = [&](const gossip::Engine& engine, gossip::Now) {
+  const auto is_acknowledged = [&](gossip::Engine& engine, gossip::Now now) {
+    const bool is_safe = wanted.neighbours == 0 || engine.secure(now, write);
     const auto [regions, neighbours] = engine.acknowledged(write);
-    return regions >= wanted.regions && neighbours >= wanted.neighbours;
+    return is_safe && regions >= wanted.regions && neighbours >= wanted.neighbours;
   };
   return cache.wait_for_engine(
       is_acknowledged, [&] { cache.loop.expedite(); }, timeout);

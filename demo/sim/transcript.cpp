@@ -191,10 +191,11 @@ std::string Transcript::describe(const gossip::Heartbeat& c) const {
 }
 
 std::string Transcript::describe(const gossip::ReceivedHandover& handover) const {
-  constexpr std::array kinds{"asks for its share", "drains", "offers",
-                             "has offered all",    "wants ", "hands over"};
+  constexpr std::array kinds{"asks for its share", "drains",       "offers", "has offered all", "wants ",
+                             "hands over",         "asks to keep", "lacks "};
   std::string text = kinds[static_cast<std::size_t>(handover.kind)] + describe(handover.records);
-  if (handover.kind != gossip::HandoverKind::want) return text;
+  if (handover.kind != gossip::HandoverKind::want && handover.kind != gossip::HandoverKind::lacks)
+    return text;
   return text + std::to_string(std::ranges::count(handover.marks, true)) + " of the offered values";
 }
 

@@ -25,6 +25,7 @@ enum class Timer : std::uint8_t {
   calls,          ///< An atomic call is asked again, or times out.
   reservations,   ///< The reservation of a contended key ends.
   confirmations,  ///< The neighbours are asked to acknowledge a write, or are skipped.
+  spares,         ///< Resumes the pass that gives neighbours the values which a caller waits for.
   fetches,
   claims,
   leases,

@@ -30,6 +30,10 @@ struct Link {
   [[nodiscard]] bool speaks_handover() const {
     return is_near() && peer().version >= protocol_version_of_handover;
   }
+  /// Returns true if the peer is a neighbour that can keep spare copies of this node's writes.
+  [[nodiscard]] bool speaks_spares() const {
+    return is_near() && peer().version >= protocol_version_of_spares;
+  }
   /// Returns true if this node forwards the peer's writes to the other nodes of this node's region. The peer
   /// is then in another region, or is in this region but has no address that others can dial.
   [[nodiscard]] bool relays() const {

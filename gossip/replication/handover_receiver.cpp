@@ -104,10 +104,7 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
     const crdt::Incoming& record = values.records[i];
     const crdt::KeyHash hash = record.meta.hash;
     if (!values.marks[i] && !store_.has_spare_room(hash)) continue;
-    const bool is_stored = store_.wanted(hash, now.wall) == record.meta.version()
-                               ? replica_.revive(now, link, record, {.is_missed = true})
-                               : replica_.take_news(now, link, record);
-    if (is_stored) store_.own(hash, values.band);
+    if (replica_.take_handed(now, link, record)) store_.own(hash, values.band);
     if (record.large_bytes == 0) continue;
     transfers_.await_value(now, link, record, {.is_missed = true});
     if (large.size() < limits::transfers_max) large.push_back(hash);

@@ -41,6 +41,8 @@ crdt::Applied Replica::take(Now now, const Link& link, const crdt::Incoming& rec
     rules.gc_horizons_revision = fresh.gc_horizons_revision;
     applied = store_.apply(record, admitted, rules, now.wall);
   }
+  if (applied == crdt::Applied::stubbed && !record.meta.deleted && record.meta.expires() > now.wall)
+    ++values_stubbed_;
   return applied;
 }
 
@@ -64,6 +66,12 @@ bool Replica::revive(Now now, const Link& link, const crdt::Incoming& record, Re
     applied = store_.revive(record, rules, now.wall);
   }
   return applied == crdt::Applied::stored;
+}
+
+bool Replica::take_handed(Now now, const Link& link, const crdt::Incoming& record) {
+  return store_.wanted(record.meta.hash, now.wall) == record.meta.version()
+             ? revive(now, link, record, {.is_missed = true})
+             : take_news(now, link, record);
 }
 
 void Replica::advance_own_to(Now now, Hlc at) {

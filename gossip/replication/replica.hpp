@@ -65,6 +65,15 @@ class Replica : Component {
   };
   /// Restores the value of a stub with the same version. Returns true if the value was stored.
   [[nodiscard]] bool revive(Now now, const Link& link, const crdt::Incoming& record, Revival how);
+  /// Merges a value that a neighbour hands over, like a fetched one. Returns true if the value was stored.
+  bool take_handed(Now now, const Link& link, const crdt::Incoming& record);
+  /// Returns a counter that rises whenever this node learns of a write without keeping its value. It is zero
+  /// only if the node has every value that it was ever sent, unless has_evicted().
+  [[nodiscard]] std::uint64_t values_lacked() const {
+    return values_stubbed_ + stats_.values_dropped_by_resync + (options_.restart.restored ? 1 : 0);
+  }
+  /// Returns true if the store has ever been full.
+  [[nodiscard]] bool has_evicted() { return has_evicted_ = has_evicted_ || store_.stats().evictions != 0; }
 
   // -- Watermarks ------------------------------------------------------------------------------------
 
@@ -107,6 +116,8 @@ class Replica : Component {
   Stamps gc_horizons_;  // A cache of the store's GC horizons, as of `gc_horizons_revision_`.
   std::uint64_t gc_horizons_revision_ = ~std::uint64_t{0};
   Stamps expected_gc_horizons_;
+  std::uint64_t values_stubbed_ = 0;
+  bool has_evicted_ = false;
   SteadyMs store_updated_at_{};  // When the store was last given the watermarks.
 };
 

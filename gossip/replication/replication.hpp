@@ -7,6 +7,8 @@
 #include "gossip/replication/handover_receiver.hpp"
 #include "gossip/replication/handover_sender.hpp"
 #include "gossip/replication/receiver.hpp"
+#include "gossip/replication/spare_keeper.hpp"
+#include "gossip/replication/spare_sender.hpp"
 #include "gossip/replication/watermark_requests.hpp"
 
 namespace geolru::gossip {
@@ -26,7 +28,9 @@ struct Replication {
         auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
         watermark_requests{context, sender},
         handover_sender{context, replica, cluster.ownership},
-        handover_receiver{context, cluster, replica, catch_up_client, transfers} {}
+        handover_receiver{context, cluster, replica, catch_up_client, transfers},
+        spare_sender{context, replica, cluster.ownership},
+        spare_keeper{context, replica, transfers} {}
 
   Replica replica;
   Restoration restoration;
@@ -40,6 +44,8 @@ struct Replication {
   WatermarkRequests watermark_requests;
   HandoverSender handover_sender;
   HandoverReceiver handover_receiver;
+  SpareSender spare_sender;
+  SpareKeeper spare_keeper;
 };
 
 }  // namespace geolru::gossip

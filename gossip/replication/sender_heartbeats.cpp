@@ -111,6 +111,11 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   }
   if (!heartbeats_[link].acknowledged.is_zero())
     crdt::raise_stamp(heartbeat.acknowledged, link.peer().origin, heartbeats_[link].acknowledged);
+  if (link.speaks_spares()) {
+    const std::uint64_t lacked = replica_.values_lacked();
+    heartbeat.lacks_values =
+        std::exchange(heartbeats_[link].values_lacked, lacked) != lacked || replica_.has_evicted();
+  }
   // Echoing the peer's last heartbeat tells the peer that all records before it were accepted. So omit the
   // echo while the message that refuses one of them is still waiting to be sent.
   link.clock.next_ping(now, !link.window.deferred().refused, heartbeat);

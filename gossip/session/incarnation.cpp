@@ -39,6 +39,7 @@ void Incarnation::new_incarnation(Now now, const std::string& why, Keep keep) {
     replication_.restoration.start_from_nothing();
     replication_.handover_receiver.start_over();
   }
+  replication_.spare_sender.start_over();
   outbox_.log(now, Severity::warning, Topic::new_incarnation, std::string_view{}, "begin a new life as ",
               fresh, ": ", why);
   replication_.replica.advance_own(now);

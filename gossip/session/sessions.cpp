@@ -143,6 +143,7 @@ void Sessions::forget_link(Now now, Link& link, Ended ended) {
   outbox_.forget(link);
   replication_.auditor.forget(link.id);
   replication_.handover_sender.forget(link);
+  replication_.spare_sender.forget(link);
   replication_.catch_up_client.forget(now, link);
   cluster_.dialer.ended(now.steady, link.id, ended == Ended::refused);
   cluster_.topology.failed(link.is_established() ? link.peer().origin : link.session.dialled().expected,

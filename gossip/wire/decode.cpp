@@ -156,7 +156,8 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .wall = wall(from.getWallMs()),
           .ping = from.getPing(),
           .pong = from.getPong(),
-          .held_ms = from.getHeldMs()};
+          .held_ms = from.getHeldMs(),
+          .lacks_values = from.getLacksValues()};
 }
 
 Refused decode_one(schema::Refused::Reader from, Reading& reading) {
@@ -308,18 +309,20 @@ ReceivedClaim decode_one(schema::Claim::Reader from, Reading& reading) {
 }
 
 ReceivedHandover decode_one(schema::Handover::Reader from, Reading& reading) {
-  require(from.getKind() <= schema::HandoverKind::VALUES, "an unknown kind of hand-over");
+  require(from.getKind() <= schema::HandoverKind::LACKS, "an unknown kind of hand-over");
   require(from.getBand() < crdt::UseOrder::bands, "a band out of bounds");
   ReceivedHandover to{.kind = static_cast<HandoverKind>(from.getKind()), .band = from.getBand()};
   to.held = {.owners = from.getHeldOwners(), .up_to = Hlc{from.getHeldUpTo()}};
   to.records = decode_records(reading.inspect(from.getRecords()), reading.rules).records;
   const auto marks = from.getMarks();
   require(marks.size() <= limits::records_per_frame_max, "too many marks");
-  require(to.kind == HandoverKind::want || marks.size() == to.records.size(), "a column of another length");
+  const bool is_answer = to.kind == HandoverKind::want || to.kind == HandoverKind::lacks;
+  const bool is_spare = to.kind == HandoverKind::spare;
+  require(is_answer || marks.size() == (is_spare ? 0 : to.records.size()), "a column of another length");
   for (const bool mark : marks) to.marks.push_back(mark);
   for (const crdt::Incoming& record : to.records) {
     const bool has_value = record.has_value || record.large_bytes != 0;
-    require(has_value == (to.kind == HandoverKind::values) && !record.meta.deleted,
+    require((is_spare || has_value == (to.kind == HandoverKind::values)) && !record.meta.deleted,
             "a record that does not suit its kind of hand-over");
   }
   return to;

@@ -33,7 +33,7 @@ static_assert(matches(schema::Request::REPORT, Request::report));
 static_assert(matches(schema::Role::NONE, Role::none));
 static_assert(matches(schema::Role::MEMBER, Role::member));
 static_assert(matches(schema::Role::INGRESS, Role::ingress));
-static_assert(matches(schema::HandoverKind::VALUES, HandoverKind::values));
+static_assert(matches(schema::HandoverKind::LACKS, HandoverKind::lacks));
 
 /// Writes the segment table into zeroed memory: the segment count minus one (0), then the segment's size.
 void write_table(std::byte* to, std::size_t segment_words) {
@@ -267,6 +267,7 @@ Frame encode_one(const Heartbeat& heartbeat) {
     to.setPing(heartbeat.ping);
     to.setPong(heartbeat.pong);
     to.setHeldMs(heartbeat.held_ms);
+    to.setLacksValues(heartbeat.lacks_values);
   });
 }
 

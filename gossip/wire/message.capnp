@@ -194,6 +194,10 @@ struct Heartbeat {
   ping @8 :UInt64;      # The sender's steady time in milliseconds.
   pong @9 :UInt64;      # The receiver's last ping, or 0 if there is none to echo.
   heldMs @10 :UInt32;   # How long the sender held the echoed ping.
+
+  lacksValues @11 :Bool;
+  # Since protocol 7, between neighbours. The sender is full, or has kept only the stub of some value since its
+  # previous heartbeat. So its acknowledgements do not show that it holds the values.
 }
 
 struct Refused {
@@ -327,6 +331,8 @@ enum HandoverKind {
   last @3;              # An empty offer. The receiver has been offered all that it owns.
   want @4;              # Answers an offer.
   values @5;            # `records` has the wanted values.
+  spare @6;             # Since protocol 7. `records` lists versions to hold, with or without their values.
+  lacks @7;             # Since protocol 7. Answers `spare`, once its large values have arrived.
 }
 
 struct Handover {
@@ -337,8 +343,9 @@ struct Handover {
   records @2 :Records;  # Belongs to no stream.
 
   marks @3 :List(Bool);
-  # In `want`: for each offered record, whether its value is wanted. Otherwise, for each of `records`, whether
-  # the sender has given up the key, so that the value may displace entries that the receiver owns.
+  # In `want`: for each offered record, whether its value is wanted. In `lacks`: whether the sender holds
+  # neither that value nor a later version. Empty in `spare`. Otherwise, for each of `records`, whether the
+  # sender has given up the key, so that the value may displace entries that the receiver owns.
 
   heldOwners @4 :UInt64;
   heldUpTo @5 :UInt64;

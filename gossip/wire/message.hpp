@@ -47,6 +47,8 @@ inline constexpr std::uint32_t protocol_version_of_handover = 6;
 inline constexpr std::uint32_t protocol_version_of_snapshots = 6;
 /// The first protocol version with the messages of decide_messages.hpp.
 inline constexpr std::uint32_t protocol_version_of_deciders = 7;
+/// The first protocol version with spare copies: Heartbeat::lacks_values, and the hand-overs `spare` and `lacks`.
+inline constexpr std::uint32_t protocol_version_of_spares = 7;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -187,6 +189,8 @@ struct Heartbeat {
   std::uint64_t ping = 0;     ///< The sender's steady time in milliseconds.
   std::uint64_t pong = 0;     ///< Echoes the last `ping` that the sender received, or 0 if there is none.
   std::uint32_t held_ms = 0;  ///< Time between receiving that ping and sending this heartbeat.
+  /// The sender is full, or has kept only the stub of some value since its previous heartbeat on this link.
+  bool lacks_values = false;
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.
@@ -373,6 +377,8 @@ enum class HandoverKind : std::uint8_t {
   last,      ///< An empty offer, which says that the receiver has been offered all that it owns.
   want,      ///< Marks the records of the last offer whose values the sender wants.
   values,    ///< Carries the wanted values that the sender still serves.
+  spare,  ///< Lists versions that the receiver is to hold for a waiting writer. It stores the included values.
+  lacks,  ///< Marks the records of the last `spare` whose values the sender does not hold.
 };
 
 /// The share of the keys that a node has already been given, for example before it restarted from a snapshot.
@@ -389,8 +395,9 @@ template <typename Record>
 struct BasicHandover {
   HandoverKind kind = HandoverKind::ask;
   std::uint8_t band = 0;  ///< In `values`: how recently they were used, as a band of crdt::UseOrder.
-  /// In `want`: one mark for each offered record. Otherwise one mark for each of `records`, which is set if
-  /// the sender has given up the key. Only such a value may displace entries that the receiver owns or reads.
+  /// In `want` and `lacks`: one mark for each offered record. Empty in `spare`. Otherwise one mark for each of
+  /// `records`, which is set if the sender has given up the key. Only such a value may displace entries that
+  /// the receiver owns or reads.
   std::vector<bool> marks = {};
   std::vector<Record> records = {};
   HeldShare held = {};  ///< In `ask`.

@@ -256,7 +256,9 @@ void Driver::run_engine(Now now) {
   if (!woken && now.steady < deadline_) return;
   if (!to_fetch.empty()) engine_->fetch(clock_.read(), to_fetch);
   if (woken && expedite_due_.exchange(false, std::memory_order_relaxed)) engine_->expedite(clock_.read());
+  const std::uint64_t acknowledgements = engine_->acknowledgements();
   engine_->wake(clock_.read());
+  progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
   busy_ = engine_->changes_found() >= busy_writes;
   note_input();
 }

@@ -404,9 +404,13 @@ class GEOLRU_API Cache {
   /// is a local one; true at once if `wanted` is zero or the token names no write.
   ///   - Only members with a connection to this node can acknowledge. Another region counts once one of its
   ///     members has acknowledged; the others there have the write a hop later.
-  ///   - The token may be of another cache of the cluster. That cache and its region then count, too.
-  ///   - A member that has acknowledged a value of more than 256 KiB no longer serves an older one. It may
-  ///     receive the bytes a moment later.
+  ///   - With `neighbours` of one or more, it also waits until a neighbour holds the value, and those of this
+  ///     cache's recent earlier writes, unless they were superseded or no neighbour can hold them. A full
+  ///     neighbour is sent a spare copy for that. The values then survive a crash of this node.
+  ///   - Any other acknowledgement only says that the member serves no older value. A full member may have kept
+  ///     just the version, and the bytes of a value of more than 256 KiB may arrive a moment later.
+  ///   - The token may be of another cache of the cluster. That cache and its region then count, too, and no
+  ///     spare copy is made.
   bool wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout);
   /// The same for `regions` other regions.
   bool wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout);

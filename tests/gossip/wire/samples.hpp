@@ -219,6 +219,7 @@ inline std::vector<Message> all() {
                 .pong = 12,
                 .held_ms = 13},
       Heartbeat{.resync = true},
+      Heartbeat{.lacks_values = true},
       Refused{.stream = 5, .stamp = {hlc(77), origin(6)}, .wait_ms = 88},
       Records{.early = true, .records = plain_records(2).records},
       Records{.stream = 2, .wants_receipt = true, .records = plain_records(1).records},
@@ -231,6 +232,8 @@ inline std::vector<Message> all() {
                .band = 7,
                .marks = {true, false},
                .records = plain_records(2).records},
+      Handover{.kind = HandoverKind::spare, .records = plain_records(2).records},
+      Handover{.kind = HandoverKind::lacks, .marks = {true, false}},
       CatchUpNotice{.is_complete = true},
       ListKeys{.id = 3, .position = 1ULL << 50, .count = 100, .prefix = "page:"},
       KeyList{.id = 3, .next = 7, .entries = {{"page:1", Ms{5'000}, 9, true}, {"", Ms{1}, 0, false}}},
@@ -413,6 +416,7 @@ class Text {
   }
   void add(const Heartbeat& m) {
     line("close", m.stream, m.complete, m.resync, m.answer, n(m.wall), m.ping, m.pong, m.held_ms);
+    line(m.lacks_values);
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
       for (const auto& [origin, stamp] : *stamps) line(n(origin), stamp.raw);
       line("end");
