@@ -34,6 +34,8 @@ inline constexpr Ms rows_linger{10'000};
 // Catching up.
 /// A resync drops values, so a node first waits this long in case a stream delivers the writes that it lacks.
 inline constexpr Ms behind_before_resync{5'000};
+/// Replaces `behind_before_resync` while a catch-up that will deliver those writes is under way.
+inline constexpr Ms behind_while_catching_up{60'000};
 inline constexpr Ms catch_up_stall{1'000};  ///< If a catch-up stalls this long, another peer is asked.
 /// If a peer's watermark is this far behind this node's, anti-entropy sends the peer the writes it lacks.
 inline constexpr Ms lag_worth_pushing{3'000};

@@ -214,13 +214,10 @@ void CatchUpClient::exchange_testimony(Now now, Link& link) {
 bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   CatchUpRequest& state = requests_[link];
   if (!state.behind_since) state.behind_since = now.steady;
+  const Ms waited = now.steady - *state.behind_since;
   // An unconfirmed peer would confirm none of its restored values, so give it time to be confirmed first.
-  if (restoration_.is_unconfirmed(link) && now.steady - *state.behind_since < timing::behind_before_resync)
-    return false;
-  const bool has_resynced = now.steady - resync_.last_ended_at() < 2 * timing::behind_before_resync;
-  const bool has_waited = !ever_caught_up_ ||
-                          now.steady - *state.behind_since >= timing::behind_before_resync ||
-                          (!has_resynced && !may_hear_from_others(link));
+  if (restoration_.is_unconfirmed(link) && waited < timing::behind_before_resync) return false;
+  const bool has_waited = (!ever_caught_up_ && !is_restored_) || waited >= patience_with(now, link);
   return has_waited && link.streams.in() != Link::In::live && !link.progress.is_quarantined() &&
          now.steady >= state.not_before;
 }
@@ -256,14 +253,29 @@ void CatchUpClient::back_off(Now now, const Link& link) {
   requests_[link].not_before = now.steady + timing::request_retry.after(requests_[link].resyncs);
 }
 
-/// Returns true if another peer can still send all the writes that the peer `forgetful` has forgotten.
-bool CatchUpClient::may_hear_from_others(const Link& forgetful) const {
+/// Returns for how long to expect, from other peers, the writes that the peer `forgetful` has forgotten.
+Ms CatchUpClient::patience_with(Now now, const Link& forgetful) const {
+  bool may_hear = false;
   for (const auto& [origin, other] : links_.established()) {
-    if (replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
-        unsafe_up_to(forgetful.progress.gc_horizons(), other->progress.watermarks()).is_zero())
-      return true;
+    const bool has_writes = replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
+                            unsafe_up_to(forgetful.progress.gc_horizons(), other->progress.watermarks()).is_zero();
+    if (has_writes && is_receiving(*other)) return timing::behind_while_catching_up;
+    may_hear = may_hear || has_writes;
   }
-  return false;
+  const bool has_resynced = now.steady - resync_.last_ended_at() < 2 * timing::behind_before_resync;
+  return may_hear || has_resynced || expects_neighbour(now, forgetful) ? timing::behind_before_resync : Ms{0};
+}
+
+/// Returns true if the peer hears from a node that may be a neighbour of this one, but has not reported here yet.
+/// Another region forgets a write once one node of this region has it, and that node keeps it for the others.
+bool CatchUpClient::expects_neighbour(Now now, const Link& peer) const {
+  return std::ranges::any_of(peer.progress.watermarks().sorted(), [&](const auto& row) {
+    const auto& [origin, watermark] = row;
+    if (origin == store_.self() || now.wall - watermark.ms() >= timing::unreachable_after) return false;
+    if (const Link* link = links_.with(origin)) return link->is_near() && !digests_.has_heard(*link);
+    const Member* member = membership_.find(origin);
+    return member == nullptr || (member->region == options_.region && !member->left);
+  });
 }
 
 void CatchUpClient::request(Now now, Link& link, Request what) {

@@ -19,11 +19,12 @@ namespace geolru::gossip {
 class CatchUpClient : Component {
  public:
   CatchUpClient(Context& context, Digests& digests, Replica& replica, const Watermarks& watermarks,
-                Sender& sender, Restoration& restoration)
+                const Membership& membership, Sender& sender, Restoration& restoration)
       : Component{context},
         digests_{digests},
         replica_{replica},
         watermarks_{watermarks},
+        membership_{membership},
         sender_{sender},
         restoration_{restoration},
         region_source_{context, digests},
@@ -74,7 +75,7 @@ class CatchUpClient : Component {
   /// Called when this node begins a new incarnation. Abandons all catch-ups and the resync.
   void start_over();
   /// Called when this node has emptied its store, and so needs a full copy again.
-  void start_from_nothing() { ever_caught_up_ = false; }
+  void start_from_nothing() { ever_caught_up_ = is_restored_ = false; }
 
   // -- The resync under way --------------------------------------------------------------------------
 
@@ -105,7 +106,8 @@ class CatchUpClient : Component {
   void exchange_testimony(Now now, Link& link);
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
   [[nodiscard]] bool is_resync_due(Now now, const Link& link);
-  [[nodiscard]] bool may_hear_from_others(const Link& forgetful) const;
+  [[nodiscard]] Ms patience_with(Now now, const Link& forgetful) const;
+  [[nodiscard]] bool expects_neighbour(Now now, const Link& peer) const;
   [[nodiscard]] bool lacks_much(const Link& link) const;
   [[nodiscard]] bool is_deferred(Now now, const Link& link);
   [[nodiscard]] bool has_other_source(Now now, const Link& link) const {
@@ -120,12 +122,14 @@ class CatchUpClient : Component {
   Digests& digests_;
   Replica& replica_;
   const Watermarks& watermarks_;
+  const Membership& membership_;
   Sender& sender_;
   Restoration& restoration_;
   RegionSource region_source_;
   Resync resync_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
+  bool is_restored_ = options_.restart.restored.has_value();  // The store has values to lose from the start.
   Source source_;
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.
   PerLink<CatchUpRequest> requests_{links_};

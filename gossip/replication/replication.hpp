@@ -22,7 +22,7 @@ struct Replication {
         digests{context, replica, cluster.watermarks, cluster.membership, cluster.clock_watch, restoration},
         sender{context, digests, replica, cluster.watermarks, cluster.clock_watch, cluster.ownership},
         backlog{context, now, cluster.watermarks, cluster.membership, digests, sender},
-        catch_up_client{context, digests, replica, cluster.watermarks, sender, restoration},
+        catch_up_client{context, digests, replica, cluster.watermarks, cluster.membership, sender, restoration},
         transfers{context, replica, std::move(on_transfer_over)},
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
         auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
