@@ -122,8 +122,8 @@ class Engine {
   [[nodiscard]] bool is_ready(Now now) const;
   /// Returns Health::joining.
   [[nodiscard]] bool is_joining(Now now) const;
-  /// Returns true while the values that were restored from a snapshot wait for a confirmation.
-  [[nodiscard]] bool withholds_restored() const;
+  /// Returns the stamp up to which the values of a snapshot wait for a confirmation, or zero.
+  [[nodiscard]] Hlc withheld_up_to() const;
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   /// The numbers of other regions, and of other members of this region, that have acknowledged a write and

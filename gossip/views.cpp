@@ -78,7 +78,7 @@ bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready
 
 bool Engine::is_joining(Now now) const { return state_->sessions.is_joining(now); }
 
-bool Engine::withholds_restored() const { return state_->replication.restoration.withholds(); }
+Hlc Engine::withheld_up_to() const { return state_->replication.restoration.withheld_up_to(); }
 
 bool Engine::has_applied(Now now, const Stamp& write) const {
   const State& s = *state_;

@@ -1,4 +1,3 @@
-// demo/sim/restore_checker.cpp – see restore_checker.hpp.
 #include "demo/sim/restore_checker.hpp"
 
 #include <algorithm>
@@ -8,10 +7,13 @@
 namespace geolru::sim {
 
 void RestoreChecker::saved(NodeId node, const gossip::SavedState& state) {
-  Downtime& downtime = downtimes_[node];  // An unconfirmed node's earlier downtime continues.
-  downtime.closed = state.closed;
+  std::vector<Downtime>& all = downtimes_[node];  // An unconfirmed node's earlier downtimes continue.
+  if (!all.empty()) all.back().witnesses.clear();
+  all.emplace_back().closed = state.closed;
+  if (!state.continues_downtime) all.back().witnesses = {state.awaited.begin(), state.awaited.end()};
   for (const gossip::MemberView& member : world_.engine(node).members(world_.now_at(node))) {
-    if (!member.self && member.liveness != gossip::Liveness::left) downtime.members.insert(member.origin);
+    if (member.self || member.liveness == gossip::Liveness::left) continue;
+    for (Downtime& downtime : all) downtime.members.insert(member.origin);
   }
 }
 
@@ -35,7 +37,7 @@ void RestoreChecker::note_settled(std::optional<NodeId> without) {
   const auto is_down = [&](NodeId node) { return !world_.up(node) || node == without; };
   const auto is_known_to_all = [&](NodeId node) {
     return std::ranges::all_of(downtimes_, [&](const auto& each) {
-      return !is_down(each.first) || each.second.members.contains(world_.store(node).self());
+      return !is_down(each.first) || each.second.front().members.contains(world_.store(node).self());
     });
   };
   if (std::ranges::none_of(running, is_known_to_all)) return;
@@ -48,22 +50,46 @@ void RestoreChecker::note_settled(std::optional<NodeId> without) {
       const Version version = held ? held->meta.version() : Version{};
       least = std::min(least.value_or(version), version);
     }
-    for (auto& [node, downtime] : downtimes_) {
-      if (is_down(node)) downtime.settled[hash] = std::max(downtime.settled[hash], *least);
+    for (auto& [node, all] : downtimes_) {
+      if (!is_down(node)) continue;
+      for (Downtime& downtime : all) downtime.settled[hash] = std::max(downtime.settled[hash], *least);
     }
   }
 }
 
 const RestoreChecker::Downtime* RestoreChecker::withheld_by(NodeId node) const {
   const auto found = downtimes_.find(node);
-  return found != downtimes_.end() && world_.engine(node).withholds_restored() ? &found->second : nullptr;
+  if (found == downtimes_.end()) return nullptr;
+  const auto last = std::ranges::find(found->second, world_.engine(node).withheld_up_to(), &Downtime::closed);
+  return last == found->second.end() ? nullptr : &*last;
 }
 
 void RestoreChecker::stepped(NodeId node) {
   const auto found = downtimes_.find(node);
-  if (found == downtimes_.end() || world_.engine(node).withholds_restored()) return;
-  check_released(node, found->second);
-  downtimes_.erase(found);
+  if (found == downtimes_.end()) return;
+  std::vector<Downtime>& all = found->second;
+  for (; !all.empty() && all.back().closed > world_.engine(node).withheld_up_to(); all.pop_back())
+    check_released(node, all.back());
+  if (all.empty()) {
+    downtimes_.erase(found);
+  } else {
+    check_need(node, all.back());
+  }
+}
+
+void RestoreChecker::check_need(NodeId node, Downtime& downtime) {
+  // A node does not believe a peer whose clock is far ahead of its own.
+  for (NodeId peer = 0; peer < world_.size(); ++peer) {
+    if (world_.up(peer) && world_.wall(peer) - world_.wall(node) > world_.store(node).options().max_drift)
+      downtime.witnesses.erase(world_.store(peer).self());
+  }
+  const bool follows = std::ranges::any_of(world_.engine(node).links(), [&](const auto& link) {
+    return link.live_in && downtime.witnesses.contains(link.origin);
+  });
+  downtime.followed_since =
+      follows ? std::optional{downtime.followed_since.value_or(world_.now())} : std::nullopt;
+  if (follows && world_.now() - *downtime.followed_since > std::chrono::seconds{10})
+    checker_.fail("Restore: values are withheld without need", node, "it follows a peer that ran meanwhile");
 }
 
 void RestoreChecker::check_released(NodeId node, const Downtime& downtime) {

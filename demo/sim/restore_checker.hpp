@@ -4,6 +4,7 @@
 
 #include <map>
 #include <set>
+#include <vector>
 
 #include "demo/sim/checker.hpp"
 #include "demo/sim/world.hpp"
@@ -13,7 +14,8 @@ namespace geolru::sim {
 /// A write is "settled" if, at some moment while the node was down, all running nodes had it, and one of them
 /// was a member known to every snapshot. No peer can then confirm the node without knowing that write. So the
 /// node must never serve a restored value that a settled write replaced. Until it is confirmed, it must not
-/// serve, send or confirm any restored value.
+/// serve, send or confirm any restored value. Nor may it withhold values without need: once it follows a peer
+/// that ran throughout its latest downtime, it must serve all that it served when it closed.
 class RestoreChecker final : public Watcher {
  public:
   RestoreChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {
@@ -31,20 +33,23 @@ class RestoreChecker final : public Watcher {
   [[nodiscard]] std::uint64_t confirmations() const { return confirmations_; }
 
  private:
-  /// Lasts from a node's snapshot until the restored node stops withholding its values.
+  /// Lasts from a node's snapshot until the restored node stops withholding the values up to `closed`.
   struct Downtime {
     Hlc closed;
-    std::set<Origin> members;            // The running members that the node knew when it closed.
+    std::set<Origin> members;            // The running members that the node knew at this or a later close.
     std::map<KeyHash, Version> settled;  // The newest settled write of each key.
+    std::set<Origin> witnesses;          // The peers from which a catch-up must end this downtime.
+    std::optional<Us> followed_since;    // Since when the node has been following one of `witnesses`.
   };
 
   void note_settled(std::optional<NodeId> without);
   void check_released(NodeId node, const Downtime& downtime);
+  void check_need(NodeId node, Downtime& downtime);
   [[nodiscard]] const Downtime* withheld_by(NodeId node) const;
 
   World& world_;
   const Checker& checker_;
-  std::map<NodeId, Downtime> downtimes_;
+  std::map<NodeId, std::vector<Downtime>> downtimes_;  // Oldest first, and never empty.
   std::uint64_t confirmations_ = 0;
 };
 

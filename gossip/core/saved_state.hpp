@@ -27,6 +27,13 @@ struct SavedState {
   /// and members that left without a snapshot after delivering their writes.
   std::vector<Origin> included;
 
+  /// The values up to this stamp wait for a full confirmation, because the saving run still withheld them. The
+  /// later values need only a peer that has followed the cluster since `last_down_since`.
+  Hlc doubted_up_to = {};
+  /// The time of saving, unless the saving run never caught up: its previous downtime then continues.
+  WallMs last_down_since = {};
+  bool continues_downtime = false;
+
   friend bool operator==(const SavedState&, const SavedState&) = default;
 };
 

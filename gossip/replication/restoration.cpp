@@ -17,8 +17,7 @@ Restoration::Restoration(Context& context, Now now, const ClusterState& cluster)
     : Component{context}, cluster_{cluster}, started_{now} {
   const std::optional<SavedState>& saved = options_.restart.restored;
   if (!saved || !store_.options().replicated) return;
-  unconfirmed_ = Unconfirmed{.down_since = saved->down_since};
-  if (saved->witness_since) witness_since_ = now.steady - (now.wall - *saved->witness_since);
+  unconfirmed_ = Unconfirmed{.withheld_up_to = saved->closed};
   awaited_.insert(saved->awaited.begin(), saved->awaited.end());
   included_.insert(saved->included.begin(), saved->included.end());
   inherited_ = saved->included;
@@ -30,13 +29,21 @@ SavedState Restoration::save(Now now) {
   SavedState saved{.identity = options_.identity,
                    .closed = store_.clock().tick(now.wall),
                    .watermarks = cluster_.watermarks.all(),
-                   .down_since = unconfirmed_ ? unconfirmed_->down_since : now.wall,
+                   .down_since = unconfirmed_ ? restored().down_since : now.wall,
                    .was_confirmed = !unconfirmed_,
-                   .included = {store_.self()}};
+                   .included = {store_.self()},
+                   .doubted_up_to = withheld_up_to(),
+                   .last_down_since = now.wall};
   crdt::raise_stamp(saved.watermarks, store_.self(), saved.closed);
   if (witness_since_) saved.witness_since = now.wall - (now.steady - *witness_since_);
+  if (withholds() && !unconfirmed_->has_caught_up) {
+    saved.doubted_up_to = restored().doubted_up_to;
+    saved.last_down_since = restored().last_down_since;
+    saved.continues_downtime = true;
+  }
   std::set<Origin> awaited;
   if (unconfirmed_) {
+    if (restored().witness_since) saved.witness_since = restored().witness_since;
     // A run that has returned is awaited again, because its successor may write during the next downtime.
     awaited = awaited_;
     awaited.insert(included_.begin(), included_.end());
@@ -89,7 +96,7 @@ void Restoration::on_tick(Now now) {
     outbox_.log(now, Severity::warning, Topic::snapshot, "unconfirmed",
                 "serving the values of the snapshot although no peer has confirmed them, because "
                 "serve_unconfirmed_snapshot is set: some may have been erased or overwritten");
-    release();
+    release_above({});
   }
   timers_.set(Timer::restoration, now.steady + timing::round_interval);
   if (waited >= std::max(options_.restart.max_age, options_.connect_timeout)) give_up_some(now);
@@ -106,11 +113,10 @@ void Restoration::give_up_some(Now now) {
                 "was running during this node's downtime, and ",
                 runs_missing(), " former members have not come back from a snapshot");
   }
-  release();
+  release_above({});
   unconfirmed_.reset();
   timers_.stop(Timer::restoration);
-  // The node's knowledge has a gap, so it is no witness and its next snapshot stands in for no earlier run.
-  witness_since_.reset();
+  // The node's knowledge has a gap, so its next snapshot stands in for no earlier run.
   inherited_.clear();
 }
 
@@ -123,14 +129,17 @@ void Restoration::start_from_nothing() {
   inherited_.clear();
 }
 
-void Restoration::release() {
-  store_.withhold_up_to({});
-  if (std::exchange(unconfirmed_->withholds, false)) was_released_ = true;
+void Restoration::release_above(Hlc withheld) {
+  if (withheld >= unconfirmed_->withheld_up_to) return;
+  store_.withhold_up_to(withheld);
+  unconfirmed_->withheld_up_to = withheld;
+  was_released_ = true;
 }
 
 void Restoration::confirm(Now now, const Words& how) {
   outbox_.log(now, Severity::info, Topic::snapshot, "confirmed", "the snapshot is confirmed: ", how);
-  release();
+  release_above({});
+  if (restored().witness_since) learn_witness(started_.steady - (started_.wall - *restored().witness_since));
   unconfirmed_.reset();
   timers_.stop(Timer::restoration);
   ++revision_;
@@ -154,7 +163,7 @@ Testimony Restoration::summary(const Link& link) const {
 Testimony Restoration::testify(Now now, const Link& link) const {
   Testimony testimony = summary(link);
   if (link.peer().version < protocol_version_of_snapshots) return testimony;
-  if (witness_since_ && !unconfirmed_) testimony.witnessed = std::max(now.steady - *witness_since_, Ms{0});
+  if (witness_since_) testimony.witnessed = std::max(now.steady - *witness_since_, Ms{0});
   if (!is_unconfirmed(link)) return testimony;
   testimony.awaited.assign(awaited_.begin(), awaited_.end());
   testimony.included.assign(included_.begin(), included_.end());
@@ -172,23 +181,24 @@ void Restoration::on_caught_up(Now now, const Heard& heard) {
     peers_[*link].merged = testimony.revision;
     peers_[*link].requests = 0;
   }
-  if (unconfirmed_) {
-    unconfirmed_->has_caught_up = true;
-    merge_runs(testimony);
-    if (!vouches(now, heard)) return confirm_if_all_returned(now);
-    confirm(now, Words{"this node has caught up from a peer whose knowledge spans its downtime"});
-  }
-  if (!testimony.is_unconfirmed) learn_witness(heard.at - testimony.witnessed);
+  learn_witness(heard.at - testimony.witnessed);
+  if (!unconfirmed_) return;
+  unconfirmed_->has_caught_up = true;
+  merge_runs(testimony);
+  // A run that this node knew when it closed has been running ever since. Nodes of protocol 5, and those of a
+  // cluster that is younger than the margin in spans(), are witnesses only in this way.
+  const bool was_known =
+      !restored().continues_downtime && std::ranges::binary_search(restored().awaited, heard.peer);
+  if ((was_known && restored().was_confirmed) || spans(now, heard, restored().down_since))
+    return confirm(now, Words{"this node has caught up from a peer whose knowledge spans its downtime"});
+  if (was_known || spans(now, heard, restored().last_down_since)) release_above(restored().doubted_up_to);
+  confirm_if_all_returned(now);
 }
 
-bool Restoration::vouches(Now now, const Heard& heard) const {
-  if (heard.testimony.is_unconfirmed) return false;
-  // A run that this node knew when it closed has been running ever since. Nodes of protocol 5, and those of a
-  // cluster that is younger than the margin below, vouch only in this way.
-  const SavedState& saved = *options_.restart.restored;
-  if (saved.was_confirmed && std::ranges::binary_search(saved.awaited, heard.peer)) return true;
+/// Returns true if the peer is a witness of all that has happened since `down_since`.
+bool Restoration::spans(Now now, const Heard& heard, WallMs down_since) const {
   // Only durations are compared, so the peer's clock may be wrong. The margin covers this node's own clock.
-  const Ms downtime = now.wall - unconfirmed_->down_since - (now.steady - heard.at);
+  const Ms downtime = now.wall - down_since - (now.steady - heard.at);
   return heard.testimony.witnessed > std::max(downtime, Ms{0}) + store_.options().max_drift;
 }
 

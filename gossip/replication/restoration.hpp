@@ -10,6 +10,9 @@
 //   2. No witness is left, because all nodes restarted. Then the node must have the knowledge of every run
 //      that it, or any of those runs, knew as a member.
 //
+// A node may close again before it is confirmed. It served the values that arrived in between, so those need
+// only a witness of the latest downtime. An unconfirmed node is a witness of the time since its first catch-up.
+//
 // A peer's testimony counts only at the end of the catch-up that it came with. So whatever a node claims to
 // know, it has already merged. tests/model/restarts.py checks these rules.
 #pragma once
@@ -35,9 +38,10 @@ class Restoration : Component {
   Restoration(Context& context, Now now, const ClusterState& cluster);
 
   /// Returns true while the store withholds restored values.
-  [[nodiscard]] bool withholds() const { return unconfirmed_ && unconfirmed_->withholds; }
+  [[nodiscard]] bool withholds() const { return !withheld_up_to().is_zero(); }
+  [[nodiscard]] Hlc withheld_up_to() const { return unconfirmed_ ? unconfirmed_->withheld_up_to : Hlc{}; }
   void add_to(Health& health, Now now) const;
-  /// Returns true once after the restored values have been released.
+  /// Returns true once after restored values have been released.
   [[nodiscard]] bool take_released() { return std::exchange(was_released_, false); }
   /// Returns true once after the restored values have been dropped.
   [[nodiscard]] bool take_dropped() { return std::exchange(were_dropped_, false); }
@@ -69,36 +73,36 @@ class Restoration : Component {
 
  private:
   struct Unconfirmed {
-    WallMs down_since{};
-    bool withholds = true;
+    Hlc withheld_up_to;
     bool has_caught_up = false;
     crdt::ScanPoint dropped_up_to{};  // Progress in dropping the values, once the wait has been given up.
   };
   struct Peer {
     bool is_unconfirmed = false;
-    std::uint32_t revision = 0;  // The revision of the peer's testimony, as last announced.
-    std::uint32_t merged = 0;    // The revision that came with the last complete catch-up.
-    std::uint32_t told = 0;      // The revision of this node's testimony that was last announced to the peer.
-    unsigned requests = 0;       // Number of requests since the last complete catch-up.
-    SteadyMs not_before{};       // Earliest time of the next request.
+    std::uint32_t revision = 0;           // The revision of the peer's testimony, as last announced.
+    std::optional<std::uint32_t> merged;  // The revision that came with the last complete catch-up.
+    std::uint32_t told = 0;  // The revision of this node's testimony that was last announced to the peer.
+    unsigned requests = 0;   // Number of requests since the last complete catch-up.
+    SteadyMs not_before{};   // Earliest time of the next request.
   };
 
   [[nodiscard]] std::size_t runs_missing() const;
-  [[nodiscard]] bool vouches(Now now, const Heard& heard) const;
+  [[nodiscard]] const SavedState& restored() const { return *options_.restart.restored; }
+  [[nodiscard]] bool spans(Now now, const Heard& heard, WallMs down_since) const;
   void learn_witness(SteadyMs since);
   void merge_runs(const Testimony& testimony);
   void confirm_if_all_returned(Now now);
   void confirm(Now now, const Words& how);
   void give_up_some(Now now);
-  void release();
+  void release_above(Hlc withheld);
 
   const ClusterState& cluster_;
   const Now started_;
   std::optional<Unconfirmed> unconfirmed_;
-  std::optional<SteadyMs> witness_since_;
-  std::set<Origin> awaited_, included_;  // Both only grow. Each has at most Testimony::runs_max runs.
-  std::vector<Origin> inherited_;        // The runs that this node's own snapshot included, newest first.
-  std::uint32_t revision_ = 0;           // Rises when the testimony changes.
+  std::optional<SteadyMs> witness_since_;  // Reaches back before a restart only once the node is confirmed.
+  std::set<Origin> awaited_, included_;    // Both only grow. Each has at most Testimony::runs_max runs.
+  std::vector<Origin> inherited_;          // The runs that this node's own snapshot included, newest first.
+  std::uint32_t revision_ = 0;             // Rises when the testimony changes.
   bool was_released_ = false, were_dropped_ = false;
   PerLink<Peer> peers_{links_};
 };

@@ -8,7 +8,6 @@
 namespace geolru::gossip::snapshot {
 namespace {
 
-constexpr std::string_view magic{"GEOLRUSN"};
 /// Exceeds a full block plus the largest record, and the largest header.
 constexpr std::uint32_t block_bytes_max = 16 * 1024 * 1024;
 
@@ -46,11 +45,11 @@ BlockReader::BlockReader(const Source& source) : source_{source} {
   read(begins.data(), begins.size());
   if (std::string_view{begins.data(), begins.size()} != magic)
     throw Unusable{"it is damaged or is not a snapshot: it does not begin with \"GEOLRUSN\""};
-  std::uint32_t version = 0;
-  read(reinterpret_cast<char*>(&version), sizeof version);
-  if (version == format_version) return;
-  throw Unusable{Words{"it is damaged or from a later release: its format has version ", version,
-                       ", and this release reads version ", format_version}
+  read(reinterpret_cast<char*>(&version_), sizeof version_);
+  checksum_ = version_;
+  if (version_ >= 1 && version_ <= format_version) return;
+  throw Unusable{Words{"it is damaged or from a later release: its format has version ", version_,
+                       ", and this release reads up to version ", format_version}
                      .text()};
 }
 

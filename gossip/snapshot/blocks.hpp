@@ -64,6 +64,7 @@ class BlockReader {
 
   /// Reads and verifies the next block, and invalidates all views. Returns false at the end of the file.
   [[nodiscard]] bool next_block();
+  [[nodiscard]] std::uint32_t version() const { return version_; }
   [[nodiscard]] bool has_more() const { return !rest_.empty(); }
   template <std::unsigned_integral Number>
   [[nodiscard]] Number take() {
@@ -90,7 +91,8 @@ class BlockReader {
   std::string buffer_;
   std::string_view rest_;
   std::uint64_t offset_ = 0, block_offset_ = 0;  // In the file: of the next byte, and of the current block.
-  std::uint64_t checksum_ = format_version;
+  std::uint32_t version_ = 0;
+  std::uint64_t checksum_ = 0;
 };
 
 }  // namespace geolru::gossip::snapshot

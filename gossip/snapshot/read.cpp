@@ -76,6 +76,15 @@ SavedState take_state(BlockReader& in) {
   state.down_since = take_time(in);
   if (const WallMs since = take_time(in); since != WallMs{}) state.witness_since = since;
   state.was_confirmed = in.take<std::uint8_t>() != 0;
+  if (in.version() >= 2) {
+    state.doubted_up_to = Hlc{in.take<std::uint64_t>()};
+    in.require(state.doubted_up_to <= state.closed, "a stamp is later than the close");
+    state.last_down_since = take_time(in);
+    state.continues_downtime = in.take<std::uint8_t>() != 0;
+  } else {
+    state.doubted_up_to = state.was_confirmed ? Hlc{} : state.closed;
+    state.last_down_since = state.down_since;
+  }
   state.awaited = take_origins(in);
   in.require(std::ranges::is_sorted(state.awaited), "the origins are not sorted");
   state.included = take_origins(in);

@@ -12,8 +12,10 @@
 
 namespace geolru::gossip::snapshot {
 
-/// Every later release must read the files of every earlier version. tests/lib/snapshots has one of each.
-inline constexpr std::uint32_t format_version = 1;
+/// Every later release must read the files of every earlier version. tests/gossip/wire/recorded has one of each.
+inline constexpr std::uint32_t format_version = 2;
+/// The first bytes of every snapshot.
+inline constexpr std::string_view magic{"GEOLRUSN"};
 
 /// Takes the next bytes of a snapshot. May throw, which abandons the snapshot.
 using Sink = std::function<void(std::string_view bytes)>;

@@ -74,6 +74,9 @@ void put_state(BlockWriter& out, const SavedState& state) {
   put_time(out, state.down_since);
   put_time(out, state.witness_since.value_or(WallMs{}));
   out.put(static_cast<std::uint8_t>(state.was_confirmed));
+  out.put(state.doubted_up_to.raw);
+  put_time(out, state.last_down_since);
+  out.put(static_cast<std::uint8_t>(state.continues_downtime));
   put_origins(out, state.awaited);
   put_origins(out, state.included);
   put_stamps(out, state.watermarks);

@@ -7,7 +7,7 @@ RESTORATION = "gossip/replication/restoration.cpp"
 
 RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
     ("restart: restored values are withheld",
-     [(RESTORATION, "saved->closed", "Hlc{}")],
+     [(RESTORATION, "withhold_up_to(saved->closed)", "withhold_up_to(Hlc{})")],
      ["sim restart: empty new peers"]),
     ("restart: withheld values are not sent",
      [("crdt/shard/shard.hpp", "withholds(meta.as_of)", "false")],
@@ -26,7 +26,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [("gossip/cluster/roster.cpp", "left && options_.saves_store", "false")],
      ["sim restart: the last node to close"]),
     ("restart: an unconfirmed node passes its downtime on",
-     [(RESTORATION, "unconfirmed_ ? unconfirmed_->down_since : now.wall", "now.wall")],
+     [(RESTORATION, "unconfirmed_ ? restored().down_since : now.wall", "now.wall")],
      ["sim restart: closing an unconfirmed node"]),
     ("restart: a changed testimony is fetched by another catch-up",
      [(RESTORATION, "peer.revision == peer.merged", "true")],
