@@ -76,6 +76,11 @@ rlim_t file_size_limit() {
   return ::getrlimit(RLIMIT_FSIZE, &limit) == 0 ? limit.rlim_cur : RLIM_INFINITY;
 }
 
+bool exists_in(int directory, const char* name) {
+  struct stat status {};
+  return ::fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
 }  // namespace
 
 SnapshotDir::SnapshotDir(const Options& options) : path_{options.snapshot_dir}, cluster_{options.cluster} {
@@ -114,9 +119,24 @@ void SnapshotDir::restrict_access() const {
   if (::fstat(directory_.get(), &status) != 0 || (status.st_mode & S_ISVTX) != 0) return;
   std::error_code error;
   for (std::filesystem::directory_iterator each{path_, error}, end; each != end; each.increment(error)) {
-    if (each->path().filename() != snapshot_name && each->path().filename() != aside_name) return;
+    const std::string name = each->path().filename();
+    if ((name != snapshot_name && name != aside_name) || is_foreign(name.c_str())) return;
   }
   if (!error && status.st_uid == ::geteuid()) ::fchmod(directory_.get(), status.st_mode & S_IRWXU);
+}
+
+/// Returns true if something of this name exists that no cache has written, as far as this user can tell. A
+/// snapshot gets its name only when it is complete, but a kill or a power cut can leave `snapshot.tmp` empty or
+/// filled with zeros.
+bool SnapshotDir::is_foreign(const char* name) const {
+  struct stat status {};
+  if (::fstatat(directory_.get(), name, &status, AT_SYMLINK_NOFOLLOW) != 0) return false;
+  if (!S_ISREG(status.st_mode)) return true;
+  const FileDescriptor file = open_file(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+  std::string begins(gossip::snapshot::magic.size(), '\0');
+  if (!file || ::pread(file.get(), begins.data(), begins.size(), 0) < 0) return true;
+  const bool is_unwritten = begins.find_first_not_of('\0') == std::string::npos;
+  return begins != gossip::snapshot::magic && !(is_unwritten && std::string_view{name} == aside_name);
 }
 
 /// Opens a path relative to the directory, if that is open. A forked child closes the descriptor. Returns an
@@ -148,10 +168,29 @@ void SnapshotDir::remove_snapshot() const {
 
 // -- Starting ----------------------------------------------------------------------------------------
 
+/// Deletes what a killed run has left, and reports now whatever would keep `save` from writing a snapshot.
+void SnapshotDir::check_writable() {
+  for (const char* name : {snapshot_name, aside_name}) {
+    if (!is_foreign(name)) continue;
+    return log(
+        Severity::error, Quoted{path_ + "/" + name},
+        " is not a snapshot that this user can read, and is left alone. No snapshot can be saved while it is "
+        "there; delete it, or give the cache a snapshot_dir of its own");
+  }
+  ::unlinkat(directory_.get(), aside_name, 0);
+  if (open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL)) {
+    ::unlinkat(directory_.get(), aside_name, 0);
+    return;
+  }
+  const std::string cause = std::generic_category().message(errno);
+  log(Severity::error, "snapshot_dir ", Quoted{path_}, " cannot be written: ", std::string_view{cause},
+      ". No snapshot can be saved; check the directory's owner, permissions and disk");
+}
+
 /// Opens the snapshot, if there is one, and deletes it. If it stayed, it would be loaded again after a crash,
 /// and bring back the values that this run erases.
 SnapshotDir::FileDescriptor SnapshotDir::take_snapshot() {
-  ::unlinkat(directory_.get(), aside_name, 0);  // Left by a run that was killed while it closed.
+  if (is_foreign(snapshot_name)) return {};
   FileDescriptor file = open_file(snapshot_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
   const int error = errno;
   if (!file && error == ENOENT) return file;
@@ -165,14 +204,15 @@ SnapshotDir::FileDescriptor SnapshotDir::take_snapshot() {
   }
   if (!file) throw_errno("opening it failed", error);
   struct stat status {};
-  if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_uid != ::geteuid())
-    throw gossip::snapshot::Unusable{"it is not a regular file of this user"};
+  if (::fstat(file.get(), &status) != 0 || status.st_uid != ::geteuid())
+    throw gossip::snapshot::Unusable{"it belongs to another user"};
   return file;
 }
 
 void SnapshotDir::restore(crdt::EngineStore& store, crdt::WallMs now, gossip::EngineOptions& engine) {
   if (!directory_) return;
   engine.saves_store = true;
+  check_writable();
   try {
     if (const FileDescriptor file = take_snapshot()) {
       gossip::snapshot::Restored restored = gossip::snapshot::read(
@@ -212,14 +252,18 @@ void SnapshotDir::save(crdt::EngineStore& store, crdt::WallMs now,
   } catch (const std::bad_alloc&) {
     // Only the log line is lost.
   }
-  ::unlinkat(directory_.get(), aside_name, 0);
+  if (has_aside_) ::unlinkat(directory_.get(), aside_name, 0);
   unlock();
 }
 
 std::uint64_t SnapshotDir::write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
                                        crdt::WallMs now) {
+  // The start has deleted this cache's previous snapshot, so a file of that name is not its own.
+  if (exists_in(directory_.get(), snapshot_name))
+    throw_errno("another file called \"snapshot\" is in the way", EEXIST);
   const FileDescriptor file = open_file(aside_name, O_WRONLY | O_CREAT | O_EXCL);
-  if (!file) throw_errno("creating the file failed");
+  if (!file) throw_errno("creating \"snapshot.tmp\" failed");
+  has_aside_ = true;
   const rlim_t size_max = file_size_limit();
   off_t size = 0, started = 0;
   const std::uint64_t values =

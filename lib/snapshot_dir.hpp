@@ -3,7 +3,7 @@
 // cache.
 //
 // At any moment the directory holds either no snapshot, or a complete one that no write has followed. So a
-// kill never leaves a file that loads wrongly.
+// kill never leaves a file that loads wrongly. Files that no cache wrote are never changed.
 #pragma once
 
 #include <atomic>
@@ -50,6 +50,8 @@ class SnapshotDir {
   void open_and_lock();
   void unlock() const noexcept;
   void restrict_access() const;
+  [[nodiscard]] bool is_foreign(const char* name) const;
+  void check_writable();
   [[nodiscard]] FileDescriptor open_file(const char* name, int flags) const;
   [[nodiscard]] FileDescriptor take_snapshot();
   [[nodiscard]] std::uint64_t write_aside(crdt::EngineStore& store, const gossip::SavedState& state,
@@ -64,6 +66,7 @@ class SnapshotDir {
   const std::string path_, cluster_;
   FileDescriptor directory_;  // Carries the lock. Stays open after `unlock`, for `invalidate`.
   std::vector<gossip::Log> log_;
+  bool has_aside_ = false;  // `save` has created "snapshot.tmp".
 
   crdt::Mutex mutex_;  // Orders `publish` and `invalidate`.
   bool is_published_ GUARDED_BY(mutex_) = false;

@@ -194,23 +194,17 @@ TEST_CASE("snapshot_dir: an unusable file is deleted, and the log says why", "[l
   Disk disk;
   disk.save_one_key();
   Options options = disk.options();
-  const std::string why = GENERATE("truncated", "damaged", "not a snapshot", "later release", "too old",
-                                   "another cluster", "not a regular file");
+  const std::string why = GENERATE("truncated", "damaged", "later release", "too old", "another cluster");
   const auto overwrite = [&](std::streamoff at) {
     std::fstream{disk.file(), std::ios::in | std::ios::out | std::ios::binary}.seekp(at).put('#');
   };
   if (why == "truncated") fs::resize_file(disk.file(), fs::file_size(disk.file()) - 1);
   if (why == "damaged") overwrite(static_cast<std::streamoff>(fs::file_size(disk.file())) - 22);
-  if (why == "not a snapshot") overwrite(0);
   if (why == "later release") overwrite(8);
   if (why == "another cluster") options.cluster = "other";
   if (why == "too old") {
     options.snapshot_max_age = 1ms;
     std::this_thread::sleep_for(10ms);
-  }
-  if (why == "not a regular file") {
-    fs::remove(disk.file());
-    REQUIRE(::mkfifo(disk.file().c_str(), 0600) == 0);
   }
   {
     Cache cache{options};
@@ -222,6 +216,59 @@ TEST_CASE("snapshot_dir: an unusable file is deleted, and the log says why", "[l
   }
   options.snapshot_max_age = 1h;
   CHECK(Cache{options}.contains("next"));
+}
+
+TEST_CASE("snapshot_dir: what no cache wrote survives the start and the close", "[lib]") {
+  Disk disk;
+  fs::create_directories(disk.dir());
+  const fs::path path = disk.dir() / GENERATE("snapshot", "snapshot.tmp");
+  const std::string kind = GENERATE("text", "short", "directory", "link", "pipe");
+  INFO(path << ", " << kind);
+  if (kind == "text") std::ofstream{path} << "the state of another program";
+  if (kind == "short") std::ofstream{path} << "G";
+  if (kind == "directory") fs::create_directory(path);
+  if (kind == "link") fs::create_symlink("nowhere", path);
+  if (kind == "pipe") REQUIRE(::mkfifo(path.c_str(), 0600) == 0);
+  struct stat before {
+  }, after{};
+  REQUIRE(::lstat(path.c_str(), &before) == 0);
+  const fs::perms permissions = fs::status(disk.dir()).permissions();
+  {
+    Cache cache{disk.options()};
+    CHECK(disk.logs("is left alone"));
+    cache.set("key", "value");
+  }
+  REQUIRE(::lstat(path.c_str(), &after) == 0);
+  CHECK((after.st_ino == before.st_ino && after.st_size == before.st_size));
+  CHECK(std::distance(fs::directory_iterator{disk.dir()}, {}) == 1);
+  CHECK(fs::status(disk.dir()).permissions() == permissions);
+}
+
+TEST_CASE("snapshot_dir: a file that appears while the cache runs is not overwritten", "[lib]") {
+  Disk disk;
+  Cache cache{disk.options()};
+  std::ofstream{disk.file()} << "theirs";
+  cache.close();
+  CHECK(fs::file_size(disk.file()) == 6);
+}
+
+TEST_CASE("snapshot_dir: what a killed close has left is deleted", "[lib]") {
+  Disk disk;
+  fs::create_directories(disk.dir());
+  std::ofstream{disk.dir() / "snapshot.tmp"}
+      << GENERATE(std::string{}, std::string(100, '\0'), "GEOLRUSN and more");
+  disk.save_one_key();
+  CHECK(Cache{disk.options()}.contains("key"));
+}
+
+TEST_CASE("snapshot_dir: a directory that cannot be written is reported at the start", "[lib]") {
+  Disk disk;
+  Options options = disk.options();
+  fs::create_directories(disk.dir());
+  fs::permissions(disk.dir(), fs::perms::owner_read | fs::perms::owner_exec);
+  if (::geteuid() == 0) options.snapshot_dir = "/proc/self/fdinfo";  // Permissions do not stop root.
+  const Cache cache{options};
+  CHECK(disk.logs("cannot be written"));
 }
 
 TEST_CASE("snapshot_dir: a disk without room is logged, and leaves no file", "[lib]") {
