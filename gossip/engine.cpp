@@ -266,6 +266,10 @@ void Engine::disconnected(Now now, LinkId link, const std::string& reason) {
   state_->deciding.settle(now);
 }
 
+void Engine::refused_credentials(LinkId link) {
+  if (Link* found = state_->links.find(link)) found->session.on_credentials_refused();
+}
+
 void Engine::heard(Now now, LinkId from) {
   if (Link* link = state_->links.find(from)) link->activity.on_bytes(now.steady);
 }

@@ -40,6 +40,8 @@ class Engine {
   [[nodiscard]] LinkId accepted(Now now, const Address& remote);
   /// Called when a connection is lost or a dial fails. Does nothing if the engine has closed the link.
   void disconnected(Now now, LinkId link, const std::string& reason);
+  /// Called just before disconnected() if the TLS handshake failed for a secret or a certificate.
+  void refused_credentials(LinkId link);
   /// Called when bytes arrive, even if they complete no frame, because they show that the peer is alive.
   void heard(Now now, LinkId from);
   /// Processes one untrusted payload, which excludes the frame header and must be aligned to 8 bytes.

@@ -32,6 +32,7 @@ class LinkSession {
     peer_ = hello;
     is_near_ = is_near;
   }
+  void on_credentials_refused() { were_credentials_refused_ = true; }
   void set_local(Address local) { local_ = std::move(local); }
   void set_congestion(std::string algorithm) { congestion_ = std::move(algorithm); }
 
@@ -48,6 +49,8 @@ class LinkSession {
   [[nodiscard]] const std::string& congestion() const { return congestion_; }
   [[nodiscard]] SteadyMs opened_at() const { return opened_at_; }
   [[nodiscard]] Hlc hello_member_stamp() const { return hello_member_stamp_; }
+  /// Returns true if either side has refused the other's secret or certificate.
+  [[nodiscard]] bool were_credentials_refused() const { return were_credentials_refused_; }
 
  private:
   friend class Links;  // Links::establish() sets the phase and indexes the link in one step.
@@ -55,6 +58,7 @@ class LinkSession {
   Phase phase_ = Phase::connecting;
   bool is_dialled_ = false;
   bool is_near_ = false;
+  bool were_credentials_refused_ = false;
   Hello peer_;
   Address remote_, local_;
   Dialled dialled_;

@@ -24,6 +24,14 @@ void HealthMonitor::on_streams_changed(Now now) {
   if (std::exchange(is_served_, is_served)) served_at_ = now.steady;
 }
 
+void HealthMonitor::on_dial_failed(Now now, const Address& seed, bool were_credentials_refused) {
+  if (were_credentials_refused) {
+    tls_refusal_ = {seed, now.steady};
+  } else if (tls_refusal_ && tls_refusal_->first == seed) {
+    tls_refusal_.reset();
+  }
+}
+
 Health HealthMonitor::report(Now now) const {
   Health health{.ready = is_ready(now)};
   health.caught_up = health.ready && freshness_.is_caught_up(now);
@@ -43,6 +51,11 @@ void HealthMonitor::add_link_problems(Now now, std::vector<Problem>& problems) c
   const bool is_refused = refusal_ && now.steady - refusal_->at < refusal_shown_for;
   if (is_refused) add_problem(problems, "refused", refusal_->reason);
   if (!is_refused && seed_failure_ && links_.established().empty()) {
+    if (tls_refusal_ && now.steady - tls_refusal_->second < refusal_shown_for) {
+      add_problem(problems, "refused", "the TLS handshake with the seed at ", tls_refusal_->first,
+                  " was refused; check that all nodes have the same cluster name, and the same secret or "
+                  "certificates of one CA");
+    }
     add_problem(problems, "seed_unreachable", *seed_failure_,
                 "; this node has no link, so check that a seed is running and reachable at that address");
   }

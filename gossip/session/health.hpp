@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "gossip/cluster/clock_watch.hpp"
 #include "gossip/cluster/freshness.hpp"
@@ -33,6 +34,8 @@ class HealthMonitor : Component {
   void on_resolved(const std::string& name) { unresolved_seeds_.erase(name); }
   /// Called when a seed does not resolve or cannot be connected to.
   void on_seed_failed(const Words& reason) { seed_failure_ = reason; }
+  /// Called when a dial of a seed fails. Only the latest dial of an address says whether it refuses this node.
+  void on_dial_failed(Now now, const Address& seed, bool were_credentials_refused);
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
 
   /// Returns true once this node has copied a peer's data. Also returns true if no peer has sent it writes
@@ -69,6 +72,8 @@ class HealthMonitor : Component {
   std::set<std::string> unresolved_seeds_;  // The seeds whose first look-up has not ended.
   std::optional<Words> seed_failure_;
   std::optional<Refusal> refusal_;
+  std::optional<std::pair<Address, SteadyMs>>
+      tls_refusal_;  // The seed whose TLS handshake failed last, and when.
 };
 
 }  // namespace geolru::gossip

@@ -58,6 +58,7 @@ void Sessions::log_no_connection(Now now, const Link& link, const std::string& r
                        ": ", reason);
   }
   health_.on_seed_failed(Words{"seed ", seed, " cannot be reached: ", reason});
+  health_.on_dial_failed(now, link.session.remote(), link.session.were_credentials_refused());
   outbox_.log(now, Severity::warning, Topic::seed_unreachable, seed + '\0' + link.session.remote(), "seed ",
               seed, seed == link.session.remote() ? Words{} : Words{" (", link.session.remote(), ")"},
               " cannot be reached, will retry: ", reason);

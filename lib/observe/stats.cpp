@@ -96,16 +96,6 @@ Health Cache::health() const {
   Health health{.ready = true, .caught_up = true, .warm = true};
   if (!impl().replicated || impl().closed.load(std::memory_order_acquire)) return health;
   impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) { health = engine.health(now); });
-  // The engine sees a failed TLS handshake only as a connection that has ended.
-  const TlsCounters tls = impl().loop.tls_stats();
-  const auto isolated = std::ranges::find(health.problems, "seed_unreachable", &Problem::code);
-  if (isolated != health.problems.end() &&
-      tls.tls_wrong_secret + tls.tls_wrong_certificate + tls.tls_refused_by_peers != 0) {
-    health.problems.insert(
-        isolated, {.code = "refused",
-                   .text = "TLS handshakes have been refused; check that all nodes have the same cluster "
-                           "name, and the same secret or certificates of one CA"});
-  }
   return health;
 }
 

@@ -47,6 +47,23 @@ TEST_CASE("health: a wrong secret is a refusal", "[lib][net]") {
   CHECK_FALSE(node.wait_ready(10ms));
 }
 
+TEST_CASE("health: a seed that has stopped is not blamed on an earlier wrong secret", "[lib][net]") {
+  Cache seed{{.listen = "127.0.0.1:0", .secrets = {std::string(32, 'a')}}};
+  Cache node{{.seeds = {seed_of(seed)}, .secrets = {std::string(32, 'b')}}};
+  REQUIRE(eventually([&] { return has_problem(node, "refused"); }));
+  seed.close();
+  CHECK(eventually([&] { return !has_problem(node, "refused"); }));
+  CHECK(has_problem(node, "seed_unreachable"));
+}
+
+TEST_CASE("health: a stranger with a wrong secret does not explain an unreachable seed", "[lib][net]") {
+  Cache node{{.listen = "127.0.0.1:0", .seeds = {"127.0.0.1:1"}, .secrets = {std::string(32, 'a')}}};
+  Cache stranger{{.seeds = {seed_of(node)}, .secrets = {std::string(32, 'b')}}};
+  REQUIRE(eventually(
+      [&] { return node.stats().tls_wrong_secret != 0 && has_problem(node, "seed_unreachable"); }));
+  CHECK_FALSE(has_problem(node, "refused"));
+}
+
 TEST_CASE("wait_applied: a token from another region lets a node read that write", "[lib][net]") {
   Cache east{{.region = "east", .listen = "127.0.0.1:0"}};
   Cache west{{.region = "west", .listen = "127.0.0.1:0", .seeds = {seed_of(east)}}};

@@ -99,6 +99,8 @@ void Driver::failed(Connection& connection, const TlsProblem& problem) {
       tls_->on_refused(closing->remote());
     static_cast<void>(closing->flush());  // Sends the TLS alert if the socket accepts it at once.
     input([&](Engine& engine, Now now) {
+      if (problem.failure != TlsFailure::malformed && problem.failure != TlsFailure::unfinished)
+        engine.refused_credentials(closing->link());
       engine.disconnected(now, closing->link(), disconnect_reason(problem.failure));
     });
   });
