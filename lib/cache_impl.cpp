@@ -8,6 +8,8 @@
 
 #include <geolru/testing.hpp>
 
+#include "lib/config/start_warnings.hpp"
+
 namespace geolru {
 namespace {
 
@@ -54,6 +56,10 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
                    options},
       confirms_writes{replicated && options.confirm_writes},
       loop{with_restore(std::move(setup.loop)), store, clock} {
+  if (options.log) {
+    for (std::string& line : start_warnings(options.capacity_bytes, cgroup_memory_limit()))
+      loop.log({gossip::Severity::warning, std::move(line)});
+  }
   log_snapshot_lines();
   if (!replicated) return;
   loop.on_progress([this] { note_progress(); });

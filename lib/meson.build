@@ -21,6 +21,7 @@ lib_sources = files(
   'config/entry_policy.cpp',
   'config/option_table.cpp',
   'config/setup.cpp',
+  'config/start_warnings.cpp',
   'forking.cpp',
   'load/async_calls.cpp',
   'load/failure_log.cpp',

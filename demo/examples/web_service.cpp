@@ -124,7 +124,8 @@ int main(int argc, char** argv) {
     sigemptyset(&end);
     sigaddset(&end, SIGTERM);
     pthread_sigmask(SIG_BLOCK, &end, nullptr);  // for all threads to come
-    const geolru::Options given{.region = argv[3], .listen = ":7400", .seeds = {argv + 4, argv + argc}};
+    geolru::Options given{.region = argv[3], .listen = ":7400", .seeds = {argv + 4, argv + argc}};
+    given.log = geolru::log_to_stderr;  // Without a log, a node with a wrong secret is silent.
     Database database{argv[2]};
     Service service{database, static_cast<std::uint16_t>(std::atoi(argv[1])), options_from_env(given)};
     while (sigwaitinfo(&end, nullptr) < 0) continue;  // SIGSTOP and SIGCONT interrupt the wait.

@@ -140,7 +140,7 @@ TEST_CASE("convenience: two types with one prefix are logged once", "[lib]") {
 
 TEST_CASE("convenience: each cache warns, among hundreds and at the address of an earlier one", "[lib]") {
   std::atomic<std::size_t> warnings = 0;
-  const Options options{.capacity_bytes = 4'096, .log = [&](LogLevel level, std::string_view) {
+  const Options options{.capacity_bytes = 65'536, .log = [&](LogLevel level, std::string_view) {
                           warnings += level == LogLevel::warning ? 1 : 0;
                         }};
   const auto misuse = [](Cache& cache) {

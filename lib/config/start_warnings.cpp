@@ -1,0 +1,64 @@
+#include "lib/config/start_warnings.hpp"
+
+#include <algorithm>
+#include <fstream>
+
+namespace geolru {
+namespace {
+
+constexpr std::uint64_t bytes_per_mib = std::uint64_t{1} << 20;
+/// A smaller capacity is more likely a number of mebibytes, or of entries, that lacks its unit.
+constexpr std::uint64_t plausible_capacity_min = std::uint64_t{64} * 1024;
+/// Version 1 of cgroups has no word for "unlimited", and shows a number close to 2^63 instead.
+constexpr std::uint64_t unlimited_from = std::uint64_t{1} << 62;
+
+/// The sizing rule of docs/deployment.md: 1.2 × the capacity + 128 MiB.
+std::uint64_t memory_needed_for(std::uint64_t capacity_bytes) {
+  const std::uint64_t capacity = std::min(capacity_bytes, unlimited_from);
+  return capacity + capacity / 5 + 128 * bytes_per_mib;
+}
+
+}  // namespace
+
+std::optional<std::uint64_t> cgroup_memory_limit(const std::filesystem::path& root) {
+  std::uint64_t lowest = unlimited_from;
+  std::ifstream groups{root / "proc/self/cgroup"};
+  // Each line is "number:controllers:path". Version 2 lists no controllers; see cgroups(7).
+  for (std::string number, controllers, path; std::getline(groups, number, ':') &&
+                                              std::getline(groups, controllers, ':') &&
+                                              std::getline(groups, path);) {
+    const bool is_version_2 = controllers.empty();
+    if (!is_version_2 && ("," + controllers + ",").find(",memory,") == std::string::npos) continue;
+    const std::filesystem::path mount = root / "sys/fs/cgroup" / (is_version_2 ? "" : "memory");
+    // A container may see its own group at the mount point, although the path names it as the host does.
+    for (auto group = std::filesystem::path{path}.relative_path();; group = group.parent_path()) {
+      std::ifstream file{mount / group / (is_version_2 ? "memory.max" : "memory.limit_in_bytes")};
+      if (std::uint64_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
+      if (group.empty()) break;
+    }
+  }
+  return lowest < unlimited_from ? std::optional{lowest} : std::nullopt;
+}
+
+std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
+                                        std::optional<std::uint64_t> memory_limit) {
+  std::vector<std::string> lines;
+  const std::string capacity = std::to_string(capacity_bytes);
+  if (capacity_bytes < plausible_capacity_min) {
+    lines.push_back("capacity_bytes is only " + capacity +
+                    " bytes, so this cache holds almost nothing; if you meant " + capacity +
+                    " MiB, write \"" + capacity + "MiB\" in a setting, or " + capacity + " << 20 in code");
+  }
+  if (const std::uint64_t needed = memory_needed_for(capacity_bytes);
+      memory_limit && needed > *memory_limit) {
+    lines.push_back(
+        "a cache with a capacity_bytes of " + capacity + " may need " +
+        std::to_string((needed + bytes_per_mib - 1) / bytes_per_mib) +
+        " MiB (1.2 times the capacity, plus 128 MiB), but the memory limit of this process's cgroup is " +
+        std::to_string(*memory_limit / bytes_per_mib) +
+        " MiB, so the kernel may kill the process; lower the capacity or raise the limit");
+  }
+  return lines;
+}
+
+}  // namespace geolru
