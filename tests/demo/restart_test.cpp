@@ -208,6 +208,87 @@ TEST_CASE("restart: closing an unconfirmed node does not confirm it", "[sim]") {
   CHECK(r.serves(0));
 }
 
+TEST_CASE("restart: a rolling restart keeps what was written while an old snapshot is unconfirmed", "[sim]") {
+  Restarts r{3};
+  r.close(0);
+  r.close(1);
+  r.erase_on(2);
+  r.world.crash(2);
+  r.start({0, 1, 2}, 2s);
+  for (const NodeId node : {0, 1, 2, 0}) {
+    const std::string key = "before " + std::to_string(node);
+    r.world.set(node, key, 1h);
+    r.world.set(node, "gone", 1h);
+    r.close(node);
+    r.world.erase((node + 1) % 3, "gone");
+    r.start({node}, 1s);
+    CHECK(r.world.look_up(node, key));
+    CHECK(r.world.look_up(node, "before 0"));
+    CHECK_FALSE(r.world.look_up(node, "gone"));
+    CHECK_FALSE(r.serves(node));
+  }
+}
+
+TEST_CASE("restart: newer values need a peer that followed the latest downtime, or caught up from one",
+          "[sim]") {
+  Restarts r{3};
+  r.close(0);
+  r.close(1);
+  r.erase_on(2);
+  r.world.crash(2);
+  r.start({0, 1}, 2s);
+  r.world.set(0, "newer", 1h);
+  r.close(0);
+  const std::string history = GENERATE("inherited", "two restarts", "gap", "gap and two restarts");
+  INFO(history);
+  if (history.starts_with("gap")) r.world.crash(1);
+  if (history != "two restarts") r.start({3}, 2s);
+  if (history == "inherited") r.world.crash(1);
+  if (history.ends_with("two restarts")) {
+    r.world.start(0);  // It closes again before it has caught up.
+    r.close(0);
+  }
+  r.start({0}, 2s);
+  CHECK(r.world.look_up(0, "newer").has_value() == !history.starts_with("gap"));
+  CHECK_FALSE(r.serves(0));
+}
+
+TEST_CASE("restart: nodes that return one after another catch up from the first, and drop nothing", "[sim]") {
+  const bool is_frozen = GENERATE(false, true);
+  INFO((is_frozen ? "frozen" : "closed"));
+  World world{Restarts::options_for(2, {}, 1)};
+  constexpr NodeId far = 3;
+  for (NodeId node = 0; node <= far; ++node) {
+    NodeSpec spec{.name = "n" + std::to_string(node),
+                  .region = world.regions()[node == far ? 1 : 0],
+                  .address = "10.0.0." + std::to_string(node + 1) + ":7400",
+                  .seeds = {"10.0.0.4:7400"},
+                  .store = tiny_store(100, 200)};
+    spec.store.reserve_bytes = std::size_t{1} << 20;
+    spec.saves_snapshots = true;
+    world.add(std::move(spec));
+    world.start(node);
+  }
+  const auto run = [&](Us time) { world.events().run_until(world.now() + time); };
+  run(3s);
+  for (int i = 0; i < 150; ++i) world.set(i % 3, "kept" + std::to_string(i), 1h), run(5ms);
+  run(3s);
+  for (NodeId node = 0; node < far; ++node)
+    is_frozen ? world.pause(node, world.now() + 26s + node * 3s) : world.leave(node);
+  for (int i = 0; i < 1'000; ++i) world.erase(far, "other" + std::to_string(i)), run(25ms);
+  for (NodeId node = 0; node < far; ++node) {
+    if (!is_frozen) world.start(node);
+    run(3s);
+  }
+  run(10s);
+  REQUIRE(world.store(far).stats().stubs_dropped > 500);
+  for (NodeId node = 0; node < far; ++node) {
+    CHECK(world.engine(node).stats().values_dropped_by_resync == 0);
+    CHECK(world.engine(node).health(world.now_at(node)).problems.empty());
+  }
+  CHECK(world.engine(far).stats().resyncs == 0);
+}
+
 TEST_CASE("restart: values that nobody confirms are dropped, and the next restart is warm", "[sim]") {
   Restarts r{2, 1, {.max_age = 20s}};
   r.close(0);

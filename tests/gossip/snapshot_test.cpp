@@ -34,7 +34,8 @@ SavedState state_of(crdt::Store& store) {
           .down_since = saved_at,
           .witness_since = saved_at - 1h,
           .awaited = {other_writer},
-          .included = {saver, Origin{5}}};
+          .included = {saver, Origin{5}},
+          .last_down_since = saved_at};
 }
 
 std::string snapshot_of(crdt::Store& store) {
@@ -97,6 +98,8 @@ void check_every_kind(crdt::Store& store, const snapshot::Restored& restored) {
         Stamps{{saver, restored.state.closed}, {other_writer, Hlc::at(saved_at - 1s)}});
   CHECK(restored.state.down_since == saved_at);
   CHECK(restored.state.was_confirmed);
+  CHECK(restored.state.doubted_up_to.is_zero());
+  CHECK(restored.state.last_down_since == saved_at);
   CHECK(restored.state.witness_since == saved_at - 1h);
   CHECK(restored.state.awaited == std::vector{other_writer});
   CHECK(restored.state.included == std::vector{saver, Origin{5}});
@@ -150,8 +153,9 @@ TEST_CASE("snapshot: every kind of record and the engine's state come back", "[s
   check_every_kind(after, restore_from(file, after));
 }
 
-TEST_CASE("snapshot: the file that version 1 wrote still loads", "[snapshot]") {
-  std::ifstream in{GEOLRU_RECORDED "/snapshot_1.bin", std::ios::binary};
+TEST_CASE("snapshot: the file that each version wrote still loads", "[snapshot]") {
+  const std::uint32_t version = GENERATE(1U, snapshot::format_version);
+  std::ifstream in{GEOLRU_RECORDED "/snapshot_" + std::to_string(version) + ".bin", std::ios::binary};
   const std::string file{std::istreambuf_iterator<char>{in}, {}};
   crdt::Store store{snapshot_store(), Origin{8}};
   check_every_kind(store, restore_from(file, store));

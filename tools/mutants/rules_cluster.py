@@ -149,7 +149,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("resync: nor is the next one", "gossip/replication/catch_up_client.cpp",
      "    back_off(now, *link);\n", ""),
     ("resync: nobody is waited for who cannot tell what is missing", "gossip/replication/catch_up_client.cpp",
-     "(!has_resynced && !may_hear_from_others(link));", "false;"),
+     "may_hear || has_resynced ||", "may_hear || has_resynced || !may_hear ||"),
     ("pushes: orphan writes are pushed again only if there are more of them", "crdt/shard/shard.cpp",
      " && !ledger_.is_covered(row.origin, write.stamp)", ""),
     ("resync: the back-off grows with each one that did not help", "gossip/replication/catch_up_client.cpp",

@@ -1,9 +1,11 @@
-"""Mutants of warm restarts.
+"""Mutants of warm restarts, and of the spare copies that outlive a crash.
 
 Each entry is the rule, its changes, and the tests that must all fail, as in defences.py.
 """
 
 RESTORATION = "gossip/replication/restoration.cpp"
+CATCH_UP = "gossip/replication/catch_up_client.cpp"
+SPARES = "gossip/replication/spare_sender.cpp"
 
 RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
     ("restart: restored values are withheld",
@@ -35,4 +37,37 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(RESTORATION, "!store_.drop_withheld(unconfirmed_->dropped_up_to, limits::slots_per_turn_max)",
        "false")],
      ["sim restart: values that nobody confirms"]),
+    ("restart: newer values need only a witness of the latest downtime",
+     [(RESTORATION, "release_above(restored().doubted_up_to);", "{}")],
+     ["sim restart: a rolling restart keeps"]),
+    ("restart: older values stay in doubt",
+     [(RESTORATION, "release_above(restored().doubted_up_to);", "release_above({});")],
+     ["sim restart: a rolling restart keeps"]),
+    ("restart: an unconfirmed node is a witness since its restart",
+     [(RESTORATION, "if (witness_since_) testimony", "if (witness_since_ && !unconfirmed_) testimony")],
+     ["sim restart: newer values need"]),
+    ("restart: a run that never caught up continues the downtime",
+     [(RESTORATION, "withholds() && !unconfirmed_->has_caught_up", "false")],
+     ["sim restart: newer values need"]),
+    ("resync: a restored node waits for the missed writes too",
+     [(CATCH_UP, "(!ever_caught_up_ && !is_restored_)", "!ever_caught_up_")],
+     ["sim restart: nodes that return one after another"]),
+    ("resync: a neighbour that has not been reached yet is waited for",
+     [(CATCH_UP, "expects_neighbour(now, forgetful)", "(expects_neighbour(now, forgetful) && false)")],
+     ["sim restart: nodes that return one after another"]),
+    ("spares: the acknowledgement of a full neighbour does not suffice",
+     [(SPARES, "if (heartbeat.lacks_values)", "if (false)")],
+     ["gossip spares: a safe write of a full region"]),
+    ("spares: a neighbour that cannot hold a value is passed over",
+     [(SPARES, "item.rank + (item.sends_value ? 1 : 0)", "item.rank + (item.sends_value ? 9 : 0)")],
+     ["gossip spares: a value goes to the next in rank"]),
+    ("spares: the answer waits for large values",
+     [("gossip/replication/spare_keeper.cpp", "!offer->large.empty() || ", "")],
+     ["gossip spares: a large value"]),
+    ("spares: protocol 6 is offered none",
+     [(SPARES, "link.speaks_spares() && is_live_neighbour", "is_live_neighbour")],
+     ["gossip spares: a neighbour of protocol 6"]),
+    ("spares: a wait covers a bounded number of writes",
+     [(SPARES, "if (changes < changes_covered) return;", "if (changes != ~std::uint64_t{0}) return;")],
+     ["gossip spares: a wait covers a bounded"]),
 ]
