@@ -190,9 +190,9 @@ void SpareSender::end_pass() {
     keepers_[link].queued.clear();
     if (keepers_[link].offered) keepers_[link].offered->clear();  // The answer is still to come.
   }
+  if (pass_) ++passes_;
   pass_.reset();
   timers_.stop(Timer::spares);
-  ++passes_;
 }
 
 }  // namespace geolru::gossip
