@@ -255,8 +255,11 @@ TEST_CASE("restart: newer values need a peer that followed the latest downtime, 
 
 TEST_CASE("restart: nodes that return one after another catch up from the first, and drop nothing", "[sim]") {
   const bool is_frozen = GENERATE(false, true);
-  INFO((is_frozen ? "frozen" : "closed"));
-  World world{Restarts::options_for(2, {}, 1)};
+  WorldOptions options = Restarts::options_for(2, {}, 1);
+  // Over a slow path, the other region has rounds in which it could forget between the link and the catch-up.
+  options.network.one_way[0][1] = options.network.one_way[1][0] = GENERATE(30ms, 400ms);
+  INFO((is_frozen ? "frozen, " : "closed, ") << options.network.one_way[0][1].count() << " us");
+  World world{std::move(options)};
   constexpr NodeId far = 3;
   for (NodeId node = 0; node <= far; ++node) {
     NodeSpec spec{.name = "n" + std::to_string(node),
