@@ -34,6 +34,11 @@ struct Link {
   [[nodiscard]] bool speaks_spares() const {
     return is_near() && peer().version >= protocol_version_of_spares;
   }
+  /// Returns true if small batches of records are packed for the peer. That costs time and saves bytes, so it
+  /// is done between regions only.
+  [[nodiscard]] bool takes_packed_records() const {
+    return !is_near() && peer().version >= protocol_version_of_packed_records;
+  }
   /// Returns true if this node forwards the peer's writes to the other nodes of this node's region. The peer
   /// is then in another region, or is in this region but has no address that others can dial.
   [[nodiscard]] bool relays() const {

@@ -22,6 +22,10 @@ Frame Outbox::encode_once(const Message& message) {
 }
 
 Frame Outbox::encode_for(const Link& link, const Message& message) {
+  if (link.takes_packed_records()) {
+    ++stats_.encodings;
+    return encode_packed(message);
+  }
   const std::optional<Message> withheld = without_withheld_values(message, link.peer().version);
   return encode_once(withheld ? *withheld : message);
 }

@@ -278,10 +278,10 @@ Batch Sender::drain_batch(Link& link, crdt::Changes which) {
   return batch;
 }
 
-const Frame& Sender::frame_of(Frame& frame, std::vector<crdt::Outgoing>& records) {
+const Frame& Sender::frame_of(const Link& link, Frame& frame, std::vector<crdt::Outgoing>& records) {
   if (frame) return frame;
   Message message{Records{.records = std::move(records)}};
-  frame = outbox_.encode_once(message);
+  frame = outbox_.encode_for(link, message);
   records = std::move(std::get<Records>(message).records);
   return frame;
 }
@@ -300,9 +300,11 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
     if (!own.empty()) return send_records(now, link, own, {});
   }
   std::vector<crdt::Outgoing>& records = is_whole ? batch.records : batch.for_full;
-  if (has_withheld_values(records, link.peer().version))
-    return send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
-  send_frame(now, link, frame_of(is_whole ? batch.frame : batch.frame_for_full, records), records);
+  // The links that share a batch are all near or all far, so only an older peer needs a frame of its own.
+  const bool is_older =
+      link.is_near() ? has_withheld_values(records, link.peer().version) : !link.takes_packed_records();
+  if (is_older) return send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
+  send_frame(now, link, frame_of(link, is_whole ? batch.frame : batch.frame_for_full, records), records);
 }
 
 void Sender::pump_live(Now now, Link& link) {

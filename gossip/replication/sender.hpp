@@ -111,7 +111,7 @@ class Sender : Component {
   [[nodiscard]] Batch drain_batch(Link& link, crdt::Changes which);
   [[nodiscard]] Batch* find_batch(const Link& link, crdt::Changes which, std::size_t& next);
   void send_batch(Now now, Link& link, Batch& batch);
-  [[nodiscard]] const Frame& frame_of(Frame& frame, std::vector<crdt::Outgoing>& records);
+  [[nodiscard]] const Frame& frame_of(const Link& link, Frame& frame, std::vector<crdt::Outgoing>& records);
   void send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, RecordsHeader header);
   void send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records);
   [[nodiscard]] std::optional<Hlc> admitted_by(Now now, const Link& link) const;

@@ -19,6 +19,12 @@ inline constexpr std::uint64_t wall_ms_max = (std::uint64_t{1} << 48) - 1;
 /// Returns the maximum unpacked size of a payload, so that a small payload cannot demand much memory.
 constexpr std::size_t unfolds_to_at_most(std::size_t packed_bytes) { return packed_bytes * 8 + 512; }
 
+/// Records are packed only if their message has at most this many words without keys and values, and those have
+/// at most this many bytes. So small a message is never too large for its packed form.
+inline constexpr std::size_t packed_head_words_max = 56;
+inline constexpr std::size_t packed_content_bytes_max = std::size_t{8} * 1024;
+static_assert((packed_head_words_max + 8) * 8 <= unfolds_to_at_most(0));
+
 inline constexpr std::uint8_t flag_deleted = 1;
 inline constexpr std::uint8_t flag_value = 2;
 inline constexpr std::uint8_t flag_large = 4;

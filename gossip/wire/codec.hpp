@@ -19,6 +19,9 @@ namespace geolru::gossip {
 using Frame = std::shared_ptr<const std::vector<std::byte>>;
 
 [[nodiscard]] Frame encode(const Message& message);
+/// Like encode(), but also packs a Records or Fetched with few records, which halves its overhead. Keys and
+/// values are copied as they are. Only peers of `protocol_version_of_packed_records` read such a frame.
+[[nodiscard]] Frame encode_packed(const Message& message);
 
 struct Rejected {
   std::string reason;
@@ -40,8 +43,7 @@ struct Decoded : std::variant<Received, Rejected, Skipped> {
 /// record has an `as_of` after its stamp or a TTL above `max_ttl`.
 [[nodiscard]] Decoded decode(std::span<const std::byte> payload, const DecodeRules& rules);
 
-/// Returns true if the payload is an unpacked message of a kind that can carry values. Does not validate its
-/// fields.
+/// Returns true if the payload is a message of a kind that can carry values. Does not validate its fields.
 [[nodiscard]] bool carries_registers(std::span<const std::byte> payload);
 
 /// Splits a byte stream into payloads. Not thread-safe.

@@ -16,16 +16,20 @@ std::uint8_t flags(const crdt::Outgoing& record) {
 }
 
 void fill_times(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
-                schema::Records::Builder to) {
+                schema::Records::Builder to, bool is_packed) {
   Of<std::uint64_t> stamps{to.initStamps(static_cast<unsigned>(sizes.count))};
   Of<std::uint32_t> ttls{to.initTtlsMs(sizes.ttl.entries(sizes.count))};
+  for (const crdt::Outgoing& record : records) {
+    stamps.add(record.meta.stamp.hlc.raw);
+    ttls.add(record.meta.ttl_ms);
+  }
+  if (is_packed && sizes.as_ofs == 0)
+    return;  // An absent column reads as an empty one, and packs to nothing.
   auto as_of_indexes = to.initAsOfIndexes(static_cast<unsigned>(sizes.as_ofs));
   auto as_ofs = to.initAsOfs(static_cast<unsigned>(sizes.as_ofs));
   unsigned as_of = 0;
   for (std::size_t i = 0; i < records.size(); ++i) {
     const crdt::Meta& meta = records[i].meta;
-    stamps.add(meta.stamp.hlc.raw);
-    ttls.add(meta.ttl_ms);
     if (meta.as_of == meta.stamp.hlc) continue;
     as_of_indexes.set(as_of, static_cast<std::uint16_t>(i));
     as_ofs.set(as_of++, meta.as_of.raw);
@@ -48,13 +52,19 @@ void fill_origins(const std::vector<crdt::Outgoing>& records, const RecordSizes&
 }
 
 void fill_content(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes,
-                  schema::Records::Builder to) {
+                  schema::Records::Builder to, std::optional<kj::byte*> outside) {
   Of<std::uint8_t> flag{to.initFlags(sizes.flag.entries(sizes.count))};
-  auto hashes = to.initHashes(static_cast<unsigned>(sizes.count - sizes.values));
-  Of<std::uint16_t> key_sizes{to.initKeySizes(sizes.key_size.entries(sizes.values))};
-  Of<std::uint32_t> value_sizes{to.initValueSizes(sizes.value_size.entries(sizes.values))};
-  Of<std::uint32_t> large_sizes{to.initLargeSizes(sizes.large_size.entries(sizes.large))};
-  kj::byte* bytes = to.initBytes(static_cast<unsigned>(sizes.bytes)).begin();
+  // A packed message omits its empty columns. `get` returns an empty list for those, and allocates nothing.
+  const auto omits = [&](std::size_t entries) { return outside && entries == 0; };
+  const auto stubs = static_cast<unsigned>(sizes.count - sizes.values);
+  auto hashes = omits(stubs) ? to.getHashes() : to.initHashes(stubs);
+  Of<std::uint16_t> key_sizes{omits(sizes.values) ? to.getKeySizes()
+                                                  : to.initKeySizes(sizes.key_size.entries(sizes.values))};
+  Of<std::uint32_t> value_sizes{
+      omits(sizes.values) ? to.getValueSizes() : to.initValueSizes(sizes.value_size.entries(sizes.values))};
+  Of<std::uint32_t> large_sizes{
+      omits(sizes.large) ? to.getLargeSizes() : to.initLargeSizes(sizes.large_size.entries(sizes.large))};
+  kj::byte* bytes = outside ? *outside : to.initBytes(static_cast<unsigned>(sizes.bytes)).begin();
   unsigned hash = 0;
   for (const crdt::Outgoing& record : records) {
     const std::uint8_t flagged = flags(record);
@@ -108,10 +118,11 @@ std::size_t RecordSizes::message_words() const {
          list_words<std::uint32_t>(large_size.entries(large)) + words(bytes);
 }
 
-void fill(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes, schema::Records::Builder to) {
-  fill_times(records, sizes, to);
+void fill(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes, schema::Records::Builder to,
+          std::optional<kj::byte*> bytes) {
+  fill_times(records, sizes, to, bytes.has_value());
   fill_origins(records, sizes, to);
-  fill_content(records, sizes, to);
+  fill_content(records, sizes, to, bytes);
 }
 
 }  // namespace geolru::gossip

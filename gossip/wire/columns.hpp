@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -81,6 +82,8 @@ struct RecordSizes {
   Constant<std::size_t> large_size;
 };
 
-void fill(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes, schema::Records::Builder to);
+/// Writes the records into `to`. If `bytes` is given, the keys and values go there instead.
+void fill(const std::vector<crdt::Outgoing>& records, const RecordSizes& sizes, schema::Records::Builder to,
+          std::optional<kj::byte*> bytes = std::nullopt);
 
 }  // namespace geolru::gossip

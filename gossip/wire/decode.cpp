@@ -28,6 +28,8 @@ constexpr std::size_t word = sizeof(capnp::word);
 struct Reading {
   const DecodeRules& rules;
   bool has_unknown_fields = false;
+  /// The unread bytes after a packed message. The unpacked message is temporary, so no view may point into it.
+  std::optional<std::string_view> trailer = std::nullopt;
 
   /// Sets `has_unknown_fields` if the struct is larger than this node's schema defines. Returns `from`.
   template <typename Reader>
@@ -186,7 +188,7 @@ ReceivedFetched decode_one(schema::Fetched::Reader from, Reading& reading) {
   ReceivedFetched to{.whole = from.getWhole()};
   to.missing.reserve(missing.size());
   for (const std::uint64_t hash : missing) to.missing.push_back(crdt::KeyHash{hash});
-  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules).records;
+  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules, reading.trailer).records;
   for (const crdt::Incoming& record : to.records)
     require(record.has_value || record.large_bytes != 0 || to.whole, "a value that is none");
   return to;
@@ -280,7 +282,7 @@ Audit decode_one(schema::Audit::Reader from, Reading& reading) {
 ReceivedVersions decode_one(schema::Versions::Reader from, Reading& reading) {
   ReceivedVersions to{.range = range(reading.inspect(from.getRange())), .answer = from.getAnswer()};
   to.parts = parts(from.getParts(), to.range);
-  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules).records;
+  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules, reading.trailer).records;
   for (const crdt::Incoming& record : to.records)
     require(!record.has_value && record.large_bytes == 0, "a value where none belongs");
   return to;
@@ -301,7 +303,7 @@ ReceivedClaim decode_one(schema::Claim::Reader from, Reading& reading) {
                    .result = static_cast<LoadResult::Kind>(from.getResult())};
   to.loaded = chars(from.getLoaded());
   require(to.loaded.size() <= limits::whole_value_bytes_max, "a loaded value too long");
-  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules).records;
+  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules, reading.trailer).records;
   require(to.records.size() <= 1, "too many records");
   for (const crdt::Incoming& record : to.records)
     require(record.has_value && record.meta.hash == to.hash, "a record of something else");
@@ -313,7 +315,7 @@ ReceivedHandover decode_one(schema::Handover::Reader from, Reading& reading) {
   require(from.getBand() < crdt::UseOrder::bands, "a band out of bounds");
   ReceivedHandover to{.kind = static_cast<HandoverKind>(from.getKind()), .band = from.getBand()};
   to.held = {.owners = from.getHeldOwners(), .up_to = Hlc{from.getHeldUpTo()}};
-  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules).records;
+  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules, reading.trailer).records;
   const auto marks = from.getMarks();
   require(marks.size() <= limits::records_per_frame_max, "too many marks");
   const bool is_answer = to.kind == HandoverKind::want || to.kind == HandoverKind::lacks;
@@ -339,7 +341,7 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
     case schema::Message::DIGEST:
       return decode_one(reading.inspect(root.getDigest()));
     case schema::Message::RECORDS:
-      return decode_records(reading.inspect(root.getRecords()), reading.rules);
+      return decode_records(reading.inspect(root.getRecords()), reading.rules, reading.trailer);
     case schema::Message::HEARTBEAT:
       return decode_one(reading.inspect(root.getHeartbeat()));
     case schema::Message::REFUSED:
@@ -402,10 +404,13 @@ Received decode_packed(std::span<const std::byte> payload, Reading& reading) {
   capnp::PackedMessageReader reader{
       stream, {.traversalLimitInWords = words_max, .nestingLimit = 8}, {scratch.data(), scratch.size()}};
   require(reader.getSegment(1) == nullptr, "more than one segment");
-  const auto rest = bytes(stream.tryGetReadBuffer());
-  const auto is_zero = [](std::byte byte) { return byte == std::byte{0}; };
-  require(rest.size() < word && std::ranges::all_of(rest, is_zero), "bytes after a packed message");
-  return decode_root(reader.getRoot<schema::Message>(), reading);
+  const auto root = reader.getRoot<schema::Message>();
+  require(!root.isChunk() && !root.isClaim(), "a packed message with a value inside");
+  const std::string_view& rest = reading.trailer.emplace(chars(stream.tryGetReadBuffer()));
+  Received received = decode_root(root, reading);
+  require(rest.size() < word && rest.find_first_not_of('\0') == std::string_view::npos,
+          "bytes after a packed message");
+  return received;
 }
 
 void check_shape(std::span<const std::byte> payload) {
@@ -422,14 +427,23 @@ Received decode_any(std::span<const std::byte> payload, Reading& reading) {
   return decode_root(reader.getRoot<schema::Message>(), reading);
 }
 
+schema::Message::Which kind_of_payload(std::span<const std::byte> payload) {
+  if (!is_packed(payload))
+    return capnp::FlatArrayMessageReader{one_segment(payload)}.getRoot<schema::Message>().which();
+  kj::ArrayInputStream stream{{reinterpret_cast<const kj::byte*>(payload.data()), payload.size()}};
+  std::array<capnp::word, 128> scratch;  // NOLINT: written before it is read
+  capnp::PackedMessageReader reader{stream,
+                                    {.traversalLimitInWords = unfolds_to_at_most(payload.size()) / word},
+                                    {scratch.data(), scratch.size()}};
+  return reader.getRoot<schema::Message>().which();
+}
+
 }  // namespace
 
 bool carries_registers(std::span<const std::byte> payload) {
   try {
     check_shape(payload);
-    if (is_packed(payload)) return false;
-    capnp::FlatArrayMessageReader reader{one_segment(payload)};
-    const auto which = reader.getRoot<schema::Message>().which();
+    const auto which = kind_of_payload(payload);
     return which == schema::Message::RECORDS || which == schema::Message::FETCHED ||
            which == schema::Message::CHUNK || which == schema::Message::CLAIM ||
            which == schema::Message::HANDOVER || which == schema::Message::DECIDE_REQUEST ||

@@ -95,14 +95,15 @@ std::size_t read_flags(schema::Records::Reader from, ColumnReader<std::uint8_t> 
   return values;
 }
 
-void read_content(schema::Records::Reader from, const DecodeRules& rules, Incomings& to) {
+/// Cuts the keys and values from the front of `bytes`.
+void read_content(schema::Records::Reader from, const DecodeRules& rules, std::string_view& bytes,
+                  Incomings& to) {
   ColumnReader<std::uint8_t> flags{from.getFlags(), to.size()};
   const std::size_t values = read_flags(from, flags, to);
   const auto hashes = from.getHashes();
   require(hashes.size() == to.size() - values, "a column of another length");
   ColumnReader<std::uint16_t> key_sizes{from.getKeySizes(), values};
   ColumnReader<std::uint32_t> value_sizes{from.getValueSizes(), values};
-  std::string_view bytes = chars(from.getBytes());
   const auto cut = [&bytes](std::size_t size, std::size_t size_max) {
     require(size <= size_max && size <= bytes.size(), "a size out of bounds");
     const std::string_view part = bytes.substr(0, size);
@@ -126,12 +127,12 @@ void read_content(schema::Records::Reader from, const DecodeRules& rules, Incomi
       require(record.meta.hash != crdt::clear_hash || record.meta.deleted, "a clear() that deletes nothing");
     }
   }
-  require(bytes.empty(), "bytes of no record");
 }
 
 }  // namespace
 
-ReceivedRecords decode_records(schema::Records::Reader from, const DecodeRules& rules) {
+ReceivedRecords decode_records(schema::Records::Reader from, const DecodeRules& rules,
+                               std::optional<std::string_view>& trailer) {
   const auto stamps = from.getStamps();
   require(stamps.size() <= limits::records_per_frame_max, "too many records");
   ReceivedRecords to{.stream = from.getStream(),
@@ -142,7 +143,9 @@ ReceivedRecords decode_records(schema::Records::Reader from, const DecodeRules& 
                      .records = Incomings(stamps.size())};
   read_origins(from, to.records);
   read_times(from, stamps, rules, to.records);
-  read_content(from, rules, to.records);
+  std::string_view bytes = chars(from.getBytes());
+  read_content(from, rules, trailer ? *trailer : bytes, to.records);
+  require(bytes.empty(), "bytes of no record");
   to.resume_token = resume_token(from.getResumeToken());
   return to;
 }

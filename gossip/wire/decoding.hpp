@@ -2,6 +2,7 @@
 // Pure functions, which throw Malformed.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -41,7 +42,9 @@ inline bool is_large(std::uint32_t value_bytes) {
   return value_bytes > limits::whole_value_bytes_max && value_bytes <= limits::value_bytes_max;
 }
 
-/// Decodes a batch of records. Their keys and values point into the message.
-[[nodiscard]] ReceivedRecords decode_records(schema::Records::Reader from, const DecodeRules& rules);
+/// Decodes a batch of records. Their keys and values point into the message, or, if that was packed, into
+/// `trailer`: the bytes that follow it. Those are then removed from `trailer`.
+[[nodiscard]] ReceivedRecords decode_records(schema::Records::Reader from, const DecodeRules& rules,
+                                             std::optional<std::string_view>& trailer);
 
 }  // namespace geolru::gossip::decoding

@@ -74,8 +74,8 @@ Frame build(std::size_t struct_words, auto fill) {
   return builder.finish();
 }
 
-/// Like build(), but packs the message. Used for messages that are not mostly keys and values.
-Frame build_packed(std::size_t struct_words, auto fill) {
+/// Like build(), but packs the message. `trailer` follows it unpacked, and may be written by `fill`.
+Frame build_packed(std::size_t struct_words, auto fill, std::span<const kj::byte> trailer = {}) {
   const std::size_t words_max = 1 + capnp::sizeInWords<schema::Message>() + struct_words;
   std::array<capnp::word, 128> small;  // NOLINT: the used part is zeroed below
   std::vector<capnp::word> large(words_max > small.size() ? words_max : 0);
@@ -99,18 +99,37 @@ Frame build_packed(std::size_t struct_words, auto fill) {
   const std::size_t segment_bytes = segments[0].size() * word;
   // Receivers reject a payload that expands too much when unpacked, so send such a message without packing.
   const bool is_packed = unfolds_to_at_most(packed_bytes) >= segment_bytes;
-  const std::size_t payload_bytes = is_packed ? words(packed_bytes) * word : word + segment_bytes;
+  GEOLRU_CHECK(is_packed || trailer.empty());
+  const std::size_t payload_bytes =
+      is_packed ? words(packed_bytes + trailer.size()) * word : word + segment_bytes;
   GEOLRU_CHECK(payload_bytes <= limits::frame_bytes_max);
   auto frame = std::make_shared<std::vector<std::byte>>(limits::frame_header_bytes + payload_bytes);
   std::byte* const payload = frame->data() + limits::frame_header_bytes;
   if (is_packed) {
     std::memcpy(payload, bytes + limits::frame_header_bytes, packed_bytes);
+    std::ranges::copy(std::as_bytes(trailer), payload + packed_bytes);
   } else {
     write_table(payload, segments[0].size());
     std::memcpy(payload + word, segments[0].begin(), segment_bytes);
   }
   seal_frame(*frame);
   return frame;
+}
+
+/// Builds a message with a batch of records. `fill_root` fills the rest, and returns the place of the records.
+/// Packing saves about 100 bytes a message, which is not worth its time for many or large records.
+Frame build_with_records(const std::vector<crdt::Outgoing>& records, std::size_t other_words, bool may_pack,
+                         auto fill_root) {
+  const RecordSizes sizes{records};
+  const std::size_t size = other_words + sizes.message_words();
+  const std::size_t head_words = size - words(sizes.bytes);
+  if (!may_pack || head_words > packed_head_words_max || sizes.bytes > packed_content_bytes_max)
+    return build(size, [&](schema::Message::Builder root) { fill(records, sizes, fill_root(root)); });
+  std::array<kj::byte, packed_content_bytes_max> content;  // NOLINT: written before it is read
+  return build_packed(
+      head_words,
+      [&](schema::Message::Builder root) { fill(records, sizes, fill_root(root), content.data()); },
+      std::span{content}.first(sizes.bytes));
 }
 
 capnp::Data::Reader data(const std::vector<std::byte>& from) {
@@ -292,19 +311,19 @@ Frame encode_one(const WatermarkRequest& request) {
   });
 }
 
-Frame encode_one(const Records& records) {
-  const RecordSizes sizes{records.records};
-  const std::size_t size = sizes.message_words() + words(records.resume_token.size());
-  return build(size, [&](schema::Message::Builder root) {
-    auto to = root.initRecords();
-    to.setStream(records.stream);
-    to.setResync(records.resync);
-    to.setLate(records.late);
-    to.setEarly(records.early);
-    to.setWantsReceipt(records.wants_receipt);
-    if (!records.resume_token.empty()) to.setResumeToken(data(records.resume_token));
-    fill(records.records, sizes, to);
-  });
+Frame encode_one(const Records& records, bool may_pack = false) {
+  return build_with_records(records.records, words(records.resume_token.size()), may_pack,
+                            [&](schema::Message::Builder root) {
+                              auto to = root.initRecords();
+                              to.setStream(records.stream);
+                              to.setResync(records.resync);
+                              to.setLate(records.late);
+                              to.setEarly(records.early);
+                              to.setWantsReceipt(records.wants_receipt);
+                              if (!records.resume_token.empty())
+                                to.setResumeToken(data(records.resume_token));
+                              return to;
+                            });
 }
 
 Frame encode_one(const Fetch& fetch) {
@@ -320,15 +339,14 @@ Frame encode_one(const Fetch& fetch) {
   });
 }
 
-Frame encode_one(const Fetched& fetched) {
-  const RecordSizes sizes{fetched.records};
-  const std::size_t size = capnp::sizeInWords<schema::Fetched>() +
-                           list_words<std::uint64_t>(fetched.missing.size()) + sizes.message_words();
-  return build(size, [&](schema::Message::Builder root) {
+Frame encode_one(const Fetched& fetched, bool may_pack = false) {
+  const std::size_t size =
+      capnp::sizeInWords<schema::Fetched>() + list_words<std::uint64_t>(fetched.missing.size());
+  return build_with_records(fetched.records, size, may_pack, [&](schema::Message::Builder root) {
     auto to = root.initFetched();
     to.setWhole(fetched.whole);
     fill_numbers(to.initMissing(static_cast<unsigned>(fetched.missing.size())), fetched.missing);
-    fill(fetched.records, sizes, to.initRecords());
+    return to.initRecords();
   });
 }
 
@@ -501,6 +519,12 @@ Frame encode_one(const Claim& claim) {
 }
 
 }  // namespace
+
+Frame encode_packed(const Message& message) {
+  if (const auto* records = std::get_if<Records>(&message)) return encode_one(*records, true);
+  if (const auto* fetched = std::get_if<Fetched>(&message)) return encode_one(*fetched, true);
+  return encode(message);
+}
 
 Frame encode(const Message& message) {
   return std::visit([](const auto& one) { return encode_one(one); }, message);

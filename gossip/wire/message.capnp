@@ -1,6 +1,8 @@
 # gossip/wire/message.capnp – the wire format of geolru, protocol version 7.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
+# Since protocol 7, Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
+# follow it as they are, before the padding.
 # Times are hybrid logical times (48 bits of milliseconds since 1970, then a 16-bit counter) unless they are
 # marked as milliseconds. rows.hpp describes how stamps are encoded as Data.
 # New fields go last, and read as zero from an old node. A change that an old node could misread raises the

@@ -49,6 +49,8 @@ inline constexpr std::uint32_t protocol_version_of_snapshots = 6;
 inline constexpr std::uint32_t protocol_version_of_deciders = 7;
 /// The first protocol version with spare copies: Heartbeat::lacks_values, and the hand-overs `spare` and `lacks`.
 inline constexpr std::uint32_t protocol_version_of_spares = 7;
+/// The first protocol version that reads Records and Fetched when they are packed.
+inline constexpr std::uint32_t protocol_version_of_packed_records = 7;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
