@@ -42,7 +42,7 @@ bool are_regions_whole(World& world) {
   for (NodeId node = 0; node < world.size(); ++node) {
     if (!world.up(node) || world.leaving(node)) return false;
     const Health health = world.engine(node).health(world.now_at(node));
-    if (!health.warm || !health.caught_up || world.engine(node).withholds_restored()) return false;
+    if (!health.warm || !health.caught_up || !world.engine(node).withheld_up_to().is_zero()) return false;
   }
   for (NodeId node = 0; node < world.size(); ++node) {
     const auto links = world.engine(node).links();

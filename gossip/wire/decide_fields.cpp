@@ -27,7 +27,8 @@ std::string_view bytes_up_to(std::size_t most, capnp::Data::Reader from) {
 }
 
 std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const DecodeRules& rules) {
-  std::vector<crdt::Incoming> records = decoding::decode_records(from, rules).records;
+  std::optional<std::string_view> no_trailer;  // These messages are never packed.
+  std::vector<crdt::Incoming> records = decoding::decode_records(from, rules, no_trailer).records;
   decoding::require(records.size() <= 1, "too many records");
   decoding::require(records.empty() || records.front().large_bytes == 0, "a large value in an atomic call");
   return records;

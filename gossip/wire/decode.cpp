@@ -405,7 +405,8 @@ Received decode_packed(std::span<const std::byte> payload, Reading& reading) {
       stream, {.traversalLimitInWords = words_max, .nestingLimit = 8}, {scratch.data(), scratch.size()}};
   require(reader.getSegment(1) == nullptr, "more than one segment");
   const auto root = reader.getRoot<schema::Message>();
-  require(!root.isChunk() && !root.isClaim(), "a packed message with a value inside");
+  const bool has_views = root.isChunk() || root.isClaim() || root.isDecideRequest() || root.isDecideAnswer();
+  require(!has_views, "a packed message with a value inside");
   const std::string_view& rest = reading.trailer.emplace(chars(stream.tryGetReadBuffer()));
   Received received = decode_root(root, reading);
   require(rest.size() < word && rest.find_first_not_of('\0') == std::string_view::npos,
