@@ -69,7 +69,7 @@ class Release:
 # Protocols 4 and 5.
 V0_1 = Release("0.1", "6bf7eaae8bcd3e9291089fae5f4ce98baa74c595", ("demo",),
                ("demo/geolru-node", "demo/geolru-sim", "lib/libgeolru.so.0.1.0"))
-# Protocols 4 to 6, and snapshot format 1. Its simulator would add a third to the build time, so
+# Protocols 4 to 6, and snapshot format 1. To save build time its geolru-sim is left out, and
 # the flags, keys and names that it added are kept in text files instead.
 V0_2 = Release("0.2", "7f54f448284a512debbdd499b4d6238d967dd609", ("demo", "server", "python"),
                ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.2.0"))
