@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "crdt/stamp.hpp"
 
@@ -18,6 +19,27 @@ inline constexpr unsigned tag_bits = 40;
 [[nodiscard]] constexpr Tag tag_of(KeyHash hash) {
   return Tag{static_cast<std::uint64_t>(hash) & ((std::uint64_t{1} << tag_bits) - 1)};
 }
+
+/// A namespace is a tag that many entries carry for a long time, so that stores remember its erases apart from those
+/// of other tags. Its name has this prefix, and its tag lies in a reserved range, since peers see no names.
+inline constexpr std::string_view namespace_name_prefix = "geolru.ns:";
+inline constexpr unsigned namespace_bits = 28;
+inline constexpr std::uint64_t namespace_range = 0xe5d;
+
+[[nodiscard]] constexpr Tag namespace_of(KeyHash hash) {
+  const std::uint64_t low = static_cast<std::uint64_t>(hash) & ((std::uint64_t{1} << namespace_bits) - 1);
+  return Tag{namespace_range << namespace_bits | low};
+}
+
+/// One other tag in 4,096 lies in that range too, and is treated as a namespace.
+[[nodiscard]] constexpr bool is_namespace(Tag tag) {
+  return static_cast<std::uint64_t>(tag) >> namespace_bits == namespace_range;
+}
+
+/// The server's databases 1 to 15 are namespaces too. Their tags are those of this prefix and their number, which
+/// lie outside the reserved range, so each store computes them.
+inline constexpr std::string_view database_name_prefix = "geolru:db";
+inline constexpr std::size_t database_tags = 15;
 
 /// The high 24 bits of every hash that `tag_hash` returns.
 inline constexpr std::uint64_t tag_prefix = 0x7a6e5d;

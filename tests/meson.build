@@ -64,6 +64,7 @@ crdt_tests = files(
   'crdt/memory/block_test.cpp',
   'crdt/memory/limbo_test.cpp',
   'crdt/memory/table_pages_test.cpp',
+  'crdt/namespaces_test.cpp',
   'crdt/origins_test.cpp',
   'crdt/register_test.cpp',
   'crdt/store_admission_test.cpp',

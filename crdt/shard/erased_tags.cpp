@@ -1,6 +1,9 @@
 #include "crdt/shard/erased_tags.hpp"
 
 #include <algorithm>
+#include <string>
+
+#include "crdt/register.hpp"
 
 namespace geolru::crdt {
 namespace {
@@ -13,6 +16,17 @@ constexpr std::size_t tag_table_bytes_max = 8 * 1024 * 1024;
 /// The table of arrivals only has to span the duration of a load.
 constexpr std::size_t arrival_buckets_share = 8;
 constexpr std::size_t arrival_buckets_max = 256;
+/// The table of namespaces has 16,384 rows, whatever the capacity.
+constexpr std::size_t namespace_buckets = 1'024;
+
+/// Spreads the bits in which namespaces differ over a whole tag, whose ends choose the bucket and the cell.
+Tag row_of_namespace(Tag tag) {
+  const std::uint64_t low = static_cast<std::uint64_t>(tag) ^ namespace_range << namespace_bits;
+  constexpr unsigned range_bits = tag_bits - namespace_bits;
+  return Tag{low << range_bits | low % (std::uint64_t{1} << range_bits)};
+}
+
+std::uint64_t filter_bit(Tag tag) { return std::uint64_t{1} << static_cast<std::uint64_t>(tag) % 64; }
 
 void raise_to(std::atomic<std::uint64_t>& maximum, std::uint64_t number) {
   if (maximum.load(std::memory_order_relaxed) < number) maximum.store(number, std::memory_order_release);
@@ -58,17 +72,34 @@ void TagMaxima::reset() noexcept {
   }
 }
 
-ErasedTags::ErasedTags(std::size_t capacity_bytes)
-    : buckets_{std::clamp(capacity_bytes / tag_table_share, tag_table_bytes_min, tag_table_bytes_max) /
-               TagMaxima::bucket_bytes} {}
+ErasedTags::Tables::Tables(std::size_t buckets, std::uint64_t hash_seed)
+    : times{buckets}, arrivals{std::min(buckets / arrival_buckets_share, arrival_buckets_max)} {
+  for (std::size_t i = 0; i < databases.size(); ++i) {
+    databases[i] = tag_of(hash_key(std::string{database_name_prefix} + std::to_string(i + 1), hash_seed));
+    database_filter |= filter_bit(databases[i]);
+  }
+}
 
-void ErasedTags::prepare() {
-  if (is_prepared()) return;
+std::optional<std::size_t> ErasedTags::Tables::database_of(Tag tag) const {
+  if ((database_filter & filter_bit(tag)) == 0) return std::nullopt;
+  for (std::size_t i = 0; i < databases.size(); ++i) {
+    if (databases[i] == tag) return i;
+  }
+  return std::nullopt;
+}
+
+ErasedTags::ErasedTags(std::size_t capacity_bytes, std::uint64_t hash_seed)
+    : buckets_{std::clamp(capacity_bytes / tag_table_share, tag_table_bytes_min, tag_table_bytes_max) /
+               TagMaxima::bucket_bytes},
+      hash_seed_{hash_seed} {}
+
+void ErasedTags::prepare(Tag tag) {
+  if (is_prepared() && !is_namespace(tag)) return;
   const Lock lock{mutex_};
-  if (tables_) return;
-  const std::size_t arrival_buckets = std::min(buckets_ / arrival_buckets_share, arrival_buckets_max);
-  tables_ = std::make_unique<Tables>(Tables{TagMaxima{buckets_}, TagMaxima{arrival_buckets}});
+  if (!tables_) tables_ = std::make_unique<Tables>(buckets_, hash_seed_);
   published_.store(tables_.get(), std::memory_order_release);
+  if (!namespaces_ && is_namespace(tag)) namespaces_ = std::make_unique<TagMaxima>(namespace_buckets);
+  published_namespaces_.store(namespaces_.get(), std::memory_order_release);
 }
 
 void ErasedTags::note(Tag tag, Hlc at) noexcept {
@@ -77,7 +108,13 @@ void ErasedTags::note(Tag tag, Hlc at) noexcept {
   // The order matters. A load that sees the time also sees the arrival, and a load that begins with the new
   // count sees the time.
   tables_->arrivals.raise(tag, count);
-  tables_->times.raise(tag, at.raw);
+  if (const auto database = tables_->database_of(tag)) {
+    raise_to(tables_->database_times[*database], at.raw);
+  } else if (is_namespace(tag)) {
+    namespaces_->raise(row_of_namespace(tag), at.raw);
+  } else {
+    tables_->times.raise(tag, at.raw);
+  }
   count_.store(count, std::memory_order_release);
 }
 
@@ -86,22 +123,31 @@ void ErasedTags::reset() noexcept {
   if (!tables_) return;
   was_reset_.store(true, std::memory_order_release);
   tables_->times.reset();
+  for (auto& time : tables_->database_times) time.store(0, std::memory_order_release);
+  if (namespaces_) namespaces_->reset();
 }
 
-bool ErasedTags::covers(Attributes attributes, Hlc as_of) const {
+Hlc ErasedTags::erased_at(Tag tag) const {
   const Tables* const known = tables();
-  for (std::size_t i = 0; known != nullptr && i < attributes.tag_count(); ++i) {
-    if (as_of.raw <= known->times.at_most(attributes.tag(i))) return true;
-  }
-  return false;
+  if (known == nullptr) return {};
+  if (const auto database = known->database_of(tag))
+    return Hlc{known->database_times[*database].load(std::memory_order_acquire)};
+  if (!is_namespace(tag)) return Hlc{known->times.at_most(tag)};
+  const TagMaxima* const namespaces = published_namespaces_.load(std::memory_order_acquire);
+  return namespaces == nullptr ? Hlc{} : Hlc{namespaces->at_most(row_of_namespace(tag))};
 }
 
 Hlc ErasedTags::erased_at(const Tags& tags) const {
   Hlc latest;
-  if (const Tables* const known = tables()) {
-    for (const Tag tag : tags) latest = std::max(latest, Hlc{known->times.at_most(tag)});
-  }
+  for (const Tag tag : tags) latest = std::max(latest, erased_at(tag));
   return latest;
+}
+
+bool ErasedTags::covers(Attributes attributes, Hlc as_of) const {
+  for (std::size_t i = 0; i < attributes.tag_count(); ++i) {
+    if (as_of <= erased_at(attributes.tag(i))) return true;
+  }
+  return false;
 }
 
 bool ErasedTags::came_since(std::uint64_t count, const Tags& tags) const {
@@ -112,7 +158,9 @@ bool ErasedTags::came_since(std::uint64_t count, const Tags& tags) const {
 
 std::size_t ErasedTags::bytes() const {
   const Tables* const known = tables();
-  return known == nullptr ? 0 : known->times.bytes() + known->arrivals.bytes();
+  const TagMaxima* const namespaces = published_namespaces_.load(std::memory_order_acquire);
+  return (known == nullptr ? 0 : known->times.bytes() + known->arrivals.bytes()) +
+         (namespaces == nullptr ? 0 : namespaces->bytes());
 }
 
 }  // namespace geolru::crdt

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "crdt/attributes.hpp"
@@ -49,13 +50,15 @@ class TagMaxima {
   std::vector<Bucket> buckets_;
 };
 
+/// A tag's time may be too late, but is never too early. The times of namespaces are kept apart, so that a flood of
+/// erases of other tags does not reach them: each database has a word of its own, and the reserved range a table.
 class ErasedTags {
  public:
   /// The size of the table depends on the store's capacity. Nothing is allocated before `prepare`.
-  explicit ErasedTags(std::size_t capacity_bytes);
+  explicit ErasedTags(std::size_t capacity_bytes, std::uint64_t hash_seed = 0);
 
-  /// Allocates the table, unless it exists. Must precede `note`. Throws std::bad_alloc.
-  void prepare();
+  /// Allocates the tables that this tag needs, unless they exist. Must precede `note`. Throws std::bad_alloc.
+  void prepare(Tag tag);
   /// Records an erase of the tag. It kills the entries whose `as_of` is at or below `at`, and voids the
   /// running loads with that tag. An `at` of zero only voids the loads.
   void note(Tag tag, Hlc at) noexcept;
@@ -67,6 +70,8 @@ class ErasedTags {
   /// Returns whether an entry with these attributes and this `as_of` counts as erased. May be true of an
   /// entry whose tags were not erased, if the table has overflowed.
   [[nodiscard]] bool covers(Attributes attributes, Hlc as_of) const;
+  /// Returns the time at which the tag counts as erased, or zero.
+  [[nodiscard]] Hlc erased_at(Tag tag) const;
   /// Returns the latest time at which one of the tags counts as erased, or zero.
   [[nodiscard]] Hlc erased_at(const Tags& tags) const;
   /// Returns whether an erase of one of the tags may have been noted since `count()` returned `count`.
@@ -80,18 +85,27 @@ class ErasedTags {
   struct Tables {
     TagMaxima times;     // The `as_of` of each tag's latest erase.
     TagMaxima arrivals;  // The value of `count_` after each tag's last erase. Only running loads need it.
+    std::array<Tag, database_tags> databases{};
+    std::uint64_t database_filter = 0;  // Has the bit `tag % 64` of each database.
+    std::array<std::atomic<std::uint64_t>, database_tags> database_times{};
+
+    Tables(std::size_t buckets, std::uint64_t hash_seed);
+    [[nodiscard]] std::optional<std::size_t> database_of(Tag tag) const;
   };
 
   [[nodiscard]] const Tables* tables() const { return published_.load(std::memory_order_acquire); }
 
   // Members that readers use.
   const std::size_t buckets_;
+  const std::uint64_t hash_seed_;
   std::atomic<const Tables*> published_{nullptr};
+  std::atomic<const TagMaxima*> published_namespaces_{nullptr};
   std::atomic<bool> was_reset_{false};
 
   alignas(64) std::atomic<std::uint64_t> count_{0};
   Mutex mutex_;  // May be taken under a shard's lock. No other lock is taken under it.
   std::unique_ptr<Tables> tables_ GUARDED_BY(mutex_);
+  std::unique_ptr<TagMaxima> namespaces_ GUARDED_BY(mutex_);
 };
 
 }  // namespace geolru::crdt

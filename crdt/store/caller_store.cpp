@@ -84,7 +84,7 @@ Written CallerStore::clear(WallMs wall) {
 }
 
 Written CallerStore::erase_tag(Tag erased, WallMs wall) {
-  erased_tags_.prepare();
+  erased_tags_.prepare(erased);
   const Lock clearing{clear_mutex_};
   return write({lookup_key(tag_hash(erased)), {}}, true, options_.max_ttl, wall);
 }

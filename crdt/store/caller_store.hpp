@@ -61,13 +61,11 @@ class CallerStore : public virtual StoreCore {
   Written clear(WallMs wall);
   /// Removes every older entry with this tag, also entries that arrive later. Throws std::bad_alloc.
   Written erase_tag(Tag tag, WallMs wall);
-  [[nodiscard]] Tag tag(std::string_view name) const { return tag_of(hash(name)); }
-  /// Returns the `as_of` of the tag's latest erase, or zero. Takes no lock.
-  [[nodiscard]] Hlc tag_erased_at(Tag tag) const {
-    Tags tags;
-    tags.add(tag);
-    return erased_tags_.erased_at(tags);
+  [[nodiscard]] Tag tag(std::string_view name) const {
+    return name.starts_with(namespace_name_prefix) ? namespace_of(hash(name)) : tag_of(hash(name));
   }
+  /// Returns the time up to which entries with this tag count as erased, or zero. Takes no lock.
+  [[nodiscard]] Hlc tag_erased_at(Tag tag) const { return erased_tags_.erased_at(tag); }
 
   /// The condition of `set_if`.
   struct Expected {

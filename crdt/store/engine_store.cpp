@@ -75,7 +75,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
   BlockRef block;
   if (in.has_value && !no_space && meta.expires() > now && meta.as_of > rules.unsafe_up_to)
     block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc, in.attributes)};
-  if (is_tag_erase(meta)) erased_tags_.prepare();
+  if (is_tag_erase(meta)) erased_tags_.prepare(tag_of(meta.hash));
   Applied applied = Applied::unchanged;
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     Stored stored{.stamp = meta.stamp};

@@ -72,7 +72,7 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
       placement_{options.placement_secret},
       arena_{Arena::make(options.capacity_bytes)},
       reserve_{std::make_unique<Reserve>(options.reserve_bytes)},
-      erased_tags_{options.capacity_bytes},
+      erased_tags_{options.capacity_bytes, options.hash_seed},
       self_{static_cast<std::uint64_t>(self)},
       clock_{options.max_drift},
       epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
@@ -138,7 +138,7 @@ void StoreCore::note_tag_erase(const Meta& erase) {
 void StoreCore::void_loads(const Meta& came) {
   if (came.hash == clear_hash) return each_shard([](Shard& shard) { shard.loads.all_keys_came(); });
   if (is_tag_erase(came)) {
-    erased_tags_.prepare();
+    erased_tags_.prepare(tag_of(came.hash));
     erased_tags_.note(tag_of(came.hash), Hlc{});
   }
   Shard& shard = shard_for(came.hash);

@@ -159,12 +159,14 @@ TEST_CASE("tags: the table never reports less than was recorded, however full it
 TEST_CASE("tags: 100 erases a second for ten minutes drop under 1 % of the other entries in 64 MiB",
           "[tags]") {
   ErasedTags erased{std::size_t{64} << 20};
-  erased.prepare();
   const auto tag_named = [](const char* prefix, int i) {
     return tag_of(hash_key(prefix + std::to_string(i), 0));
   };
   // The first half hour fills the table. The entries are then written, and live for their whole TTL.
-  for (int i = 0; i < 240'000; ++i) erased.note(tag_named("erased", i), hlc(10 * i));
+  for (int i = 0; i < 240'000; ++i) {
+    erased.prepare(tag_named("erased", i));
+    erased.note(tag_named("erased", i), hlc(10 * i));
+  }
   constexpr int entries = 20'000;
   int dropped = 0;
   for (int i = 0; i < entries; ++i) {
