@@ -18,6 +18,7 @@ crdt_sources = files(
   'memory/table_pages.cpp',
   'memory/thread_number.cpp',
   'register.cpp',
+  'shard/copies.cpp',
   'shard/erased_tags.cpp',
   'shard/evictor.cpp',
   'shard/shard.cpp',

@@ -70,6 +70,7 @@ crdt_tests = files(
   'crdt/store_admission_test.cpp',
   'crdt/store_bounds_test.cpp',
   'crdt/store_confirm_test.cpp',
+  'crdt/store_copies_test.cpp',
   'crdt/store_drain_test.cpp',
   'crdt/store_idle_test.cpp',
   'crdt/store_atomic_test.cpp',

@@ -43,7 +43,8 @@ class Pool {
  public:
   /// Number of candidates that a pool keeps beyond the victims of one sample.
   static constexpr std::size_t surplus = 15;
-  enum class Holds : std::uint8_t { any, unread };
+  /// A pool of `copies` puts the unread ones before all others.
+  enum class Holds : std::uint8_t { any, unread, copies };
 
   explicit Pool(Holds holds) : holds_{holds} {}
 
@@ -97,7 +98,8 @@ class Pool {
     prefetch(candidate.block, line_bytes);
   }
   [[nodiscard]] bool admits(const Candidate& candidate) const {
-    return holds_ == Holds::any || !candidate.use.read;
+    return holds_ == Holds::any ||
+           (holds_ == Holds::unread ? !candidate.use.read : candidate.block->is_copy());
   }
   void drop_outdated();
   void append(const Candidate& candidate, std::size_t unless_from);

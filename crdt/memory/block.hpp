@@ -53,13 +53,19 @@ class Block {
   [[nodiscard]] std::uint16_t origin() const { return kept_.origin; }
   [[nodiscard]] std::uint32_t last_event() const { return kept_.last_event; }
   void set_last_event(std::uint32_t event) { kept_.last_event = event; }
-  [[nodiscard]] Provenance provenance() const { return static_cast<Provenance>(kept_.provenance & 0x7f); }
-  /// Whether a change of this block was queued for links. `set_provenance` resets it.
-  [[nodiscard]] bool was_queued() const { return (kept_.provenance & 0x80) != 0; }
-  void set_queued() { kept_.provenance |= 0x80; }
+  [[nodiscard]] Provenance provenance() const {
+    return static_cast<Provenance>(kept_.provenance & provenance_mask);
+  }
+  /// Whether a change of this block was queued for links.
+  [[nodiscard]] bool was_queued() const { return (kept_.provenance & queued_flag) != 0; }
+  void set_queued() { set_flag(queued_flag, true); }
+  /// Whether the entry counts as a copy of a key that a neighbour owns. See Copies.
+  [[nodiscard]] bool is_copy() const { return (kept_.provenance & copy_flag) != 0; }
+  void set_copy(bool is_copy) { set_flag(copy_flag, is_copy); }
   [[nodiscard]] CoarseMs arrived_after() const { return CoarseMs::from_code(kept_.arrived_after); }
+  /// Also resets the flags above.
   void set_provenance(Provenance provenance, CoarseMs after) {
-    kept_.provenance = static_cast<std::uint8_t>(provenance) & 0x7f;
+    kept_.provenance = static_cast<std::uint8_t>(provenance) & provenance_mask;
     kept_.arrived_after = after.code();
   }
   /// The same once more, where compaction wants it. Null: it should rather be dropped.
@@ -138,6 +144,12 @@ class Block {
   // The header is followed by the key, the value, the stamp of a load, and the attributes.
   static constexpr std::size_t header_bytes = 34;
   static constexpr unsigned home_bits = 6;  // log2 of addresses
+  // The parts of `Kept::provenance`.
+  static constexpr std::uint8_t provenance_mask = 0x1f, copy_flag = 0x40, queued_flag = 0x80;
+
+  void set_flag(std::uint8_t flag, bool is_set) {
+    kept_.provenance = static_cast<std::uint8_t>(is_set ? kept_.provenance | flag : kept_.provenance & ~flag);
+  }
 
   Block(std::uint16_t key_size, std::uint32_t value_size, bool is_load, bool has_attributes, Home home)
       : value_size_{value_size & 0xffffff},

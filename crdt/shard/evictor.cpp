@@ -10,9 +10,6 @@ namespace {
 constexpr std::uint32_t probation_parts = 20;
 /// An entry that was not used for this long is idle: having been read no longer protects it from new writes.
 constexpr Ms idle_after{1'500};
-/// A write of this node whose key a neighbour owns outlasts entries that have been idle for this many times
-/// the write's age.
-constexpr int fresh_write_weight = 8;
 /// Each miss of an evicted entry that had been read protects idle entries against this many arriving values.
 constexpr std::uint32_t arrivals_per_regret = 64;
 constexpr std::uint32_t protection_max = 4 * arrivals_per_regret;
@@ -23,10 +20,11 @@ constexpr std::size_t spare_min = 4;
 
 }  // namespace
 
-Evictor::Evictor(const ShardOptions& options, const Index& index, ExpiryHand& hand)
+Evictor::Evictor(const ShardOptions& options, const Index& index, ExpiryHand& hand, CopyBudget& budget)
     : only_stamps_reads_{!options.counts_reads && options.eviction != Eviction::s3fifo},
       tick_step_{options.eviction == Eviction::s3fifo ? std::uint8_t{s3fifo::tick_step} : std::uint8_t{2}},
       policy_{EvictionPolicy::make(options.eviction, index)},
+      copies_{options, index, budget},
       options_{options},
       index_{index},
       hand_{hand} {}
@@ -53,13 +51,10 @@ bool Evictor::has_many_unread() const { return unread_share_ > whole_share / pro
 /// Returns whether the policy's oldest entry should be evicted before `unread`. A null `unread` stands for an
 /// arriving value.
 bool Evictor::goes_before(const Block& oldest, const Block* unread, WallMs now) const {
-  const auto is_idle_for = [&](Ms span) { return tick_history_.is_older(oldest.use().tick, span, now); };
-  if (!is_idle_for(idle_after)) return false;
-  if (unread == nullptr || !shares_keys() || owns(options_.hash_of(*unread)))
-    return protection_ == 0 || !has_many_unread();
+  if (!tick_history_.is_older(oldest.use().tick, idle_after, now)) return false;
   // The region has another copy of the unread entry, and may have none of the oldest.
-  return unread->provenance() == Provenance::written &&
-         is_idle_for(std::max(idle_after, fresh_write_weight * (now - unread->stamp().ms())));
+  if (unread != nullptr && shares_keys() && unread->is_copy()) return false;
+  return protection_ == 0 || !has_many_unread();
 }
 
 /// Chooses the entry to evict. Arriving values displace unread entries. So do all values if keys are shared
@@ -74,16 +69,16 @@ Index::Cell Evictor::choose(MayGo which, const Block* spare, Sampling sampling, 
     if (unread == nullptr && (is_spared || which == MayGo::any)) break;
     if (!is_spared) return policy_->choose(MayGo::unread, spare, sampling);
     if (!shares_keys()) break;
-    // The unread entry is a fresh write of this node, or its key is owned here. Neither should shelter the
-    // copies behind it. But the other policies lose `oldest` as a candidate with each entry that they pass
-    // over.
-    if (unread->provenance() != Provenance::written && options_.eviction != Eviction::lru) break;
+    // The unread entry is owned here, and should not shelter the copies behind it. But the other policies lose
+    // `oldest` as a candidate with each entry that they pass over.
+    if (options_.eviction != Eviction::lru) break;
     static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
   }
   return policy_->choose(MayGo::any, spare, sampling);
 }
 
 bool Evictor::has_entries_to_spare(Place near) const {
+  if (copies_.exceed_budget()) return true;
   std::size_t met = 0;
   std::size_t unread = 0;
   const std::size_t first = index_.home_of(near);

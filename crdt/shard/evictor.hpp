@@ -11,15 +11,17 @@
 #include "crdt/eviction/policy.hpp"
 #include "crdt/eviction/s3fifo.hpp"
 #include "crdt/eviction/tick_history.hpp"
+#include "crdt/shard/copies.hpp"
 #include "crdt/shard/expiry_hand.hpp"
 #include "crdt/shard/shard_options.hpp"
 
 namespace geolru::crdt {
 
-/// Each entry records the tick of its last use, and whether it counts as read. An entry that this node owns for its
-/// region counts as read, unless it came from another region. The policy orders the sampled entries by their ticks,
-/// and the evictor decides between the policy's oldest entry and its oldest unread one. Dead entries go before all
-/// live ones.
+/// A live entry that the node owns is evicted only while the node's copies are within their budget; see Copies.
+/// Beyond it, `evict_copy` chooses the victims: unread copies first, and then the least recently used. Within it,
+/// `evict_one` decides between the policy's oldest entry and its oldest unread one. Dead entries go before all live
+/// ones. Each entry records the tick of its last use, and whether it counts as read. An owned entry counts as read,
+/// unless it came from another region. A fetched copy does so from its second read.
 ///
 /// Eviction is bound by cache misses, so it works in batches whose misses overlap: the hand samples entries for up
 /// to 32 evictions at once, and the policy keeps the best victims among them.
@@ -27,7 +29,7 @@ class Evictor {
  public:
   static constexpr std::uint32_t first_tick = 1;
 
-  Evictor(const ShardOptions& options, const Index& index, ExpiryHand& hand);
+  Evictor(const ShardOptions& options, const Index& index, ExpiryHand& hand, CopyBudget& budget);
 
   // -- Uses ------------------------------------------------------------------------------------------
 
@@ -65,20 +67,21 @@ class Evictor {
 
   // -- Ownership -------------------------------------------------------------------------------------
 
-  /// Sets which nodes of the region own which keys. Null means that no neighbour shares the keys.
+  /// See `Copies::set_owners`.
   void set_owners(std::shared_ptr<const Owners> owners) {
-    if (owners_ == nullptr) unread_share_ = whole_share;  // The estimate falls as the hand samples entries.
-    owners_ = std::move(owners);
+    if (!shares_keys()) unread_share_ = whole_share;  // The estimate falls as the hand samples entries.
+    copies_.set_owners(std::move(owners));
   }
-  [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
-  /// Returns whether keys are shared and this node is an owner of the key.
-  [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
+  [[nodiscard]] bool shares_keys() const { return copies_.shares_keys(); }
+  [[nodiscard]] bool owns(KeyHash hash) const { return copies_.owns(hash); }
+  [[nodiscard]] Copies& copies() { return copies_; }
+  [[nodiscard]] const Copies& copies() const { return copies_; }
   /// Returns which entries may be evicted for an arriving value. If keys are shared, a value that this node
   /// does not own evicts nothing.
   [[nodiscard]] MayGo may_go_for(KeyHash arriving) const {
-    return owners_ == nullptr ? MayGo::unread : owners_->owns(arriving) ? MayGo::any : MayGo::none;
+    return !shares_keys() ? MayGo::unread : owns(arriving) ? MayGo::any : MayGo::none;
   }
-  /// Returns whether eviction would take an unread entry, judging by a sample of the entries near a place.
+  /// Returns whether eviction would take a surplus copy or an unread entry, judging by a sample of the entries near a place.
   [[nodiscard]] bool has_entries_to_spare(Place near) const;
 
   // -- Victims ---------------------------------------------------------------------------------------
@@ -92,12 +95,21 @@ class Evictor {
   /// allows and that is not `spare`. Returns false if no entry qualifies.
   template <typename Reap, typename Evict>
   bool evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, Evict evict);
+  /// Like `evict_one`, but evicts only a copy. If the chosen entry turns out to be owned, corrects its mark instead.
+  template <typename Reap, typename Evict>
+  bool evict_copy(const Block* spare, WallMs now, Reap reap, Evict evict);
   /// Counts an eviction that compaction forced.
   void note_eviction() { ++evictions_; }
   /// Called when the index has a new table.
-  void restart() { policy_->forget(); }
-  /// Called when time goes back.
-  void reset() { tick_history_.clear(); }
+  void restart() {
+    policy_->forget();
+    copy_victims_.clear();
+  }
+  /// Called when the index was emptied, and time may have gone back.
+  void reset() {
+    tick_history_.clear();
+    copies_.reset();
+  }
   [[nodiscard]] std::size_t bytes() const { return policy_->bytes(); }
   [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
 
@@ -128,8 +140,8 @@ class Evictor {
     block.note_use({.tick = tick_after_read(block), .read = true});
     if (options_.eviction != Eviction::s3fifo) count_tick();
   }
-  template <typename Reap>
-  std::size_t sample(const Block* spare, bool seeks_unread, WallMs now, Reap reap);
+  template <typename Reap, typename Meet>
+  std::size_t sample(const Block* spare, WallMs now, Reap reap, Meet meet);
   [[nodiscard]] bool has_many_unread() const;
   [[nodiscard]] bool goes_before(const Block& oldest, const Block* unread, WallMs now) const;
   [[nodiscard]] Index::Cell choose(MayGo which, const Block* spare, Sampling sampling, WallMs now);
@@ -139,22 +151,24 @@ class Evictor {
   const bool only_stamps_reads_;  // A read just copies the shard's tick to the entry.
   const std::uint8_t tick_step_;
   std::unique_ptr<EvictionPolicy> policy_;
-  std::shared_ptr<const Owners> owners_;
   // Moving average of the share of unread entries among those that the hand visits.
   std::uint32_t unread_share_ = whole_share;
   std::uint32_t protection_ = 0;  // Number of arriving values against which idle entries are protected.
+  Copies copies_;
   const ShardOptions& options_;
   const Index& index_;
   ExpiryHand& hand_;
   // Number of evictions until the hand looks for unread entries again.
   std::uint32_t unread_sampled_for_ = 0;
+  std::uint32_t copies_sampled_for_ = 0;  // The same for copies.
   std::uint64_t evictions_ = 0;
   TickHistory tick_history_;
+  Pool copy_victims_{Pool::Holds::copies};
 };
 
-/// Shows the policy a sample for the next few evictions. Returns the number of groups visited.
-template <typename Reap>
-[[gnu::noinline]] std::size_t Evictor::sample(const Block* spare, bool seeks_unread, WallMs now, Reap reap) {
+/// Calls `meet` with a sample for the next few evictions. Returns the number of groups visited.
+template <typename Reap, typename Meet>
+[[gnu::noinline]] std::size_t Evictor::sample(const Block* spare, WallMs now, Reap reap, Meet meet) {
   const std::size_t live = index_.size();
   const std::size_t victims = std::clamp<std::size_t>(live / victims_share, 1, Sample::victims_max);
   const std::size_t met = victims * (shares_keys() ? met_per_eviction_shared : met_per_eviction);
@@ -169,8 +183,7 @@ template <typename Reap>
   const std::size_t groups =
       hand_.sample(live <= limits::entries_exact ? live + 1 : met, spare, now, reap, found);
   unread_share_ = unread_share;
-  policy_->meet({{candidates.data(), count}, tick(), victims, seeks_unread});
-  unread_sampled_for_ = seeks_unread ? static_cast<std::uint32_t>(victims) : 0;
+  meet(Sample{{candidates.data(), count}, tick(), victims});
   return groups;
 }
 
@@ -189,7 +202,11 @@ bool Evictor::evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, 
   for (std::size_t groups = 0;; needs_sample = true) {
     if (needs_sample) {
       const std::size_t before = index_.size();
-      groups += sample(spare, seeks_unread, now, reap);
+      groups += sample(spare, now, reap, [&](Sample met) {
+        met.seeks_unread = seeks_unread;
+        policy_->meet(met);
+        unread_sampled_for_ = seeks_unread ? static_cast<std::uint32_t>(met.victims) : 0;
+      });
       if (index_.size() != before) return true;
     }
     const Sampling sampling = is_exact || groups >= round ? Sampling::ended : Sampling::continues;
@@ -201,6 +218,28 @@ bool Evictor::evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, 
     }
     if (groups >= groups_max) return false;
   }
+}
+
+template <typename Reap, typename Evict>
+[[gnu::noinline]] bool Evictor::evict_copy(const Block* spare, WallMs now, Reap reap, Evict evict) {
+  if (hand_.take_dead(now, reap)) return true;
+  // The search is not cut short, or an owned entry would go. It is long only if the copies are few and large.
+  for (std::size_t groups = 0; copies_sampled_for_ == 0 || copy_victims_.peek(spare) == nullptr;) {
+    if (groups >= 2 * index_.groups()) return false;
+    const std::size_t before = index_.size();
+    groups += sample(spare, now, reap, [&](const Sample& met) {
+      copy_victims_.keep_oldest(met);
+      copies_sampled_for_ = static_cast<std::uint32_t>(met.victims);
+    });
+    if (index_.size() != before) return true;
+  }
+  --copies_sampled_for_;
+  // A reader may have used the last candidate just now.
+  if (const Index::Cell cell = copy_victims_.take(spare); cell && copies_.correct(*cell.block())) {
+    evict(cell);
+    ++evictions_;
+  }
+  return true;
 }
 
 }  // namespace geolru::crdt

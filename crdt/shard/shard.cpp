@@ -17,14 +17,15 @@ constexpr std::size_t stubs_skipped_min = 128;
 }  // namespace
 
 Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve,
-             const ErasedTags& erased_tags)
+             const ErasedTags& erased_tags, CopyBudget& copy_budget)
     : epochs_{readers},
       arena_{arena},
       erased_tags_{erased_tags},
       options_{options},
       index_{arena.table_pages()},
       log_{options.ring_events, origins_, reserve},
-      ledger_{options_, origins_, log_.unsent(), reserve, arena} {}
+      ledger_{options_, origins_, log_.unsent(), reserve, arena},
+      evictor_{options_, index_, hand_, copy_budget} {}
 
 Shard::~Shard() {
   for (std::size_t group = 0; group < index_.groups(); ++group)
@@ -127,6 +128,7 @@ void Shard::retire(Block* block) {
   const std::size_t bytes = block->footprint();
   GEOLRU_CHECK(block_bytes_ >= bytes);
   block_bytes_ -= bytes;
+  evictor_.copies().mark(*block, false);
   epochs_.retire(block->as_retired(), Kind::block, bytes);
 }
 
@@ -177,10 +179,12 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   // Nothing fails from here on.
   note_came(write, arrival.streams);
   Use before = known.cell ? known.block()->use() : Use{};
-  before.read = before.read || (!arrival.is_from_afar && evictor_.owns(meta.hash));
+  const bool is_owned = evictor_.owns(meta.hash);
+  before.read = before.read || (!arrival.is_from_afar && is_owned);
   evictor_.note_demand(known.absence(), before.read || arrival.streams == Streams::writers ||
                                             arrival.provenance == Provenance::fetched);
   Block* const stored = put_block(write, known, std::move(block), before, arrival.streams);
+  if (evictor_.shares_keys()) evictor_.copies().mark(*stored, !is_owned);
   if (listener != nullptr) [[unlikely]]
     report_write(key, write, stored, replaced.get());
   return stored;
@@ -243,6 +247,7 @@ Block* Shard::revive(const LookupKey& key, const Known& known, BlockRef block, b
   const bool counts_as_read = evictor_.shares_keys() ? evictor_.owns(key.hash) : is_missed;
   Block* const stored =
       put_block(write, known, std::move(block), {.tick = 0, .read = counts_as_read}, arrival.streams);
+  evictor_.copies().mark(*stored, evictor_.shares_keys() && !counts_as_read);
   if (listener != nullptr) report_write(key, write, stored, nullptr);
   return stored;
 }

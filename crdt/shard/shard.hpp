@@ -41,7 +41,7 @@ class Shard {
  public:
   /// The shard allocates blocks in `arena`, and retires them to `readers`.
   Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Reserve& reserve,
-        const ErasedTags& erased_tags);
+        const ErasedTags& erased_tags, CopyBudget& copy_budget);
   ~Shard();
   Shard(const Shard&) = delete;
   Shard& operator=(const Shard&) = delete;
@@ -181,16 +181,17 @@ class Shard {
   /// What `evict` should free. It stops once it has freed both `bytes` and `entries`, or at any of the
   /// limits.
   struct Evicting {
-    const Block* spare = nullptr;  ///< This entry stays.
+    const Block* spare = nullptr;   ///< This entry stays.
+    std::size_t spared_weight = 0;  ///< Of the entry that the call spares in any shard, if that is a copy.
     MayGo which = MayGo::any;
     std::size_t bytes = 0;
     std::size_t entries = 1;
     std::size_t bytes_max = ~std::size_t{0};
     std::size_t count_max = 1;
-    std::size_t live_min = 1;  ///< A shard with fewer entries evicts nothing.
+    std::size_t live_min = 1;  ///< A shard with fewer entries evicts only surplus copies.
   };
-  /// Evicts entries. Prefers expired and cleared entries; otherwise the policy chooses among the entries that
-  /// `wanted.which` allows. Returns the number of evictions, in which dead entries that lay together count
+  /// Evicts entries. Prefers expired and cleared entries, and then copies beyond their budget. Otherwise the policy
+  /// chooses among the entries that `wanted.which` allows. Returns the number of evictions, in which dead entries that lay together count
   /// once.
   std::size_t evict(const Evicting& wanted, WallMs now);
   /// Examines about `looks` entries. Drops expired and cleared values, and forgets slots that are past
@@ -307,7 +308,7 @@ class Shard {
   Origins origins_;
   alignas(64) ChangeLog log_;
   alignas(64) StubLedger ledger_;
-  alignas(64) Evictor evictor_{options_, index_, hand_};
+  alignas(64) Evictor evictor_;
   DroppedTables dropped_;
   std::vector<Confirming> confirmed_;  // Indexed by cell number. Empty unless a resync is running.
   // Number of leading groups that this round of compaction has yet to examine.

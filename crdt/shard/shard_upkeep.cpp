@@ -41,10 +41,17 @@ std::optional<WallMs> Shard::reap(const Index::Cell& cell, const Block* spare, W
   const auto take_live = [&](const Index::Cell& cell) {
     make_stub(cell, cell.block()->use().read ? Absence::evicted : Absence::evicted_unread, batch);
   };
+  const auto evict_next = [&] {
+    const Copies& copies = evictor_.copies();
+    if (copies.exceed_budget(wanted.spared_weight) && wanted.which == MayGo::any) {
+      return copies.has_share(wanted.spared_weight, wanted.spare != nullptr) &&
+             evictor_.evict_copy(wanted.spare, now, take_dead, take_live);
+    }
+    return live() >= wanted.live_min &&
+           evictor_.evict_one(wanted.spare, wanted.which, now, take_dead, take_live);
+  };
   std::size_t count = 0;
-  while (count < wanted.count_max && live() >= wanted.live_min && !is_enough() &&
-         evictor_.evict_one(wanted.spare, wanted.which, now, take_dead, take_live))
-    ++count;
+  while (count < wanted.count_max && !is_enough() && evict_next()) ++count;
   ledger_.add(batch);
   return count;
 }
@@ -56,6 +63,7 @@ bool Shard::sweep(WallMs now, std::size_t looks) {
   hand_.note_tag_erases(erased_tags_.count());
   if (free_dropped(looks) != 0) return false;
   shrink_index();
+  evictor_.copies().review(now, looks);
   if (hand_.begins_round()) origins_.retire_idle_since(now - options_.retention);
   if (options_.is_past_retention(origins_.dropped_overrun(), now)) origins_.forget_dropped();
   StubBatch batch;
@@ -127,15 +135,18 @@ void Shard::move_leaving(Effort& left) {
   left.bytes -= std::min(left.bytes, moved);
 }
 
-/// Reallocates an entry's block, or evicts the entry if that fails. Returns the size of the old block.
+/// Reallocates an entry's block, or evicts the entry if that fails and the rule for owned entries allows it.
+/// Returns the size of the old block.
 std::size_t Shard::move(const Index::Cell& cell) {
   Block* const from = cell.block();
   const std::size_t bytes = from->footprint();
   if (Block* const moved = from->make_moved(arena_)) {
     index_.replace(cell, options_.place_of(*moved), moved);
     block_bytes_ += moved->footprint();
+    moved->set_copy(false);  // The copied mark is not counted yet.
+    evictor_.copies().mark(*moved, from->is_copy());
     retire(from);
-  } else {
+  } else if (!evictor_.copies().exceed_budget() || evictor_.copies().correct(*from)) {
     evictor_.note_eviction();
     make_stub(cell, Absence::evicted);
   }
@@ -207,12 +218,14 @@ std::string_view Shard::check() const {
   if (index_.is_clustered()) return "the spread of the index";
   std::vector<std::size_t> held(origins_.rows().size());
   std::size_t bytes = 0;
+  std::size_t copies = 0;
   bool is_sound = true;
   for (std::size_t group = 0; group < index_.groups(); ++group) {
     index_.visit_group(group, [&](const Index::Cell& cell) {
       const Block& block = *cell.block();
       ++held[block.origin()];
       bytes += block.footprint();
+      copies += evictor_.copies().weight_of(block);
       const Place place = options_.place_of(block);
       is_sound = is_sound && (!ledger_.table().locate(place).is_taken || ledger_.is_superseded(place)) &&
                  block.stamp() <= origins_[block.origin()].newest;
@@ -220,6 +233,7 @@ std::string_view Shard::check() const {
   }
   if (!is_sound) return "an entry that is a stub, too, or later than its origin's newest";
   if (bytes != block_bytes_) return "the bytes of blocks";
+  if (copies != evictor_.copies().weight()) return "the weight of copies";
   if (!dropped_.is_sound()) return "the bytes of tables that were dropped";
   if (const std::string_view wrong = ledger_.check(held); !wrong.empty()) return wrong;
   for (std::size_t i = 0; i < held.size(); ++i) {

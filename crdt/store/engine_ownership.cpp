@@ -44,22 +44,30 @@ bool EngineStore::has_spare_room(KeyHash hash) {
 
 void EngineStore::own(KeyHash hash, unsigned band) {
   const LockedKey locked{*this, lookup_key(hash)};
-  if (locked.known.cell) locked.shard.evictor().backdate(*locked.known.block(), band, UseOrder::bands);
+  if (!locked.known.cell) return;
+  Evictor& evictor = locked.shard.evictor();
+  evictor.backdate(*locked.known.block(), band, UseOrder::bands);
+  evictor.copies().correct(*locked.known.block());
 }
 
 bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots) {
   if (!shares_keys()) return true;
   return scan_some(at, slots, [](Shard& shard, const std::vector<Slot>& some) {
     for (const Slot& slot : some) {
-      if (slot.cell && !slot.cell.block()->use().read && shard.evictor().owns(slot.meta.hash))
-        shard.evictor().backdate(*slot.cell.block(), 0, 1);
+      if (!slot.cell || !shard.evictor().owns(slot.meta.hash)) continue;
+      shard.evictor().copies().mark(*slot.cell.block(), false);
+      if (!slot.cell.block()->use().read) shard.evictor().backdate(*slot.cell.block(), 0, 1);
     }
   });
 }
 
 void EngineStore::disown(KeyHash hash) {
   const LockedKey locked{*this, lookup_key(hash)};
-  if (const Block* block = locked.known.block()) block->note_use({.tick = block->use().tick, .read = false});
+  Block* const block = locked.known.block();
+  if (block == nullptr) return;
+  block->note_use({.tick = block->use().tick, .read = false});
+  locked.shard.evictor().copies().correct(*block);
+  locked.shard.evictor().copies().put_off_review();
 }
 
 }  // namespace geolru::crdt

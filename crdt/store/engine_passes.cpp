@@ -127,7 +127,9 @@ Applied EngineStore::restore(const Incoming& record, AdmittedHlc admitted, Saved
       apply(record, admitted, {.provenance = Provenance::restored, .is_missed = true}, wall);
   if (applied != Applied::stored) return applied;
   const LockedKey locked{*this, lookup_key(record.meta.hash, record.key)};
-  if (const Block* block = locked.known.block()) {
+  if (Block* const block = locked.known.block()) {
+    // The owners are not known yet. A copy is checked before it is evicted, so that mark is the safe one.
+    locked.shard.evictor().copies().mark(*block, true);
     // Ages count back from the first tick of a shard, so all later uses are more recent.
     const auto age = std::min(static_cast<std::uint32_t>(use.age / shards_.size()), ticks::age_max);
     block->note_use({.tick = (Evictor::first_tick - age) & ticks::mask, .read = use.was_read});

@@ -50,15 +50,15 @@ class EngineStore : public virtual StoreCore {
   /// that. Returns true when the walk is complete. Every value that stays in the store is appended once, or
   /// more often if it is used during the walk. Does not record a use.
   bool walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out);
-  /// Returns whether a value of this key would probably displace no entry that is owned or read here.
+  /// Returns whether a value of this key would probably displace only a surplus copy or an unread entry.
   [[nodiscard]] bool has_spare_room(KeyHash hash);
-  /// Protects a key's entry like an entry that was read, because this node has become an owner of the key. A
-  /// `band` above 0 (see UseOrder) moves the entry back in the order of use, to about that band.
+  /// Protects a key's entry like an entry that was read, because this node has become an owner of the key, or
+  /// holds it for one. It still counts as a copy unless this node owns it. A `band` above 0 (see UseOrder) moves the entry back in the order of use, to about that band.
   void own(KeyHash hash, unsigned band = 0);
   /// Protects, like `own`, the entries that this node owns among about `slots` slots, starting at `at`, and
   /// advances `at`. Returns true at the end of the store.
   [[nodiscard]] bool protect_owned(ScanPoint& at, std::size_t slots);
-  /// Puts a key's entry on probation until its next read, because another node has become its owner.
+  /// Makes a key's entry a copy, on probation until its next read, because another node has become its owner.
   void disown(KeyHash hash);
 
   // -- Scans and streams ------------------------------------------------------------------------------

@@ -58,6 +58,7 @@ StoreCore::Debt StoreCore::settle(Hold& shard, const Block* written, MayGo which
   Debt debt = shard.publish();
   debt.checks_compaction =
       written != nullptr && shard->is_check_due(written->footprint(), sizes_.check_interval);
+  if (written != nullptr) debt.spared_weight = shard->evictor().copies().weight_of(*written);
   const std::size_t bytes = written != nullptr ? written->footprint() : 0;
   if ((bytes >= overdrawing_bytes_min || overdraft_.bytes() != 0) && which == MayGo::any) [[unlikely]]
     spread_evictions(bytes, debt);
@@ -113,6 +114,7 @@ StoreCore::Debt StoreCore::settle(Hold& shard, const Block* written, MayGo which
 /// of entries that may be evicted.
 [[gnu::noinline]] bool StoreCore::evict_but(std::size_t preferred, const Block* spare, MayGo which,
                                             Debt& debt) {
+  if (spare == nullptr) debt.spared_weight = 0;
   if (std::exchange(debt.checks_compaction, false)) [[unlikely]]
     check_compaction();
   if (arena_->is_compacting()) [[unlikely]]
@@ -150,6 +152,7 @@ StoreCore::Debt StoreCore::settle(Hold& shard, const Block* written, MayGo which
     const std::size_t before = shard->bytes();
     const Slack excess = shard.excess(sizes_.slack);
     const Shard::Evicting wanted{.spare = spare,
+                                 .spared_weight = debt.spared_weight,
                                  .which = which,
                                  .bytes = excess.bytes,
                                  .entries = excess.entries,

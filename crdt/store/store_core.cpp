@@ -83,6 +83,7 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
     sizes_.slack = {.bytes = std::min(options.capacity_bytes / slack_share, slack_bytes_max),
                     .entries = std::min(options.capacity_entries / slack_share, evictions_per_hold)};
   }
+  copy_budget_ = std::make_unique<CopyBudget>(options.capacity_bytes, options.capacity_entries, count);
   const ShardOptions shard{.ring_events = events,
                            .stubs = stub_budget_for(options, count),
                            .retention = options.retention(),
@@ -91,7 +92,8 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
                            .hash_seed = options.hash_seed,
                            .placement = placement_};
   for (std::size_t i = 0; i < count; ++i) {
-    shards_.push_back(std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_));
+    shards_.push_back(
+        std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_, *copy_budget_));
     sizes_.empty += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
   }
   bytes_ = sizes_.empty;

@@ -28,6 +28,7 @@
 
 namespace geolru::crdt {
 
+class CopyBudget;
 class Shard;
 
 /// A key's place selects its shard, and no call but `check` holds the locks of two shards. Every write, local or
@@ -182,6 +183,7 @@ class StoreCore {
   Placement placement_;
   const Arena::Owned arena_;  // Declared early, because it must outlive the members whose blocks it holds.
   const std::unique_ptr<Reserve> reserve_;
+  std::unique_ptr<CopyBudget> copy_budget_;
   ErasedTags erased_tags_;
   std::vector<std::unique_ptr<Shard>> shards_;
   std::atomic<std::uint64_t> self_;  // An Origin. See `new_incarnation` for how it changes.

@@ -101,14 +101,17 @@ std::string_view StoreCore::check() {
   std::size_t bytes = sizes_.empty - shards_.size() * Index{}.bytes();
   std::size_t live = 0;
   std::size_t reserved = 0;
+  std::size_t copies = 0;
   for (const auto& shard : shards_) {
     locks.emplace_back(shard->mutex);
     if (const std::string_view wrong = shard->check(); !wrong.empty()) return wrong;
     bytes += shard->bytes();
     live += shard->live();
+    copies += shard->evictor().copies().weight();
     reserved += shard->stubs().loan() + shard->unsent().bytes();
   }
   if (reserved != reserve_->taken() || reserved > options_.reserve_bytes) return "the reserve";
+  if (copies != copy_budget_->total()) return "the total of copies";
   if (!arena_->is_consistent()) return "the arena";
   return bytes == bytes_ && live == live_ ? "" : "the totals of all shards";
 }

@@ -32,6 +32,7 @@ sim_sources = files(
   'regions.cpp',
   'report.cpp',
   'restore_checker.cpp',
+  'room_check.cpp',
   'swarm.cpp',
   'trace.cpp',
   'transcript.cpp',

@@ -17,6 +17,7 @@
 #include "demo/sim/cluster.hpp"
 #include "demo/sim/drain_check.hpp"
 #include "demo/sim/late_joiner.hpp"
+#include "demo/sim/room_check.hpp"
 
 namespace geolru::sim {
 
@@ -253,6 +254,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   if (options.recorder) options.recorder->watch(cluster.world());
   bool keeps_flapping = false;
   CallCheck calls;
+  RoomOutcome room;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -265,13 +267,15 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     if (faults.seed % 8 == 7 && faults.nodes > 1)
       outcome.transcript = check_late_joiner(faults, options.transcript);
     calls = check_calls(faults.seed, options.transcript);
+    if (faults.seed % 8 == 3) room = check_room(faults, options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
-  outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript;
+  outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript ^ room.transcript;
   outcome.tally = tally_of(cluster);
   outcome.tally.emplace_back("atomic calls checked", calls.atomic_calls);
+  outcome.tally.emplace_back("keys checked in regions with room", room.keys_checked);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }

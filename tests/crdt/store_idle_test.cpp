@@ -78,19 +78,12 @@ TEST_CASE("idle: a node that misses what it had read keeps its entries in a floo
   CHECK(full.held(used) >= before - 50);
 }
 
-TEST_CASE("idle: own writes that a neighbour keeps outlast idle entries while they are fresh", "[idle]") {
+TEST_CASE("idle: own writes that a neighbour keeps displace few idle entries", "[idle]") {
   Full full{Eviction::lru, 1, true};
   full.wait(5'000);
-  const Strings written = full.keys("written", 500, false);
-  for (const std::string& key : written) full.store.set(key, "v", hour, at(full.now));
-  CHECK(full.held(written) >= 490);
-
-  // Later they go first, or the region would hold every write twice.
-  full.wait(5'000);
-  const Strings kept = full.keys("old", room, true);
-  const long before = full.held(kept);
-  for (const std::string& key : full.keys("more", 300, true)) full.store.set(key, "v", hour, at(full.now));
-  CHECK(full.held(kept) >= before - 30);
+  for (const std::string& key : full.keys("written", 1'000, false))
+    full.store.set(key, "v", hour, at(full.now));
+  CHECK(full.held(full.keys("old", room, true)) >= room * 9 / 10);
 }
 
 }  // namespace

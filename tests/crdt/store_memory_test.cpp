@@ -129,7 +129,8 @@ TEST_CASE("memory: a sweep frees a cleared entry that an eviction had spared", "
   EpochDomain readers{{.of_kind = {[](Retired& block, void*) noexcept { Block::of(block).release(); }}}};
   Reserve reserve{0};
   const ErasedTags erased_tags{0};
-  Shard shard{{.retention = ttl}, readers, *arena, reserve, erased_tags};
+  CopyBudget copy_budget{0, 0, 1};
+  Shard shard{{.retention = ttl}, readers, *arena, reserve, erased_tags, copy_budget};
   const Write write = put_of("k", "v", hlc(0), self);
   const LookupKey key{write.meta.hash, Placement{0}.place_of(write.meta.hash), "k"};
   const Block* const spared = shard.put(write.meta, key, {}, BlockRef{Block::make("k", "v")}, {});

@@ -1,0 +1,49 @@
+#include "crdt/shard/copies.hpp"
+
+namespace geolru::crdt {
+namespace {
+
+/// A review begins when the owners have not changed, and no value was handed over, for this long.
+constexpr Ms review_after{2'000};
+
+}  // namespace
+
+[[gnu::noinline]] void Copies::flip(Block& block) {
+  const std::size_t weight = budget_.weight_of(block);
+  block.set_copy(!block.is_copy());
+  if (block.is_copy()) {
+    weight_ += weight;
+    budget_.add(weight);
+  } else {
+    weight_ -= weight;
+    budget_.subtract(weight);
+  }
+}
+
+bool Copies::correct(Block& block) {
+  mark(block, shares_keys() && !owns(options_.hash_of(block)));
+  return block.is_copy();
+}
+
+void Copies::review(WallMs now, std::size_t looks) {
+  if (review_ == Review::done || !shares_keys()) return;
+  if (std::exchange(review_, Review::due) == Review::put_off) {
+    review_at_ = now + review_after;
+    reviewed_ = {};
+  }
+  if (now < review_at_) return;
+  const std::size_t end = index_.home_of(reviewed_) + looks / Index::cells_of(1) + 1;
+  const PlaceRange range{reviewed_, index_.begin_of(std::min(end, index_.groups()))};
+  index_.visit_range(range, [&](const Index::Cell& cell) { correct(*cell.block()); });
+  reviewed_ = range.end;
+  if (reviewed_ == Place{}) review_ = Review::done;
+}
+
+bool Copies::has_share(std::size_t spared, bool is_spared_here) const {
+  const std::size_t own = weight_ - std::min(weight_, is_spared_here ? spared : 0);
+  const std::size_t all = budget_.total();
+  const std::size_t share = (all - std::min(all, spared)) / budget_.shards();
+  return own != 0 && own >= share - share / 4;
+}
+
+}  // namespace geolru::crdt

@@ -1,0 +1,103 @@
+// crdt/shard/copies.hpp – tells the entries that a node owns for its region from its copies of its neighbours' keys,
+// and counts the copies. CopyBudget is thread-safe, and Copies is guarded by its shard's lock.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "crdt/eviction/owners.hpp"
+#include "crdt/shard/shard_options.hpp"
+
+namespace geolru::crdt {
+
+/// The copies of all shards, and the part of the capacity up to which they may displace owned entries.
+class CopyBudget {
+ public:
+  static constexpr std::size_t capacity_parts = 6;
+
+  CopyBudget(std::size_t capacity_bytes, std::size_t capacity_entries, std::size_t shards)
+      : limit_{capacity_bytes / capacity_parts},
+        weight_min_{capacity_entries == 0 ? 0 : capacity_bytes / capacity_entries + 1},
+        shards_{shards} {}
+
+  /// Returns the entry's part of the capacity in bytes, or its part of the maximum number of entries if that is more.
+  [[nodiscard]] std::size_t weight_of(const Block& block) const {
+    return std::max(block.footprint() + index_bytes_per_entry, weight_min_);
+  }
+  void add(std::size_t weight) { total_.fetch_add(weight, std::memory_order_relaxed); }
+  void subtract(std::size_t weight) { total_.fetch_sub(weight, std::memory_order_relaxed); }
+  [[nodiscard]] std::size_t total() const { return total_.load(std::memory_order_relaxed); }
+  [[nodiscard]] std::size_t limit() const { return limit_; }
+  [[nodiscard]] std::size_t shards() const { return shards_; }
+
+ private:
+  static constexpr std::size_t index_bytes_per_entry = 14;
+
+  const std::size_t limit_, weight_min_, shards_;
+  alignas(64) std::atomic<std::size_t> total_{0};
+};
+
+/// Each entry is marked as owned or as a copy when it is stored, and the weights of the marked copies are counted
+/// exactly. The marks lag when the owners change. An entry that this node has gained is corrected before it could be
+/// evicted as a copy. An entry that it has given up stays marked as owned while the hand-over needs it, and a review
+/// of all entries corrects the rest once the hand-over has been quiet for a while.
+class Copies {
+ public:
+  Copies(const ShardOptions& options, const Index& index, CopyBudget& budget)
+      : budget_{budget}, options_{options}, index_{index} {}
+
+  /// Sets which nodes of the region own which keys. Null means that no neighbour shares the keys.
+  void set_owners(std::shared_ptr<const Owners> owners) {
+    owners_ = std::move(owners);
+    put_off_review();
+  }
+  [[nodiscard]] bool shares_keys() const { return owners_ != nullptr; }
+  /// Returns whether keys are shared and this node is an owner of the key.
+  [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
+
+  /// Marks an entry of the index as a copy or as owned. An entry that leaves the index must be marked as owned.
+  void mark(Block& block, bool is_copy) {
+    if (block.is_copy() != is_copy) [[unlikely]]
+      flip(block);
+  }
+  /// Marks an entry by the present owners. Returns whether it is a copy.
+  bool correct(Block& block);
+  /// Called when the owners change, and for each step of a hand-over.
+  void put_off_review() { review_ = Review::put_off; }
+  /// Called by each sweep. Corrects about `looks` entries, if a review is due.
+  void review(WallMs now, std::size_t looks);
+  /// Called when the index was emptied.
+  void reset() { budget_.subtract(std::exchange(weight_, 0)); }
+
+  /// Returns whether the node's copies exceed their budget, without one copy of the weight `spared`.
+  [[nodiscard]] bool exceed_budget(std::size_t spared = 0) const {
+    return shares_keys() && budget_.total() > budget_.limit() + spared;
+  }
+  /// Returns whether this shard has about its share of the copies, without one of the weight `spared`. If the
+  /// copies exceed their budget, that is true of at least one shard.
+  [[nodiscard]] bool has_share(std::size_t spared, bool is_spared_here) const;
+  [[nodiscard]] std::size_t weight() const { return weight_; }
+  /// Returns what the entry adds to `weight`.
+  [[nodiscard]] std::size_t weight_of(const Block& block) const {
+    return block.is_copy() ? budget_.weight_of(block) : 0;
+  }
+
+ private:
+  enum class Review : std::uint8_t { done, put_off, due };
+
+  void flip(Block& block);
+
+  std::shared_ptr<const Owners> owners_;
+  std::size_t weight_ = 0;
+  CopyBudget& budget_;
+  const ShardOptions& options_;
+  const Index& index_;
+  Review review_ = Review::done;
+  WallMs review_at_{};
+  Place reviewed_{};  // The review has corrected the entries before this place.
+};
+
+}  // namespace geolru::crdt
