@@ -74,6 +74,7 @@ crdt_tests = files(
   'crdt/store_drain_test.cpp',
   'crdt/store_idle_test.cpp',
   'crdt/store_atomic_test.cpp',
+  'crdt/store_listener_test.cpp',
   'crdt/store_load_test.cpp',
   'crdt/store_memory_test.cpp',
   'crdt/store_replication_test.cpp',

@@ -62,6 +62,11 @@ class Block {
   /// Whether the entry counts as a copy of a key that a neighbour owns. See Copies.
   [[nodiscard]] bool is_copy() const { return (kept_.provenance & copy_flag) != 0; }
   void set_copy(bool is_copy) { set_flag(copy_flag, is_copy); }
+  /// Whether the entry has a stale period, whose beginning the shard has not yet noticed.
+  [[nodiscard]] bool awaits_staleness() const { return (kept_.provenance & staleness_flag) != 0; }
+  void set_awaits_staleness(bool awaits) { set_flag(staleness_flag, awaits); }
+  /// Returns when the shard must next look at the entry.
+  [[nodiscard]] WallMs due() const { return awaits_staleness() ? fresh_until() : expires(); }
   [[nodiscard]] CoarseMs arrived_after() const { return CoarseMs::from_code(kept_.arrived_after); }
   /// Also resets the flags above.
   void set_provenance(Provenance provenance, CoarseMs after) {
@@ -145,7 +150,8 @@ class Block {
   static constexpr std::size_t header_bytes = 34;
   static constexpr unsigned home_bits = 6;  // log2 of addresses
   // The parts of `Kept::provenance`.
-  static constexpr std::uint8_t provenance_mask = 0x1f, copy_flag = 0x40, queued_flag = 0x80;
+  static constexpr std::uint8_t provenance_mask = 0x1f, staleness_flag = 0x20, copy_flag = 0x40,
+                                queued_flag = 0x80;
 
   void set_flag(std::uint8_t flag, bool is_set) {
     kept_.provenance = static_cast<std::uint8_t>(is_set ? kept_.provenance | flag : kept_.provenance & ~flag);

@@ -12,12 +12,13 @@ namespace geolru::crdt {
 
 /// One change. Its views and pointers are valid only during `ChangeListener::on_change`.
 struct Change {
-  enum class Kind : std::uint8_t { set, erased, expired, evicted, cleared };
+  /// `many` stands for more changes than are worth reporting one by one: any entry may have changed.
+  enum class Kind : std::uint8_t { set, erased, expired, evicted, cleared, many };
 
   Kind kind = Kind::set;
   bool is_local = false;  ///< This node made the write, or removed the entry on its own.
   KeyHash hash{};
-  /// Unset for a clear, and for a peer's record without a value whose key was not held here.
+  /// Unset for `cleared` and `many`, and for a peer's record without a value whose key was not held here.
   std::optional<std::string_view> key = std::nullopt;
   const Block* value = nullptr;  ///< The new entry of a `set`, if this node stored one.
 };

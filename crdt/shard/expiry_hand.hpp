@@ -13,12 +13,12 @@
 
 namespace geolru::crdt {
 
-/// An entry is dead if it is expired, cleared or erased by a tag. The hand keeps a time before which no entry is
-/// dead, so that it searches only when that may pay. It computes the next such time during each pass, from the
+/// An entry is dead if it is expired, cleared or erased by a tag. The hand keeps a time before which no entry dies or
+/// turns stale, so that it searches only when that may pay. It computes the next such time during each pass, from the
 /// entries that it meets and those that are added meanwhile.
 ///
 /// The hand removes nothing itself. It calls `reap(cell)`, which either removes a dead entry and returns nullopt,
-/// or returns the time from which the entry may be dead.
+/// or returns the time from which the entry may be dead or stale.
 class ExpiryHand {
  public:
   explicit ExpiryHand(const Index& index) : index_{index} {}
@@ -84,7 +84,7 @@ class ExpiryHand {
       if (i + blocks_ahead < gathered.entries) prefetch_block(i + blocks_ahead);
       if (may_be_dead && take_if_dead(cells[i], reap)) continue;
       const Block* const block = cells[i].block();
-      due = std::min(due, may_be_dead && block == spare ? now : block->expires());
+      due = std::min(due, may_be_dead && block == spare ? now : block->due());
       found(Candidate{cells[i], block, block->use()});
     }
     met_due_ = std::min(met_due_, due);

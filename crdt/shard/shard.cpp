@@ -146,10 +146,16 @@ void Shard::drop_entry(const Index::Cell& cell, Place place) {
   retire(block);
 }
 
+/// Returns whether a listener has heard that the entry is gone: by a clear, or when the entry turned stale.
+bool Shard::was_reported_gone(const Block& entry) const {
+  return meta_of(entry, {}).version() <= cleared_ ||
+         (!entry.awaits_staleness() && entry.fresh_until() < entry.expires());
+}
+
 /// Drops an entry that no write replaces. `why` is the absence that its stub has, or would have.
 void Shard::remove_entry(const Index::Cell& cell, Place place, Absence why) {
-  // The clear was reported for all its entries. This is checked first, because a retired block has no origin.
-  const bool is_reported = listener != nullptr && meta_of(*cell.block(), {}).version() > cleared_;
+  // This is checked first, because a retired block has no origin and no flags.
+  const bool is_reported = listener != nullptr && !was_reported_gone(*cell.block());
   const BlockRef removed = BlockRef::share(is_reported ? cell.block() : nullptr);
   drop_entry(cell, place);
   if (removed) [[unlikely]]
@@ -219,7 +225,9 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
   evictor_.note_write(*put, write.place, before, static_cast<bool>(known.cell));
   log_.push(write.place, write.stamp, *put, who);
   block_bytes_ += put->footprint();
-  hand_.note_due(put->expires());
+  if (put->has_attributes()) [[unlikely]]
+    put->set_awaits_staleness(put->fresh_until() < put->expires());
+  hand_.note_due(put->due());
   origins_.hold(put->origin());
   if (known.cell) {
     Block* const old = known.block();
@@ -312,7 +320,8 @@ void Shard::withhold_up_to(Hlc as_of) {
 [[gnu::noinline]] void Shard::report_write(const LookupKey& key, const Stub& write, const Block* stored,
                                            const Block* replaced) const {
   const Meta meta = meta_of(write);
-  if (key.hash == clear_hash || is_tag_erase(meta) || meta.version() <= cleared_) return;
+  if (key.hash == clear_hash || is_tag_erase(meta) || meta.version() <= cleared_ || withholds(meta.as_of))
+    return;
   Change change{.is_local = is_own_write(write.provenance), .hash = key.hash};
   if (const Block* const named = stored != nullptr ? stored : replaced) {
     change.key = named->key();
@@ -331,9 +340,9 @@ void Shard::withhold_up_to(Hlc as_of) {
   listener->on_change(change);
 }
 
-/// Reports an entry that has just left the index without a write. `why` is the absence of its stub.
+/// Reports an entry that has just turned stale, or left the index without a write. `why` is the absence of its stub.
 [[gnu::noinline]] void Shard::report_removal(const Block& block, Absence why) const {
-  if (block.is_absent()) return;
+  if (block.is_absent() || withholds(block.as_of())) return;
   const Change::Kind kind = is_tag_erased(block, block.as_of()) ? Change::Kind::erased
                             : why == Absence::never_came        ? Change::Kind::expired
                                                                 : Change::Kind::evicted;

@@ -131,6 +131,7 @@ class Shard {
   [[nodiscard]] Version cleared() const { return cleared_; }
   /// See `EngineStore::withhold_up_to`.
   void withhold_up_to(Hlc as_of);
+  [[nodiscard]] Hlc withheld_up_to() const { return withheld_up_to_; }
   [[nodiscard]] bool withholds(Hlc as_of) const { return as_of <= withheld_up_to_; }
 
   // -- One key ---------------------------------------------------------------------------------------
@@ -286,6 +287,7 @@ class Shard {
   void retire(Block* block);
   void drop_entry(const Index::Cell& cell, Place place);
   void remove_entry(const Index::Cell& cell, Place place, Absence why);
+  [[nodiscard]] bool was_reported_gone(const Block& entry) const;
   void report_write(const LookupKey& key, const Stub& write, const Block* stored,
                     const Block* replaced) const;
   void report_removal(const Block& block, Absence why) const;

@@ -15,10 +15,17 @@ constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 
 }  // namespace
 
-/// Called for each entry that the hand meets; see ExpiryHand. `spare` stays even if it is dead.
+/// Called for each entry that the hand meets; see ExpiryHand. `spare` stays even if it is dead. An entry that has
+/// turned stale stays too, but reads miss it, so it is reported as expired.
 std::optional<WallMs> Shard::reap(const Index::Cell& cell, const Block* spare, WallMs now, StubBatch& batch) {
-  const Block& block = *cell.block();
-  if (is_valid(block, now)) return block.expires();
+  Block& block = *cell.block();
+  if (is_valid(block, now)) {
+    if (block.due() <= now) {
+      block.set_awaits_staleness(false);
+      if (listener != nullptr) report_removal(block, Absence::never_came);
+    }
+    return block.due();
+  }
   if (&block == spare) return now;
   if (!options_.is_past_retention(block.stamp(), now)) {
     make_stub(cell, is_tag_erased(block, block.as_of()) ? Absence::tag_erased : Absence::never_came, batch);

@@ -7,6 +7,24 @@
 #include "crdt/store/store_hold.hpp"
 
 namespace geolru::crdt {
+namespace {
+
+/// When withheld values are released, a store of up to this many entries reports each.
+constexpr std::size_t released_reported_max = 16'384;
+
+/// Reports the entries that reads hit, and that were withheld while the limit was `before`.
+void report_released(const Shard& shard, Hlc before, WallMs now) {
+  for (std::size_t group = 0; group < shard.index().groups(); ++group) {
+    shard.index().visit_group(group, [&](const Index::Cell& cell) {
+      const Block& block = *cell.block();
+      if (block.as_of() <= before && shard.is_hit(block, now))
+        shard.listener->on_change(
+            {.hash = shard.options().hash_of(block), .key = block.key(), .value = &block});
+    });
+  }
+}
+
+}  // namespace
 
 Scan EngineStore::begin_scan(ScanFilter filter, const Visited& visited) {
   Scan scan{.filter = std::move(filter)};
@@ -138,7 +156,16 @@ Applied EngineStore::restore(const Incoming& record, AdmittedHlc admitted, Saved
 }
 
 void EngineStore::withhold_up_to(Hlc as_of) {
-  each_shard([&](Shard& shard) { shard.withhold_up_to(as_of); });
+  const bool is_small = live_.load(std::memory_order_relaxed) <= released_reported_max;
+  bool is_unreported = false;
+  each_shard([&](Shard& shard) {
+    const Hlc before = shard.withheld_up_to();
+    shard.withhold_up_to(as_of);
+    if (shard.listener == nullptr || as_of == before) return;
+    if (as_of < before && is_small) return report_released(shard, before, clock_.last().ms());
+    is_unreported = true;
+  });
+  if (is_unreported) report({.kind = Change::Kind::many});
 }
 
 bool EngineStore::drop_withheld(ScanPoint& at, std::size_t slots) {

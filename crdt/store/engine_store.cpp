@@ -272,7 +272,7 @@ void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
     shard->free_dropped(limits::slots_per_turn_max / shards_.size());
   }
   erased_tags_.reset();
-  report_cleared(true);
+  report({.kind = Change::Kind::cleared});  // Not local: no call of the application knows of it.
   {
     const Lock adopting{adopted_mutex_};
     adopted_gc_horizons_.clear();

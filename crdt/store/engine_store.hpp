@@ -158,7 +158,7 @@ class EngineStore : public virtual StoreCore {
   /// Like `apply`, for a record of a snapshot. Its value takes its former place in the order of use.
   Applied restore(const Incoming& record, AdmittedHlc admitted, SavedUse use, WallMs wall);
   /// Keeps the values with a version at or below `as_of`, but neither serves, sends nor confirms them. Zero
-  /// releases them.
+  /// releases them. The listener hears of the values that appear.
   void withhold_up_to(Hlc as_of);
   /// Turns the withheld values among about `slots` slots into stubs, starting at `at`, and advances `at`.
   /// Returns true at the end of the store.

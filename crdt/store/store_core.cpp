@@ -124,12 +124,11 @@ void StoreCore::spread_clear(Version version, bool is_local) {
     const Hold shard{*this, i};
     is_new = shard->clear(version) || is_new;
   }
-  if (is_new) report_cleared(is_local);
+  if (is_new) report({.kind = Change::Kind::cleared, .is_local = is_local});
 }
 
-void StoreCore::report_cleared(bool is_local) const {
-  if (ChangeListener* const listener = listener_.load(std::memory_order_acquire))
-    listener->on_change({.kind = Change::Kind::cleared, .is_local = is_local});
+void StoreCore::report(const Change& change) const {
+  if (ChangeListener* const listener = listener_.load(std::memory_order_acquire)) listener->on_change(change);
 }
 
 void StoreCore::note_tag_erase(const Meta& erase) {

@@ -140,8 +140,8 @@ class StoreCore {
     Stamp stamp;
     MayGo may_go = MayGo::any;  ///< Which entries it may displace.
   };
-  template <typename Change>
-  bool commit(const LookupKey& key, Change change);
+  template <typename Put>
+  bool commit(const LookupKey& key, Put change);
   [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load,
                                     std::string_view attributes = {}) const;
   Stored put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance, Written& written);
@@ -160,7 +160,7 @@ class StoreCore {
   void trim_stubs(Shard& shard, std::size_t added = 1);
   void spread_clear(Version version, bool is_local);
   void note_tag_erase(const Meta& erase);
-  void report_cleared(bool is_local) const;
+  void report(const Change& change) const;
   [[nodiscard]] std::optional<Absence> why_no_space(const LookupKey& key, std::size_t bytes) const;
   /// How far below the capacity a batch of evictions may go, so that not every write has to evict.
   struct Slack {

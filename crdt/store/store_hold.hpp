@@ -93,8 +93,8 @@ inline bool StoreCore::has_work(const Debt& debt) const {
 /// The one write path. Locks the key's shard, and calls `change(shard)`, which puts one write and describes it, or
 /// returns nullopt if it has put none. Then trims the stubs and evicts, first under the same lock and then from other
 /// shards. Returns whether there was a write.
-template <typename Change>
-bool StoreCore::commit(const LookupKey& key, Change change) {
+template <typename Put>
+bool StoreCore::commit(const LookupKey& key, Put change) {
   std::optional<Stored> stored;
   Debt debt;
   {

@@ -80,6 +80,7 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   leases_ = std::make_unique<LeaseChecker>(*world_, *checker_, is_prompt(faults));
   entries_ = std::make_unique<EntryChecker>(*world_, *checker_);
   restores_ = std::make_unique<RestoreChecker>(*world_, *checker_);
+  mirrors_ = std::make_unique<MirrorChecker>(*world_, *checker_);
   transcript_ = std::make_unique<Transcript>(*world_, out);
   nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
   users_ = std::make_unique<MixedLoad>(*world_, faults, seeds.next());

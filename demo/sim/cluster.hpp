@@ -12,6 +12,7 @@
 #include "demo/sim/faults.hpp"
 #include "demo/sim/lease_checker.hpp"
 #include "demo/sim/load_checker.hpp"
+#include "demo/sim/mirror_checker.hpp"
 #include "demo/sim/mute_checker.hpp"
 #include "demo/sim/nemesis.hpp"
 #include "demo/sim/outlier_checker.hpp"
@@ -104,6 +105,7 @@ class Cluster {
   std::unique_ptr<LeaseChecker> leases_;
   std::unique_ptr<EntryChecker> entries_;
   std::unique_ptr<RestoreChecker> restores_;
+  std::unique_ptr<MirrorChecker> mirrors_;
   std::unique_ptr<Transcript> transcript_;
   std::unique_ptr<Nemesis> nemesis_;
   std::unique_ptr<MixedLoad> users_;

@@ -22,6 +22,7 @@ sim_sources = files(
   'lease_checker.cpp',
   'load_checker.cpp',
   'meter.cpp',
+  'mirror_checker.cpp',
   'mute_checker.cpp',
   'nemesis.cpp',
   'network.cpp',

@@ -19,6 +19,8 @@ Event::Kind event_kind_of(crdt::Change::Kind kind) {
       return Event::Kind::expired;
     case crdt::Change::Kind::evicted:
       return Event::Kind::evicted;
+    case crdt::Change::Kind::many:
+      return Event::Kind::overrun;
     case crdt::Change::Kind::cleared:
       break;
   }
@@ -69,7 +71,8 @@ void Watcher::start() {
 
 bool Watcher::selects(const crdt::Change& change) const {
   if (change.key) return change.key->starts_with(watch_.prefix);
-  return change.kind == crdt::Change::Kind::cleared || watch_.prefix.empty();
+  return change.kind == crdt::Change::Kind::cleared || change.kind == crdt::Change::Kind::many ||
+         watch_.prefix.empty();
 }
 
 void Watcher::post(const crdt::Change& change) noexcept {

@@ -22,12 +22,12 @@ struct Watch {
 /// A change on this node.
 struct Event {
   enum class Kind : std::uint8_t {
-    set,      ///< The key was written or loaded, or its value was fetched from another node.
+    set,      ///< The key was written or loaded, or its value was fetched or released from a snapshot.
     erased,   ///< The key was erased, by itself or by one of its tags.
-    expired,  ///< The expired entry was removed. That happens within a few seconds, not on the dot.
+    expired,  ///< The TTL has ended, even if a stale period follows. Reported within a few seconds.
     evicted,  ///< This node dropped the value, for lack of memory or in a resync. Others may still hold it.
     cleared,  ///< All older entries are gone. They get no events of their own.
-    overrun,  ///< The listener was too slow, and events were lost. Any entry may have changed.
+    overrun,  ///< Events were lost, or a large snapshot was confirmed. Any entry may have changed.
   };
   Kind kind = Kind::set;
 
@@ -39,7 +39,8 @@ struct Event {
   std::optional<Value> value = std::nullopt;
 
   /// True if the event began on this node: by a call of this cache, or by expiry or eviction here. False for
-  /// another node's write, and for each entry that `erase_tag` removed.
+  /// another node's write, for each entry that `erase_tag` removed, for the values of a snapshot, and for the
+  /// `cleared` of a node that empties itself after a wrong clock.
   bool local = false;
 
   /// False for `cleared` and `overrun`. Also false for another node's write that carries no value, such as an
