@@ -62,8 +62,11 @@ StoreCore::Debt StoreCore::settle(Hold& shard, const Block* written, MayGo which
   const std::size_t bytes = written != nullptr ? written->footprint() : 0;
   if ((bytes >= overdrawing_bytes_min || overdraft_.bytes() != 0) && which == MayGo::any) [[unlikely]]
     spread_evictions(bytes, debt);
-  if (over_capacity()) [[unlikely]]
+  if (over_capacity()) [[unlikely]] {
     evict_from(shard, written, which, debt);
+  } else {
+    shard.set_final();
+  }
   return debt;
 }
 

@@ -36,7 +36,7 @@ class StoreCore::Hold {
         bytes_{shard_.bytes()},
         live_{shard_.live()} {}
   ~Hold() {
-    publish();
+    if (!is_final_) publish();
     lock_.unlock();
     store_.epochs_.reclaim();
   }
@@ -58,6 +58,8 @@ class StoreCore::Hold {
     if (live != 0) store_.live_.fetch_add(live, std::memory_order_relaxed);
     return {.bytes = debt_min + (static_cast<std::ptrdiff_t>(bytes) > 0 ? 2 * bytes : 0)};
   }
+  /// Promises that the shard has not changed since the last `publish`, and will not change under this lock.
+  void set_final() { is_final_ = true; }
   /// Whether all shards together, with the changes made under this lock, exceed the capacity.
   [[nodiscard]] bool over_capacity() const { return store_.exceeds_capacity(all_live(), all_bytes()); }
   /// Returns how much must be freed so that the store is `slack` below its capacity.
@@ -83,6 +85,7 @@ class StoreCore::Hold {
   std::unique_lock<AdaptiveMutex> lock_;
   std::size_t bytes_;  // The shard's totals at the last `publish`.
   std::size_t live_;
+  bool is_final_ = false;
 };
 
 /// Returns whether a call must evict or help with compaction after it has released the shard.
