@@ -102,6 +102,7 @@ crdt_threads_tests = files(
   'crdt/memory/thread_number_test.cpp',
   'crdt/store_batching_test.cpp',
   'crdt/store_threads_test.cpp',
+  'crdt/store_update_threads_test.cpp',
 )
 
 wire_tests = files(

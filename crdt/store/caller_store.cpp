@@ -5,6 +5,21 @@
 #include "crdt/store/store_read.hpp"
 
 namespace geolru::crdt {
+namespace {
+
+/// Sets a flag for this object's lifetime.
+class Raised {
+ public:
+  explicit Raised(std::atomic<bool>& flag) : flag_{flag} { flag_.store(true, std::memory_order_relaxed); }
+  ~Raised() { flag_.store(false, std::memory_order_release); }
+  Raised(const Raised&) = delete;
+  Raised& operator=(const Raised&) = delete;
+
+ private:
+  std::atomic<bool>& flag_;
+};
+
+}  // namespace
 
 BlockRef CallerStore::get(std::string_view key, WallMs wall) {
   const EpochDomain::Guard reading = begin_reading();
@@ -63,10 +78,13 @@ std::optional<Written> CallerStore::set_if(const Expected& expected, std::string
                                            const EntryOptions& entry) {
   const EntryPlan plan{entry, Ms::zero(), ttl, options_.max_ttl};
   Draft prepared = draft(key, value, false, plan.attributes());
-  // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
-  // or it would outlive the entry that it was computed from.
-  const Lock clearing{clear_mutex_};
-  const Written written = write(std::move(prepared), false, plan.ttl(), wall, &expected);
+  // A failed attempt leaves the draft as it was.
+  const auto attempt = [&] { return write(std::move(prepared), false, plan.ttl(), wall, &expected); };
+  Written written = attempt();
+  if (written.stamp.hlc.is_zero()) {
+    const Lock clearing{clear_mutex_};  // The attempt may have failed only because a clear was under way.
+    written = attempt();
+  }
   return written.stamp.hlc.is_zero() ? std::nullopt : std::optional{written};
 }
 
@@ -78,6 +96,7 @@ Written CallerStore::erase(std::string_view key, KeyHash key_hash, WallMs wall) 
 
 Written CallerStore::clear(WallMs wall) {
   const Lock clearing{clear_mutex_};
+  const Raised under_way{is_clearing_};
   const Written written = write({lookup_key(clear_hash), {}}, true, options_.max_ttl, wall);
   spread_clear({written.stamp.hlc, written.stamp.origin}, true);
   return written;
@@ -86,6 +105,7 @@ Written CallerStore::clear(WallMs wall) {
 Written CallerStore::erase_tag(Tag erased, WallMs wall) {
   erased_tags_.prepare(erased);
   const Lock clearing{clear_mutex_};
+  const Raised under_way{is_clearing_};
   return write({lookup_key(tag_hash(erased)), {}}, true, options_.max_ttl, wall);
 }
 
@@ -117,6 +137,9 @@ Written CallerStore::write(Draft&& draft, bool deletes, Ms ttl, WallMs wall, con
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     const Stamp stamp{clock_.tick(wall), self()};
     if (expected != nullptr) {
+      // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
+      // or it would outlive the entry that it was computed from. The clock orders the flag before the later tick.
+      if (is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
       const WallMs now = stamp.hlc.ms();
       const Block* const served = shard.served(shard.find_entry(key), key, now);
       if (served != expected->entry && (served != nullptr || !shard.was_evicted(key, *expected->entry, now)))

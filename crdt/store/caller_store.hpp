@@ -2,6 +2,7 @@
 // Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <optional>
 #include <string_view>
 #include <variant>
@@ -124,6 +125,9 @@ class CallerStore : public virtual StoreCore {
   void give_up(const Load& load);
   [[nodiscard]] bool lift_above_tags(Load::Begun& load, const Tags& tags);
   std::optional<Loaded> store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall);
+
+  std::atomic<bool> is_clearing_{
+      false};  // Set under `clear_mutex_`, while a clear or a tag erase is under way.
 };
 
 }  // namespace geolru::crdt
