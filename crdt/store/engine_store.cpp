@@ -2,6 +2,7 @@
 #include "crdt/store/engine_store.hpp"
 
 #include <algorithm>
+#include <compare>
 
 #include "crdt/store/store_hold.hpp"
 
@@ -23,6 +24,13 @@ Incoming as_incoming(const Meta& meta, const Block* block) {
 std::size_t bytes_of(const Incoming& in) {
   return (in.has_value ? in.key.size() + in.value.size() + in.attributes.size() : in.large_bytes) +
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
+}
+
+/// Returns whether a stub has overtaken its value. A full node that repairs a peer sends stubs, while the writer's
+/// stream may still carry the values. If keys are shared, the region may get no other copy.
+bool lacks_value(Shard& shard, const Known& known, WallMs now) {
+  return shard.evictor().shares_keys() && shard.may_revive(known, now) &&
+         known.absence() == Absence::never_came;
 }
 
 /// Ends a change that `commit` runs, without a write and with this result.
@@ -82,7 +90,9 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
     shard.loads.record_came(meta.hash, meta.version());
     if (is_outdated(rules)) return refuse(applied, Applied::outdated);
     const Known known = shard.find(key);
-    const bool wins = !known || compare(as_incoming(shard.meta_of(key, known), known.block()), in) < 0;
+    const std::weak_ordering order =
+        known ? compare(as_incoming(shard.meta_of(key, known), known.block()), in) : std::weak_ordering::less;
+    const bool wins = order < 0 || (order == 0 && block && lacks_value(shard, known, now));
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
     if (is_tag_erase(meta) && (wins || shard.meta_of(key, known).version() != meta.version()))
       note_tag_erase(meta);

@@ -84,6 +84,18 @@ TEST_CASE("copies: a node that owns more than it can hold gives a sixth to the c
   CHECK(member.held(copies) <= 101);
 }
 
+TEST_CASE("copies: an owner keeps a value whose stub has overtaken it", "[copies]") {
+  Member member{{.capacity_entries = 60, .shards = 1}};
+  const Strings owned = member.keys(1, true);
+  const Write write = put_of(owned[0], "v", hlc(1), other);
+  deliver(member.store, stub_of(write), at(1));
+  CHECK(deliver(member.store, write, at(1), {.unsafe_up_to = hlc(1)}) == Applied::unchanged);
+  CHECK(deliver(member.store, write, at(1)) == Applied::stored);
+  CHECK(deliver(member.store, write, at(1)) == Applied::unchanged);
+  CHECK(member.held(owned) == 1);
+  CHECK(member.store.check() == "");
+}
+
 TEST_CASE("copies: those that were read once go before those that were read again", "[copies]") {
   Member member{{.capacity_entries = 60, .shards = 1}};
   member.arrive(member.keys(30, true), 1);
