@@ -19,8 +19,7 @@ namespace geolru::crdt {
 
 /// A live entry that the node owns is evicted only while the node's copies are within their budget; see Copies.
 /// Beyond it, `evict_copy` chooses the victims: unread copies first, and then the least recently used. Within it,
-/// `evict_one` decides between the policy's oldest entry and its oldest unread one. Dead entries go before all live
-/// ones. Each entry records the tick of its last use, and whether it counts as read. An owned entry counts as read,
+/// `evict_one` decides between the policy's oldest entry and its oldest unread one. A short search for a dead entry precedes each choice. Each entry records the tick of its last use, and whether it counts as read. An owned entry counts as read,
 /// unless it came from another region. A fetched copy does so from its second read.
 ///
 /// Eviction is bound by cache misses, so it works in batches whose misses overlap: the hand samples entries for up

@@ -20,8 +20,7 @@
 
 namespace geolru::crdt {
 
-/// No call makes a write of its own. A key's version never goes back, unless its stub was forgotten, and then a GC
-/// horizon covers that stub. Records may therefore arrive in any order and any number of times. A pass over the
+/// No call makes a write of its own. A key's version never goes back, unless its stub was forgotten, which a GC horizon then covers, or `begin_from_nothing` emptied the store. Records may therefore arrive in any order and any number of times. A pass over the
 /// store holds each lock briefly, and meets every key that is there throughout, because a key's place never changes.
 class EngineStore : public virtual StoreCore {
  public:

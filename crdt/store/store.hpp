@@ -7,7 +7,7 @@
 
 namespace geolru::crdt {
 
-/// Only the owner of a store names this class. The library's parts hold its CallerStore, and the engine holds its
+/// The cache creates and owns this class. The library's parts hold its CallerStore, and the engine holds its
 /// EngineStore. Both faces share one StoreCore.
 class Store final : public CallerStore, public EngineStore {
  public:
