@@ -20,8 +20,9 @@ inline constexpr unsigned tag_bits = 40;
   return Tag{static_cast<std::uint64_t>(hash) & ((std::uint64_t{1} << tag_bits) - 1)};
 }
 
-/// A namespace is a tag that many entries carry for a long time, so that stores remember its erases apart from those
-/// of other tags. Its name has this prefix, and its tag lies in a reserved range, since peers see no names.
+/// A namespace is a tag that many entries carry for a long time, so that stores remember its erases apart
+/// from those of other tags. Its name has this prefix, and its tag lies in a reserved range, since peers see
+/// no names.
 inline constexpr std::string_view namespace_name_prefix = "geolru.ns:";
 inline constexpr unsigned namespace_bits = 28;
 inline constexpr std::uint64_t namespace_range = 0xe5d;
@@ -36,8 +37,8 @@ inline constexpr std::uint64_t namespace_range = 0xe5d;
   return static_cast<std::uint64_t>(tag) >> namespace_bits == namespace_range;
 }
 
-/// The server's databases 1 to 15 are namespaces too. Their tags are those of this prefix and their number, which
-/// lie outside the reserved range, so each store computes them.
+/// The server's databases 1 to 15 are namespaces too. Their tags are those of this prefix and their number,
+/// which lie outside the reserved range, so each store computes them.
 inline constexpr std::string_view database_name_prefix = "geolru:db";
 inline constexpr std::size_t database_tags = 15;
 

@@ -1,5 +1,6 @@
-// crdt/shard/copies.hpp – tells the entries that a node owns for its region from its copies of its neighbours' keys,
-// and counts the copies. CopyBudget is thread-safe, and Copies is guarded by its shard's lock.
+// crdt/shard/copies.hpp – tells the entries that a node owns for its region from its copies of its
+// neighbours' keys, and counts the copies. CopyBudget is thread-safe, and Copies is guarded by its shard's
+// lock.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +24,8 @@ class CopyBudget {
         weight_min_{capacity_entries == 0 ? 0 : capacity_bytes / capacity_entries + 1},
         shards_{shards} {}
 
-  /// Returns the entry's part of the capacity in bytes, or its part of the maximum number of entries if that is more.
+  /// Returns the entry's part of the capacity in bytes, or its part of the maximum number of entries if that
+  /// is more.
   [[nodiscard]] std::size_t weight_of(const Block& block) const {
     return std::max(block.footprint() + index_bytes_per_entry, weight_min_);
   }
@@ -40,10 +42,11 @@ class CopyBudget {
   alignas(64) std::atomic<std::size_t> total_{0};
 };
 
-/// Each entry is marked as owned or as a copy when it is stored, and the weights of the marked copies are counted
-/// exactly. The marks lag when the owners change. An entry that this node has gained is corrected before it could be
-/// evicted as a copy. An entry that it has given up stays marked as owned while the hand-over needs it, and a review
-/// of all entries corrects the rest once the hand-over has been quiet for a while.
+/// Each entry is marked as owned or as a copy when it is stored, and the weights of the marked copies are
+/// counted exactly. The marks lag when the owners change. An entry that this node has gained is corrected
+/// before it could be evicted as a copy. An entry that it has given up stays marked as owned while the
+/// hand-over needs it, and a review of all entries corrects the rest once the hand-over has been quiet for a
+/// while.
 class Copies {
  public:
   Copies(const ShardOptions& options, const Index& index, CopyBudget& budget)
@@ -58,7 +61,8 @@ class Copies {
   /// Returns whether keys are shared and this node is an owner of the key.
   [[nodiscard]] bool owns(KeyHash hash) const { return owners_ != nullptr && owners_->owns(hash); }
 
-  /// Marks an entry of the index as a copy or as owned. An entry that leaves the index must be marked as owned.
+  /// Marks an entry of the index as a copy or as owned. An entry that leaves the index must be marked as
+  /// owned.
   void mark(Block& block, bool is_copy) {
     if (block.is_copy() != is_copy) [[unlikely]]
       flip(block);

@@ -50,8 +50,9 @@ class TagMaxima {
   std::vector<Bucket> buckets_;
 };
 
-/// A tag's time may be too late, but is never too early. The times of namespaces are kept apart, so that a flood of
-/// erases of other tags does not reach them: each database has a word of its own, and the reserved range a table.
+/// A tag's time may be too late, but is never too early. The times of namespaces are kept apart, so that a
+/// flood of erases of other tags does not reach them: each database has a word of its own, and the reserved
+/// range a table.
 class ErasedTags {
  public:
   /// The size of the table depends on the store's capacity. Nothing is allocated before `prepare`.

@@ -69,8 +69,8 @@ Index::Cell Evictor::choose(MayGo which, const Block* spare, Sampling sampling, 
     if (unread == nullptr && (is_spared || which == MayGo::any)) break;
     if (!is_spared) return policy_->choose(MayGo::unread, spare, sampling);
     if (!shares_keys()) break;
-    // The unread entry is owned here, and should not shelter the copies behind it. But the other policies lose
-    // `oldest` as a candidate with each entry that they pass over.
+    // The unread entry is owned here, and should not shelter the copies behind it. But the other policies
+    // lose `oldest` as a candidate with each entry that they pass over.
     if (options_.eviction != Eviction::lru) break;
     static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
   }

@@ -1,5 +1,5 @@
-// crdt/shard/evictor.hpp – records how a shard's entries are used, and chooses which to evict. The rules are in
-// evictor.cpp. Guarded by the shard's lock, except for `note_read`.
+// crdt/shard/evictor.hpp – records how a shard's entries are used, and chooses which to evict. The rules are
+// in evictor.cpp. Guarded by the shard's lock, except for `note_read`.
 #pragma once
 
 #include <algorithm>
@@ -17,13 +17,15 @@
 
 namespace geolru::crdt {
 
-/// A live entry that the node owns is evicted only while the node's copies are within their budget; see Copies.
-/// Beyond it, `evict_copy` chooses the victims: unread copies first, and then the least recently used. Within it,
-/// `evict_one` decides between the policy's oldest entry and its oldest unread one. A short search for a dead entry precedes each choice. Each entry records the tick of its last use, and whether it counts as read. An owned entry counts as read,
-/// unless it came from another region. A fetched copy does so from its second read.
+/// A live entry that the node owns is evicted only while the node's copies are within their budget; see
+/// Copies. Beyond it, `evict_copy` chooses the victims: unread copies first, and then the least recently
+/// used. Within it, `evict_one` decides between the policy's oldest entry and its oldest unread one. A short
+/// search for a dead entry precedes each choice. Each entry records the tick of its last use, and whether it
+/// counts as read. An owned entry counts as read, unless it came from another region. A fetched copy does so
+/// from its second read.
 ///
-/// Eviction is bound by cache misses, so it works in batches whose misses overlap: the hand samples entries for up
-/// to 32 evictions at once, and the policy keeps the best victims among them.
+/// Eviction is bound by cache misses, so it works in batches whose misses overlap: the hand samples entries
+/// for up to 32 evictions at once, and the policy keeps the best victims among them.
 class Evictor {
  public:
   static constexpr std::uint32_t first_tick = 1;
@@ -80,7 +82,8 @@ class Evictor {
   [[nodiscard]] MayGo may_go_for(KeyHash arriving) const {
     return !shares_keys() ? MayGo::unread : owns(arriving) ? MayGo::any : MayGo::none;
   }
-  /// Returns whether eviction would take a surplus copy or an unread entry, judging by a sample of the entries near a place.
+  /// Returns whether eviction would take a surplus copy or an unread entry, judging by a sample of the
+  /// entries near a place.
   [[nodiscard]] bool has_entries_to_spare(Place near) const;
 
   // -- Victims ---------------------------------------------------------------------------------------
@@ -90,11 +93,12 @@ class Evictor {
     note_time(now);
     if (which != MayGo::none) policy_->prepare(which);
   }
-  /// Removes dead entries with `reap` (see ExpiryHand), or else calls `evict(cell)` for one live entry that `which`
-  /// allows and that is not `spare`. Returns false if no entry qualifies.
+  /// Removes dead entries with `reap` (see ExpiryHand), or else calls `evict(cell)` for one live entry that
+  /// `which` allows and that is not `spare`. Returns false if no entry qualifies.
   template <typename Reap, typename Evict>
   bool evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, Evict evict);
-  /// Like `evict_one`, but evicts only a copy. If the chosen entry turns out to be owned, corrects its mark instead.
+  /// Like `evict_one`, but evicts only a copy. If the chosen entry turns out to be owned, corrects its mark
+  /// instead.
   template <typename Reap, typename Evict>
   bool evict_copy(const Block* spare, WallMs now, Reap reap, Evict evict);
   /// Counts an eviction that compaction forced.

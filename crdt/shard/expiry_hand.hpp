@@ -1,5 +1,5 @@
-// crdt/shard/expiry_hand.hpp – passes over a shard's index, to find dead entries and to sample live ones. Guarded
-// by the shard's lock.
+// crdt/shard/expiry_hand.hpp – passes over a shard's index, to find dead entries and to sample live ones.
+// Guarded by the shard's lock.
 #pragma once
 
 #include <algorithm>
@@ -13,12 +13,12 @@
 
 namespace geolru::crdt {
 
-/// An entry is dead if it is expired, cleared or erased by a tag. The hand keeps a time before which no entry dies or
-/// turns stale, so that it searches only when that may pay. It computes the next such time during each pass, from the
-/// entries that it meets and those that are added meanwhile.
+/// An entry is dead if it is expired, cleared or erased by a tag. The hand keeps a time before which no entry
+/// dies or turns stale, so that it searches only when that may pay. It computes the next such time during
+/// each pass, from the entries that it meets and those that are added meanwhile.
 ///
-/// The hand removes nothing itself. It calls `reap(cell)`, which either removes a dead entry and returns nullopt,
-/// or returns the time from which the entry may be dead or stale.
+/// The hand removes nothing itself. It calls `reap(cell)`, which either removes a dead entry and returns
+/// nullopt, or returns the time from which the entry may be dead or stale.
 class ExpiryHand {
  public:
   explicit ExpiryHand(const Index& index) : index_{index} {}
@@ -44,7 +44,8 @@ class ExpiryHand {
   [[nodiscard]] bool begins_round() const { return round_ == 0; }
   [[nodiscard]] std::uint64_t expirations() const { return expirations_; }
 
-  /// Examines about `looks` entries, unless none can be dead. Returns true when that completes a round of sweeps.
+  /// Examines about `looks` entries, unless none can be dead. Returns true when that completes a round of
+  /// sweeps.
   template <typename Reap>
   bool sweep(std::size_t looks, WallMs now, Reap reap) {
     const std::size_t due = index_.groups() - std::min(round_, index_.groups());
@@ -54,8 +55,8 @@ class ExpiryHand {
     return groups == due;
   }
 
-  /// Advances until it has removed a dead entry, and returns whether it did. The search distance doubles after a
-  /// success and halves after a failure.
+  /// Advances until it has removed a dead entry, and returns whether it did. The search distance doubles
+  /// after a success and halves after a failure.
   template <typename Reap>
   bool take_dead(WallMs now, Reap reap) {
     if (now < due_) [[likely]]
@@ -70,8 +71,8 @@ class ExpiryHand {
     return false;
   }
 
-  /// Meets at least `wanted` entries, or all of them. Removes the dead ones, and calls `found(candidate)` for the
-  /// others. `reap` must keep `spare`. Returns the number of groups visited.
+  /// Meets at least `wanted` entries, or all of them. Removes the dead ones, and calls `found(candidate)` for
+  /// the others. `reap` must keep `spare`. Returns the number of groups visited.
   template <typename Reap, typename Found>
   std::size_t sample(std::size_t wanted, const Block* spare, WallMs now, Reap reap, Found found) {
     Scratch<Index::Cell, Sample::entries_max> cells;

@@ -8,8 +8,8 @@
 namespace geolru::crdt {
 namespace {
 
-/// A local cache needs the stubs of evicted entries only for `CallerStore::explain`. They cost more time than the
-/// evictions themselves, so only shards of up to this many entries keep them.
+/// A local cache needs the stubs of evicted entries only for `CallerStore::explain`. They cost more time than
+/// the evictions themselves, so only shards of up to this many entries keep them.
 constexpr std::size_t entries_explained_max = 1'024;
 /// A table of fewer stubs is in the processor's cache, so `find_entry` gains nothing by skipping it.
 constexpr std::size_t stubs_skipped_min = 128;
@@ -63,8 +63,9 @@ const Block* Shard::look_up_held(const Index::Probe& probe, Hlc cleared_at, Plac
   return block;
 }
 
-/// For readers without the lock. `EngineStore::begin_from_nothing` forgets the erased tags after the entries. A
-/// reader may have found its block before that and the empty table afterwards, so it looks the key up again.
+/// For readers without the lock. `EngineStore::begin_from_nothing` forgets the erased tags after the entries.
+/// A reader may have found its block before that and the empty table afterwards, so it looks the key up
+/// again.
 bool Shard::survives_tag_erases(const Block& block) const {
   if (is_tag_erased(block, block.as_of())) return false;
   if (!erased_tags_.was_reset()) return true;
@@ -274,8 +275,8 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence) {
   ledger_.add(batch);
 }
 
-/// Removes the entry, and stages its stub. The caller must call `StubLedger::add` before it looks up a key or trims
-/// the stubs.
+/// Removes the entry, and stages its stub. The caller must call `StubLedger::add` before it looks up a key or
+/// trims the stubs.
 void Shard::make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch) {
   const Block& block = *cell.block();
   const Place place = options_.place_of(block);
@@ -340,7 +341,8 @@ void Shard::withhold_up_to(Hlc as_of) {
   listener->on_change(change);
 }
 
-/// Reports an entry that has just turned stale, or left the index without a write. `why` is the absence of its stub.
+/// Reports an entry that has just turned stale, or left the index without a write. `why` is the absence of
+/// its stub.
 [[gnu::noinline]] void Shard::report_removal(const Block& block, Absence why) const {
   if (block.is_absent() || withholds(block.as_of())) return;
   const Change::Kind kind = is_tag_erased(block, block.as_of()) ? Change::Kind::erased

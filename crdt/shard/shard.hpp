@@ -1,5 +1,5 @@
-// crdt/shard/shard.hpp – one shard of the store. A "slot" is a key's entry or stub. The caller must hold `mutex`
-// for every call, unless the method's comment says otherwise.
+// crdt/shard/shard.hpp – one shard of the store. A "slot" is a key's entry or stub. The caller must hold
+// `mutex` for every call, unless the method's comment says otherwise.
 #pragma once
 
 #include <atomic>
@@ -32,11 +32,12 @@ struct Slot {
   [[nodiscard]] const Block* block() const { return cell ? cell.block() : nullptr; }
 };
 
-/// A key has an entry in the index, or a stub in the ledger, or neither. The exception is a stub that a write has
-/// superseded, which is erased before any entry leaves the index. Only the shard adds and removes entries: its parts
-/// name cells, and never know the shard. An entry that leaves before its retention ends is replaced by a newer write,
-/// a stub or a higher GC horizon, unless the cache is local. Every write gets an event in the change log. Readers
-/// take no lock, so blocks and tables are retired, not freed. A call that throws std::bad_alloc has changed nothing.
+/// A key has an entry in the index, or a stub in the ledger, or neither. The exception is a stub that a write
+/// has superseded, which is erased before any entry leaves the index. Only the shard adds and removes
+/// entries: its parts name cells, and never know the shard. An entry that leaves before its retention ends is
+/// replaced by a newer write, a stub or a higher GC horizon, unless the cache is local. Every write gets an
+/// event in the change log. Readers take no lock, so blocks and tables are retired, not freed. A call that
+/// throws std::bad_alloc has changed nothing.
 class Shard {
  public:
   /// The shard allocates blocks in `arena`, and retires them to `readers`.
@@ -96,8 +97,9 @@ class Shard {
   [[nodiscard]] bool is_tag_erased(const Block& block, Hlc as_of) const {
     return erased_tags_.is_prepared() && erased_tags_.covers(block.attributes(), as_of);
   }
-  /// Returns whether a write is in force at `now`: it is not expired, cleared or erased by a tag. Tags are checked
-  /// only if its `value` is given. This is the rule for callers with the lock, and `look_up_valid` for the others.
+  /// Returns whether a write is in force at `now`: it is not expired, cleared or erased by a tag. Tags are
+  /// checked only if its `value` is given. This is the rule for callers with the lock, and `look_up_valid`
+  /// for the others.
   [[nodiscard]] bool is_valid(const Meta& meta, const Block* value, WallMs now) const {
     return meta.expires() > now && meta.version() > cleared_ &&
            (value == nullptr || !is_tag_erased(*value, meta.as_of));
@@ -105,8 +107,8 @@ class Shard {
   [[nodiscard]] bool is_valid(const Block& entry, WallMs now) const {
     return is_valid(meta_of(entry, {}), &entry, now);
   }
-  /// Returns whether there is a value that is valid and not withheld. Only such a value may be sent to peers. It may
-  /// still be stale or known to be absent.
+  /// Returns whether there is a value that is valid and not withheld. Only such a value may be sent to peers.
+  /// It may still be stale or known to be absent.
   [[nodiscard]] bool serves(const Meta& meta, const Block* value, WallMs now) const {
     return value != nullptr && is_valid(meta, value, now) && !withholds(meta.as_of);
   }
@@ -191,9 +193,9 @@ class Shard {
     std::size_t count_max = 1;
     std::size_t live_min = 1;  ///< A shard with fewer entries evicts only surplus copies.
   };
-  /// Evicts entries. Prefers expired and cleared entries, and then copies beyond their budget. Otherwise the policy
-  /// chooses among the entries that `wanted.which` allows. Returns the number of evictions, in which dead entries that lay together count
-  /// once.
+  /// Evicts entries. Prefers expired and cleared entries, and then copies beyond their budget. Otherwise the
+  /// policy chooses among the entries that `wanted.which` allows. Returns the number of evictions, in which
+  /// dead entries that lay together count once.
   std::size_t evict(const Evicting& wanted, WallMs now);
   /// Examines about `looks` entries. Drops expired and cleared values, and forgets slots that are past
   /// retention. Returns true when it completes a pass over the shard.
@@ -242,7 +244,8 @@ class Shard {
     return index_.bytes() + evictor_.bytes() + block_bytes_ + ledger_.bytes_within_capacity() +
            dropped_.bytes();
   }
-  /// Estimates how many bytes more than an empty shard this shard would use if all entries except `spare` were evicted.
+  /// Estimates how many bytes more than an empty shard this shard would use if all entries except `spare`
+  /// were evicted.
   [[nodiscard]] std::size_t bytes_without_values(const Block* spare, WallMs now) const {
     return ledger_.bytes_after(live() - (spare != nullptr ? 1 : 0), now) + evictor_.bytes() + index_.bytes() -
            Index{}.bytes();
@@ -260,8 +263,9 @@ class Shard {
   [[nodiscard]] std::string_view check() const;
 
  private:
-  /// Returns the entry of `key`, unless it is expired, cleared or withheld. A write with exactly the time of a clear
-  /// counts as cleared here. The tie is broken by origin, and origins can be read only under the lock.
+  /// Returns the entry of `key`, unless it is expired, cleared or withheld. A write with exactly the time of
+  /// a clear counts as cleared here. The tie is broken by origin, and origins can be read only under the
+  /// lock.
   [[nodiscard, gnu::always_inline]] static const Block* look_up_valid(const Index::Probe& probe,
                                                                       Hlc cleared_at, Place place,
                                                                       std::string_view key, WallMs now) {

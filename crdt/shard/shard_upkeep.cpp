@@ -1,5 +1,5 @@
-// crdt/shard/shard_upkeep.cpp – the work on a shard that concerns no single key: eviction, sweeps, rebuilds of the
-// index, compaction, new incarnations and checks.
+// crdt/shard/shard_upkeep.cpp – the work on a shard that concerns no single key: eviction, sweeps, rebuilds
+// of the index, compaction, new incarnations and checks.
 #include <algorithm>
 #include <new>
 #include <utility>
@@ -15,8 +15,8 @@ constexpr Shard::Effort effort_per_hold{.groups = 512, .bytes = 64 * 1024};
 
 }  // namespace
 
-/// Called for each entry that the hand meets; see ExpiryHand. `spare` stays even if it is dead. An entry that has
-/// turned stale stays too, but reads miss it, so it is reported as expired.
+/// Called for each entry that the hand meets; see ExpiryHand. `spare` stays even if it is dead. An entry that
+/// has turned stale stays too, but reads miss it, so it is reported as expired.
 std::optional<WallMs> Shard::reap(const Index::Cell& cell, const Block* spare, WallMs now, StubBatch& batch) {
   Block& block = *cell.block();
   if (is_valid(block, now)) {

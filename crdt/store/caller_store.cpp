@@ -129,16 +129,17 @@ BlockRef StoreCore::make_block(const LookupKey& key, std::string_view value, boo
   return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
 }
 
-/// If the draft has no block and `deletes` is false, the value was too large, and the write becomes a stub. If the
-/// key does not have the `expected` entry, nothing is written, and the result has a zero stamp.
+/// If the draft has no block and `deletes` is false, the value was too large, and the write becomes a stub.
+/// If the key does not have the `expected` entry, nothing is written, and the result has a zero stamp.
 Written CallerStore::write(Draft&& draft, bool deletes, Ms ttl, WallMs wall, const Expected* expected) {
   const LookupKey& key = draft.key;
   Written written;
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     const Stamp stamp{clock_.tick(wall), self()};
     if (expected != nullptr) {
-      // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
-      // or it would outlive the entry that it was computed from. The clock orders the flag before the later tick.
+      // A clear or tag erase of this node is stamped before it takes effect. This write must not come in
+      // between, or it would outlive the entry that it was computed from. The clock orders the flag before
+      // the later tick.
       if (is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
       const WallMs now = stamp.hlc.ms();
       const Block* const served = shard.served(shard.find_entry(key), key, now);

@@ -26,8 +26,8 @@ std::size_t bytes_of(const Incoming& in) {
          Block::stamp_bytes(in.meta.as_of != in.meta.stamp.hlc);
 }
 
-/// Returns whether a stub has overtaken its value. A full node that repairs a peer sends stubs, while the writer's
-/// stream may still carry the values. If keys are shared, the region may get no other copy.
+/// Returns whether a stub has overtaken its value. A full node that repairs a peer sends stubs, while the
+/// writer's stream may still carry the values. If keys are shared, the region may get no other copy.
 bool lacks_value(Shard& shard, const Known& known, WallMs now) {
   return shard.evictor().shares_keys() && shard.may_revive(known, now) &&
          known.absence() == Absence::never_came;

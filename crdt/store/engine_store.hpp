@@ -20,8 +20,10 @@
 
 namespace geolru::crdt {
 
-/// No call makes a write of its own. A key's version never goes back, unless its stub was forgotten, which a GC horizon then covers, or `begin_from_nothing` emptied the store. Records may therefore arrive in any order and any number of times. A pass over the
-/// store holds each lock briefly, and meets every key that is there throughout, because a key's place never changes.
+/// No call makes a write of its own. A key's version never goes back, unless its stub was forgotten, which a
+/// GC horizon then covers, or `begin_from_nothing` emptied the store. Records may therefore arrive in any
+/// order and any number of times. A pass over the store holds each lock briefly, and meets every key that is
+/// there throughout, because a key's place never changes.
 class EngineStore : public virtual StoreCore {
  public:
   // -- Single records ---------------------------------------------------------------------------------
@@ -52,7 +54,8 @@ class EngineStore : public virtual StoreCore {
   /// Returns whether a value of this key would probably displace only a surplus copy or an unread entry.
   [[nodiscard]] bool has_spare_room(KeyHash hash);
   /// Protects a key's entry like an entry that was read, because this node has become an owner of the key, or
-  /// holds it for one. It still counts as a copy unless this node owns it. A `band` above 0 (see UseOrder) moves the entry back in the order of use, to about that band.
+  /// holds it for one. It still counts as a copy unless this node owns it. A `band` above 0 (see UseOrder)
+  /// moves the entry back in the order of use, to about that band.
   void own(KeyHash hash, unsigned band = 0);
   /// Protects, like `own`, the entries that this node owns among about `slots` slots, starting at `at`, and
   /// advances `at`. Returns true at the end of the store.

@@ -1,5 +1,5 @@
-// crdt/store/store.hpp – the data of one node, in shards: entries with values, stubs without values, GC horizons, and
-// rings of changes to stream. Thread-safe.
+// crdt/store/store.hpp – the data of one node, in shards: entries with values, stubs without values, GC
+// horizons, and rings of changes to stream. Thread-safe.
 #pragma once
 
 #include "crdt/store/caller_store.hpp"

@@ -94,9 +94,9 @@ StoreCore::Debt StoreCore::settle(Hold& shard, const Block* written, MayGo which
   evict_but(preferred, nullptr, MayGo::any, debt);
 }
 
-/// Frees space for a write. Unless its `may_go` allows it, an entry that arrived from a peer displaces nothing that is
-/// read here: it becomes a stub itself, and can be fetched later. So a flood of remote writes does not evict the entries
-/// that local readers use.
+/// Frees space for a write. Unless its `may_go` allows it, an entry that arrived from a peer displaces
+/// nothing that is read here: it becomes a stub itself, and can be fetched later. So a flood of remote writes
+/// does not evict the entries that local readers use.
 [[gnu::noinline]] void StoreCore::admit(const LookupKey& key, const Stored& stored, Debt debt) {
   const std::size_t index = shard_of(key.place);
   if (stored.may_go == MayGo::any) return evict_to_fit(index, stored.block, debt);

@@ -1,5 +1,5 @@
-// crdt/store/store_core.hpp – the state of a store, its one write path, and the calls that both of its faces offer.
-// A "slot" is a key's entry or stub. Thread-safe.
+// crdt/store/store_core.hpp – the state of a store, its one write path, and the calls that both of its faces
+// offer. A "slot" is a key's entry or stub. Thread-safe.
 #pragma once
 
 #include <array>
@@ -31,11 +31,12 @@ namespace geolru::crdt {
 class CopyBudget;
 class Shard;
 
-/// A key's place selects its shard, and no call but `check` holds the locks of two shards. Every write, local or
-/// remote, passes through `commit`. A local write is stamped under its shard's lock, so a thread that visits every
-/// shard after a tick has met every write before that tick. The capacity applies to the sum of the shards, which
-/// each holder of a lock publishes. While the store is over capacity, each write frees more than it added. The store
-/// reads no clock: callers pass their wall time, and the hybrid clock keeps it from going back.
+/// A key's place selects its shard, and no call but `check` holds the locks of two shards. Every write, local
+/// or remote, passes through `commit`. A local write is stamped under its shard's lock, so a thread that
+/// visits every shard after a tick has met every write before that tick. The capacity applies to the sum of
+/// the shards, which each holder of a lock publishes. While the store is over capacity, each write frees more
+/// than it added. The store reads no clock: callers pass their wall time, and the hybrid clock keeps it from
+/// going back.
 class StoreCore {
  public:
   /// Returns the smallest useful capacity: an empty store with its rings, plus one small entry.
@@ -50,8 +51,8 @@ class StoreCore {
   [[nodiscard]] KeyHash hash(std::string_view key) const { return hash_key(key, options_.hash_seed); }
   [[nodiscard]] Origin self() const { return Origin{self_.load(std::memory_order_acquire)}; }
   [[nodiscard]] bool shares_keys() const { return shares_keys_.load(std::memory_order_relaxed); }
-  /// Returns whether other nodes may hold keys of which this store has no trace: it shares its keys, or it has
-  /// forgotten a stub early.
+  /// Returns whether other nodes may hold keys of which this store has no trace: it shares its keys, or it
+  /// has forgotten a stub early.
   [[nodiscard]] bool may_lack_keys() const {
     return shares_keys() || (options_.replicated && gc_floor_.covers(Hlc{1}));
   }

@@ -16,8 +16,8 @@ inline constexpr std::size_t evictions_per_hold = 32;
 /// added, so that all calls together enforce the capacity. No call does the work of other calls.
 struct StoreCore::Debt {
   std::size_t bytes = 0;
-  /// The weight of the written entry, if that is a copy. The budget of copies does not count it, so that every node
-  /// can hold the value that it has just fetched.
+  /// The weight of the written entry, if that is a copy. The budget of copies does not count it, so that
+  /// every node can hold the value that it has just fetched.
   std::size_t spared_weight = 0;
   bool checks_compaction = false;
   unsigned failed_searches = 0;
@@ -93,9 +93,9 @@ inline bool StoreCore::has_work(const Debt& debt) const {
   return debt.checks_compaction || arena_->is_compacting() || over_capacity();
 }
 
-/// The one write path. Locks the key's shard, and calls `change(shard)`, which puts one write and describes it, or
-/// returns nullopt if it has put none. Then trims the stubs and evicts, first under the same lock and then from other
-/// shards. Returns whether there was a write.
+/// The one write path. Locks the key's shard, and calls `change(shard)`, which puts one write and describes
+/// it, or returns nullopt if it has put none. Then trims the stubs and evicts, first under the same lock and
+/// then from other shards. Returns whether there was a write.
 template <typename Put>
 bool StoreCore::commit(const LookupKey& key, Put change) {
   std::optional<Stored> stored;

@@ -10,9 +10,9 @@
 
 namespace geolru::sim {
 
-/// Each node has a mirror that scans at the start and after a clear or an overrun, and otherwise only follows the
-/// events. The mirror must hold every entry that a read would hit, in the same version. It may hold an entry that
-/// reads miss only for the few seconds in which a sweep finds that entry.
+/// Each node has a mirror that scans at the start and after a clear or an overrun, and otherwise only follows
+/// the events. The mirror must hold every entry that a read would hit, in the same version. It may hold an
+/// entry that reads miss only for the few seconds in which a sweep finds that entry.
 class MirrorChecker final : public Watcher {
  public:
   MirrorChecker(World& world, const Checker& checker) : world_{world}, checker_{checker} {

@@ -1,5 +1,5 @@
-// tests/crdt/store_copies_test.cpp – a node evicts an entry that it owns only while its copies take at most a sixth
-// of its capacity.
+// tests/crdt/store_copies_test.cpp – a node evicts an entry that it owns only while its copies take at most a
+// sixth of its capacity.
 #include <algorithm>
 
 #include "tests/crdt/support.hpp"

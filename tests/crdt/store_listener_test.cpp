@@ -1,4 +1,5 @@
-// tests/crdt/store_listener_test.cpp – a listener hears of the changes that reads can see, although no key is written.
+// tests/crdt/store_listener_test.cpp – a listener hears of the changes that reads can see, although no key is
+// written.
 #include "tests/crdt/support.hpp"
 #include "tests/support/catch.hpp"
 
