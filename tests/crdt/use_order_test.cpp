@@ -69,6 +69,9 @@ TEST_CASE("a full store has spare room only while it holds entries that it does 
   write_numbers(store, 0, 200);
   CHECK(store.has_spare_room(store.hash("new")));
   for (int i = 0; i < 200; ++i) store.own(store.hash(std::to_string(i)));
+  CHECK(store.has_spare_room(store.hash("new")));  // The copies are protected, but exceed their sixth.
+  store.share_keys(std::make_shared<const Owners>(std::vector<Owners::Member>{{Origin{1}}}, Origin{1}, 1));
+  for (int i = 0; i < 200; ++i) store.own(store.hash(std::to_string(i)));
   CHECK_FALSE(store.has_spare_room(store.hash("new")));
   for (int i = 0; i < 100; ++i) store.disown(store.hash(std::to_string(i)));
   CHECK(store.has_spare_room(store.hash("new")));
