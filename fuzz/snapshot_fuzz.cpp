@@ -61,7 +61,8 @@ std::vector<std::string> sound_blocks(bool is_replicated) {
                                  .down_since = saved_at,
                                  .witness_since = then,
                                  .awaited = {other_writer},
-                                 .included = {saver}},
+                                 .included = {saver},
+                                 .last_down_since = then},  // Needs version 2, which sealed() writes.
                                 saved_at);
   const snapshot::Source source = source_of(file);
   std::vector<std::string> blocks;

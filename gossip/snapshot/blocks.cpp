@@ -18,8 +18,9 @@ std::uint64_t checksum_of(std::string_view payload, std::uint64_t previous) {
 
 }  // namespace
 
-BlockWriter::BlockWriter(const Sink& sink) : sink_{sink}, buffer_(block_bytes_target, '\0') {
-  sink_(std::string{magic}.append(reinterpret_cast<const char*>(&format_version), sizeof format_version));
+BlockWriter::BlockWriter(const Sink& sink, std::uint32_t version)
+    : sink_{sink}, buffer_(block_bytes_target, '\0'), checksum_{version} {
+  sink_(std::string{magic}.append(reinterpret_cast<const char*>(&version), sizeof version));
 }
 
 void BlockWriter::end_block() {

@@ -29,7 +29,7 @@ struct AgeClass {
 
 class BlockWriter {
  public:
-  explicit BlockWriter(const Sink& sink);
+  explicit BlockWriter(const Sink& sink, std::uint32_t version = format_version);
 
   template <std::unsigned_integral Number>
   void put(Number number) {
@@ -54,7 +54,7 @@ class BlockWriter {
   const Sink& sink_;
   std::string buffer_;  // Begins with room for the block's length.
   std::size_t used_ = sizeof(std::uint32_t);
-  std::uint64_t checksum_ = format_version;
+  std::uint64_t checksum_;
 };
 
 /// All calls throw Unusable if the file is damaged or truncated.

@@ -28,17 +28,30 @@ void each_slot_to_save(crdt::EngineStore& store, WallMs now, Visit visit) {
   }
 }
 
-std::vector<AgeClass> count_by_age(crdt::EngineStore& store, WallMs now) {
+struct Census {
+  std::vector<AgeClass> classes;
+  bool has_hash = false;
+};
+
+Census count_by_age(crdt::EngineStore& store, WallMs now) {
+  bool has_hash = false;
   std::vector<AgeClass> classes(age_class_of(~std::uint32_t{0}) + 1);
   each_slot_to_save(store, now, [&](const crdt::SavedSlot& slot) {
     if (!slot.block) return;
     AgeClass& its = classes[age_class_of(slot.use.age)];
     its.age_max = std::max(its.age_max, slot.use.age);
+    has_hash = has_hash || slot.block->attributes().is_hash();
     ++its.values;
     its.bytes += slot.block->content().size();
   });
   std::erase_if(classes, [](const AgeClass& each) { return each.values == 0; });
-  return classes;
+  return {std::move(classes), has_hash};
+}
+
+/// Returns true if version 1 can express the state, whose reader derives these fields from the others.
+bool fits_version_1(const SavedState& state) {
+  return state.doubted_up_to == (state.was_confirmed ? Hlc{} : state.closed) &&
+         state.last_down_since == state.down_since && !state.continues_downtime;
 }
 
 void put_time(BlockWriter& out, WallMs time) {
@@ -66,7 +79,7 @@ void put_settings(BlockWriter& out, std::string_view cluster, const crdt::StoreO
   out.put(static_cast<std::uint32_t>(options.max_drift.count()));
 }
 
-void put_state(BlockWriter& out, const SavedState& state) {
+void put_state(BlockWriter& out, const SavedState& state, std::uint32_t version) {
   out.put(state.identity);
   out.put(state.share.owners);
   out.put(state.share.up_to.raw);
@@ -74,9 +87,11 @@ void put_state(BlockWriter& out, const SavedState& state) {
   put_time(out, state.down_since);
   put_time(out, state.witness_since.value_or(WallMs{}));
   out.put(static_cast<std::uint8_t>(state.was_confirmed));
-  out.put(state.doubted_up_to.raw);
-  put_time(out, state.last_down_since);
-  out.put(static_cast<std::uint8_t>(state.continues_downtime));
+  if (version >= 2) {
+    out.put(state.doubted_up_to.raw);
+    put_time(out, state.last_down_since);
+    out.put(static_cast<std::uint8_t>(state.continues_downtime));
+  }
   put_origins(out, state.awaited);
   put_origins(out, state.included);
   put_stamps(out, state.watermarks);
@@ -106,14 +121,15 @@ void put_record(BlockWriter& out, const crdt::SavedSlot& slot) {
 
 std::uint64_t write(crdt::EngineStore& store, std::string_view cluster, const SavedState& state, WallMs now,
                     const Sink& sink) {
-  BlockWriter out{sink};
+  const auto [classes, has_hash] = count_by_age(store, now);
+  const std::uint32_t version = has_hash || !fits_version_1(state) ? 2 : 1;
+  BlockWriter out{sink, version};
   put_settings(out, cluster, store.options());
   put_time(out, now);
-  put_state(out, state);
+  put_state(out, state, version);
   // A local cache merges no writes of others, so it needs neither GC horizons nor stubs.
   const bool is_replicated = store.options().replicated;
   put_stamps(out, is_replicated ? store.gc_horizons() : Stamps{});
-  const std::vector<AgeClass> classes = count_by_age(store, now);
   out.put(static_cast<std::uint32_t>(classes.size()));
   std::uint64_t values = 0;
   for (const AgeClass& each : classes) {

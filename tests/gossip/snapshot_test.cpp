@@ -161,6 +161,25 @@ TEST_CASE("snapshot: the file that each version wrote still loads", "[snapshot]"
   check_every_kind(store, restore_from(file, store));
 }
 
+TEST_CASE("snapshot: only a hash or an unconfirmed node needs version 2", "[snapshot]") {
+  crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}};
+  write_every_kind(before);
+  const std::string kind = GENERATE("usual", "hash", "doubted", "continued");
+  INFO(kind);
+  if (kind == "hash") before.set("fields", "v", 1h, saved_at, {.is_hash = true});
+  SavedState state = state_of(before);
+  if (kind == "doubted" || kind == "continued") {
+    state.was_confirmed = false;
+    state.down_since = saved_at - 20s;
+    state.doubted_up_to = Hlc::at(state.down_since);
+    state.continues_downtime = kind == "continued";
+  }
+  std::string file;
+  snapshot::write(before, "shop", state, saved_at, [&](std::string_view bytes) { file += bytes; });
+  CHECK(int{file.at(snapshot::magic.size())} == (kind == "usual" ? 1 : 2));
+  CHECK(restore_from(file, after).state == state);
+}
+
 TEST_CASE("snapshot: an erased tag still hides older entries that arrive after the restart", "[snapshot]") {
   const std::string tag = GENERATE("dead", "live");
   crdt::Store before{snapshot_store(), saver}, after{snapshot_store(), Origin{8}};
