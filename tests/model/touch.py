@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""tests/model/touch.py: shows why a touch, which has the form "above", can beat an erase that ties with its value.
+"""tests/model/touch.py: why a touch can beat an erase that ties with its value, and a first TTL's step.
 
 A record has one origin. That origin breaks ties between versions, and it names the log whose watermark covers
 the record. Nodes of protocol 5 rely on both. So a touch of another node's value has three possible forms:
 
   same    the held record with the new TTL; of equal versions and stamps, the longer TTL wins
   tied    a record of the toucher's log, with the time of the held version
-  above   the same, with the next time, as a load has
+  above   the same, with the next time, as a load has; the store uses this form
 
 One node has written a value, and all three have it. The model then tries every placement of a touch and of an
 optional erase, which are concurrent, with the link between the toucher and the others up or down. Afterwards
@@ -17,15 +17,33 @@ all nodes catch up with each other. These promises are checked:
   applies   without an erase, that expiry is the one that the touch asked for
   identity  no node gets a new record of its own origin, which makes protocol 5 start a new incarnation
 
+A second model shows how far the amendment that gives a counter its first TTL must go. Its promises are:
+
+  expires   the TTL beats 4,095 concurrent increments of another region, or 3 if the clock leads
+  erase     it loses to an erase that is stamped two milliseconds after the value
+  clock     a stream of new counters keeps the hybrid clock within 32 ms of the wall time
+
 The exit status is 1 if some form keeps all promises, or if one is broken when the writer itself touches.
+It is also 1 unless the store's step keeps all promises, and each other step breaks the one listed for it.
 """
 import itertools
 import sys
+from collections.abc import Callable
 from typing import NamedTuple
 
 NODES = (0, 1, 2)
 WRITTEN_AT, TTL = 10, 100
 FORMS = ("same", "tied", "above")
+
+TICKS_PER_MS, CHANGE_STEP, LEAD_MS_MAX = 1 << 16, 16, 31
+Step = Callable[[int], int]
+# Each step is in ticks, and depends on the version's lead over the wall time in milliseconds.
+FIRST_TTL_STEPS: dict[str, tuple[Step, set[str]]] = {
+    "the store's step": (lambda lead: TICKS_PER_MS // (1 + min(lead, LEAD_MS_MAX)) ** 2, set()),
+    "the step of any other touch": (lambda lead: 1, {"expires"}),
+    "a fixed millisecond": (lambda lead: TICKS_PER_MS, {"clock"}),
+    "twice the store's step": (lambda lead: 2 * TICKS_PER_MS // (1 + min(lead, LEAD_MS_MAX)) ** 2, {"erase"}),
+}
 
 
 class Record(NamedTuple):
@@ -92,6 +110,40 @@ def cases() -> list[Case]:
             if case.eraser != case.toucher and (case.eraser != case.writer or case.erased_at > WRITTEN_AT)]
 
 
+def first_ttl_time(step: Step, as_of: int, wall_ms: int) -> int:
+    return (as_of + step(max(as_of // TICKS_PER_MS - wall_ms, 0))) | 1
+
+
+def lead_after_new_counters(step: Step, each_ms: int) -> int:
+    """Returns the clock's greatest lead in milliseconds. A stamp lies above the version that it writes."""
+    clock = lead = 0
+    for wall_ms in range(200):
+        for _ in range(each_ms):
+            created = max(clock + 2, wall_ms * TICKS_PER_MS)
+            clock = first_ttl_time(step, created, wall_ms) + 1
+        lead = max(lead, clock // TICKS_PER_MS - wall_ms)
+    return lead
+
+
+def broken_by_first_ttl(step: Step) -> set[str]:
+    result = set()
+    every = itertools.product(range(LEAD_MS_MAX + 10), (0, 1, TICKS_PER_MS - 2), ((0, 1), (1, 0)))
+    for lead, tick, (here, there) in every:
+        written_ms = WRITTEN_AT + lead
+        counter = Record(written_ms * TICKS_PER_MS + tick, here, 0, False, sys.maxsize)
+        limited = Record(first_ttl_time(step, counter.as_of, WRITTEN_AT), here, 1, False, WRITTEN_AT + TTL)
+        for _ in range(3 if lead else TICKS_PER_MS // CHANGE_STEP - 1):
+            counter = counter._replace(as_of=(counter.as_of + CHANGE_STEP) | 1, origin=there)
+        if max(limited, counter).expires != limited.expires:
+            result.add("expires")
+        erased_at = (written_ms + 2) * TICKS_PER_MS
+        if not max(limited, Record(erased_at, there, erased_at, True, 0)).deleted:
+            result.add("erase")
+    if any(lead_after_new_counters(step, each_ms) > LEAD_MS_MAX + 1 for each_ms in (1, 10, 300)):
+        result.add("clock")
+    return result
+
+
 def main() -> int:
     failed = False
     for form in FORMS:
@@ -105,6 +157,10 @@ def main() -> int:
     # As a control, the form `tied` is sound for the writer, whose log and version have the same origin.
     own = [case for case in cases() if case.toucher == case.writer and broken("tied", case)]
     print(f"tied, by the writer itself: {len(own)} cases break a promise")
+    for name, (step, expected) in FIRST_TTL_STEPS.items():
+        found = broken_by_first_ttl(step)
+        print(f"a first TTL with {name} breaks: {', '.join(sorted(found)) or 'nothing'}")
+        failed = failed or found != expected
     return int(failed or bool(own))
 
 
