@@ -59,8 +59,9 @@ geolru_status guarded_call(geolru_token* out, Call call) {
 DecidedCallback report_call(geolru_done done, void* context) {
   required(done, "done");
   return [done, context](Decided decided) {
-    const geolru_value handle{std::move(decided.value).value_or(Value{})};
     const geolru_status status = status_of_call(decided);
+    geolru_value handle;
+    if (decided.value) handle.value = *std::move(decided.value);
     done(context, status, status == GEOLRU_OK ? &handle : nullptr);
   };
 }
