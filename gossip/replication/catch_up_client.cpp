@@ -86,7 +86,8 @@ void CatchUpClient::on_stopped(Now now, Link& link, const Digest& digest) {
   // Back off if the stream delivered nothing, was a resync, or stopped soon after the previous stream did.
   // The cause probably persists: for example, two clocks disagree, or a relaying peer is so short of memory
   // that it forgets writes before it has forwarded them.
-  const bool was_useless = link.streams.in_stream() < link.streams.announced_stream() || resync_.runs_with(link);
+  const bool was_useless =
+      link.streams.in_stream() < link.streams.announced_stream() || resync_.runs_with(link);
   const SteadyMs stopped_before = std::exchange(requests_[link].stopped_at, now.steady);
   if (was_useless || now.steady < stopped_before + timing::stops_apart) back_off(now, link);
   if (resync_.runs_with(link)) resync_.suspend(now);
@@ -257,8 +258,9 @@ void CatchUpClient::back_off(Now now, const Link& link) {
 Ms CatchUpClient::patience_with(Now now, const Link& forgetful) const {
   bool may_hear = false;
   for (const auto& [origin, other] : links_.established()) {
-    const bool has_writes = replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
-                            unsafe_up_to(forgetful.progress.gc_horizons(), other->progress.watermarks()).is_zero();
+    const bool has_writes =
+        replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
+        unsafe_up_to(forgetful.progress.gc_horizons(), other->progress.watermarks()).is_zero();
     if (has_writes && is_receiving(*other)) return timing::behind_while_catching_up;
     may_hear = may_hear || has_writes;
   }

@@ -56,7 +56,9 @@ class Resync : Component {
   /// Called when all records have arrived. The caller must then call drop_some() at every Timer::resync.
   void begin_ending(CatchUp promised);
   /// Keeps watermarks that arrive while the resync is ending, which are adopted with the promised ones.
-  void advance_at_end(const Stamps& watermarks) { learn_stamps(run_->ending->promised.watermarks, watermarks); }
+  void advance_at_end(const Stamps& watermarks) {
+    learn_stamps(run_->ending->promised.watermarks, watermarks);
+  }
   struct Ended {
     LinkId with{};
     CatchUp promised;
