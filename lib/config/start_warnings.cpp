@@ -20,21 +20,22 @@ std::uint64_t memory_needed_for(std::uint64_t capacity_bytes) {
 
 }  // namespace
 
-std::optional<std::uint64_t> cgroup_memory_limit(const std::filesystem::path& root) {
+// Paths are plain strings, because std::filesystem::path of libstdc++ 12 crashes after a failed allocation.
+std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root) {
   std::uint64_t lowest = unlimited_from;
-  std::ifstream groups{root / "proc/self/cgroup"};
+  std::ifstream groups{root + "/proc/self/cgroup"};
   // Each line is "number:controllers:path". Version 2 lists no controllers; see cgroups(7).
   for (std::string number, controllers, path; std::getline(groups, number, ':') &&
                                               std::getline(groups, controllers, ':') &&
                                               std::getline(groups, path);) {
     const bool is_version_2 = controllers.empty();
     if (!is_version_2 && ("," + controllers + ",").find(",memory,") == std::string::npos) continue;
-    const std::filesystem::path mount = root / "sys/fs/cgroup" / (is_version_2 ? "" : "memory");
+    const std::string mount = root + (is_version_2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory");
     // A container may see its own group at the mount point, although the path names it as the host does.
-    for (auto group = std::filesystem::path{path}.relative_path();; group = group.parent_path()) {
-      std::ifstream file{mount / group / (is_version_2 ? "memory.max" : "memory.limit_in_bytes")};
+    for (std::string group = path;; group.resize(group.rfind('/'))) {
+      std::ifstream file{mount + group + (is_version_2 ? "/memory.max" : "/memory.limit_in_bytes")};
       if (std::uint64_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
-      if (group.empty()) break;
+      if (group.find('/') == std::string::npos) break;
     }
   }
   return lowest < unlimited_from ? std::optional{lowest} : std::nullopt;

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,7 +11,7 @@ namespace geolru {
 
 /// Returns the lowest memory limit of this process's cgroup and its ancestors, in bytes, for cgroups of version
 /// 1 or 2. Returns nullopt if none can be read. `root` holds `proc` and `sys`.
-[[nodiscard]] std::optional<std::uint64_t> cgroup_memory_limit(const std::filesystem::path& root = "/");
+[[nodiscard]] std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root = "");
 
 /// Returns the lines to log as warnings when a cache starts.
 [[nodiscard]] std::vector<std::string> start_warnings(std::uint64_t capacity_bytes,
