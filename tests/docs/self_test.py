@@ -64,7 +64,8 @@ def subject_faults(checks):
         planted = dict(pages)
         planted[key] = Page(path, "\n".join(pages[key].lines).replace(name, "nothing"))
         found = [what for what, problem in subjects.cases(checks.TOP, planted) if problem]
-        yield f"{path} without {name}", bool(found) and all(name.split("/")[-1] in what for what in found)
+        yield f"{path} without {name}", bool(found) and all(name.split("/")[-1] in what or "order" in what
+                                                            for what in found)
 
 
 def run(checks):

@@ -18,7 +18,8 @@ TEST_CASE("versions: a node lets in a peer of each version, and understands each
     const auto frames = recorded(version);
     REQUIRE(frames.at(0).kind == "hello");
     for (const Recorded& frame : std::span{frames}.subspan(1)) {
-      if (frame.kind == "claim") continue;  // One has a key's hash as another cluster computes it.
+      // One of each has a key's hash as another cluster computes it.
+      if (frame.kind == "claim" || frame.kind == "decideRequest") continue;
       INFO("protocol version " << version << ", " << frame.kind);
       Wires wires;
       auto& node = wires.add(setup);
