@@ -26,7 +26,7 @@ bool Decision::confirms_at_once(const Proposal& proposal) const {
 }
 
 void Decision::propose(Proposal proposal) {
-  auto pending = std::make_unique<Pending>(Pending{std::move(proposal)});
+  auto pending = std::make_shared<Pending>(Pending{std::move(proposal)});
   const std::string& key = pending->proposal.key;
   const Draft& draft = pending->proposal.drafts.at(key);
   std::pair<EntryChange, AtomicOptions> swap = node_.keyspace.swap_for(key, draft);
@@ -51,13 +51,20 @@ void Decision::propose(Proposal proposal) {
         [&](auto done) {
           node_.cache.swap_async(key, draft.seen(), swap.first, std::move(done), swap.second);
         },
-        [to](Swapped swapped) { to->answer = std::move(swapped); });
+        [to](Swapped swapped) { to->answer = std::move(swapped); },
+        [&keyspace = node_.keyspace, pending](const Swapped& swapped) {
+          if (swapped.outcome != Decided::Outcome::written) return;
+          // RENAME has taken its source, so the destination must be written although the client has left.
+          Client departed;
+          pending->proposal.drafts.erase(pending->proposal.key);
+          keyspace.commit(departed, pending->proposal.drafts);
+        });
   }
   proposal_ = std::move(pending);
 }
 
 bool Decision::conclude(Buffer& out) {
-  const std::unique_ptr<Pending> pending = std::move(proposal_);
+  const std::shared_ptr<Pending> pending = std::move(proposal_);
   auto& [proposal, answer, sum] = *pending;
   check_outcome(answer.outcome);
   const bool is_declined = answer.outcome == Decided::Outcome::declined;

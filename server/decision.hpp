@@ -63,7 +63,7 @@ class Decision {
     std::string key;
     std::uint64_t turn = 0;
   };
-  std::unique_ptr<Pending> proposal_;
+  std::shared_ptr<Pending> proposal_;
   std::optional<Reservation> reservation_;
   unsigned conflicts_ = 0;  // Of the current request.
 };

@@ -32,9 +32,12 @@ Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
                       .confirm = false},
       confirms_writes_{settings.cache.confirm_writes} {}
 
-void Keyspace::commit(Client& writer, const DraftsByKey& drafts) {
+void Keyspace::check_keys(const DraftsByKey& drafts) {
   for (const auto& [key, draft] : drafts)
     if (draft.change() != Draft::Change::none) check_size("key", key.size(), key_bytes_max);
+}
+
+void Keyspace::commit(Client& writer, const DraftsByKey& drafts) {
   for (const auto& [key, draft] : drafts) commit(writer, key, draft);
 }
 

@@ -26,6 +26,8 @@ class Keyspace {
 
   [[nodiscard]] ExpiryRules rules() const { return rules_; }
 
+  /// Throws CommandError if a changed key is too long. Called before any of the changes is written.
+  static void check_keys(const DraftsByKey& drafts);
   /// Writes the changes of a command on this node alone, without asking deciders.
   void commit(Client& writer, const DraftsByKey& drafts);
 

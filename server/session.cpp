@@ -202,6 +202,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       fetches_.gather_also(drafts.unfetched());
       continue;
     }
+    Keyspace::check_keys(drafts.all());
     const std::optional<std::string_view> key = decided_key(call);
     if (!key) {
       node_.keyspace.commit(client, drafts.all());

@@ -1,6 +1,8 @@
 """The servers of one region behave like one cache, and other regions cannot undo an erase."""
 import concurrent.futures
 import pathlib
+import socket
+import struct
 import sys
 import time
 
@@ -45,6 +47,29 @@ def test_a_reply_waits_for_a_neighbour_but_other_clients_do_not(region):
         eventually(lambda: other("GET", "held") == b"1")
         assert not writer.has_reply()
     assert [writer.read(), writer.read()] == ["OK", "OK"] and writer.is_closed()
+
+
+def test_a_rename_is_completed_although_its_client_has_gone(region):
+    other = region[0].connect()
+    other.pipeline([["SET", f"old:{i}", i] for i in range(20)])
+    clients_before = other.info("connected_clients")
+    with region[1].frozen():
+        leavers = [region[0].connect() for _ in range(20)]
+        for i, leaver in enumerate(leavers):
+            leaver.send(encode("RENAME", f"old:{i}", f"new:{i}"))
+        other("PING")
+        for leaver in leavers:
+            leaver.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # A reset.
+            leaver.close()
+        eventually(lambda: other.info("connected_clients") == clients_before)
+    eventually(lambda: other("MGET", *(f"new:{i}" for i in range(20))) == [b"%d" % i for i in range(20)])
+
+
+def test_a_rename_to_a_key_that_is_too_long_keeps_the_source(region):
+    client = region[0].connect()
+    client("SET", "source", 1)
+    assert isinstance(client("RENAME", "source", "k" * 40_000), Error)
+    assert client("GET", "source") == b"1"
 
 
 COUNT = "local n = tonumber(redis.call('GET', KEYS[1]) or 0) + 1 redis.call('SET', KEYS[1], n) return n"
