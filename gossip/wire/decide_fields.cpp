@@ -26,6 +26,10 @@ std::string_view bytes_up_to(std::size_t most, capnp::Data::Reader from) {
   return decoding::chars(from);
 }
 
+crdt::EntryPlan plan_of(const crdt::Operation& operation) {
+  return {operation.entry, Ms::zero(), operation.ttl, limits::ttl_max};
+}
+
 std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const DecodeRules& rules) {
   std::optional<std::string_view> no_trailer;  // These messages are never packed.
   std::vector<crdt::Incoming> records = decoding::decode_records(from, rules, no_trailer).records;
@@ -38,7 +42,7 @@ std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const De
 
 std::size_t words_beside_records(const DecideRequest& request) {
   return capnp::sizeInWords<schema::DecideRequest>() + words(request.operation.key.size()) +
-         words(request.operation.value.size()) + words(crdt::Attributes::bytes_max);
+         words(request.operation.value.size()) + words(plan_of(request.operation).attributes().size());
 }
 
 std::size_t words_beside_records(const DecideAnswer& answer) {
@@ -59,7 +63,7 @@ Candidacy read_fields(schema::Candidacy::Reader from) {
 
 void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   const crdt::Operation& operation = from.operation;
-  const crdt::EntryPlan plan{operation.entry, Ms::zero(), operation.ttl, limits::ttl_max};
+  const crdt::EntryPlan plan = plan_of(operation);
   to.setId(static_cast<std::uint64_t>(from.id));
   to.setCondition(static_cast<std::uint8_t>(operation.condition));
   to.setAction(static_cast<std::uint8_t>(operation.action));

@@ -10,7 +10,7 @@
 
 namespace geolru::gossip {
 
-/// Return an upper bound of the words that `fill_fields` needs, including the message's struct.
+/// Return the number of words that `fill_fields` needs, including the message's struct.
 [[nodiscard]] std::size_t words_beside_records(const DecideRequest& request);
 [[nodiscard]] std::size_t words_beside_records(const DecideAnswer& answer);
 
