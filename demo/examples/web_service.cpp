@@ -136,7 +136,6 @@ int main(int argc, char** argv) {
   database.run("INSERT INTO users VALUES ('/users/1', 'Ada'), ('/users/2', 'Grace')");
   Service europe{database, 0, {.region = "eu-west", .listen = "127.0.0.1:0"}};
   Service america{database, 0, {.region = "us-east", .seeds = {europe.cache.members().front().address}}};
-
   for (int i = 0; i < 1'000 && !america.cache.health().warm; ++i) usleep(10'000);
   show("America is ready", ask(america, "GET /ready") == "200 ready");
   show("America reads a name", ask(america, "GET /users/1") == "200 Ada");
