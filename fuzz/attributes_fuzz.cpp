@@ -88,7 +88,7 @@ class TaggedStore {
   void check(const std::string& key, const Newest& newest) {
     const BlockRef held = store_.get_held(key, wall_);
     const bool is_hit = static_cast<bool>(store_.get(key, wall_));
-    CHECK(is_hit == store_.ttl(key, wall_).has_value());
+    CHECK(store_.ttl(key, wall_).has_value() == (is_hit && !Attributes{newest.attributes}.is_hash()));
     CHECK(held || !is_hit);
     if (!held) return;
     const Attributes attributes{newest.attributes};
