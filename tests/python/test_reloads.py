@@ -81,13 +81,14 @@ def test_open_all_opens_what_is_not_closed_and_other_children_stay_idle():
             def is_listening():
                 with socket.socket() as probe:
                     return probe.connect_ex(("127.0.0.1", int(sys.argv[1]))) == 0
-            cache, closed = geolru.Cache(listen=f"127.0.0.1:{sys.argv[1]}", log=print), geolru.Cache()
+            cache = geolru.Cache(listen=f"127.0.0.1:{sys.argv[1]}", log=lambda *line: None)
+            closed = geolru.Cache()
             if os.fork() == 0:
                 closed.close()
                 print(is_listening(), geolru.open_all(60), cache._replica is not None, closed._replica)
             else:
                 os.wait()
-        """, port)).splitlines()[-1] == "False True True None"
+        """, port)) == "False True True None"
 
 
 def test_open_all_reports_a_cache_that_is_not_warm_in_time():
