@@ -1,4 +1,6 @@
 """The back ends, in the real Django and Flask-Caching."""
+import contextlib
+import importlib
 import itertools
 
 import django
@@ -6,6 +8,7 @@ import django.conf
 import flask
 import flask_caching
 import pytest
+from django.contrib.sessions.backends.base import UpdateError
 from django.core.cache import caches
 from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpResponse
@@ -41,6 +44,30 @@ def test_django_cache_page_is_shared_and_invalidated_across_regions(node):
         eventually(lambda: any(getattr(peer.get(key), "content", None) == first for key in peer))
         assert caches["default"].cache.wait_applied(peer.clear(), 60)
         assert Client().get("/").content != first
+
+
+@pytest.mark.parametrize("engine, is_undone", [("django.contrib.sessions.backends.cache", True),
+                                               ("geolru.django_sessions", False)])
+def test_only_djangos_own_session_engine_undoes_a_logout(node, monkeypatch, engine, is_undone):
+    peer = node(codec="pickle", region="us")
+    with django_caches(engine, REGION="eu", SEEDS=[address_of(peer)]), caches["default"].cache as own:
+        assert own.wait_ready(60)
+        session = importlib.import_module(engine).SessionStore()
+        session.create()
+        session["user"] = "Ada"
+        session.set_expiry(100)
+        session.save()
+        key, look_up = f":1:{session.cache_key}", own.fetch_many
+        eventually(lambda: peer.get(key, {}).get("user") == "Ada" and 50 < peer.ttl(key) <= 100)
+
+        def look_up_before_logout(keys):
+            found = look_up(keys)
+            assert own.wait_applied(peer.erase(key), 60)
+            return found
+        monkeypatch.setattr(own, "fetch_many", look_up_before_logout)
+        with contextlib.nullcontext() if is_undone else pytest.raises(UpdateError):
+            session.save()
+        assert (key in own) == is_undone
 
 
 def test_django_low_level_api(clock):

@@ -135,6 +135,14 @@ class Backend:
             logger.warning("%r is not cached: %s", key, error)
             return False
 
+    def replace(self, key: str, value: Any, ttl: float) -> bool:
+        """Stores the value if the key has one, in a way that cannot undo a concurrent logout."""
+        if ttl <= 0:
+            return self.touch(key, ttl)
+        place, replica, terms = self._find(key)[0], self._cache._own(), self._terms(self._checked(ttl))
+        steps = _decisions.modify(replica, place, lambda old: KEEP if old is MISSING else value, False, terms)
+        return run(replica, steps)[0]
+
     def get_or_set(self, key: str, default: Any, ttl: float) -> Any:
         """Loads `default`, or calls it. A value that is too large is returned without being stored."""
         value = MISSING

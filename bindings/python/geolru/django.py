@@ -137,6 +137,11 @@ class GeolruCache(BaseCache):  # type: ignore
     def add(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
         return self._entries.add(self._key(key, version), value, self._ttl(timeout))
 
+    def replace(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
+                version: int | None = None) -> bool:
+        """Like `set`, but only if the key has a value. Never undoes a concurrent `delete`."""
+        return self._entries.replace(self._key(key, version), value, self._ttl(timeout))
+
     def touch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
         return self._entries.touch(self._key(key, version), self._ttl(timeout))
 

@@ -51,6 +51,7 @@ modules = [
   '_workers.py',
   'asgi.py',
   'django.py',
+  'django_sessions.py',
   'flask.py',
   'gunicorn.py',
   'py.typed',
