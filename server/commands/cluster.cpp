@@ -11,10 +11,10 @@ namespace {
 
 using Steady = std::chrono::steady_clock;
 
-/// Returns whether `regions` other regions have acknowledged all writes by the deadline.
-bool wait_for_all(Cache& cache, const WriteSet& writes, std::size_t regions, Steady::time_point deadline) {
+/// Returns whether the wanted members have acknowledged all writes by the deadline.
+bool wait_for_all(Cache& cache, const WriteSet& writes, WaitFor wanted, Steady::time_point deadline) {
   return std::ranges::all_of(writes.tokens(), [&](WriteToken write) {
-    return cache.wait(write, regions, std::chrono::ceil<Ms>(deadline - Steady::now()));
+    return cache.wait(write, wanted, std::chrono::ceil<Ms>(deadline - Steady::now()));
   });
 }
 
@@ -24,8 +24,20 @@ std::size_t regions_with(Cache& cache, const WriteSet& writes, const std::string
   for (const Member& member : cache.members())
     if (member.linked && member.region != own_region) regions.insert(member.region);
   std::size_t count = 0;
-  while (count < regions.size() && wait_for_all(cache, writes, count + 1, Steady::now())) ++count;
+  while (count < regions.size() && wait_for_all(cache, writes, {.regions = count + 1}, Steady::now()))
+    ++count;
   return count;
+}
+
+/// Returns true if a neighbour holds the written values by the deadline, or if there is no neighbour. A full
+/// region may acknowledge a write and keep only its stub, so only a neighbour's copy is sure to survive a crash.
+bool wait_for_spare_copy(Cache& cache, const WriteSet& writes, const std::string& own_region,
+                         Steady::time_point deadline) {
+  const auto is_neighbour = [&](const Member& member) {
+    return member.linked && !member.self && member.region == own_region;
+  };
+  return std::ranges::none_of(cache.members(), is_neighbour) ||
+         wait_for_all(cache, writes, {.neighbours = 1}, deadline);
 }
 
 /// WAIT regions timeout
@@ -37,25 +49,34 @@ void wait_for_regions(Call& call) {
 
   Cache& cache = call.node.cache;
   call.client.has_waited = true;
-  const auto count = [&cache, writes = call.client.writes, &region = call.node.settings.cache.region] {
+  const Options& options = call.node.settings.cache;
+  const auto count = [&cache, writes = call.client.writes, &region = options.region] {
     return regions_with(cache, writes, region);
   };
   const std::size_t present = count();
-  if (present >= wanted || call.session.is_executing_transaction()) return call.reply.integer(present);
+  const bool may_wait = wanted != 0 && !call.session.is_executing_transaction();
+  if (!may_wait ||
+      (present >= wanted && wait_for_spare_copy(cache, call.client.writes, options.region, Steady::now())))
+    return call.reply.integer(present);
 
   constexpr Ms forever = std::chrono::hours{24 * 365};
   const auto deadline = Steady::now() + (*timeout_ms == 0 ? forever : std::min(Ms{*timeout_ms}, forever));
-  call.session.start_job([=, &cache, writes = call.client.writes](const std::stop_token& stop, Reply& reply) {
-    constexpr Steady::duration slice = Ms{100};  // How soon the job notices that its client has gone.
-    while (!stop.stop_requested() && Steady::now() < deadline) {
-      const auto slice_end = std::min(Steady::now() + slice, deadline);
-      wait_for_all(cache, writes, wanted, slice_end);
-      if (const std::size_t reached = count(); reached >= wanted) return reply.integer(reached);
-      // `wait` returns at once in a cache without peers, and if the client has not written.
-      std::this_thread::sleep_until(slice_end);
-    }
-    reply.integer(count());
-  });
+  call.session.start_job(
+      [=, &cache, &options, writes = call.client.writes](const std::stop_token& stop, Reply& reply) {
+        constexpr Steady::duration slice = Ms{100};  // How soon the job notices that its client has gone.
+        const auto spare_deadline = std::min(deadline, Steady::now() + options.fetch_timeout);
+        while (!stop.stop_requested() && Steady::now() < deadline) {
+          const auto slice_end = std::min(Steady::now() + slice, deadline);
+          if (Steady::now() < spare_deadline &&
+              !wait_for_spare_copy(cache, writes, options.region, std::min(slice_end, spare_deadline)))
+            continue;
+          wait_for_all(cache, writes, {.regions = wanted}, slice_end);
+          if (const std::size_t reached = count(); reached >= wanted) return reply.integer(reached);
+          // `wait` returns at once in a cache without peers, and if the client has not written.
+          std::this_thread::sleep_until(slice_end);
+        }
+        reply.integer(count());
+      });
 }
 
 std::string_view state_name(MemberState state) {

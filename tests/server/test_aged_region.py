@@ -175,3 +175,14 @@ def test_a_rolling_restart_loses_no_increment(cluster):
         assert sorted(sums[key]) == list(range(1, len(sums[key]) + 1)), key
     for server in region:
         assert server.connect()("MGET", *keys) == [b"%d" % len(sums[key]) for key in keys]
+
+
+def test_values_survive_a_crash_after_wait(cluster):
+    writer, survivor = cluster.regions[0][:2]
+    keys = [f"waited:{number}" for number in range(100)]
+    replies = writer.connect().pipeline([*(["SET", key, "v" * 200] for key in keys), ["WAIT", 1, 0]])
+    assert replies[-1] >= 1
+    writer.kill()
+    with cluster.cut_off(0):
+        assert survivor.connect()("EXISTS", *keys) == len(keys)
+    cluster.restart(writer, is_crash=True)
