@@ -24,7 +24,9 @@ AtomicOptions atomic_options_of(const geolru_atomic_options* options) {
 geolru_status status_of_call(const Decided& decided) {
   if (decided.error) return fail(decided.error);
   if (decided.outcome == Decided::Outcome::unreachable)
-    return fail(GEOLRU_ERROR_UNREACHABLE, "geolru: no decider took the call in time, and nothing changed");
+    return fail(GEOLRU_ERROR_UNREACHABLE,
+                "geolru: no decider took the call in time, or the key's value has more than 256 KiB; "
+                "nothing changed");
   if (decided.outcome == Decided::Outcome::unknown)
     return fail(GEOLRU_ERROR_UNKNOWN,
                 "geolru: the decider did not answer, so the call may have taken effect");

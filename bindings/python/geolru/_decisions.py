@@ -28,7 +28,8 @@ class Unreachable(TimeoutError):
 
     def __init__(self, may_have_run: bool = True) -> None:
         super().__init__("geolru: the key's decider did not answer, so the call may have taken effect"
-                         if may_have_run else "geolru: no decider took the call in time, and nothing changed")
+                         if may_have_run else "geolru: no decider took the call in time, or the key's value "
+                         "has more than 256 KiB; nothing changed")
         self.may_have_run = may_have_run
         """False if the call certainly took no effect."""
 
