@@ -13,7 +13,15 @@ set(GEOLRU_MESON_OPTIONS "" CACHE STRING "A list of further arguments for `meson
 find_program(GEOLRU_MESON meson REQUIRED)
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(GEOLRU_NEEDS REQUIRED IMPORTED_TARGET GLOBAL capnp libuv libxxhash openssl)
+# The option `compress` is built if libzstd is found.
+pkg_check_modules(GEOLRU_ZSTD QUIET libzstd>=1.4)
+set(needs capnp libuv libxxhash openssl)
+set(compression disabled)
+if(GEOLRU_ZSTD_FOUND)
+  list(APPEND needs libzstd)
+  set(compression enabled)
+endif()
+pkg_check_modules(GEOLRU_NEEDS REQUIRED IMPORTED_TARGET GLOBAL ${needs})
 
 # A project without a build type, or with several, gets an optimised library.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug")
@@ -42,7 +50,7 @@ ExternalProject_Add(geolru_meson
   CONFIGURE_COMMAND "${CMAKE_COMMAND}" -E rm -rf "${build}/meson-private"
   COMMAND "${CMAKE_COMMAND}" -E env "CXX=${compiler}" "CXXFLAGS=${CMAKE_CXX_FLAGS}"
     "${GEOLRU_MESON}" setup "${build}" "${PROJECT_SOURCE_DIR}" --buildtype=${buildtype} --default-library=${kind}
-    ${GEOLRU_MESON_OPTIONS}
+    -Dcompression=${compression} ${GEOLRU_MESON_OPTIONS}
   BUILD_COMMAND "${GEOLRU_MESON}" compile -C "${build}"
   BUILD_ALWAYS ON
   BUILD_BYPRODUCTS "${library}"

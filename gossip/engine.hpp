@@ -170,6 +170,8 @@ class Engine {
   [[nodiscard]] std::string_view check() const;
   /// Returns true once the link's handshake is complete. The driver may then accept larger frames.
   [[nodiscard]] bool established(LinkId link) const;
+  /// Returns true if the peer compresses all bytes after its hello. The driver must then decompress them.
+  [[nodiscard]] bool is_compressed(LinkId link) const;
 
  private:
   struct State;  // Defined in engine_state.hpp.

@@ -183,4 +183,9 @@ bool Engine::established(LinkId link) const {
   return found != nullptr && found->is_established();
 }
 
+bool Engine::is_compressed(LinkId link) const {
+  const Link* found = state_->links.find(link);
+  return found != nullptr && found->session.is_compressed();
+}
+
 }  // namespace geolru::gossip

@@ -76,7 +76,7 @@ lib_map = configure_file(input : 'geolru.map.in', output : 'geolru.map', format 
   configuration : {'abi' : abi})
 geolru_lib = library('geolru',
   link_whole : [lib_internal, gossip_libs, crdt_lib],
-  dependencies : [capnp_dep, openssl_dep, threads_dep, uv_dep, xxhash_dep],
+  dependencies : [capnp_dep, compression_dep, openssl_dep, threads_dep, uv_dep, xxhash_dep],
   link_args : '-Wl,--version-script=' + meson.current_build_dir() / 'geolru.map', link_depends : lib_map,
   version : meson.project_version(), soversion : abi, install : true)
 
@@ -103,7 +103,7 @@ endforeach
 cmake_values = {
   'to_prefix' : to_prefix,
   'includedir' : get_option('includedir'),
-  'requires' : 'capnp libuv libxxhash openssl',
+  'requires' : 'capnp libuv libxxhash openssl' + (compression_dep.found() ? ' libzstd' : ''),
   'cpp_runtime' : cpp_runtime,
   'version' : meson.project_version(),
   'major' : version_parts[0],

@@ -120,6 +120,7 @@ gossip_tests = files(
   'gossip/backlog_test.cpp',
   'gossip/catch_up_test.cpp',
   'gossip/claim_test.cpp',
+  'gossip/compression_test.cpp',
   'gossip/decide_test.cpp',
   'gossip/dialer_test.cpp',
   'gossip/engine_test.cpp',
@@ -170,6 +171,9 @@ transport_tests = files(
   'gossip/transport_test.cpp',
   'gossip/write_poller_test.cpp',
 )
+if compression_dep.found()
+  transport_tests += files('gossip/compression_transport_test.cpp')
+endif
 
 lib_tests = files(
   'lib/address_space_test.cpp',

@@ -47,6 +47,7 @@ struct EngineOptions {
   /// a neighbour owns, so that stopping a whole region node by node does not evict the last nodes' shares.
   bool saves_store = false;
   RestartOptions restart = {};
+  bool compresses = false;  ///< The driver can compress links, so the hello offers that to other regions.
 };
 
 /// Asks the driver to look up a name, and then to call resolved().
@@ -62,6 +63,7 @@ struct Dial {
 struct Send {
   LinkId link;
   Frame frame;
+  bool is_compressed = false;  ///< If true, it is true for all later frames of the link.
 };
 /// Asks the driver to deliver the queued frames and close the connection. The engine expects no answer.
 struct Disconnect {

@@ -32,7 +32,7 @@ Frame Outbox::encode_for(const Link& link, const Message& message) {
 
 void Outbox::send(Link& link, Frame frame) {
   const std::size_t bytes = frame->size();
-  outputs_.emplace_back(Send{link.id, std::move(frame)});
+  outputs_.emplace_back(Send{link.id, std::move(frame), link.session.is_compressed()});
   link.window.unsent_ += bytes;
   unsent_ += bytes;
   link.activity.on_frame_sent(bytes);

@@ -32,6 +32,8 @@ class LinkSession {
     peer_ = hello;
     is_near_ = is_near;
   }
+  /// Called when both hellos have passed, and have agreed to compress all later frames.
+  void begin_compression() { is_compressed_ = true; }
   void on_credentials_refused() { were_credentials_refused_ = true; }
   void set_local(Address local) { local_ = std::move(local); }
   void set_congestion(std::string algorithm) { congestion_ = std::move(algorithm); }
@@ -41,6 +43,7 @@ class LinkSession {
   [[nodiscard]] const Hello& peer() const { return peer_; }
   /// Returns true if the peer is in this node's region.
   [[nodiscard]] bool is_near() const { return is_near_; }
+  [[nodiscard]] bool is_compressed() const { return is_compressed_; }
   [[nodiscard]] bool is_dialled() const { return is_dialled_; }
   [[nodiscard]] const Dialled& dialled() const { return dialled_; }
   [[nodiscard]] const Address& remote() const { return remote_; }
@@ -58,6 +61,7 @@ class LinkSession {
   Phase phase_ = Phase::connecting;
   bool is_dialled_ = false;
   bool is_near_ = false;
+  bool is_compressed_ = false;
   bool were_credentials_refused_ = false;
   Hello peer_;
   Address remote_, local_;

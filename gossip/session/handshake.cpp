@@ -6,6 +6,22 @@
 
 namespace geolru::gossip {
 
+namespace {
+
+bool agree_to_compress(const EngineOptions& options, const Link& link) {
+  return options.compresses && link.peer().compresses && !link.is_near() &&
+         link.peer().version >= protocol_version_of_compression;
+}
+
+/// Returns the end of the log line about a new link.
+Words compression_note(const EngineOptions& options, const Link& link) {
+  if (link.session.is_compressed()) return Words{", compressed"};
+  if (!options.compresses || link.is_near()) return Words{};
+  return Words{", uncompressed because that node does not have the option compress"};
+}
+
+}  // namespace
+
 void Sessions::send_hello(Now now, Link& link) {
   const crdt::StoreOptions& rules = store_.options();
   const Member* own = cluster_.membership.find(store_.self());
@@ -30,7 +46,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .began = cluster_.roster.began(),
                            .origins_hash = replication_.digests.on_hello_sent(link),
                            .capacity = capacity_of(store_.options()),
-                           .identity = options_.identity});
+                           .identity = options_.identity,
+                           .compresses = options_.compresses});
 }
 
 std::optional<Words> Sessions::mismatch(const Hello& hello) const {
@@ -71,6 +88,7 @@ void Sessions::on_hello(Now now, Link& link, const Hello& hello) {
   }
   if (cluster_.topology.is_cut(hello.region)) return close_link(now, link);
   if (!link.session.is_dialled()) send_hello(now, link);
+  if (agree_to_compress(options_, link)) link.session.begin_compression();
   links_.establish(link);
   cluster_.roster.on_established(now, link);
   connector_.on_established(now, link);
@@ -116,7 +134,7 @@ bool Sessions::close_duplicates(Now now, Link& link) {
 void Sessions::on_established(Now now, Link& link) {
   ++stats_.links_opened;
   outbox_.log(now, Severity::info, Topic::connected, link, "connected with ", name_of(link), " in ",
-              Quoted{link.peer().region});
+              Quoted{link.peer().region}, compression_note(options_, link));
   if (!std::exchange(ever_linked_, true)) {
     outbox_.log(now, Severity::info, Topic::joined, link, "joined cluster ", Quoted{options_.cluster}, " by ",
                 name_of(link));

@@ -22,6 +22,13 @@ inline constexpr std::size_t write_buffers_max = 64;
 inline constexpr int rounds_per_turn_max = 4;
 inline constexpr int accepts_per_turn_max = 64;
 
+inline constexpr int compression_level = 1;
+/// A compressed stream may refer back by 2^17 bytes, or 128 KiB. A stream with a larger window is rejected.
+inline constexpr int compression_window_log = 17;
+inline constexpr std::size_t decompressed_piece_bytes = std::size_t{64} * 1024;
+/// Maximum number of pieces decompressed for one link per turn, however few bytes they expand from.
+inline constexpr int pieces_per_turn_max = 8;
+
 /// Maximum total number of bytes that a peer may send during the TLS handshake.
 inline constexpr std::size_t handshake_bytes_max = 64 * 1024;
 inline constexpr std::size_t handshake_read_bytes = 8 * 1024;

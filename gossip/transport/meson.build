@@ -1,4 +1,5 @@
 transport_sources = files(
+  compression_dep.found() ? 'compression.cpp' : 'no_compression.cpp',
   'housekeeper.cpp',
   'loop.cpp',
   'node_clock.cpp',
@@ -25,9 +26,9 @@ transport_sources = files(
 congestion_lib = static_library('congestion', 'net/congestion.cpp', include_directories : root_inc,
   implicit_include_directories : false, pic : true, override_options : 'unity=off')
 
-# libuv and OpenSSL end here.
+# libuv, OpenSSL and libzstd end here.
 transport_lib = static_library('transport', transport_sources, objects : congestion_lib.extract_objects('net/congestion.cpp'),
-  dependencies : [engine_dep, openssl_dep, threads_dep, uv_dep], include_directories : root_inc,
+  dependencies : [compression_dep, engine_dep, openssl_dep, threads_dep, uv_dep], include_directories : root_inc,
   implicit_include_directories : false, pic : true, override_options : archive_options[transport_sources.length()])
 
 transport_dep = declare_dependency(link_with : transport_lib, include_directories : root_inc,

@@ -59,6 +59,9 @@ class FrameReader {
   /// nullopt if more bytes are needed, or if error() is set.
   [[nodiscard]] std::optional<std::span<const std::byte>> next();
 
+  /// Removes and returns the bytes that follow the last payload of next().
+  [[nodiscard]] std::vector<std::byte> take_unread();
+
   /// Returns the framing error that ended the stream, such as a wrong checksum, or an empty string.
   [[nodiscard]] const std::string& error() const { return error_; }
 

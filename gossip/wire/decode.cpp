@@ -84,6 +84,7 @@ Hello decode_one(schema::Hello::Reader from) {
   require(to.version_lowest <= to.version, "versions that make no sense");
   to.capacity = from.getCapacity();
   to.identity = from.getIdentity();
+  to.compresses = from.getCompresses();
   return to;
 }
 

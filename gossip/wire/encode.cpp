@@ -189,6 +189,7 @@ Frame encode_one(const Hello& hello) {
     to.setVersionLowest(hello.version_lowest);
     to.setCapacity(hello.capacity);
     to.setIdentity(hello.identity);
+    to.setCompresses(hello.compresses);
   });
 }
 

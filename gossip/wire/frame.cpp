@@ -73,6 +73,13 @@ std::optional<std::span<const std::byte>> FrameReader::next() {
   return payload;
 }
 
+std::vector<std::byte> FrameReader::take_unread() {
+  std::vector<std::byte> unread(buffer_.begin() + static_cast<std::ptrdiff_t>(begin_), buffer_.end());
+  buffer_.clear();
+  begin_ = 0;
+  return unread;
+}
+
 std::nullopt_t FrameReader::fail(std::string why) {
   error_ = std::move(why);
   buffer_ = std::vector<std::byte>{};

@@ -61,6 +61,7 @@ struct Hello {
   versionLowest @14 :UInt32;  # The lowest protocol version that the sender speaks. 0 means `version`.
   capacity @15 :UInt64; # Capacity of the sender's store in bytes.
   identity @16 :UInt64; # Since protocol 6. Determines the sender's share of the keys; 0: its origin does.
+  compresses @17 :Bool; # Since protocol 7. If both sides of a link between regions say so, zstd follows the hellos.
 }
 
 struct Goodbye {

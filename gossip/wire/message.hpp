@@ -51,6 +51,8 @@ inline constexpr std::uint32_t protocol_version_of_deciders = 7;
 inline constexpr std::uint32_t protocol_version_of_spares = 7;
 /// The first protocol version that reads Records and Fetched when they are packed.
 inline constexpr std::uint32_t protocol_version_of_packed_records = 7;
+/// The first protocol version in which a link can be compressed.
+inline constexpr std::uint32_t protocol_version_of_compression = 7;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -75,6 +77,8 @@ struct Hello {
   std::uint32_t version_lowest = protocol_version_lowest;
   std::uint64_t capacity = 0;  ///< Capacity of the sender's store in bytes.
   std::uint64_t identity = 0;  ///< Determines the sender's share of the keys. 0 means that its origin does.
+  /// If both hellos say so and name different regions, all bytes after the hellos are compressed.
+  bool compresses = false;
 };
 
 /// The last message of a link. Gives the reason for closing, which both sides log.

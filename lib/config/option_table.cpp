@@ -114,6 +114,8 @@ constexpr OptionSetter option_setters[] = {
      assign<&Options::reach, parse_reach>},
     {{"confirm_writes", Type::boolean, "A write returns once the live neighbours have applied it (false)"},
      assign<&Options::confirm_writes, parse_boolean>},
+    {{"compress", Type::boolean, "Compress links to other regions, if both ends have this option (false)"},
+     assign<&Options::compress, parse_boolean>},
 };
 
 /// Runs a setter, and puts `source` in front of its error message.

@@ -23,6 +23,7 @@
 #include "crdt/store/store.hpp"
 #include "crdt/text.hpp"
 #include "gossip/core/address.hpp"
+#include "gossip/transport/compression.hpp"
 #include "lib/config/option_table.hpp"
 
 namespace geolru {
@@ -314,6 +315,13 @@ gossip::RestartOptions restart_options(const Options& options) {
   return {.max_age = options.snapshot_max_age, .serves_unconfirmed = options.serve_unconfirmed_snapshot};
 }
 
+void check_compression(const Options& options) {
+  if (!options.compress || gossip::transport::has_compression()) return;
+  refuse(
+      "Options::compress is set, but geolru was built without libzstd; unset it, or install libzstd "
+      "(libzstd-dev on Debian) and build with -Dcompression=enabled");
+}
+
 gossip::LoopOptions loop_options(const Options& options) {
   gossip::LoopOptions loop;
   loop.engine = {.cluster = options.cluster,
@@ -329,6 +337,7 @@ gossip::LoopOptions loop_options(const Options& options) {
                  .seed = draw_unique(),
                  .identity = options.name.empty() ? 0 : crdt::hash_content(options.name)};
   loop.engine.restart = restart_options(options);
+  loop.engine.compresses = options.compress;
   loop.listen = options.listen;
   loop.share_port = options.share_port;
   loop.security = security(options);
@@ -373,6 +382,7 @@ Setup prepare(const Options& given) {
   check_times(options);
   check_names(options);
   check_seeds(options);
+  check_compression(options);
   const crdt::StoreOptions store = store_options(options);
   check_capacity(options.capacity_bytes, store);
   return {.origin = crdt::Origin{draw_unique()}, .store = store, .loop = loop_options(options)};

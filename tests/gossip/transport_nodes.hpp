@@ -68,6 +68,7 @@ struct Settings {
   std::size_t capacity_bytes = std::size_t{64} << 20;
   bool throw_from_log = false;
   Security security;
+  bool compresses = false;
 };
 
 struct Node {
@@ -85,6 +86,7 @@ struct Node {
     options.engine.region = settings.region;
     options.engine.name = "test";
     options.engine.seeds = settings.seeds;
+    options.engine.compresses = settings.compresses;
     options.engine.connect_timeout = settings.connect_timeout;
     options.engine.seed = static_cast<std::uint64_t>(store.self());
     options.listen = settings.listen;

@@ -147,6 +147,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
                         {"GEOLRU_SERVE_UNCONFIRMED_SNAPSHOT", "true"},
                         {"GEOLRU_REACH", "Everywhere"},
                         {"GEOLRU_CONFIRM_WRITES", "yes"},
+                        {"GEOLRU_COMPRESS", "1"},
                         {"GEOLRU_SECRET_FILE", "/s"}};
   REQUIRE(variables.size() == option_table().size());
   const Environment environment{variables};
@@ -175,6 +176,7 @@ TEST_CASE("config: every option is read from its variable", "[lib]") {
   CHECK(got.serve_unconfirmed_snapshot);
   CHECK(got.reach == Reach::everywhere);
   CHECK(got.confirm_writes);
+  CHECK(got.compress);
 }
 
 TEST_CASE("config: a blank variable keeps the default, and GEOLRU_SECRET is one secret as given", "[lib]") {

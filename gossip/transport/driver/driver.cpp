@@ -366,6 +366,7 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
       engine_->receive(now, link, *payload);
       note_input();
       if (engine_->established(link)) reader.admit_frames_up_to(limits::frame_bytes_max);
+      if (engine_->is_compressed(link)) connection.begin_decompression();
     }
     progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
     if (reader.error().empty()) return;
@@ -375,6 +376,10 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
     engine_->garbled(now, link, reader.error());
     note_input();
   });
+}
+
+void Driver::garbled(Connection& connection, const std::string& reason) {
+  guarded([&] { input([&](Engine& engine, Now now) { engine.garbled(now, connection.link(), reason); }); });
 }
 
 void Driver::read_paused(Connection& connection) {

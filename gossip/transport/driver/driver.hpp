@@ -140,6 +140,7 @@ class Driver final : private ConnectionOwner {
   void connected(Connection& connection) override;
   void handshake_due(Connection& connection) override;
   void received(Connection& connection, std::span<const std::byte> bytes) override;
+  void garbled(Connection& connection, const std::string& reason) override;
   void read_paused(Connection& connection) override;
   void taken(Connection& connection, std::size_t bytes) override;
   void lost(Connection& connection, const char* reason) override;

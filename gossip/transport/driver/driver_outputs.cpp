@@ -64,7 +64,7 @@ void Driver::perform(Dial& dial) {
 void Driver::perform(Send& send) {
   Connection* connection = find(send.link);
   if (connection == nullptr) return;
-  connection->send(std::move(send.frame));
+  connection->send(std::move(send.frame), send.is_compressed);
   if (to_flush_.empty() || to_flush_.back() != send.link) to_flush_.push_back(send.link);
 }
 

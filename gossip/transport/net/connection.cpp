@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "gossip/core/address.hpp"
 #include "gossip/transport/open_files.hpp"
@@ -92,23 +93,54 @@ bool Connection::tune_congestion() {
 }
 
 void Connection::resume_reading() {
-  if (state_ == State::open) uv_read_start(stream(), on_alloc, on_read);
+  is_paused_ = false;
+  if (state_ == State::open && decompressor_) finish_delivery();
+  if (state_ == State::open && !is_paused_) uv_read_start(stream(), on_alloc, on_read);
 }
 
-void Connection::send(Frame frame) {
-  if (state_ == State::open && !frame->empty()) queue_.push(std::move(frame));
+void Connection::send(Frame frame, bool is_compressed) {
+  if (state_ != State::open || frame->empty()) return;
+  if (!is_compressed) return enqueue(std::move(frame));
+  if (!compressor_) compressor_ = make_compressor();
+  to_compress_.push(std::move(frame));
+}
+
+void Connection::enqueue(Frame bytes) {
+  const std::size_t size = bytes->size();
+  queue_.push(std::move(bytes));
+  unwritten_ += size;
+}
+
+/// Compresses the next frames once all earlier bytes are written. Frames that wait meanwhile share one batch.
+void Connection::compress_batch() {
+  if (unwritten_ > 0 || to_compress_.empty()) return;
+  const WriteBuffers frames = to_compress_.peek();
+  auto batch = std::make_shared<std::vector<std::byte>>();
+  for (const uv_buf_t& frame : std::span{frames.buffers}.first(frames.count))
+    compressor_->add(std::as_bytes(std::span{frame.base, frame.len}), *batch);
+  compressor_->flush(*batch);
+  enqueue(std::move(batch));
+  to_compress_.consume(frames.bytes);
+  batch_bytes_ = frames.bytes;
 }
 
 WriteBuffers Connection::next_buffers() {
+  compress_batch();
   return std::visit([this](auto& bytes) { return bytes.next(queue_); }, bytes_);
 }
 
+/// Returns the bytes of frames that are now written. The frames of a compressed batch count at its end.
 std::size_t Connection::on_written(std::size_t wire_bytes) {
-  return std::visit([&](auto& bytes) { return bytes.on_written(queue_, wire_bytes); }, bytes_);
+  const std::size_t written =
+      std::visit([&](auto& bytes) { return bytes.on_written(queue_, wire_bytes); }, bytes_);
+  unwritten_ -= written;
+  if (batch_bytes_ == 0) return written;
+  return unwritten_ == 0 ? std::exchange(batch_bytes_, 0) : 0;
 }
 
 bool Connection::has_output() const {
-  return std::visit([this](const auto& bytes) { return bytes.has_output(queue_); }, bytes_);
+  return !to_compress_.empty() ||
+         std::visit([this](const auto& bytes) { return bytes.has_output(queue_); }, bytes_);
 }
 
 Connection::Flushed Connection::flush() {
@@ -199,19 +231,53 @@ void Connection::read(std::span<const std::byte> wire) {
     owner_.handshake_due(*this);
     return;
   }
-  if (std::exchange(reads_turn_, owner_.turns()) != owner_.turns()) reads_ = 0;
-  if (++reads_ == reads_per_turn_max) {
-    uv_read_stop(stream());
-    owner_.read_paused(*this);
-  }
+  begin_turn();
+  if (++reads_ == reads_per_turn_max) pause_reading();
   deliver(wire);
+}
+
+/// Renews the allowances of reads and pieces if the event loop has begun another turn.
+void Connection::begin_turn() {
+  if (std::exchange(turn_, owner_.turns()) != owner_.turns()) reads_ = pieces_ = 0;
+}
+
+void Connection::pause_reading() {
+  uv_read_stop(stream());
+  if (!std::exchange(is_paused_, true)) owner_.read_paused(*this);
 }
 
 void Connection::deliver(std::span<const std::byte> wire) {
   const auto opened = std::visit([&](auto& bytes) { return bytes.open(wire, owner_.open_buffer()); }, bytes_);
-  if (!wire.empty() || !opened.empty()) owner_.received(*this, opened);
+  if (decompressor_) decompressor_->feed(opened);
+  if (!wire.empty() || !opened.empty())
+    owner_.received(*this, decompressor_ ? std::span<const std::byte>{} : opened);
+  finish_delivery();
+}
+
+void Connection::finish_delivery() {
+  if (decompressor_) {
+    decompress();
+    if (decompressor_->has_more()) return;  // The bytes before an error of TLS are valid, and come first.
+  }
   const auto* tls = std::get_if<TlsLink>(&bytes_);
   if (tls != nullptr && tls->problem()) owner_.failed(*this, TlsProblem{*tls->problem()});
+}
+
+void Connection::begin_decompression() {
+  if (decompressor_) return;
+  decompressor_ = make_decompressor();
+  decompressor_->feed(reader_.take_unread());
+}
+
+/// Passes decompressed pieces to the owner. Reads nothing while pieces are left, which bounds the input too.
+void Connection::decompress() {
+  begin_turn();
+  while (state_ == State::open && decompressor_->has_more()) {
+    if (!reader_.error().empty() || pieces_ == pieces_per_turn_max) return pause_reading();
+    ++pieces_;
+    if (const auto piece = decompressor_->next(); !piece.empty()) owner_.received(*this, piece);
+  }
+  if (state_ == State::open && !decompressor_->error().empty()) owner_.garbled(*this, decompressor_->error());
 }
 
 void Connection::on_write(uv_write_t* request, int status) {

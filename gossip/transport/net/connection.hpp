@@ -1,5 +1,6 @@
 // gossip/transport/net/connection.hpp – one TCP connection, plain or TLS. Received bytes go to the owner at
-// once, and outgoing frames are queued and written in batches. Not thread-safe: only the loop thread uses it.
+// once, and outgoing frames are queued and written in batches. Compression lies between the frames and TLS,
+// and the owner sees only uncompressed bytes. Not thread-safe: only the loop thread uses it.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +10,7 @@
 #include <string>
 
 #include "gossip/transport/bounds.hpp"
+#include "gossip/transport/compression.hpp"
 #include "gossip/transport/net/byte_link.hpp"
 #include "gossip/transport/net/congestion.hpp"
 #include "gossip/transport/net/handle.hpp"
@@ -24,10 +26,13 @@ class ConnectionOwner {
   virtual void connected(Connection& connection) = 0;
   /// Asks the owner to call advance_handshake(), in this turn of the loop or a later one.
   virtual void handshake_due(Connection& connection) = 0;
-  /// Called with received plaintext. `bytes` is empty if only part of a TLS record has arrived.
+  /// Called with received plaintext. `bytes` is empty if only part of a TLS record or of a compressed block
+  /// has arrived.
   virtual void received(Connection& connection, std::span<const std::byte> bytes) = 0;
-  /// Called when a connection stops reading because it has read `reads_per_turn_max` times in this iteration
-  /// of the event loop. The owner must call resume_reading() in the next iteration.
+  /// Called when the peer's compressed stream is invalid. No more bytes are received after that.
+  virtual void garbled(Connection& connection, const std::string& reason) = 0;
+  /// Called when a connection stops reading because it has reached `reads_per_turn_max` or
+  /// `pieces_per_turn_max` in this iteration of the event loop. The owner must call resume_reading() in the next iteration.
   virtual void read_paused(Connection& connection) = 0;
   /// Called when the socket has accepted `bytes` more plaintext bytes of the queued frames.
   virtual void taken(Connection& connection, std::size_t bytes) = 0;
@@ -69,7 +74,11 @@ class Connection {
   /// Returns true if the peer has sent any byte of a TLS handshake, and always for a plain connection.
   [[nodiscard]] bool has_received() const;
 
-  void send(Frame frame);
+  /// Queues a frame. Once one frame is compressed, all later frames must be.
+  void send(Frame frame, bool is_compressed);
+  /// Decompresses the bytes that reader() has not returned yet, and all later ones. Called during received().
+  /// Does nothing if it was called before.
+  void begin_decompression();
 
   struct Flushed {
     std::size_t taken = 0;  ///< Plaintext bytes written. ConnectionOwner::taken() is not called for them.
@@ -105,13 +114,19 @@ class Connection {
       : owner_{owner}, bytes_{std::move(bytes)}, remote_{std::move(remote)} {}
   [[nodiscard]] static ConnectionPtr make(uv_loop_t* loop, ConnectionOwner& owner, ByteLink bytes,
                                           const Address& remote);
+  void enqueue(Frame bytes);
+  void compress_batch();
   [[nodiscard]] WriteBuffers next_buffers();
   [[nodiscard]] std::size_t on_written(std::size_t wire_bytes);
   [[nodiscard]] bool has_output() const;
   [[nodiscard]] int file() const;  // Returns -1 if there is no socket.
   [[nodiscard]] bool is_active() const { return state_ == State::open || state_ == State::handshaking; }
+  void begin_turn();
+  void pause_reading();
   void read(std::span<const std::byte> wire);
   void deliver(std::span<const std::byte> wire);
+  void finish_delivery();
+  void decompress();
   void close();
 
   [[nodiscard]] uv_stream_t* stream() { return reinterpret_cast<uv_stream_t*>(&tcp_); }
@@ -128,13 +143,19 @@ class Connection {
   LinkId link_{};
   State state_ = State::dialling;
   FrameReader reader_;
-  int reads_ = 0;  // Number of reads during the loop turn `reads_turn_`.
-  std::uint64_t reads_turn_ = 0;
+  std::unique_ptr<Decompressor> decompressor_;  // Null unless the peer compresses.
+  int reads_ = 0, pieces_ = 0;  // Numbers of reads and of decompressed pieces during the loop turn `turn_`.
+  std::uint64_t turn_ = 0;
+  bool is_paused_ = false;  // The owner has yet to call resume_reading().
   SteadyMs give_up_at_{};
   bool is_tuned_ = false;  // The kernel has been asked to use BBR congestion control.
 
-  OutQueue queue_;             // Outgoing frames that have yet to be encrypted or written.
-  std::size_t in_flight_ = 0;  // Wire bytes of the pending uv_write().
+  std::unique_ptr<Compressor> compressor_;  // Null until the first compressed frame.
+  OutQueue to_compress_;
+  std::size_t batch_bytes_ = 0;  // Uncompressed size of the one compressed batch that is being written, or 0.
+  OutQueue queue_;               // Outgoing bytes that have yet to be encrypted or written.
+  std::size_t unwritten_ = 0;    // Bytes that entered `queue_`, and that the socket has not accepted yet.
+  std::size_t in_flight_ = 0;    // Wire bytes of the pending uv_write().
 
   uv_tcp_t tcp_{};
   uv_connect_t connect_{};

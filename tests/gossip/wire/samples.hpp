@@ -369,7 +369,7 @@ class Text {
     line("hello", m.version, m.max_ttl.count(), m.max_drift.count(), n(m.origin), n(m.wall));
     line(m.cluster, '|', m.region, '|', m.name, '|', m.address, '|', m.seen_as);
     line(m.member_stamp.raw, m.lifetime.count(), n(m.began), m.origins_hash, m.version_lowest, m.capacity);
-    line(m.identity);
+    line(m.identity, m.compresses);
   }
   void add(const Goodbye& m) { line("goodbye", m.leaving, m.reason); }
   void add(const Members& m) {
