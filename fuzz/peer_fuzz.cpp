@@ -282,6 +282,7 @@ class Siege {
                             hlc()};
       default:
         if (const std::uint32_t choice = input_.next(); choice >= 192) {
+          if (choice >= 240) return Acknowledgements{choice % 2 == 0 ? hlc() : Hlc{}, stamps()};
           if (choice % 2 == 0) return ListKeys{.id = number(), .position = number(), .count = choice - 191};
           return KeyList{.id = number(), .next = number()};
         }

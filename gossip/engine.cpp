@@ -62,12 +62,16 @@ struct Engine::State::Dispatch {
   void operator()(const Heartbeat& heartbeat) const {
     r.receiver.on_heartbeat(now, link, heartbeat);
     r.spare_sender.on_heartbeat(link, heartbeat);
+    r.acknowledgement_reports.on_heartbeat(link);
     s.deciding.on_heartbeat();
   }
   void operator()(const Refused& refused) const { r.sender.on_refused(now, link, refused); }
   void operator()(const Receipt& receipt) const { r.sender.on_receipt(now, link, receipt); }
   void operator()(const WatermarkRequest& request) const {
     r.watermark_requests.on_request(now, link, request);
+  }
+  void operator()(const Acknowledgements& message) const {
+    r.acknowledgement_reports.on_message(link, message);
   }
   void operator()(const Fetch& fetch) const { s.fetcher.on_fetch(now, link, fetch); }
   void operator()(const ReceivedFetched& fetched) const {
@@ -186,6 +190,7 @@ void Engine::wake(Now now) {
   if (is_due(Timer::audits)) r.auditor.resume(now);
   if (is_due(Timer::handover)) r.handover_sender.pump_if_due(now);
   if (is_due(Timer::protection)) r.handover_receiver.protect_some(now);
+  if (is_due(Timer::acknowledgements)) r.acknowledgement_reports.begin_round(now);
   s.deciding.settle(now);
   r.sender.pump_all(now);
   if (is_due(Timer::spares)) r.spare_sender.pump(now);
@@ -336,6 +341,10 @@ std::optional<PeerPages> Engine::poll_listing(Now now, ListingId id) {
 void Engine::cancel_listing(ListingId id) { state_->key_lister.cancel(id); }
 
 void Engine::request_watermark(const Stamp& write) { state_->replication.watermark_requests.request(write); }
+
+bool Engine::request_acknowledgements(const Stamp& write) {
+  return state_->replication.acknowledgement_reports.request(write);
+}
 
 bool Engine::secure(Now now, const Stamp& write) {
   return write.origin != state_->store.self() || state_->replication.spare_sender.secure(now, write.hlc);

@@ -19,6 +19,7 @@ engine_sources = files(
   'cluster/roster.cpp',
   'cluster/topology.cpp',
   'cluster/watermarks.cpp',
+  'replication/acknowledgement_reports.cpp',
   'replication/auditor.cpp',
   'replication/backlog.cpp',
   'replication/batch.cpp',

@@ -98,13 +98,20 @@ Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {
       neighbours.insert(link.peer().origin);
     }
   }
+  for (const Member* member : state_->replication.acknowledgement_reports.acknowledgers(written)) {
+    if (member->region != state_->options.region) {
+      regions.insert(member->region);
+    } else if (member->origin != state_->store.self() && state_->links.with(member->origin) != nullptr) {
+      neighbours.insert(member->origin);
+    }
+  }
   return {.regions = regions.size(), .neighbours = neighbours.size()};
 }
 
 std::uint64_t Engine::acknowledgements() const {
   const Replication& r = state_->replication;
   return r.receiver.heartbeats() + r.handover_sender.walks() + r.spare_sender.passes() +
-         state_->key_lister.pages_received();
+         r.acknowledgement_reports.received() + state_->key_lister.pages_received();
 }
 
 std::vector<Origin> Engine::owners() const {

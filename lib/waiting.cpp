@@ -54,8 +54,16 @@ bool Cache::wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds tim
     const auto [regions, neighbours] = engine.acknowledged(write);
     return is_safe && regions >= wanted.regions && neighbours >= wanted.neighbours;
   };
-  return cache.wait_for_engine(
-      is_acknowledged, [&] { cache.loop.expedite(); }, timeout);
+  const auto hurry = [&] {
+    bool is_requested = false;
+    if (write.origin != cache.store.self()) {
+      cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now) {
+        is_requested = engine.request_acknowledgements(write);
+      });
+    }
+    if (!is_requested) cache.loop.expedite();
+  };
+  return cache.wait_for_engine(is_acknowledged, hurry, timeout);
 }
 
 bool Cache::wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout) {

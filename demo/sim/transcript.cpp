@@ -262,6 +262,10 @@ std::string Transcript::describe(const gossip::Received& received) const {
     return "receipt for " + std::to_string(m->bytes) + " bytes";
   if (const auto* m = std::get_if<gossip::WatermarkRequest>(&received))
     return "asks for a watermark of " + origin(m->write.origin) + " at " + short_stamp(m->write.hlc);
+  if (const auto* m = std::get_if<gossip::Acknowledgements>(&received)) {
+    return m->awaited.is_zero() ? "reports " + std::to_string(m->by_peer.size()) + " acknowledgements"
+                                : "asks who has acknowledged " + short_stamp(m->awaited);
+  }
   if (const auto* m = std::get_if<gossip::Members>(&received)) {
     std::string text = "members";
     for (const auto& member : m->members)

@@ -2,6 +2,7 @@
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include "gossip/replication/acknowledgement_reports.hpp"
 #include "gossip/replication/auditor.hpp"
 #include "gossip/replication/backlog.hpp"
 #include "gossip/replication/handover_receiver.hpp"
@@ -28,6 +29,7 @@ struct Replication {
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
         auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
         watermark_requests{context, sender},
+        acknowledgement_reports{context, cluster.membership, sender},
         handover_sender{context, replica, cluster.ownership},
         handover_receiver{context, cluster, replica, catch_up_client, transfers},
         spare_sender{context, replica, cluster.ownership},
@@ -43,6 +45,7 @@ struct Replication {
   Receiver receiver;
   Auditor auditor;
   WatermarkRequests watermark_requests;
+  AcknowledgementReports acknowledgement_reports;
   HandoverSender handover_sender;
   HandoverReceiver handover_receiver;
   SpareSender spare_sender;

@@ -163,6 +163,10 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .lacks_values = from.getLacksValues()};
 }
 
+Acknowledgements decode_one(schema::Acknowledgements::Reader from) {
+  return {.awaited = Hlc{from.getAwaited()}, .by_peer = stamps(from.getByPeer())};
+}
+
 Refused decode_one(schema::Refused::Reader from, Reading& reading) {
   return {from.getStream(), stamp(reading.inspect(from.getStamp())), from.getWaitMs()};
 }
@@ -375,6 +379,8 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return decode_one(reading.inspect(root.getListKeys()));
     case schema::Message::KEY_LIST:
       return decode_one(reading.inspect(root.getKeyList()), reading);
+    case schema::Message::ACKNOWLEDGEMENTS:
+      return decode_one(reading.inspect(root.getAcknowledgements()));
     case schema::Message::CHUNK_REQUEST:
       return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:

@@ -312,6 +312,16 @@ Frame encode_one(const WatermarkRequest& request) {
   });
 }
 
+Frame encode_one(const Acknowledgements& message) {
+  const auto by_peer = pack(message.by_peer);
+  const std::size_t size = capnp::sizeInWords<schema::Acknowledgements>() + words(by_peer.size());
+  return build_packed(size, [&](schema::Message::Builder root) {
+    auto to = root.initAcknowledgements();
+    to.setAwaited(message.awaited.raw);
+    if (!by_peer.empty()) to.setByPeer(data(by_peer));
+  });
+}
+
 Frame encode_one(const Records& records, bool may_pack = false) {
   return build_with_records(records.records, words(records.resume_token.size()), may_pack,
                             [&](schema::Message::Builder root) {

@@ -38,6 +38,7 @@ struct Message {
     confirmation @21 :Confirmation;          # Since protocol 7.
     listKeys @22 :ListKeys;                  # Since protocol 7.
     keyList @23 :KeyList;                    # Since protocol 7.
+    acknowledgements @24 :Acknowledgements;  # Since protocol 7.
   }
 }
 
@@ -433,4 +434,11 @@ struct Confirmation {
   id @0 :UInt64;
   kind @1 :UInt8;
   write @2 :UInt64;
+}
+
+struct Acknowledgements {
+  # Asks a neighbour who has acknowledged one of its writes, or reports that.
+
+  awaited @0 :UInt64;  # In a request, the stamp of the receiver's write. 0 in a report.
+  byPeer @1 :Data;     # Rows of stamps: peers of the sender, each with its watermark for the sender's origin.
 }

@@ -49,6 +49,8 @@ inline constexpr std::uint32_t protocol_version_of_snapshots = 6;
 inline constexpr std::uint32_t protocol_version_of_deciders = 7;
 /// The first protocol version with spare copies: Heartbeat::lacks_values, and the hand-overs `spare` and `lacks`.
 inline constexpr std::uint32_t protocol_version_of_spares = 7;
+/// The first protocol version with Acknowledgements.
+inline constexpr std::uint32_t protocol_version_of_acknowledgements = 7;
 /// The first protocol version that reads Records and Fetched when they are packed.
 inline constexpr std::uint32_t protocol_version_of_packed_records = 7;
 /// The first protocol version in which a link can be compressed.
@@ -216,6 +218,13 @@ struct Receipt {
 /// A node that only relays the write forwards the request to the writer.
 struct WatermarkRequest {
   Stamp write;
+};
+
+/// Asks a neighbour who has acknowledged one of its writes, or reports that to the neighbour who asked.
+struct Acknowledgements {
+  Hlc awaited = {};  ///< In a request, the receiver's write that a caller waits for. Zero in a report.
+  Stamps by_peer =
+      {};  ///< In a report, peers of the sender, each with its watermark for the sender's origin.
 };
 
 /// A version of a key whose value the sender lacks. The version is zero if the sender knows none.
@@ -419,11 +428,11 @@ struct CatchUpNotice {
 using Message =
     std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched, Audit,
                  Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover, CatchUpNotice,
-                 Candidacy, DecideRequest, DecideAnswer, Confirmation, ListKeys, KeyList>;
+                 Candidacy, DecideRequest, DecideAnswer, Confirmation, ListKeys, KeyList, Acknowledgements>;
 using Received =
     std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch, ReceivedFetched,
                  Audit, ReceivedVersions, ChunkRequest, ReceivedChunk, ReceivedClaim, Receipt,
                  WatermarkRequest, ReceivedHandover, CatchUpNotice, Candidacy, ReceivedDecideRequest,
-                 ReceivedDecideAnswer, Confirmation, ListKeys, KeyList>;
+                 ReceivedDecideAnswer, Confirmation, ListKeys, KeyList, Acknowledgements>;
 
 }  // namespace geolru::gossip

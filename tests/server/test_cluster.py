@@ -38,6 +38,16 @@ def test_writes_expiry_databases_and_tags_reach_the_other_region(pair):
     assert eu.pipeline([["GET", "a"], ["SELECT", 0], ["MGET", "a", "t"]]) == [None, "OK", [b"1", None]]
 
 
+def test_wait_for_a_write_that_a_neighbour_decided_needs_no_anti_entropy(world):
+    flags = ("--gossip-interval", "1h", "--fetch-timeout", "20s")
+    near = world.start_region(3, *flags)
+    world.start("--region", "us", "--listen", "127.0.0.1:0", "--seed", near[0].node_address(), *flags)
+    near[0].wait_for_links(3)
+    client = near[0].connect()
+    for number in range(20):
+        assert client.pipeline([["INCR", f"counter:{number}"], ["WAIT", 1, 20_000]]) == [1, 1]
+
+
 def test_wait_counts_regions_and_blocks_only_its_client(regions, pair):
     eu, other = pair[0], regions[0].connect()
     replicated(eu, "SET", "a", 1)

@@ -8,6 +8,7 @@ ELECTION = "gossip/decide/election.cpp"
 DECIDER = "gossip/decide/decider.cpp"
 CALLS = "gossip/decide/calls.cpp"
 CONFIRMATIONS = "gossip/decide/confirmations.cpp"
+REPORTS = "gossip/replication/acknowledgement_reports.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("amendment: it competes as of the value that it read", "crdt/store/store_atomic.cpp",
@@ -42,4 +43,14 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "missed_[*link] = waiter.write;", ""),
     ("confirm: the neighbours are asked at once", CONFIRMATIONS,
      "is_round_due_ || waiter.writer == LinkId{}", "false"),
+    ("acknowledgements: the writer asks its peers at once", REPORTS,
+     "sender_.begin_round(now, true);", "sender_.begin_round(now, false);"),
+    ("acknowledgements: earlier ones are reported at once", REPORTS,
+     "if (!report.by_peer.empty()) send(link, report);", ""),
+    ("acknowledgements: one of an earlier write does not count", REPORTS,
+     "!member->left && acknowledged >= write.hlc", "!member->left"),
+    ("acknowledgements: an invented write causes no reports", REPORTS,
+     "if (write > store_.clock().last()) return;", ""),
+    ("acknowledgements: older neighbours are not asked", REPORTS,
+     " && link.peer().version >= protocol_version_of_acknowledgements", ""),
 ]

@@ -237,6 +237,8 @@ inline std::vector<Message> all() {
       CatchUpNotice{.is_complete = true},
       ListKeys{.id = 3, .position = 1ULL << 50, .count = 100, .prefix = "page:"},
       KeyList{.id = 3, .next = 7, .entries = {{"page:1", Ms{5'000}, 9, true}, {"", Ms{1}, 0, false}}},
+      Acknowledgements{.awaited = hlc(79)},
+      Acknowledgements{.by_peer = {{origin(2), hlc(80)}, {origin(7), hlc(79)}}},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -499,6 +501,10 @@ class Text {
     line("keyList", m.id, m.next);
     for (const crdt::Listed& each : m.entries)
       line(each.key, each.ttl.count(), each.value_bytes, each.is_hash);
+  }
+  void add(const Acknowledgements& m) {
+    line("acknowledgements", m.awaited.raw);
+    for (const auto& [origin, stamp] : m.by_peer) line(n(origin), stamp.raw);
   }
   void add(const Receipt& m) { line("receipt", m.bytes); }
   void add(const WatermarkRequest& m) { line("watermarkRequest", m.write.hlc.raw, n(m.write.origin)); }
