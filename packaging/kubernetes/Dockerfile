@@ -10,7 +10,7 @@ RUN tools/deps && \
 FROM debian:12-slim
 RUN apt-get update && \
     apt-get install -y --no-install-recommends \
-      libcapnp-0.9.2 libmicrohttpd12 libsqlite3-0 libssl3 libuv1 libxxhash0 && \
+      libcapnp-0.9.2 libmicrohttpd12 libsqlite3-0 libssl3 libuv1 libxxhash0 libzstd1 && \
     rm -rf /var/lib/apt/lists/*
 COPY --from=build /build/demo/examples/web_service /usr/local/bin/
 USER nobody

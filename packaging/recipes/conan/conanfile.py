@@ -27,6 +27,7 @@ class Geolru(ConanFile):
         self.requires("libuv/[>=1.44 <2]")
         self.requires("openssl/[>=3 <4]")
         self.requires("xxhash/[>=0.8 <1]")
+        self.requires("zstd/[>=1.4 <2]")
 
     def build_requirements(self):
         self.tool_requires("capnproto/<host_version>")
