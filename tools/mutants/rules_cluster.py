@@ -198,4 +198,10 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "    if (!stays) return false;\n", "    return stays;\n"),
     ("handshake: max_ttl has to be equal", "gossip/session/handshake.cpp",
      "if (hello.max_ttl != rules.max_ttl)", "if (false)"),
+    ("compression: the peer must offer it too", "gossip/session/handshake.cpp",
+     " && link.peer().compresses", ""),
+    ("compression: not within a region", "gossip/session/handshake.cpp",
+     "link.peer().compresses && !link.is_near()", "link.peer().compresses"),
+    ("compression: not for earlier protocols", "gossip/session/handshake.cpp",
+     "link.peer().version >= protocol_version_of_compression", "true"),
 ]
