@@ -168,8 +168,7 @@ TEST_CASE("compression: an invalid stream is a counted rejection that names its 
     greet_and_send(stranger, node, stream);
     CHECK(stranger.hung_up_within(10s));
     CHECK(node.stats().rejected_garbled == 1);
-    const std::string part = cause;  // Clang 14 cannot capture a structured binding.
-    CHECK(eventually([&] { return node.lines.with(part) == 1; }));
+    CHECK(eventually([&node, part = cause] { return node.lines.with(part) == 1; }));
   }
 }
 
