@@ -99,7 +99,7 @@ class Engine {
   void cancel_listing(ListingId id);
   /// Asks peers for a watermark at or above `write`, so that has_applied() need not wait for a heartbeat.
   void request_watermark(const Stamp& write);
-  /// Like expedite(), for a caller that waits for acknowledged() of a neighbour's write. Returns false and does
+  /// Like expedite(), for a caller that waits for a write of a neighbour. Returns false and does
   /// nothing unless the writer is a linked neighbour that reports its acknowledgements.
   [[nodiscard]] bool request_acknowledgements(const Stamp& write);
   /// Returns true if a neighbour has held the value of `write` and those of this node's recent earlier writes,

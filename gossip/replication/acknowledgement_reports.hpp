@@ -23,7 +23,7 @@ class AcknowledgementReports : Component {
   /// request or a report may be lost, so callers repeat the request.
   bool request(const Stamp& write);
   void on_message(Link& link, const Acknowledgements& message);
-  /// Called after the acknowledgements of a heartbeat were recorded. Reports them to the neighbours that wait.
+  /// Called after the acknowledgements of a heartbeat were recorded. Reports them to waiting neighbours.
   void on_heartbeat(const Link& link);
   /// Starts one round of heartbeats for all requests that have arrived since the last call.
   void begin_round(Now now);

@@ -1,4 +1,4 @@
-// tests/gossip/compression_transport_test.cpp – compressed links over real sockets, with valid and invalid streams.
+// tests/gossip/compression_transport_test.cpp – compressed links over real sockets.
 #include <array>
 #include <initializer_list>
 #include <random>

@@ -32,7 +32,8 @@ class ConnectionOwner {
   /// Called when the peer's compressed stream is invalid. No more bytes are received after that.
   virtual void garbled(Connection& connection, const std::string& reason) = 0;
   /// Called when a connection stops reading because it has reached `reads_per_turn_max` or
-  /// `pieces_per_turn_max` in this iteration of the event loop. The owner must call resume_reading() in the next iteration.
+  /// `pieces_per_turn_max` in this iteration of the event loop. The owner must call resume_reading() in
+  /// the next iteration.
   virtual void read_paused(Connection& connection) = 0;
   /// Called when the socket has accepted `bytes` more plaintext bytes of the queued frames.
   virtual void taken(Connection& connection, std::size_t bytes) = 0;

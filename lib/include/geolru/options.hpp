@@ -252,7 +252,7 @@ struct Options {
   /// `Cache::touch` never wait. An event loop leaves this off, and calls `Cache::confirm_async`.
   bool confirm_writes = false;
 
-  /// Compresses the links to other regions with zstd, if the node at the other end has this option too. Such a
+  /// Compresses the links to other regions with zstd, if the node at the other end has this option. Such a
   /// link takes about 1 MiB more memory. Even with TLS, the length of compressed traffic can reveal secret
   /// values to someone who sees the traffic and can choose other values (docs/security.md). The constructor
   /// throws if geolru was built without libzstd.
