@@ -44,6 +44,12 @@ bench_atomic = executable('bench-atomic', 'atomic_main.cpp', dependencies : [lib
   implicit_include_directories : false, build_by_default : false)
 
 bench_targets = [bench_atomic, bench_local, bench_peer, bench_proxy]
+if cpp.has_header('valgrind/callgrind.h')
+  bench_targets += executable('bench-instructions', 'instructions_main.cpp',
+    cpp_args : leveldb_dep.found() ? ['-DGEOLRU_HAS_LEVELDB'] : [],
+    dependencies : [lib_dep, leveldb_dep, threads_dep, xxhash_dep], include_directories : root_inc,
+    implicit_include_directories : false, build_by_default : false)
+endif
 nfq_dep = dependency('libnetfilter_queue', required : false)
 if nfq_dep.found()
   bench_targets += executable('bench-delay', 'replication/delay_main.cpp', dependencies : nfq_dep,

@@ -1,0 +1,110 @@
+// tests/bench/instructions_main.cpp – makes the calls whose instructions tests/bench/instructions counts.
+//
+// It runs under callgrind, and dumps one profile for each subject and kind of call. A profile covers only the
+// calling thread, and its name ends with the number of calls.
+#include <valgrind/callgrind.h>
+
+#include <cstdio>
+#include <cstring>
+#include <memory>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+
+#include <geolru/cache.hpp>
+
+#include "tests/bench/local/workload.hpp"
+
+#ifdef GEOLRU_HAS_LEVELDB
+#include <leveldb/cache.h>
+
+#include "tests/bench/local/blob.hpp"
+#endif
+
+namespace geolru::bench {
+namespace {
+
+constexpr std::size_t capacity_bytes = 8 << 20, value_bytes = 100;
+/// The first keys fit into every subject. The keys that follow fill it, and a node's budget for stubs too.
+constexpr std::size_t keys_that_fit = 20'000, keys_that_fill = 400'000, keys_counted = 40'000;
+
+class GeolruSubject {
+ public:
+  explicit GeolruSubject(const char* listen) : cache_{{.capacity_bytes = capacity_bytes, .listen = listen}} {}
+
+  bool get(std::string_view key, char* out) {
+    const std::optional<Value> value = cache_.get(key);
+    if (value) std::memcpy(out, value->view().data(), value->size());
+    return value.has_value();
+  }
+  void set(std::string_view key, std::string_view value) { cache_.set(key, value); }
+
+ private:
+  Cache cache_;
+};
+
+#ifdef GEOLRU_HAS_LEVELDB
+class LevelDbSubject {
+ public:
+  bool get(std::string_view key, char* out) {
+    leveldb::Cache::Handle* const handle = cache_->Lookup({key.data(), key.size()});
+    if (handle == nullptr) return false;
+    static_cast<const Blob*>(cache_->Value(handle))->read(out);
+    cache_->Release(handle);
+    return true;
+  }
+  void set(std::string_view key, std::string_view value) {
+    const auto free = [](const leveldb::Slice&, void* blob) { Blob::free(static_cast<Blob*>(blob)); };
+    cache_->Release(cache_->Insert({key.data(), key.size()}, Blob::make({}, value), entry_bytes, free));
+  }
+
+ private:
+  /// About what an entry takes in geolru, so that both hold equally many.
+  static constexpr std::size_t entry_bytes = 180;
+
+  std::unique_ptr<leveldb::Cache> cache_{leveldb::NewLRUCache(capacity_bytes)};
+};
+#endif
+
+/// Counts the instructions of `call(key)` for `calls` keys from the position `first` on.
+template <typename Call>
+void count_calls(const std::string& name, const Strings& keys, std::size_t first, std::size_t calls,
+                 Call call) {
+  const std::string label = name + "/" + std::to_string(calls);
+  CALLGRIND_START_INSTRUMENTATION;
+  CALLGRIND_TOGGLE_COLLECT;
+  for (std::size_t i = first; i < first + calls; ++i) call(keys[i]);
+  CALLGRIND_TOGGLE_COLLECT;
+  CALLGRIND_DUMP_STATS_AT(label.c_str());
+  CALLGRIND_STOP_INSTRUMENTATION;
+}
+
+template <typename Subject>
+void count_subject(const std::string& name, const Strings& keys, Subject subject) {
+  const std::string value(value_bytes, 'v');
+  std::string out(value_bytes, ' ');
+  const auto set = [&](std::string_view key) { subject.set(key, value); };
+  const auto hit = [&](std::string_view key) {
+    if (!subject.get(key, out.data())) throw std::runtime_error{"a key that fits was missed"};
+  };
+  for (std::size_t i = 0; i < 2 * keys_that_fit; ++i) set(keys[i % keys_that_fit]);
+  count_calls(name + "/A hit", keys, 0, keys_that_fit, hit);
+  count_calls(name + "/An overwrite", keys, 0, keys_that_fit, set);
+  for (std::size_t i = keys_that_fit; i < keys_that_fill; ++i) set(keys[i]);
+  count_calls(name + "/A new key in a full cache", keys, keys_that_fill, keys_counted, set);
+}
+
+}  // namespace
+}  // namespace geolru::bench
+
+int main() {
+  using namespace geolru::bench;
+  constexpr std::uint64_t seed = 1;
+  std::printf("keys from seed %llu\n", static_cast<unsigned long long>(seed));
+  const Strings keys = make_keys(keys_that_fill + keys_counted, seed);
+  count_subject("node", keys, GeolruSubject{"127.0.0.1:0"});
+  count_subject("local cache", keys, GeolruSubject{""});
+#ifdef GEOLRU_HAS_LEVELDB
+  count_subject("LevelDB", keys, LevelDbSubject{});
+#endif
+}
