@@ -37,6 +37,7 @@ crdt_sources = files(
   'store/store_capacity.cpp',
   'store/store_core.cpp',
   'store/store_inspect.cpp',
+  'store/store_write.cpp',
   'stubs/stub_bucket.cpp',
   'stubs/stub_table.cpp',
   'table/index.cpp',
@@ -44,7 +45,7 @@ crdt_sources = files(
   'units.cpp',
 )
 
-# `CallerStore::set` has its calls inlined only as long as all sources fit into one unit of the unity build.
+# `StoreCore::write_value` has its calls inlined only as long as all sources fit into one unit of the unity build.
 crdt_lib = static_library('crdt', crdt_sources,
   dependencies : [xxhash_dep, threads_dep], include_directories : root_inc, implicit_include_directories : false,
   pic : true, override_options : (meson.is_subproject() ? ['unity=on'] : []) + ['unity_size=100'])

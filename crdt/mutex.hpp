@@ -31,14 +31,8 @@ namespace geolru::crdt {
 class CAPABILITY("mutex") AdaptiveMutex {
  public:
   void lock() ACQUIRE() NOT_CHECKED {
-    for (int look = 0; look < looks_max; ++look) {
-      if (try_lock()) [[likely]]
-        return;
-      for (int i = 0; i < pauses_each; ++i) pause();
-    }
-    // A thread that slept may not be the only one, and so leaves the state as if others slept.
-    while (state_.exchange(slept_for, std::memory_order_acquire) != free)
-      state_.wait(slept_for, std::memory_order_relaxed);
+    if (!try_lock()) [[unlikely]]
+      wait_and_lock();
   }
   [[nodiscard]] bool try_lock() TRY_ACQUIRE(true) {
     std::uint32_t state = state_.load(std::memory_order_relaxed);
@@ -47,7 +41,7 @@ class CAPABILITY("mutex") AdaptiveMutex {
   }
   void unlock() RELEASE() {
     if (state_.exchange(free, std::memory_order_release) == slept_for) [[unlikely]]
-      state_.notify_one();
+      wake_one();
   }
 
  private:
@@ -55,6 +49,18 @@ class CAPABILITY("mutex") AdaptiveMutex {
   // Some 50 µs together.
   static constexpr int looks_max = 160;
   static constexpr int pauses_each = 8;
+
+  // These are not inlined, so that an uncontended caller saves no registers for them.
+  [[gnu::noinline]] void wait_and_lock() NOT_CHECKED {
+    for (int look = 0; look < looks_max; ++look) {
+      for (int i = 0; i < pauses_each; ++i) pause();
+      if (try_lock()) return;
+    }
+    // A thread that slept may not be the only one, and so leaves the state as if others slept.
+    while (state_.exchange(slept_for, std::memory_order_acquire) != free)
+      state_.wait(slept_for, std::memory_order_relaxed);
+  }
+  [[gnu::noinline]] void wake_one() { state_.notify_one(); }
 
   static void pause() {
 #if defined(__x86_64__) || defined(__i386__)

@@ -59,20 +59,43 @@ std::optional<std::chrono::milliseconds> Cache::ttl(std::string_view key) const 
 
 // -- Writing -----------------------------------------------------------------------------------------
 
+[[gnu::always_inline]] inline WriteToken Cache::Impl::set(std::string_view key, std::string_view value,
+                                                          crdt::Ms ttl) {
+  WriteThrottle::Permit permit{throttle, key.size() + value.size()};
+  const crdt::LookupKey prepared = store.prepare_write(key);
+  const crdt::Written written = store.set(prepared, value, ttl, clock.now());
+  permit.release();
+  return confirmed(wrote(written));
+}
+
+[[gnu::noinline]] WriteToken Cache::Impl::set(std::string_view key, std::string_view value,
+                                              const SetOptions& options) {
+  const auto [ttl, entry] = policy.for_set(options);
+  if (entry.empty()) return set(key, value, ttl);
+  WriteThrottle::Permit permit{throttle, key.size() + value.size()};
+  const crdt::Written written = store.set(key, value, ttl, clock.now(), entry);
+  permit.release();
+  return confirmed(wrote(written));
+}
+
+/// This overload spares the most common write the construction and the checks of a SetOptions.
+WriteToken Cache::set(std::string_view key, std::string_view value) {
+  check_key(key);
+  check_value(value);
+  Impl& cache = impl();
+  if (!cache.policy.is_plain()) [[unlikely]]
+    return cache.set(key, value, SetOptions{});
+  return cache.set(key, value, cache.policy.plain_ttl());
+}
+
 WriteToken Cache::set(std::string_view key, std::string_view value, SetOptions options) {
   check_key(key);
   check_value(value);
-  impl().policy.check(options);
-  const auto [ttl, entry] = impl().policy.for_set(options);
-  crdt::Written written;
-  if (const WriteThrottle::Permit permit{impl().throttle, key.size() + value.size()}; entry.empty())
-      [[likely]] {
-    crdt::Store::Draft draft = impl().store.draft(key, value);
-    written = impl().store.set(std::move(draft), ttl, impl().clock.now());
-  } else {
-    written = impl().store.set(key, value, ttl, impl().clock.now(), entry);
-  }
-  return impl().confirmed(impl().wrote(written));
+  Impl& cache = impl();
+  cache.policy.check(options);
+  if (cache.policy.is_plain(options)) [[likely]]
+    return cache.set(key, value, cache.policy.plain_ttl(options.ttl));
+  return cache.set(key, value, options);
 }
 
 WriteToken Cache::set(std::string_view key, std::span<const std::byte> value, SetOptions options) {

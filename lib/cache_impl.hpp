@@ -79,6 +79,10 @@ struct GEOLRU_HIDDEN Cache::Impl {
   [[nodiscard]] const crdt::Block* check_expiry(const crdt::Block& hit);
   [[nodiscard]] const crdt::Block* find_block(const crdt::EpochDomain::Guard& reading, std::string_view key);
 
+  // These take checked arguments. They are defined in cache.cpp, which alone uses them.
+  WriteToken set(std::string_view key, std::string_view value, crdt::Ms ttl);
+  WriteToken set(std::string_view key, std::string_view value, const SetOptions& options);
+
   /// Called after every write. Wakes the loop. After `close` there is no loop, so writes do the upkeep,
   /// and they outdate the snapshot.
   WriteToken wrote(const crdt::Written& written) {

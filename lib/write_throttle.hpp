@@ -12,6 +12,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 #include "crdt/mutex.hpp"
 #include "crdt/store/caller_store.hpp"
@@ -41,15 +42,18 @@ class WriteThrottle {
         throttle.admit_small(bytes);
       }
     }
-    ~Permit() {
-      if (bytes_ >= large_bytes) throttle_.copying_.fetch_sub(bytes_, std::memory_order_relaxed);
+    ~Permit() { release(); }
+    /// Ends the permit early, before the caller waits for anything else.
+    void release() {
+      const std::size_t bytes = std::exchange(bytes_, 0);
+      if (bytes >= large_bytes) throttle_.copying_.fetch_sub(bytes, std::memory_order_relaxed);
     }
     Permit(const Permit&) = delete;
     Permit& operator=(const Permit&) = delete;
 
    private:
     WriteThrottle& throttle_;
-    const std::size_t bytes_;
+    std::size_t bytes_;
   };
 
   /// Writes that have waited, or are waiting.

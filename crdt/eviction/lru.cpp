@@ -8,7 +8,6 @@ namespace {
 
 class Lru final : public EvictionPolicy {
  public:
-  Use use_of_overwritten(std::uint32_t tick, Use before) const override { return {tick, before.read}; }
   void meet(const Sample& sample) override {
     any_.keep_oldest(sample);
     if (sample.seeks_unread) unread_.keep_oldest(sample);

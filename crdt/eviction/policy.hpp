@@ -37,7 +37,9 @@ class EvictionPolicy {
     return {tick, is_read};
   }
   /// Returns the use of an entry that overwrites one with the use `before`.
-  [[nodiscard]] virtual Use use_of_overwritten(std::uint32_t tick, Use before) const = 0;
+  [[nodiscard]] virtual Use use_of_overwritten(std::uint32_t tick, Use before) const {
+    return {tick, before.read};
+  }
   /// Called with the entries that the hand has visited. May reorder and change the sample's elements.
   virtual void meet(const Sample& sample) = 0;
   /// Returns a victim among the visited entries: one that `which` allows, that was not used since its visit,

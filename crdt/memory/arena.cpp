@@ -67,7 +67,7 @@ Arena::~Arena() {
   }
 }
 
-void Arena::drop_holder() noexcept {
+[[gnu::noinline]] void Arena::drop_holder() noexcept {
   if (holders_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
 }
 
@@ -116,7 +116,18 @@ std::size_t Arena::allocated_bytes() const {
 
 void* Arena::allocate_in_slab(SizeClass size_class, Mode mode) noexcept {
   const std::size_t own = ThreadNumber::get() & (stripe_count_ - 1);
-  for (std::size_t i = 0; i < (mode.any_stripe ? stripe_count_ : 1); ++i) {
+  {
+    Stripe& stripe = stripes_[own];
+    const Lock lock{stripe.mutex};
+    if (void* const memory = take_from_partial(stripe, size_class)) [[likely]]
+      return memory;
+  }
+  return allocate_elsewhere(size_class, own, mode);
+}
+
+/// Called if the stripe `own` has no free block of this size.
+[[gnu::noinline]] void* Arena::allocate_elsewhere(SizeClass size_class, std::size_t own, Mode mode) noexcept {
+  for (std::size_t i = 1; mode.any_stripe && i < stripe_count_; ++i) {
     Stripe& stripe = stripes_[(own + i) & (stripe_count_ - 1)];
     const Lock lock{stripe.mutex};
     if (void* const memory = take_from_partial(stripe, size_class)) return memory;
@@ -132,20 +143,21 @@ void* Arena::allocate_in_slab(SizeClass size_class, Mode mode) noexcept {
 void* Arena::take_from_partial(Stripe& stripe, SizeClass size_class) noexcept {
   SlabList& partial_slabs = stripe.partial_slabs[size_class.number()];
   while (Slab* const slab = partial_slabs.front()) {
-    if (!areas_[area_of(*slab)].is_leaving.load(std::memory_order_relaxed)) return take_block(stripe, *slab);
+    if (!is_in_leaving_area(*slab)) return take_block(stripe, *slab);
     partial_slabs.remove(*slab);
   }
   return nullptr;
 }
 
-std::byte* Arena::next_block(const Slab& slab) const {
-  return memory_of(slab) + (slab.free_block != Slab::none ? slab.free_block * link_bytes
-                                                          : slab.carved * SizeClass{slab.size_class}.bytes());
+std::byte* Arena::next_block(const Slab& slab) {
+  return slab.memory + (slab.free_block != Slab::none ? slab.free_block * link_bytes
+                                                      : std::size_t{slab.carved} * slab.block_bytes);
 }
 
 /// A block of a slab that is listed.
 void* Arena::take_block(Stripe& stripe, Slab& slab) noexcept {
-  const SizeClass size_class{slab.size_class};
+  const std::size_t bytes = slab.block_bytes;
+  SlabList& partial_slabs = stripe.partial_slabs[slab.size_class];
   std::byte* const memory = next_block(slab);
   if (slab.free_block != Slab::none) {
     std::memcpy(&slab.free_block, memory, sizeof slab.free_block);
@@ -154,37 +166,33 @@ void* Arena::take_block(Stripe& stripe, Slab& slab) noexcept {
   }
   const auto used = static_cast<std::uint16_t>(slab.used.load(std::memory_order_relaxed) + 1);
   slab.used.store(used, std::memory_order_relaxed);
-  if (!size_class.fits(used + 1U)) stripe.partial_slabs[slab.size_class].remove(slab);
-  stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) + size_class.bytes(),
-                         std::memory_order_relaxed);
-  unpoison(memory, size_class.bytes());
+  if (used == slab.blocks) partial_slabs.remove(slab);
+  stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) + bytes, std::memory_order_relaxed);
+  unpoison(memory, bytes);
   // The next block was last used long ago, and a lock that is taken after the copy waits for all of its
   // lines.
-  if (const Slab* const next = stripe.partial_slabs[slab.size_class].front())
-    prefetch(next_block(*next), std::min(size_class.bytes() - 1, prefetched_bytes_max));
+  if (const Slab* const next = partial_slabs.front())
+    prefetch(next_block(*next), std::min(bytes - 1, prefetched_bytes_max));
   return memory;
 }
 
 void Arena::free_in_slab(void* memory) noexcept {
-  Slab& slab =
-      slabs_[static_cast<std::size_t>(static_cast<std::byte*>(memory) - range_.begin()) >> slab_log2];
+  const auto offset = static_cast<std::size_t>(static_cast<std::byte*>(memory) - range_.begin());
+  Slab& slab = slabs_[offset / slab_bytes];
   Stripe& stripe = stripes_[slab.stripe];
   {
     const Lock lock{stripe.mutex};
     GEOLRU_CHECK(slab.used.load(std::memory_order_relaxed) != 0);
-    const SizeClass size_class{slab.size_class};
     std::memcpy(memory, &slab.free_block, sizeof slab.free_block);
-    poison(static_cast<std::byte*>(memory) + link_bytes, size_class.bytes() - link_bytes);
-    slab.free_block = static_cast<std::uint16_t>(
-        static_cast<std::size_t>(static_cast<std::byte*>(memory) - memory_of(slab)) / link_bytes);
-    stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) - size_class.bytes(),
+    poison(static_cast<std::byte*>(memory) + link_bytes, slab.block_bytes - link_bytes);
+    slab.free_block = static_cast<std::uint16_t>(offset % slab_bytes / link_bytes);
+    stripe.allocated.store(stripe.allocated.load(std::memory_order_relaxed) - slab.block_bytes,
                            std::memory_order_relaxed);
     const auto used = static_cast<std::uint16_t>(slab.used.load(std::memory_order_relaxed) - 1);
     slab.used.store(used, std::memory_order_relaxed);
     SlabList& partial_slabs = stripe.partial_slabs[slab.size_class];
     if (used != 0) {
-      const bool is_leaving = areas_[area_of(slab)].is_leaving.load(std::memory_order_relaxed);
-      if (!slab.is_listed && !is_leaving) partial_slabs.push(slab);
+      if (!slab.is_listed && !is_in_leaving_area(slab)) partial_slabs.push(slab);
       return;
     }
     if (slab.is_listed) partial_slabs.remove(slab);
@@ -212,6 +220,10 @@ void Arena::free_in_slab(void* memory) noexcept {
   slab.carved = 0;
   slab.size_class = static_cast<std::uint8_t>(size_class.number());
   slab.stripe = static_cast<std::uint8_t>(stripe);
+  slab.block_bytes = static_cast<std::uint16_t>(size_class.bytes());
+  slab.blocks = static_cast<std::uint16_t>(slab_bytes / size_class.bytes());
+  slab.area = static_cast<std::uint32_t>(first_with_space_);
+  slab.memory = range_.begin() + number_of(slab) * slab_bytes;
   holders_.fetch_add(1, std::memory_order_relaxed);
   return &slab;
 }
@@ -256,7 +268,7 @@ bool Arena::hold_area(std::size_t held_max) noexcept {
 
 [[gnu::noinline]] void Arena::give_slab(Slab& slab) noexcept {
   const Lock lock{mutex_};
-  const std::size_t number = area_of(slab);
+  const std::size_t number = slab.area;
   Area& area = areas_[number];
   area.free_slabs |= 1U << (number_of(slab) % slabs_per_area());
   first_with_space_ = std::min(first_with_space_, number);
@@ -293,7 +305,7 @@ std::uint64_t Arena::all_slots(unsigned paged_class) {
   return (std::uint64_t{1} << paged_slab_bytes / (pages_of(paged_class) * page_bytes)) - 1;
 }
 
-void* Arena::allocate_slot(std::size_t bytes, Mode mode) noexcept {
+[[gnu::noinline]] void* Arena::allocate_slot(std::size_t bytes, Mode mode) noexcept {
   const unsigned paged_class = paged_class_of(bytes);
   const std::size_t slot_bytes = pages_of(paged_class) * page_bytes;
   if (!add_held(footprint(bytes), mode.held_max)) return nullptr;
@@ -318,7 +330,7 @@ void* Arena::allocate_slot(std::size_t bytes, Mode mode) noexcept {
   return memory;
 }
 
-void Arena::free_slot(void* memory, std::size_t bytes) noexcept {
+[[gnu::noinline]] void Arena::free_slot(void* memory, std::size_t bytes) noexcept {
   // Before anybody else may have it.
   AddressRange::give_back(memory, footprint(bytes));
   poison(memory, footprint(bytes));
@@ -366,7 +378,7 @@ void Arena::add_paged(unsigned paged_class) noexcept {
 
 // -- By themselves -----------------------------------------------------------------------------------
 
-void* Arena::allocate_mapped(std::size_t bytes, Mode mode) noexcept {
+[[gnu::noinline]] void* Arena::allocate_mapped(std::size_t bytes, Mode mode) noexcept {
   const std::size_t held = footprint(bytes);
   if (!add_held(held, mode.held_max)) return nullptr;
   void* const memory = map_pages(held);
@@ -379,7 +391,7 @@ void* Arena::allocate_mapped(std::size_t bytes, Mode mode) noexcept {
   return new (memory) MappedHeader{this, 0} + 1;
 }
 
-void Arena::free_mapped(void* memory, std::size_t bytes) noexcept {
+[[gnu::noinline]] void Arena::free_mapped(void* memory, std::size_t bytes) noexcept {
   MappedHeader* const header = static_cast<MappedHeader*>(memory) - 1;
   Arena& arena = *header->arena;
   const bool is_own = arena.is_of_this_process();

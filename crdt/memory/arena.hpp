@@ -162,8 +162,9 @@ class Arena {
   [[nodiscard]] void* allocate(std::size_t bytes, Home& home, Mode mode) noexcept;
   [[nodiscard]] void* allocate_in_slab(SizeClass size_class, Mode mode) noexcept;
   [[nodiscard]] void* take_from_partial(Stripe& stripe, SizeClass size_class) noexcept REQUIRES(stripe.mutex);
-  [[nodiscard]] std::byte* next_block(const Slab& slab) const;
-  [[nodiscard]] void* take_block(Stripe& stripe, Slab& slab) noexcept REQUIRES(stripe.mutex);
+  [[nodiscard]] void* allocate_elsewhere(SizeClass size_class, std::size_t own, Mode mode) noexcept;
+  [[nodiscard]] static std::byte* next_block(const Slab& slab);
+  [[nodiscard]] static void* take_block(Stripe& stripe, Slab& slab) noexcept REQUIRES(stripe.mutex);
   [[nodiscard]] void* allocate_slot(std::size_t bytes, Mode mode) noexcept;
   [[nodiscard]] void* allocate_mapped(std::size_t bytes, Mode mode) noexcept;
   void free_in_slab(void* memory) noexcept;
@@ -182,10 +183,9 @@ class Arena {
   [[nodiscard]] std::size_t number_of(const Slab& slab) const {
     return static_cast<std::size_t>(&slab - slabs_.get());
   }
-  [[nodiscard]] std::byte* memory_of(const Slab& slab) const {
-    return range_.begin() + number_of(slab) * slab_bytes;
+  [[nodiscard]] bool is_in_leaving_area(const Slab& slab) const {
+    return areas_[slab.area].is_leaving.load(std::memory_order_relaxed);
   }
-  [[nodiscard]] std::size_t area_of(const Slab& slab) const { return number_of(slab) / slabs_per_area(); }
   [[nodiscard]] std::size_t area_bytes() const { return std::size_t{1} << area_log2_; }
   [[nodiscard]] std::size_t empty_areas_max() const {
     return std::max<std::size_t>(empty_bytes_max >> area_log2_, 1);

@@ -45,7 +45,7 @@ class Block {
     as_of_ = as_of.raw;
     ttl_ms_ = ttl_ms;
     kept_.origin = origin;
-    if (is_load()) std::memcpy(bytes() + key_size_ + value_size_, &stamp, sizeof stamp);
+    if (is_load()) std::memcpy(bytes() + key_size_ + value_size(), &stamp, sizeof stamp);
   }
 
   // -- Under the lock of its shard -------------------------------------------------------------------
@@ -78,7 +78,7 @@ class Block {
   [[nodiscard]] Hlc stamp() const {
     if (!is_load()) return as_of();
     Hlc stamp;
-    std::memcpy(&stamp, bytes() + key_size_ + value_size_, sizeof stamp);
+    std::memcpy(&stamp, bytes() + key_size_ + value_size(), sizeof stamp);
     return stamp;
   }
 
@@ -89,14 +89,14 @@ class Block {
   [[nodiscard]] bool has_key(std::string_view key) const {
     return key_size_ == key.size() && are_equal(bytes(), key.data(), key.size());
   }
-  [[nodiscard]] std::string_view value() const { return {bytes() + key_size_, value_size_}; }
+  [[nodiscard]] std::string_view value() const { return {bytes() + key_size_, value_size()}; }
   /// Returns the key followed by the value, which is the form in which they are sent in chunks.
-  [[nodiscard]] std::string_view content() const { return {bytes(), std::size_t{key_size_} + value_size_}; }
+  [[nodiscard]] std::string_view content() const { return {bytes(), key_size_ + value_size()}; }
   [[nodiscard]] Hlc as_of() const { return Hlc{as_of_}; }
   [[nodiscard]] std::uint32_t ttl_ms() const { return ttl_ms_; }
   [[nodiscard]] WallMs expires() const { return as_of().ms() + Ms{ttl_ms_}; }
 
-  [[nodiscard]] bool has_attributes() const { return has_attributes_ != 0; }
+  [[nodiscard]] bool has_attributes() const { return (shape_ & attributes_flag) != 0; }
   [[nodiscard]] Attributes attributes() const {
     if (!has_attributes()) return {};
     const char* const first = bytes() + content().size() + stamp_bytes(is_load());
@@ -148,7 +148,9 @@ class Block {
  private:
   // The header is followed by the key, the value, the stamp of a load, and the attributes.
   static constexpr std::size_t header_bytes = 34;
-  static constexpr unsigned home_bits = 6;  // log2 of addresses
+  // The parts of `shape_`. The home is in the highest six bits, which hold any log2 of addresses.
+  static constexpr std::uint32_t value_size_mask = 0xffffff, load_flag = 1 << 24, attributes_flag = 1 << 25;
+  static constexpr unsigned home_shift = 26;
   // The parts of `Kept::provenance`.
   static constexpr std::uint8_t provenance_mask = 0x1f, staleness_flag = 0x20, copy_flag = 0x40,
                                 queued_flag = 0x80;
@@ -158,18 +160,19 @@ class Block {
   }
 
   Block(std::uint16_t key_size, std::uint32_t value_size, bool is_load, bool has_attributes, Home home)
-      : value_size_{value_size & 0xffffff},
-        is_load_{is_load},
-        has_attributes_{has_attributes},
-        home_{static_cast<unsigned>(home) & 0x3fU},
+      : shape_{value_size | (is_load ? load_flag : 0) | (has_attributes ? attributes_flag : 0) |
+               static_cast<std::uint32_t>(home) << home_shift},
         key_size_{key_size} {}
   [[nodiscard]] static Block* make_in(void* memory, Home home, std::string_view key, std::string_view value,
                                       bool is_load, std::string_view attributes);
-  [[nodiscard]] Home home() const { return Home{static_cast<std::uint8_t>(home_)}; }
+  [[nodiscard]] Home home() const { return Home{static_cast<std::uint8_t>(shape_ >> home_shift)}; }
+  [[nodiscard]] std::size_t value_size() const { return shape_ & value_size_mask; }
   [[nodiscard]] std::size_t bytes_in_all() const {
+    if ((shape_ & (load_flag | attributes_flag)) == 0) [[likely]]
+      return header_bytes + content().size();
     return header_bytes + content().size() + stamp_bytes(is_load()) + attributes().bytes().size();
   }
-  [[nodiscard]] bool is_load() const { return is_load_ != 0; }
+  [[nodiscard]] bool is_load() const { return (shape_ & load_flag) != 0; }
   [[nodiscard]] const char* bytes() const { return reinterpret_cast<const char*>(this) + header_bytes; }
   [[nodiscard]] char* bytes() { return reinterpret_cast<char*>(this) + header_bytes; }
   void destroy() const;
@@ -205,10 +208,7 @@ class Block {
   std::uint32_t ttl_ms_ = 0;
   mutable std::atomic<std::uint32_t> use_{0};
   mutable std::atomic<std::uint32_t> refs_{1};
-  std::uint32_t value_size_ : 24;
-  std::uint32_t is_load_ : 1;
-  std::uint32_t has_attributes_ : 1;
-  std::uint32_t home_ : home_bits;
+  std::uint32_t shape_;
   std::uint16_t key_size_;  // Must be the last member: the key starts in the padding after it.
 };
 

@@ -23,7 +23,7 @@ EpochDomain::~EpochDomain() {
   for (auto& chunk : chunks_) delete[] chunk.load(std::memory_order_relaxed);
 }
 
-EpochDomain::Participant& EpochDomain::find_participant() noexcept {
+[[gnu::noinline]] EpochDomain::Participant& EpochDomain::find_participant() noexcept {
   const unsigned number = ThreadNumber::get();
   if (number == ThreadNumber::none) return unnumbered_;
   if (number < first_count) return first_[number];

@@ -25,7 +25,7 @@ void Limbo::add(Retired& what, Kind kind, std::size_t bytes, bool alone) noexcep
     batch_open(readers);
     if (is_much_waiting(readers.first_in_use())) readers.advance();
   }
-  const std::uint64_t ready = bytes_from(0) - bytes_from(readers.first_in_use());
+  const std::uint64_t ready = bytes_before(readers.first_in_use());
   turn_.unlock();
   free_finished(readers, ready >= bytes_max ? all : freed_per_added * added);
 }
@@ -108,15 +108,16 @@ Retired* Limbo::take(std::uint64_t first_in_use, std::size_t& count) noexcept {
   return first;
 }
 
-/// Bytes of the batches from this epoch on.
-std::uint64_t Limbo::bytes_from(std::uint64_t epoch) const noexcept {
+/// Returns the bytes of the batches that ended before this epoch.
+std::uint64_t Limbo::bytes_before(std::uint64_t epoch) const noexcept {
   std::uint64_t bytes = 0;
-  for (std::size_t i = 0; i < batch_count_; ++i) bytes += batches_[i].epoch >= epoch ? batches_[i].bytes : 0;
+  for (std::size_t i = 0; i < batch_count_ && batches_[i].epoch < epoch; ++i) bytes += batches_[i].bytes;
   return bytes;
 }
 
 bool Limbo::is_much_waiting(std::uint64_t first_in_use) const noexcept {
-  return batch_count_ >= batches_max || bytes_from(first_in_use) >= bytes_max;
+  return batch_count_ >= batches_max ||
+         bytes_before(~std::uint64_t{0}) - bytes_before(first_in_use) >= bytes_max;
 }
 
 }  // namespace geolru::crdt

@@ -84,7 +84,7 @@ class alignas(64) Limbo {
   void batch_open(EpochDomain& readers) noexcept REQUIRES(turn_);
   void append(const Batch& batch) noexcept REQUIRES(turn_);
   [[nodiscard]] Retired* take(std::uint64_t first_in_use, std::size_t& count) noexcept REQUIRES(turn_);
-  [[nodiscard]] std::uint64_t bytes_from(std::uint64_t epoch) const noexcept REQUIRES(turn_);
+  [[nodiscard]] std::uint64_t bytes_before(std::uint64_t epoch) const noexcept REQUIRES(turn_);
   [[nodiscard]] bool is_much_waiting(std::uint64_t first_in_use) const noexcept REQUIRES(turn_);
 
   // Added but in no batch yet: a stack that threads push on. The holder of `turn_` takes it as a whole.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <memory>
@@ -25,6 +26,12 @@ struct Slab {
   // Constant while the slab is in use; written under the lock of the arena.
   std::uint8_t size_class = 0;
   std::uint8_t stripe = 0;
+  // These follow from the above and from the slab's place, and spare each allocation the arithmetic. They are
+  // not set for slots of whole pages.
+  std::uint16_t block_bytes = 0;
+  std::uint16_t blocks = 0;  // Number of blocks that fit.
+  std::uint32_t area = 0;
+  std::byte* memory = nullptr;
 };
 
 using Slabs = std::unique_ptr<Slab[], void (*)(void*)>;

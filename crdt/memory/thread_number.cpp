@@ -38,7 +38,7 @@ unsigned to_number(void* value) { return static_cast<unsigned>(reinterpret_cast<
 
 constinit thread_local unsigned ThreadNumber::own_ = ThreadNumber::none;
 
-unsigned ThreadNumber::take() noexcept {
+[[gnu::noinline]] unsigned ThreadNumber::take() noexcept {
   const std::int64_t key = thread_key.key.load(std::memory_order_acquire);
   if (key == ThreadKey::no_key) return none;
   const unsigned number = numbers.take();

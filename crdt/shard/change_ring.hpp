@@ -37,35 +37,36 @@ class ChangeRing {
   static_assert(sizeof(Event) == 16);
 
   /// `events` is a power of two, or 0 for a ring that keeps nothing.
-  explicit ChangeRing(std::size_t events) : events_(events) {}
+  explicit ChangeRing(std::size_t events) : events_(events), size_{events} {}
 
   /// Returns whether the next event will overwrite `oldest()`.
-  [[nodiscard]] bool is_full() const { return head() > events_.size() && !events_.empty(); }
+  [[nodiscard]] bool is_full() const { return size_ != 0 && head() > size_; }
   [[nodiscard]] const Event& oldest() const { return at(head()); }
   /// Appends an event. Returns the low 32 bits of its sequence number.
   std::uint32_t push(Place place, Hlc stamp, std::uint16_t origin, Streams who) {
-    if (events_.empty()) return 0;
+    if (size_ == 0) return 0;
     const std::uint64_t number = head_.load(std::memory_order_relaxed);
-    Event& event = events_[number & (events_.size() - 1)];
+    Event& event = events_[number & (size_ - 1)];
     event.place = static_cast<std::uint64_t>(place);
     event.ms = (stamp.raw >> 16) & ((std::uint64_t{1} << 46) - 1);
     event.origin = origin;
     event.streams = static_cast<std::uint64_t>(who) & 3;
-    head_.store(number + 1, std::memory_order_release);
     __builtin_prefetch(&at(number + events_per_line), 1);
+    head_.store(number + 1, std::memory_order_release);
     return static_cast<std::uint32_t>(number);
   }
 
   [[nodiscard]] std::uint64_t head() const { return head_.load(std::memory_order_acquire); }
   /// Returns the sequence number of the oldest event that is still in the ring.
-  [[nodiscard]] std::uint64_t tail() const { return head() > events_.size() ? head() - events_.size() : 1; }
+  [[nodiscard]] std::uint64_t tail() const { return head() > size_ ? head() - size_ : 1; }
   [[nodiscard]] bool overran(std::uint64_t cursor) const { return cursor < tail(); }
-  [[nodiscard]] const Event& at(std::uint64_t number) const { return events_[number & (events_.size() - 1)]; }
+  [[nodiscard]] const Event& at(std::uint64_t number) const { return events_[number & (size_ - 1)]; }
 
  private:
   static constexpr std::uint64_t events_per_line = 64 / sizeof(Event);
 
   std::vector<Event> events_;
+  std::size_t size_;  // Of `events_`, whose own `size` takes a subtraction and a shift at each use.
   std::atomic<std::uint64_t> head_{1};
 };
 

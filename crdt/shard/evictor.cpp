@@ -22,6 +22,7 @@ constexpr std::size_t spare_min = 4;
 
 Evictor::Evictor(const ShardOptions& options, const Index& index, ExpiryHand& hand, CopyBudget& budget)
     : only_stamps_reads_{!options.counts_reads && options.eviction != Eviction::s3fifo},
+      is_lru_{options.eviction == Eviction::lru},
       tick_step_{options.eviction == Eviction::s3fifo ? std::uint8_t{s3fifo::tick_step} : std::uint8_t{2}},
       policy_{EvictionPolicy::make(options.eviction, index)},
       copies_{options, index, budget},
@@ -71,7 +72,7 @@ Index::Cell Evictor::choose(MayGo which, const Block* spare, Sampling sampling, 
     if (!shares_keys()) break;
     // The unread entry is owned here, and should not shelter the copies behind it. But the other policies
     // lose `oldest` as a candidate with each entry that they pass over.
-    if (options_.eviction != Eviction::lru) break;
+    if (!is_lru_) break;
     static_cast<void>(policy_->choose(MayGo::unread, spare, sampling));
   }
   return policy_->choose(MayGo::any, spare, sampling);

@@ -48,6 +48,7 @@ class Evictor {
   /// Records the write of a new block. `before` is the key's previous use.
   void note_write(const Block& block, Place place, Use before, bool overwrites) {
     const std::uint32_t tick = count_tick();
+    if (is_lru_) return block.note_use({tick, before.read});
     block.note_use(overwrites ? policy_->use_of_overwritten(tick, before)
                               : policy_->use_of_new(place, tick, before.read));
   }
@@ -152,6 +153,7 @@ class Evictor {
   // The members that every write uses come first.
   std::atomic<std::uint32_t> ticks_{first_tick};
   const bool only_stamps_reads_;  // A read just copies the shard's tick to the entry.
+  const bool is_lru_;             // A write just records its tick, which spares the call of the policy.
   const std::uint8_t tick_step_;
   std::unique_ptr<EvictionPolicy> policy_;
   // Moving average of the share of unread entries among those that the hand visits.

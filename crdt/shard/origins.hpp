@@ -49,21 +49,8 @@ class Origins {
   /// Returns the number of an origin, and assigns one if necessary. If it throws std::bad_alloc, nothing has
   /// changed.
   std::uint16_t number_of(Origin origin) {
-    if (number_met_ < rows_.size() && rows_[number_met_].origin == origin) return number_met_;
-    const auto known = numbers_.find(origin);
-    if (known != numbers_.end()) return number_met_ = known->second;
-    if (free_.empty() && rows_.size() == rows_.capacity()) rows_.reserve(rows_.size() + rows_.size() / 2 + 4);
-    if (free_.capacity() < rows_.capacity()) free_.reserve(rows_.capacity());
-    const auto number = static_cast<std::uint16_t>(free_.empty() ? rows_.size() : free_.back());
-    numbers_.emplace(origin, number);
-    if (free_.empty()) {
-      rows_.emplace_back();
-    } else {
-      free_.pop_back();
-    }
-    rows_[number] = {};
-    rows_[number].origin = origin;
-    return number;
+    if (!rows_.empty() && rows_[number_met_].origin == origin) return number_met_;
+    return look_up_or_add(origin);
   }
   [[nodiscard]] std::optional<std::uint16_t> find(Origin origin) const {
     const auto known = numbers_.find(origin);
@@ -100,8 +87,25 @@ class Origins {
   void forget_dropped() { dropped_overrun_ = {}; }
 
  private:
+  [[gnu::noinline]] std::uint16_t look_up_or_add(Origin origin) {
+    const auto known = numbers_.find(origin);
+    if (known != numbers_.end()) return number_met_ = known->second;
+    if (free_.empty() && rows_.size() == rows_.capacity()) rows_.reserve(rows_.size() + rows_.size() / 2 + 4);
+    if (free_.capacity() < rows_.capacity()) free_.reserve(rows_.capacity());
+    const auto number = static_cast<std::uint16_t>(free_.empty() ? rows_.size() : free_.back());
+    numbers_.emplace(origin, number);
+    if (free_.empty()) {
+      rows_.emplace_back();
+    } else {
+      free_.pop_back();
+    }
+    rows_[number] = {};
+    rows_[number].origin = origin;
+    return number;
+  }
+
   std::vector<Row> rows_;
-  // The last number looked up. Consecutive writes mostly have the same origin.
+  // The last number looked up. Consecutive writes mostly have the same origin. Rows are never removed.
   std::uint16_t number_met_ = 0;
   std::unordered_map<Origin, std::uint16_t> numbers_;  // Never iterated.
   std::vector<std::uint16_t> free_;

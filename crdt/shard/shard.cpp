@@ -25,7 +25,9 @@ Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Re
       index_{arena.table_pages()},
       log_{options.ring_events, origins_, reserve},
       ledger_{options_, origins_, log_.unsent(), reserve, arena},
-      evictor_{options_, index_, hand_, copy_budget} {}
+      evictor_{options_, index_, hand_, copy_budget} {
+  take_growth();
+}
 
 Shard::~Shard() {
   for (std::size_t group = 0; group < index_.groups(); ++group)
@@ -165,35 +167,39 @@ void Shard::remove_entry(const Index::Cell& cell, Place place, Absence why) {
 
 Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, BlockRef block,
                   const Arrival& arrival) {
-  const Stub write{.place = key.place,
-                   .stamp = meta.stamp.hlc,
-                   .as_of = meta.as_of,
-                   .ttl_ms = meta.ttl_ms,
-                   .origin = origins_.number_of(meta.stamp.origin),
-                   .deleted = meta.deleted,
-                   .provenance = arrival.provenance,
-                   .absence = arrival.absence,
-                   .arrived_after = CoarseMs{arrival.at - meta.stamp.hlc.ms()}};
-  if (Origins::Row& row = origins_[write.origin]; row.newest.is_zero()) [[unlikely]]
+  const std::uint16_t origin = origins_.number_of(meta.stamp.origin);
+  if (Origins::Row& row = origins_[origin]; row.newest.is_zero()) [[unlikely]]
     ledger_.note_new_origin(row);
+  // A function, so that a write with a value and without a listener builds the result only in registers.
+  const auto write = [&] {
+    return Stub{.place = key.place,
+                .stamp = meta.stamp.hlc,
+                .as_of = meta.as_of,
+                .ttl_ms = meta.ttl_ms,
+                .origin = origin,
+                .deleted = meta.deleted,
+                .provenance = arrival.provenance,
+                .absence = arrival.absence,
+                .arrived_after = CoarseMs{arrival.at - meta.stamp.hlc.ms()}};
+  };
   const BlockRef replaced = BlockRef::share(listener != nullptr ? known.block() : nullptr);
-  if (!block) {
-    put_stub(write, meta.hash, known, arrival.streams);
-    if (listener != nullptr) report_write(key, write, nullptr, replaced.get());
+  if (!block) [[unlikely]] {
+    put_stub(write(), meta.hash, known, arrival.streams);
+    if (listener != nullptr) report_write(key, write(), nullptr, replaced.get());
     return nullptr;
   }
   if (!known.cell && index_.is_step_due()) rebuild_index();
   // Nothing fails from here on.
-  note_came(write, arrival.streams);
+  note_came(write(), arrival.streams);
   Use before = known.cell ? known.block()->use() : Use{};
   const bool is_owned = evictor_.owns(meta.hash);
   before.read = before.read || (!arrival.is_from_afar && is_owned);
   evictor_.note_demand(known.absence(), before.read || arrival.streams == Streams::writers ||
                                             arrival.provenance == Provenance::fetched);
-  Block* const stored = put_block(write, known, std::move(block), before, arrival.streams);
+  Block* const stored = put_block(write(), known, std::move(block), before, arrival.streams);
   if (evictor_.shares_keys()) evictor_.copies().mark(*stored, !is_owned);
   if (listener != nullptr) [[unlikely]]
-    report_write(key, write, stored, replaced.get());
+    report_write(key, write(), stored, replaced.get());
   return stored;
 }
 
@@ -205,7 +211,7 @@ void Shard::note_came(const Stub& write, Streams who) {
 }
 
 /// Replaces what is known of the key by this write, without a value.
-[[gnu::noinline]] void Shard::put_stub(const Stub& stub, KeyHash hash, const Known& known, Streams who) {
+[[gnu::noinline]] void Shard::put_stub(const Stub& stub, KeyHash hash, Known known, Streams who) {
   if (known.cell) erase_superseded();  // This must not happen in `drop_entry`, once `spot` is prepared.
   const bool is_clear = hash == clear_hash;
   const StubTable::Spot spot = is_clear ? known.spot : ledger_.prepare(stub, known);
@@ -221,15 +227,17 @@ void Shard::note_came(const Stub& write, Streams who) {
 /// Replaces what is known of the key by this write, with its value. `before` is the key's previous use.
 Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who) {
   Block* const put = block.detach();
+  const std::size_t bytes = put->footprint();
+  block_bytes_ += bytes;
+  bytes_since_check_ += bytes;
   put->set_write(write.as_of, write.stamp, write.ttl_ms, write.origin);
   put->set_provenance(write.provenance, write.arrived_after);
   evictor_.note_write(*put, write.place, before, static_cast<bool>(known.cell));
   log_.push(write.place, write.stamp, *put, who);
-  block_bytes_ += put->footprint();
   if (put->has_attributes()) [[unlikely]]
     put->set_awaits_staleness(put->fresh_until() < put->expires());
   hand_.note_due(put->due());
-  origins_.hold(put->origin());
+  origins_.hold(write.origin);
   if (known.cell) {
     Block* const old = known.block();
     if (!confirmed_.empty()) confirmed_[index_.number_of(known.cell)] = {};

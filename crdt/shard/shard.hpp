@@ -81,10 +81,11 @@ class Shard {
   /// Like `look_up`, but also returns entries that are stale or known to be absent.
   [[nodiscard]] const Block* look_up_held(const Index::Probe& probe, Hlc cleared_at, Place place,
                                           std::string_view key, WallMs now);
-  /// Prefetches the lock and the members that a write changes, which come first in each part.
-  [[gnu::always_inline]] void prefetch_for_write() const {
+  /// Prefetches the key's groups, the lock, and the members that a write changes, which come first in each
+  /// part. Needs no guard.
+  [[gnu::always_inline]] void prefetch_for_write(Place place) const {
+    index_.prefetch_for_write(place);
     __builtin_prefetch(&mutex, 1);
-    index_.prefetch_size();
     __builtin_prefetch(&block_bytes_, 1);
     __builtin_prefetch(&log_, 1);
     __builtin_prefetch(&ledger_, 1);
@@ -215,12 +216,10 @@ class Shard {
   /// Subtracts the work from `left`. Stops when either part of `left` is spent, or at the limit for one hold
   /// of the lock.
   void move_leaving(Effort& left);
-  /// Counts `bytes` as written. Returns true once per `each` bytes, when the store should check whether to
-  /// compact.
-  [[nodiscard]] bool is_check_due(std::size_t bytes, std::size_t each) {
-    bytes_since_check_ += bytes;
-    return bytes_since_check_ >= each && std::exchange(bytes_since_check_, 0) != 0;
-  }
+  /// Returns whether so much was written that the store should check whether to compact.
+  [[nodiscard]] bool is_check_due() const { return bytes_since_check_ > options_.check_interval; }
+  /// Like `is_check_due`, but also begins the next interval if the check is due.
+  [[nodiscard]] bool take_check() { return is_check_due() && std::exchange(bytes_since_check_, 0) != 0; }
   /// Drops all entries and stubs of the `count` origins with the lowest priority. Returns the highest stamp
   /// or GC horizon of those origins, or zero if nothing was dropped.
   Hlc drop_origins(std::size_t count, const PriorityOf& priority_of);
@@ -243,6 +242,18 @@ class Shard {
   [[nodiscard]] std::size_t bytes() const {
     return index_.bytes() + evictor_.bytes() + block_bytes_ + ledger_.bytes_within_capacity() +
            dropped_.bytes();
+  }
+  /// Amounts of `bytes()` and `live()`. A negative difference wraps around.
+  struct Totals {
+    std::size_t bytes;
+    std::size_t live;
+  };
+  /// Returns by how much the totals have changed since the last `take_growth`.
+  [[nodiscard]] Totals growth() const { return {bytes() - taken_.bytes, live() - taken_.live}; }
+  Totals take_growth() {
+    const Totals grown = growth();
+    taken_ = {taken_.bytes + grown.bytes, taken_.live + grown.live};
+    return grown;
   }
   /// Estimates how many bytes more than an empty shard this shard would use if all entries except `spare`
   /// were evicted.
@@ -281,7 +292,7 @@ class Shard {
   [[nodiscard]] Index::Cell cell_of(const LookupKey& key) const;
   [[nodiscard]] Meta meta_of(const Stub& stub) const;
   void note_came(const Stub& write, Streams who);
-  void put_stub(const Stub& stub, KeyHash hash, const Known& known, Streams who);
+  void put_stub(const Stub& stub, KeyHash hash, Known known, Streams who);
   Block* put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who);
   void make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch);
   void erase_superseded() {
@@ -310,6 +321,7 @@ class Shard {
 
   alignas(64) std::size_t block_bytes_ = 0;
   std::size_t bytes_since_check_ = 0;  // Bytes written since the last check for compaction.
+  Totals taken_{};                     // The totals at the last `take_growth`.
   ExpiryHand hand_{index_};
   Origins origins_;
   alignas(64) ChangeLog log_;

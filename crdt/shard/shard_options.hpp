@@ -26,6 +26,10 @@ struct StubBudget {
   [[nodiscard]] std::size_t excess(std::size_t used, std::size_t stubs) const {
     return std::max(used - std::min(used, bytes), (stubs - std::min(stubs, count)) * bytes_typical);
   }
+  /// Returns whether `excess` is above `allowed`.
+  [[nodiscard]] bool exceeds(std::size_t used, std::size_t stubs, std::size_t allowed) const {
+    return used > bytes + allowed || (stubs > count && (stubs - count) * bytes_typical > allowed);
+  }
 };
 
 struct ShardOptions {
@@ -37,6 +41,7 @@ struct ShardOptions {
   bool counts_reads = false;
   std::uint64_t hash_seed = 0;
   Placement placement{0};
+  std::size_t check_interval = 0;  ///< Bytes that are written between two checks for compaction.
 
   [[nodiscard]] bool is_replicated() const { return ring_events != 0; }
   [[nodiscard]] KeyHash hash_of(const Block& block) const { return hash_key(block.key(), hash_seed); }

@@ -239,7 +239,7 @@ bool StubLedger::relieve_stubs(WallMs now) {
   return forget_oldest(sample, sample.count / forgotten_share, which, old);
 }
 
-[[gnu::noinline]] Hlc StubLedger::trim_too_many(WallMs now, std::size_t added) {
+[[gnu::noinline]] Hlc StubLedger::trim(WallMs now, std::size_t added) {
   for (std::size_t sifted = 0;;) {
     const bool presses = do_stubs_press();
     if (!is_sifted_) {

@@ -120,9 +120,11 @@ class StubLedger {
   /// Forgets stubs that exceed the budget. The work is proportional to the number of stubs `added`, unless
   /// the hard limit is exceeded. Returns the highest GC horizon that rose since the last call, or zero. A
   /// caller that may have added stubs must call this before it releases the lock.
-  Hlc trim(WallMs now, std::size_t added) {
-    const bool is_idle = is_sifted_ && !is_loan_due_ && !has_too_many() && risen_.is_zero();
-    return is_idle ? Hlc{} : trim_too_many(now, added);
+  Hlc trim(WallMs now, std::size_t added);
+  /// Returns false if `trim` would do nothing.
+  [[nodiscard]] bool is_trim_due() const {
+    return !is_sifted_ || is_loan_due_ || !risen_.is_zero() ||
+           (has_too_many() && (size() >= next_sample_at_ || do_stubs_press()));
   }
   /// Called by each sweep. Time and acknowledgements may have freed stubs, so the next `trim` looks again.
   void reconsider(WallMs now);
@@ -172,7 +174,7 @@ class StubLedger {
   void add_stub(const StubTable::Spot& spot, const Stub& stub);
   void publish_size() { has_stubs_.store(size() != 0, std::memory_order_relaxed); }
   /// Returns whether the stubs exceed their budget plus their loan from the reserve.
-  [[nodiscard]] bool has_too_many() const { return options_.stubs.excess(stubs_.bytes(), size()) > loan_; }
+  [[nodiscard]] bool has_too_many() const { return options_.stubs.exceeds(stubs_.bytes(), size(), loan_); }
   [[nodiscard]] bool do_stubs_press() const { return stubs_.bytes() > options_.stubs.bytes_hard + loan_; }
   void begin_sifting();
   [[nodiscard]] Hlc watermark_of(Origin origin) const {
@@ -181,7 +183,6 @@ class StubLedger {
   [[nodiscard]] Hlc forgettable_up_to(Origin origin, Forgets which) const;
   void raise_gc_horizon(Origins::Row& row, Hlc to);
   void raise_threshold(Hlc to, Forgets which);
-  Hlc trim_too_many(WallMs now, std::size_t added);
   void sift_next(WallMs now);
   bool relieve_stubs(WallMs now);
   [[nodiscard]] StubSample sample_stubs(Forgets which, Hlc old) const;

@@ -138,7 +138,7 @@ std::optional<Loaded> CallerStore::store_load(Load& load, Draft&& draft, Ms ttl,
     const Stamp stamp{clock_.tick(wall), begun.incarnation};
     const Meta meta{draft.key.hash, stamp, begun.as_of, static_cast<std::uint32_t>(ttl.count()), deletes};
     if (meta.expires() <= stamp.hlc.ms()) return std::nullopt;
-    const Stored stored = put_own(shard, meta, std::move(draft), Provenance::loaded, loaded);
+    const Stored stored = put_own(shard, meta, draft.key, std::move(draft.block), Provenance::loaded, loaded);
     loaded.block = BlockRef::share(stored.block);
     return stored;
   });

@@ -55,18 +55,6 @@ bool CallerStore::may_be_wanted(KeyHash key_hash, WallMs wall) {
   return (!known && may_lack_keys()) || shard.may_revive(known, clock_.now(wall));
 }
 
-/// `flatten` inlines every call in this function, except those to `noinline` functions. A write makes about
-/// thirty calls, whose overhead would otherwise be a third of its instructions.
-[[gnu::flatten, gnu::noinline]] Written CallerStore::set(Draft&& draft, Ms ttl, WallMs wall) {
-  return write(std::move(draft), false, ttl, wall);
-}
-
-[[gnu::flatten]] Written CallerStore::set(std::string_view key, KeyHash key_hash, std::string_view value,
-                                          Ms ttl, WallMs wall) {
-  const LookupKey wanted = lookup_key(key_hash, key);
-  return set({wanted, make_block(wanted, value, false)}, ttl, wall);
-}
-
 Written CallerStore::set(std::string_view key, std::string_view value, Ms ttl, WallMs wall,
                          const EntryOptions& entry) {
   const EntryPlan plan{entry, Ms::zero(), ttl, options_.max_ttl};
@@ -79,7 +67,9 @@ std::optional<Written> CallerStore::set_if(const Expected& expected, std::string
   const EntryPlan plan{entry, Ms::zero(), ttl, options_.max_ttl};
   Draft prepared = draft(key, value, false, plan.attributes());
   // A failed attempt leaves the draft as it was.
-  const auto attempt = [&] { return write(std::move(prepared), false, plan.ttl(), wall, &expected); };
+  const auto attempt = [&] {
+    return write(prepared.key, std::move(prepared.block), false, plan.ttl(), wall, &expected);
+  };
   Written written = attempt();
   if (written.stamp.hlc.is_zero()) {
     const Lock clearing{clear_mutex_};  // The attempt may have failed only because a clear was under way.
@@ -91,13 +81,13 @@ std::optional<Written> CallerStore::set_if(const Expected& expected, std::string
 Written CallerStore::erase(std::string_view key, KeyHash key_hash, WallMs wall) {
   if (is_tag_hash(key_hash)) [[unlikely]]
     return erase_tag(tag_of(key_hash), wall);
-  return write({lookup_key(key_hash, key), {}}, true, options_.max_ttl, wall);
+  return write(lookup_key(key_hash, key), {}, true, options_.max_ttl, wall);
 }
 
 Written CallerStore::clear(WallMs wall) {
   const Lock clearing{clear_mutex_};
   const Raised under_way{is_clearing_};
-  const Written written = write({lookup_key(clear_hash), {}}, true, options_.max_ttl, wall);
+  const Written written = write(lookup_key(clear_hash), {}, true, options_.max_ttl, wall);
   spread_clear({written.stamp.hlc, written.stamp.origin}, true);
   return written;
 }
@@ -106,71 +96,13 @@ Written CallerStore::erase_tag(Tag erased, WallMs wall) {
   erased_tags_.prepare(erased);
   const Lock clearing{clear_mutex_};
   const Raised under_way{is_clearing_};
-  return write({lookup_key(tag_hash(erased)), {}}, true, options_.max_ttl, wall);
+  return write(lookup_key(tag_hash(erased)), {}, true, options_.max_ttl, wall);
 }
 
-/// No guard is held during the copy: a large one takes milliseconds, in which no thread could free a block.
 [[gnu::flatten]] CallerStore::Draft CallerStore::draft(std::string_view key, std::string_view value,
                                                        bool is_load, std::string_view attributes) const {
-  const LookupKey wanted = lookup_key(hash(key), key);
-  {
-    const EpochDomain::Guard reading = begin_reading();
-    const Lookup lookup = prepare(reading, wanted.place);
-    lookup.probe.prefetch_third_group();
-    lookup.shard->prefetch_for_write();
-  }
+  const LookupKey wanted = prepare_write(key);
   return {wanted, make_block(wanted, value, is_load, attributes)};
-}
-
-BlockRef StoreCore::make_block(const LookupKey& key, std::string_view value, bool is_load,
-                               std::string_view attributes) const {
-  if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size()))
-    return {};
-  return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
-}
-
-/// If the draft has no block and `deletes` is false, the value was too large, and the write becomes a stub.
-/// If the key does not have the `expected` entry, nothing is written, and the result has a zero stamp.
-Written CallerStore::write(Draft&& draft, bool deletes, Ms ttl, WallMs wall, const Expected* expected) {
-  const LookupKey& key = draft.key;
-  Written written;
-  commit(key, [&](Shard& shard) -> std::optional<Stored> {
-    const Stamp stamp{clock_.tick(wall), self()};
-    if (expected != nullptr) {
-      // A clear or tag erase of this node is stamped before it takes effect. This write must not come in
-      // between, or it would outlive the entry that it was computed from. The clock orders the flag before
-      // the later tick.
-      if (is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
-      const WallMs now = stamp.hlc.ms();
-      const Block* const served = shard.served(shard.find_entry(key), key, now);
-      if (served != expected->entry && (served != nullptr || !shard.was_evicted(key, *expected->entry, now)))
-        return std::nullopt;
-      if (expected->keeps_expiry) ttl = expected->entry->fresh_until() - now;
-    }
-    const Meta meta{key.hash, stamp, stamp.hlc, static_cast<std::uint32_t>(ttl.count()), deletes};
-    const Stored stored = put_own(shard, meta, std::move(draft), Provenance::written, written);
-    // Noted under the lock, so the erase is in force here before any watermark covers it.
-    if (is_tag_erase(meta)) note_tag_erase(meta);
-    return stored;
-  });
-  return written;
-}
-
-/// Puts a write or load of this node into its locked shard, queues it for all links, and fills `written`.
-StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance,
-                                     Written& written) {
-  const bool is_too_large = !meta.deleted && !draft.block;
-  shard.loads.record_came(meta.hash, meta.version());
-  const Known known =
-      draft.block && provenance == Provenance::written ? shard.find_entry(draft.key) : shard.find(draft.key);
-  const Block* const put = shard.put(meta, draft.key, known, std::move(draft.block),
-                                     {.provenance = provenance,
-                                      .at = meta.stamp.hlc.ms(),
-                                      .absence = is_too_large ? Absence::too_large : Absence::never_came,
-                                      .streams = Streams::writers});
-  if (is_too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
-  written = {meta.stamp, meta.expires(), note_change(draft.key.place)};
-  return {put, meta.stamp};
 }
 
 void CallerStore::listen(ChangeListener* listener) {

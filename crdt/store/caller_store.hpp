@@ -2,9 +2,9 @@
 // Thread-safe.
 #pragma once
 
-#include <atomic>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <variant>
 
 #include "crdt/store/explanation.hpp"
@@ -46,18 +46,23 @@ class CallerStore : public virtual StoreCore {
   /// value would not fit even after evicting all other values, nothing is evicted and the write is stored as
   /// a stub. Throws std::bad_alloc.
   Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall) {
-    return set(draft(key, value), ttl, wall);
+    return set(prepare_write(key), value, ttl, wall);
   }
   /// Like the above, with attributes. A stale period follows `ttl`, which is shortened to fit max_ttl.
   Written set(std::string_view key, std::string_view value, Ms ttl, WallMs wall, const EntryOptions& entry);
   Written erase(std::string_view key, WallMs wall) { return erase(key, hash(key), wall); }
-  /// Splits `set` into two steps. `draft` copies the value and prefetches for `set`, and the caller reads its
-  /// clock while the prefetches are in flight.
+  /// Like the first `set`, for the result of `prepare_write`.
+  Written set(const LookupKey& key, std::string_view value, Ms ttl, WallMs wall) {
+    return write_value(key, value, ttl, wall);
+  }
+  /// Splits `set` into two steps. `draft` copies the value and prefetches for `set`.
   [[nodiscard]] Draft draft(std::string_view key, std::string_view value, bool is_load = false,
                             std::string_view attributes = {}) const;
-  Written set(Draft&& draft, Ms ttl, WallMs wall);
+  Written set(Draft&& draft, Ms ttl, WallMs wall) { return write_draft(std::move(draft), ttl, wall); }
   /// Variants of `set` and `erase` for keys whose hashes were passed to `prepare_writes`.
-  Written set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl, WallMs wall);
+  Written set(std::string_view key, KeyHash key_hash, std::string_view value, Ms ttl, WallMs wall) {
+    return write_value(lookup_key(key_hash, key), value, ttl, wall);
+  }
   Written erase(std::string_view key, KeyHash key_hash, WallMs wall);
   Written clear(WallMs wall);
   /// Removes every older entry with this tag, also entries that arrive later. Throws std::bad_alloc.
@@ -68,13 +73,6 @@ class CallerStore : public virtual StoreCore {
   /// Returns the time up to which entries with this tag count as erased, or zero. Takes no lock.
   [[nodiscard]] Hlc tag_erased_at(Tag tag) const { return erased_tags_.erased_at(tag); }
 
-  /// The condition of `set_if`.
-  struct Expected {
-    /// A result of `get_unused`, which the caller keeps alive. Null: the key must still be a miss. An
-    /// eviction of the entry does not fail the condition.
-    const Block* entry = nullptr;
-    bool keeps_expiry = false;  ///< The write ends when `entry` would have become a miss.
-  };
   /// Like `set`, but changes nothing and returns nullopt unless the key still has the expected entry.
   std::optional<Written> set_if(const Expected& expected, std::string_view key, std::string_view value,
                                 Ms ttl, WallMs wall, const EntryOptions& entry);
@@ -117,7 +115,6 @@ class CallerStore : public virtual StoreCore {
  private:
   friend class Load;
 
-  Written write(Draft&& draft, bool deletes, Ms ttl, WallMs wall, const Expected* expected = nullptr);
   void note_oversize_load(const Meta& load);
   [[nodiscard]] std::optional<Meta> oversize_load(KeyHash hash, Version after, WallMs now);
   [[nodiscard]] bool may_be_overwritten(Hlc load) const;
@@ -125,9 +122,6 @@ class CallerStore : public virtual StoreCore {
   void give_up(const Load& load);
   [[nodiscard]] bool lift_above_tags(Load::Begun& load, const Tags& tags);
   std::optional<Loaded> store_load(Load& load, Draft&& draft, Ms ttl, bool deletes, WallMs wall);
-
-  std::atomic<bool> is_clearing_{
-      false};  // Set under `clear_mutex_`, while a clear or a tag erase is under way.
 };
 
 }  // namespace geolru::crdt

@@ -138,11 +138,11 @@ std::optional<Executed> StoreCore::try_write(const Operation& operation, const E
   const bool deletes = operation.action == Action::erase;
   Incoming record{.has_value = !deletes, .key = key.key, .attributes = planned.plan.attributes()};
   record.value = operation.action == Action::expire ? seen.entry->value() : sum ? *sum : operation.value;
-  Draft draft{key, {}};
-  if (!deletes) draft.block = make_block(key, record.value, planned.as_of.has_value(), record.attributes);
+  BlockRef block;
+  if (!deletes) block = make_block(key, record.value, planned.as_of.has_value(), record.attributes);
   Executed executed{.outcome = Executed::Outcome::written, .taken = deletes ? seen.entry : BlockRef{}};
   // The result has the value even if the store has no room for it.
-  if (!deletes && !draft.block) executed.entry = copy_entry(record);
+  if (!deletes && !block) executed.entry = copy_entry(record);
 
   // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
   // or it could outlive the entry that it was computed from.
@@ -156,7 +156,7 @@ std::optional<Executed> StoreCore::try_write(const Operation& operation, const E
     const Meta meta{key.hash, stamp, planned.as_of.value_or(stamp.hlc),
                     static_cast<std::uint32_t>(ttl.count()), deletes};
     Written written;
-    const Stored stored = put_own(shard, meta, std::move(draft), Provenance::written, written);
+    const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
     if (executed.entry) executed.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);
     if (stored.block != nullptr) executed.entry = BlockRef::share(stored.block);
     executed.meta = meta;

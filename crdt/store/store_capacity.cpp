@@ -35,12 +35,13 @@ bool StoreCore::may_fit(std::size_t key_bytes, std::size_t value_bytes) const {
 /// reason is `too_large` if it can never fit, and `turned_away` if young stubs take the space. The caller
 /// must not hold a shard's lock.
 std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t bytes) const {
-  const std::size_t needed = bytes_alone(bytes);
-  return needed <= sizes_.sure ? std::nullopt : why_none_beside_stubs(key, needed);
+  return bytes < sizes_.small ? std::nullopt : why_none_beside_stubs(key, bytes);
 }
 
 [[gnu::noinline]] std::optional<Absence> StoreCore::why_none_beside_stubs(const LookupKey& key,
-                                                                          std::size_t needed) const {
+                                                                          std::size_t bytes) const {
+  std::size_t needed = bytes_alone(bytes);
+  if (needed <= sizes_.sure) return std::nullopt;
   if (needed > options_.capacity_bytes) return Absence::too_large;
   const WallMs now = clock_.last().ms();
   for (std::size_t i = 0; i < shards_.size(); ++i) {
@@ -51,23 +52,19 @@ std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t
   return needed > options_.capacity_bytes ? std::optional{Absence::turned_away} : std::nullopt;
 }
 
-/// Called after a write, under the shard's lock. Trims the shard's stubs, and evicts from the shard if the
-/// store is over capacity. Returns the quota that is left to free after the lock is released.
-StoreCore::Debt StoreCore::settle(Hold& shard, const Block* written, MayGo which) {
-  trim_stubs(*shard);
-  Debt debt = shard.publish();
-  debt.checks_compaction =
-      written != nullptr && shard->is_check_due(written->footprint(), sizes_.check_interval);
+/// Called under the shard's lock after a write that may have to evict or compact. Evicts from that shard
+/// first, and then releases it to spend the rest of the write's `quota` elsewhere.
+[[gnu::noinline]] void StoreCore::settle(Hold& shard, const LookupKey& key, Stored stored,
+                                         std::size_t quota) {
+  Debt debt{.bytes = quota, .checks_compaction = shard->take_check()};
+  const Block* const written = stored.block;
   if (written != nullptr) debt.spared_weight = shard->evictor().copies().weight_of(*written);
   const std::size_t bytes = written != nullptr ? written->footprint() : 0;
-  if ((bytes >= overdrawing_bytes_min || overdraft_.bytes() != 0) && which == MayGo::any) [[unlikely]]
+  if ((bytes >= overdrawing_bytes_min || overdraft_.bytes() != 0) && stored.may_go == MayGo::any)
     spread_evictions(bytes, debt);
-  if (over_capacity()) [[unlikely]] {
-    evict_from(shard, written, which, debt);
-  } else {
-    shard.set_final();
-  }
-  return debt;
+  evict_from(shard, written, stored.may_go, debt);
+  shard.release();
+  if (has_work(debt.checks_compaction)) admit(key, stored, debt);
 }
 
 /// Moves evictions from a large write to the overdraft, or from the overdraft to any other write.

@@ -17,7 +17,7 @@ constexpr std::size_t slack_bytes_max = 16 * 1'024;
 /// The store checks whether to compact each time that 1/128 of the capacity has been written.
 constexpr std::size_t check_interval_share = 128;
 
-void free_block(Retired& what, void*) noexcept { Block::of(what).release(); }
+[[gnu::flatten]] void free_block(Retired& what, void*) noexcept { Block::of(what).release(); }
 void free_table(Retired& what, void*) noexcept { delete &Index::Table::of(what); }
 
 /// Size of a stub bucket that holds one stub.
@@ -77,6 +77,7 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
       clock_{options.max_drift},
       epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
   const std::size_t count = options.shards != 0 ? options.shards : shards_for(options);
+  shard_mask_ = count - 1;
   const std::size_t events = ring_events_for(options, count);
   // A store with a single shard evicts no more than is needed.
   if (count > 1) {
@@ -90,16 +91,19 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
                            .eviction = options.eviction,
                            .counts_reads = count == 1,
                            .hash_seed = options.hash_seed,
-                           .placement = placement_};
+                           .placement = placement_,
+                           .check_interval = options.capacity_bytes / check_interval_share / count};
   for (std::size_t i = 0; i < count; ++i) {
     shards_.push_back(
         std::make_unique<Shard>(shard, epochs_, *arena_, *reserve_, erased_tags_, *copy_budget_));
     sizes_.empty += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
   }
   bytes_ = sizes_.empty;
-  sizes_.check_interval = options.capacity_bytes / check_interval_share / count;
   const std::size_t stubs_max = count * std::max(shard.stubs.bytes_hard, shard.stubs.kept());
   sizes_.sure = options.capacity_bytes - std::min(options.capacity_bytes, stubs_max);
+  for (std::size_t bytes = 1; bytes <= limits::value_bytes_max && bytes_alone(bytes) <= sizes_.sure;
+       bytes *= 2)
+    sizes_.small = bytes;
 }
 
 StoreCore::~StoreCore() = default;
@@ -108,10 +112,18 @@ LookupKey StoreCore::lookup_key(KeyHash key_hash, std::string_view key) const {
   return {key_hash, placement_.place_of(key_hash), key};
 }
 
+[[gnu::flatten]] LookupKey StoreCore::prepare_write(std::string_view key) const {
+  const LookupKey wanted = lookup_key(hash(key), key);
+  shards_[shard_of(wanted.place)]->prefetch_for_write(wanted.place);
+  return wanted;
+}
+
 void StoreCore::prepare_writes(std::span<const KeyHash> next) const {
   const EpochDomain::Guard reading = begin_reading();
-  for (const KeyHash key_hash : next)
-    prepare(reading, placement_.place_of(key_hash)).shard->prefetch_for_write();
+  for (const KeyHash key_hash : next) {
+    const Place place = placement_.place_of(key_hash);
+    shards_[shard_of(place)]->prefetch_for_write(place);
+  }
   for (const KeyHash key_hash : next) {
     const Place place = placement_.place_of(key_hash);
     shards_[shard_of(place)]->probe_for(place).prefetch_block(place, line_bytes);
@@ -159,7 +171,8 @@ bool StoreCore::note_change(Place place) {
 
 /// Must be called under the shard's lock after up to `added` stubs were added.
 void StoreCore::trim_stubs(Shard& shard, std::size_t added) {
-  gc_floor_.raise(shard.stubs().trim(clock_.last().ms(), added));
+  if (shard.stubs().is_trim_due()) [[unlikely]]
+    gc_floor_.raise(shard.stubs().trim(clock_.last().ms(), added));
 }
 
 void StoreCore::sweep(std::size_t slots, WallMs wall) {
@@ -185,7 +198,7 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
       const bool is_swept = shard->sweep(now, looks);
       trim_stubs(*shard, step);
       done = is_swept && shard->stubs().is_sifted() ? done + 1 : 0;
-      debt = shard.publish();
+      debt.bytes = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
       step = std::max(looks, stubs - std::min(stubs, shard->stubs().size()));
       if (shard->index().is_rebuilding()) step += Index::cells_of(Index::groups_per_step);

@@ -82,6 +82,8 @@ class StoreCore {
   /// Voids the running loads of a record's key. Called for a record that arrived but is not stored, because
   /// it was refused or is past retention.
   void void_loads(const Meta& came);
+  /// Prefetches for a write of `key`. The caller can read its clock while the prefetches are in flight.
+  [[nodiscard]] LookupKey prepare_write(std::string_view key) const;
   /// Prefetches for the next few keys to be written or applied, so that their cache misses overlap.
   void prepare_writes(std::span<const KeyHash> next) const;
   /// Executes an operation atomically, as a write of this node. The application calls it for a touch, and the
@@ -91,6 +93,13 @@ class StoreCore {
   struct Draft {
     LookupKey key;
     BlockRef block;
+  };
+  /// The condition of a write. See `CallerStore::set_if`.
+  struct Expected {
+    /// A result of `get_unused`, which the caller keeps alive. Null: the key must still be a miss. An
+    /// eviction of the entry does not fail the condition.
+    const Block* entry = nullptr;
+    bool keeps_expiry = false;  ///< The write ends when `entry` would have become a miss.
   };
 
   // -- Upkeep and inspection --------------------------------------------------------------------------
@@ -145,7 +154,12 @@ class StoreCore {
   bool commit(const LookupKey& key, Put change);
   [[nodiscard]] BlockRef make_block(const LookupKey& key, std::string_view value, bool is_load,
                                     std::string_view attributes = {}) const;
-  Stored put_own(Shard& shard, const Meta& meta, Draft&& draft, Provenance provenance, Written& written);
+  Written write(const LookupKey& key, BlockRef&& block, bool deletes, Ms ttl, WallMs wall,
+                const Expected* expected = nullptr);
+  Written write_draft(Draft&& draft, Ms ttl, WallMs wall);
+  Written write_value(const LookupKey& key, std::string_view value, Ms ttl, WallMs wall);
+  Stored put_own(Shard& shard, const Meta& meta, const LookupKey& key, BlockRef&& block,
+                 Provenance provenance, Written& written);
   template <typename Visit>
   void each_shard(Visit visit);
   template <typename Visit>
@@ -154,7 +168,7 @@ class StoreCore {
   [[nodiscard]] LookupKey lookup_key(KeyHash hash, std::string_view key = {}) const;
   /// The lowest bits of a place select its shard.
   [[nodiscard]] std::size_t shard_of(Place place) const {
-    return static_cast<std::uint64_t>(place) & (shards_.size() - 1);
+    return static_cast<std::uint64_t>(place) & shard_mask_;
   }
   [[nodiscard]] Shard& shard_for(KeyHash hash) const { return *shards_[shard_of(placement_.place_of(hash))]; }
   bool note_change(Place place);
@@ -187,6 +201,7 @@ class StoreCore {
   std::unique_ptr<CopyBudget> copy_budget_;
   ErasedTags erased_tags_;
   std::vector<std::unique_ptr<Shard>> shards_;
+  std::size_t shard_mask_ = 0;
   std::atomic<std::uint64_t> self_;  // An Origin. See `new_incarnation` for how it changes.
   HybridClock clock_;
   mutable EpochDomain epochs_;
@@ -195,9 +210,9 @@ class StoreCore {
   /// Amounts that follow from the options.
   struct {
     Slack slack{};
-    std::size_t check_interval = 0;  // Bytes written to a shard between two checks for compaction.
-    std::size_t empty = 0;           // Bytes of an empty store.
-    std::size_t sure = 0;            // Bytes of the capacity that stubs can never take.
+    std::size_t empty = 0;  // Bytes of an empty store.
+    std::size_t sure = 0;   // Bytes of the capacity that stubs can never take.
+    std::size_t small = 0;  // Any entry with fewer bytes than this fits into `sure`.
   } sizes_;
 
   alignas(64) std::atomic<std::size_t> bytes_{0};  // Total of all shards.
@@ -209,6 +224,8 @@ class StoreCore {
   // Serialises `clear` and `erase_tag` with `begin_from_nothing`, since a clear stamped by the old clock
   // would hide the writes stamped by the new one. Taken before all other locks.
   Mutex clear_mutex_;
+  // Set under `clear_mutex_`, while a clear or a tag erase is under way.
+  std::atomic<bool> is_clearing_{false};
 
   struct {
     Mutex mutex;  // May be taken under a shard's lock. No other lock is taken under it.
@@ -224,9 +241,9 @@ class StoreCore {
                                                   const LookupKey& key, const Sighting& seen, WallMs wall);
 
   [[nodiscard]] std::size_t bytes_alone(std::size_t bytes) const;
-  [[nodiscard]] std::optional<Absence> why_none_beside_stubs(const LookupKey& key, std::size_t needed) const;
-  [[nodiscard]] bool has_work(const Debt& debt) const;
-  [[nodiscard]] Debt settle(Hold& shard, const Block* written, MayGo which);
+  [[nodiscard]] std::optional<Absence> why_none_beside_stubs(const LookupKey& key, std::size_t bytes) const;
+  [[nodiscard]] bool has_work(bool checks_compaction) const;
+  void settle(Hold& shard, const LookupKey& key, Stored stored, std::size_t quota);
   void spread_evictions(std::size_t written_bytes, Debt& debt);
   void admit(const LookupKey& key, const Stored& stored, Debt debt);
   bool evict_but(std::size_t preferred, const Block* spare, MayGo which, Debt& debt);

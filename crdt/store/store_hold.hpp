@@ -29,16 +29,11 @@ class StoreCore::Hold {
   /// The minimum quota. It covers a few entries, so that an overfull store shrinks even if calls add nothing.
   static constexpr std::size_t debt_min = 4'096;
 
-  Hold(StoreCore& store, std::size_t shard)
-      : store_{store},
-        shard_{*store.shards_[shard]},
-        lock_{shard_.mutex},
-        bytes_{shard_.bytes()},
-        live_{shard_.live()} {}
+  Hold(StoreCore& store, std::size_t shard) NOT_CHECKED : store_{store}, shard_{*store.shards_[shard]} {
+    shard_.mutex.lock();
+  }
   ~Hold() {
-    if (!is_final_) publish();
-    lock_.unlock();
-    store_.epochs_.reclaim();
+    if (is_locked_) release();
   }
   Hold(const Hold&) = delete;
   Hold& operator=(const Hold&) = delete;
@@ -47,19 +42,24 @@ class StoreCore::Hold {
 
   /// Adds the shard's changes since the last call to the store's totals. Returns the eviction quota for the
   /// bytes that were added.
-  Debt publish() {
-    // Unsigned differences wrap around and back.
-    const std::size_t bytes = shard_.bytes() - bytes_;
-    const std::size_t live = shard_.live() - live_;
-    bytes_ += bytes;
-    live_ += live;
+  std::size_t publish() {
+    const auto [bytes, live] = shard_.take_growth();
     // All writing threads contend for the totals, so skip the update if nothing changed.
     if (bytes != 0) store_.bytes_.fetch_add(bytes, std::memory_order_relaxed);
     if (live != 0) store_.live_.fetch_add(live, std::memory_order_relaxed);
-    return {.bytes = debt_min + (static_cast<std::ptrdiff_t>(bytes) > 0 ? 2 * bytes : 0)};
+    return debt_min + (static_cast<std::ptrdiff_t>(bytes) > 0 ? 2 * bytes : 0);
   }
-  /// Promises that the shard has not changed since the last `publish`, and will not change under this lock.
-  void set_final() { is_final_ = true; }
+  /// Does the work of the destructor early.
+  [[gnu::noinline]] void release() {
+    publish();
+    unlock();
+  }
+  /// Like `release`, for a shard that has not changed since the last `publish`.
+  void unlock() NOT_CHECKED {
+    is_locked_ = false;
+    shard_.mutex.unlock();
+    store_.epochs_.reclaim();
+  }
   /// Whether all shards together, with the changes made under this lock, exceed the capacity.
   [[nodiscard]] bool over_capacity() const { return store_.exceeds_capacity(all_live(), all_bytes()); }
   /// Returns how much must be freed so that the store is `slack` below its capacity.
@@ -74,23 +74,20 @@ class StoreCore::Hold {
 
  private:
   [[nodiscard]] std::size_t all_live() const {
-    return store_.live_.load(std::memory_order_relaxed) + shard_.live() - live_;
+    return store_.live_.load(std::memory_order_relaxed) + shard_.growth().live;
   }
   [[nodiscard]] std::size_t all_bytes() const {
-    return store_.bytes_.load(std::memory_order_relaxed) + shard_.bytes() - bytes_;
+    return store_.bytes_.load(std::memory_order_relaxed) + shard_.growth().bytes;
   }
 
   StoreCore& store_;
   Shard& shard_;
-  std::unique_lock<AdaptiveMutex> lock_;
-  std::size_t bytes_;  // The shard's totals at the last `publish`.
-  std::size_t live_;
-  bool is_final_ = false;
+  bool is_locked_ = true;
 };
 
 /// Returns whether a call must evict or help with compaction after it has released the shard.
-inline bool StoreCore::has_work(const Debt& debt) const {
-  return debt.checks_compaction || arena_->is_compacting() || over_capacity();
+inline bool StoreCore::has_work(bool checks_compaction) const {
+  return checks_compaction || arena_->is_compacting() || over_capacity();
 }
 
 /// The one write path. Locks the key's shard, and calls `change(shard)`, which puts one write and describes
@@ -98,15 +95,16 @@ inline bool StoreCore::has_work(const Debt& debt) const {
 /// then from other shards. Returns whether there was a write.
 template <typename Put>
 bool StoreCore::commit(const LookupKey& key, Put change) {
-  std::optional<Stored> stored;
-  Debt debt;
-  {
-    Hold shard{*this, shard_of(key.place)};
-    stored = change(*shard);
-    if (!stored) return false;
-    debt = settle(shard, stored->block, stored->may_go);
+  Hold shard{*this, shard_of(key.place)};
+  const std::optional<Stored> stored = change(*shard);
+  if (!stored) return false;
+  trim_stubs(*shard);
+  const std::size_t quota = shard.publish();
+  if (has_work(shard->is_check_due()) || overdraft_.bytes() != 0) [[unlikely]] {
+    settle(shard, key, *stored, quota);
+  } else {
+    shard.unlock();
   }
-  if (has_work(debt)) admit(key, *stored, debt);
   return true;
 }
 

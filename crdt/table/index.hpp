@@ -62,7 +62,7 @@ class Index {
     [[nodiscard]] static Group* make_groups(std::size_t count, TablePages* pages);
   };
 
-  Index() : table_{new Table{groups_min}} {}
+  Index() : table_{nullptr} { static_cast<void>(switch_to(make_empty())); }
   /// Takes its large tables from `pages`, unless that is null.
   explicit Index(TablePages* pages) : Index{} { pages_ = pages; }
   ~Index() { delete table_.load(std::memory_order_relaxed); }
@@ -76,10 +76,6 @@ class Index {
    public:
     /// Prefetches the group, and the next group, into which a probe may continue.
     [[gnu::always_inline]] void prefetch_groups() const { prefetch(group_, sizeof(Group)); }
-    /// The probe for a new key often goes on that far, and so does the search for a free cell.
-    [[gnu::always_inline]] void prefetch_third_group() const {
-      __builtin_prefetch(reinterpret_cast<const char*>(group_) + 2 * sizeof(Group));
-    }
     /// Prefetches the first bytes of the block that is probably found there.
     void prefetch_block(Place place, std::size_t bytes) const {
       const std::uint64_t alike = cells_alike(group_->tags.load(std::memory_order_acquire), place);
@@ -100,6 +96,15 @@ class Index {
     probe.table_ = table_.load(std::memory_order_acquire);
     probe.group_ = &probe.table_->groups[home(place, probe.table_->count)];
     return probe;
+  }
+
+  /// Prefetches what a write at `place` touches. The probe for a new key often reaches the third group, and so
+  /// does the search for a free cell. Reads no table, so any thread may call this at any time.
+  [[gnu::always_inline]] void prefetch_for_write(Place place) const {
+    const std::uintptr_t group = groups_hint_.load(std::memory_order_relaxed) +
+                                 home(place, count_hint_.load(std::memory_order_relaxed)) * sizeof(Group);
+    prefetch(reinterpret_cast<const void*>(group), 2 * sizeof(Group));  // NOLINT(performance-no-int-to-ptr)
+    __builtin_prefetch(&size_, 1);
   }
 
   /// The block of `key`; null: there was none at some moment since the way was asked for. Neither a block nor
@@ -190,7 +195,7 @@ class Index {
       }
     }
     if (end < old.count) return nullptr;
-    return std::unique_ptr<Table>{table_.exchange(next_.release(), std::memory_order_acq_rel)};
+    return switch_to(std::move(next_));
   }
 
   /// A small table for no entries. Throws std::bad_alloc.
@@ -199,7 +204,7 @@ class Index {
   [[nodiscard]] std::unique_ptr<Table> clear(std::unique_ptr<Table> empty) noexcept {
     size_ = 0;
     next_.reset();
-    return std::unique_ptr<Table>{table_.exchange(empty.release(), std::memory_order_acq_rel)};
+    return switch_to(std::move(empty));
   }
 
   /// Adds an entry that is not there yet. An index that is full or rebuilding takes a step of its rebuild
@@ -218,7 +223,6 @@ class Index {
   void erase(const Cell& cell, Place place);
 
   [[nodiscard]] std::size_t size() const { return size_; }
-  void prefetch_size() const { __builtin_prefetch(&size_, 1); }
   [[nodiscard]] std::size_t cells() const { return cells_of(groups()); }
   [[nodiscard]] static constexpr std::size_t cells_of(std::size_t groups) { return groups * group_cells; }
   [[nodiscard]] std::size_t groups() const { return table().count; }
@@ -388,8 +392,17 @@ class Index {
   [[nodiscard]] Cell copy_of(const Cell& cell, Place place) const;
 
   [[nodiscard]] Table& table() const { return *table_.load(std::memory_order_relaxed); }
+  /// Shows readers a new table, and returns the old one.
+  [[nodiscard]] std::unique_ptr<Table> switch_to(std::unique_ptr<Table> next) noexcept {
+    groups_hint_.store(address_of(next->groups), std::memory_order_relaxed);
+    count_hint_.store(next->count, std::memory_order_relaxed);
+    return std::unique_ptr<Table>{table_.exchange(next.release(), std::memory_order_acq_rel)};
+  }
 
   std::atomic<Table*> table_;
+  // The address and the number of the table's groups. Only for prefetching, since the two may not match.
+  std::atomic<std::uintptr_t> groups_hint_{0};
+  std::atomic<std::size_t> count_hint_{0};
   alignas(64) std::size_t size_ = 0;  // apart from what readers look at
   std::unique_ptr<Table> next_;       // of a rebuild under way,
   std::size_t copied_ = 0;            // which holds the entries of the first so many groups

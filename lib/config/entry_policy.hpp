@@ -30,10 +30,20 @@ class EntryPolicy {
     if (options.tags.size() > crdt::Tags::size_max) static_cast<void>(tags_of(options));
   }
 
+  /// Returns whether a `set` has no attributes and no jitter, so that `plain_ttl` describes it completely.
+  [[nodiscard]] bool is_plain() const { return is_plain_; }
+  [[nodiscard]] bool is_plain(const SetOptions& options) const {
+    return is_plain_ && !options.refresh_after && !options.stale_if_error && options.tags.empty() &&
+           !options.is_hash;
+  }
+  [[nodiscard]] crdt::Ms plain_ttl(std::optional<crdt::Ms> wanted = std::nullopt) const {
+    return std::min(wanted.value_or(ttl_), max_ttl_);
+  }
+
   /// These take checked options. Each call draws a new jitter.
   [[nodiscard]] EntryTerms for_set(const SetOptions& options) const {
-    if (is_plain_ && !options.refresh_after && !options.stale_if_error && options.tags.empty()) [[likely]]
-      return {std::min(options.ttl.value_or(ttl_), max_ttl_), {.is_hash = options.is_hash}};
+    if (is_plain(options)) [[likely]]
+      return {plain_ttl(options.ttl)};
     EntryTerms terms = for_value(options, std::nullopt);
     terms.attributes.is_hash = options.is_hash;
     return terms;

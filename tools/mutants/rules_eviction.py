@@ -101,8 +101,8 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "stored.block, MayGo::any, debt)"),
     ("admission: what was evicted counts as unread", "crdt/eviction/policy.hpp",
      "return {tick, is_read};", "return {tick, tick != 0 || is_read};"),
-    ("admission: a key that is read here stays so when it is overwritten", "crdt/eviction/lru.cpp",
-     "return {tick, before.read}; }", "return {tick, before.read && tick == 0}; }"),
+    ("admission: a key that is read here stays so when it is overwritten", "crdt/shard/evictor.hpp",
+     "note_use({tick, before.read});", "note_use({tick, before.read && !overwrites});"),
     ("admission: of many that are read and older the unread go", "crdt/eviction/lru.cpp",
      "unread_.take(spare);", "any_.take(spare);"),
     # Making space for a value.

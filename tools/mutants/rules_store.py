@@ -169,8 +169,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "          to = home(place_of(*group.block(at)), count);\n", "          static_cast<void>(place_of);\n"),
     # Memory that readers may still use.
     ("memory: nothing is allocated in an area that is leaving", "crdt/memory/arena.cpp",
-     "if (!areas_[area_of(*slab)].is_leaving.load(std::memory_order_relaxed)) return take_block(stripe, "
-     "*slab);",
+     "if (!is_in_leaving_area(*slab)) return take_block(stripe, *slab);",
      "return take_block(stripe, *slab);"),
     ("memory: what others refer to is not moved", "crdt/shard/shard_upkeep.cpp",
      " && cell.block()->is_unshared()", ""),

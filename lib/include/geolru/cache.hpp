@@ -320,7 +320,8 @@ class GEOLRU_API Cache {
   /// with more busy threads than cores, or with several values of megabytes at once. It waits about 1 ms at
   /// most for each 16 KiB. Writes of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the
   /// waits.
-  WriteToken set(std::string_view key, std::string_view value, SetOptions options = {});
+  WriteToken set(std::string_view key, std::string_view value);
+  WriteToken set(std::string_view key, std::string_view value, SetOptions options);
   WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
   /// The same with only a TTL: `set(key, value, 30s)`. It is rounded up to a millisecond.
   template <typename Rep, typename Period>

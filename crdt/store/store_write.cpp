@@ -1,0 +1,71 @@
+// crdt/store/store_write.cpp – makes the writes of this node: copies their values, stamps them, and queues
+// them for the links.
+#include <utility>
+
+#include "crdt/store/store_hold.hpp"
+
+namespace geolru::crdt {
+
+/// `flatten` inlines every call in this function, except those to `noinline` functions. So the compiler drops
+/// the steps for attributes, loads, erases and conditions, and keeps most of the write in registers.
+[[gnu::flatten, gnu::noinline]] Written StoreCore::write_value(const LookupKey& key, std::string_view value,
+                                                               Ms ttl, WallMs wall) {
+  return write(key, make_block(key, value, false), false, ttl, wall);
+}
+
+[[gnu::flatten, gnu::noinline]] Written StoreCore::write_draft(Draft&& draft, Ms ttl, WallMs wall) {
+  return write(draft.key, std::move(draft.block), false, ttl, wall);
+}
+
+/// The caller must hold no guard: a large copy takes milliseconds, in which no thread could free a block.
+BlockRef StoreCore::make_block(const LookupKey& key, std::string_view value, bool is_load,
+                               std::string_view attributes) const {
+  if (why_no_space(key, key.key.size() + value.size() + Block::stamp_bytes(is_load) + attributes.size()))
+    return {};
+  return BlockRef{Block::make(*arena_, key.key, value, is_load, attributes)};
+}
+
+/// If there is no block and `deletes` is false, the value was too large, and the write becomes a stub.
+/// If the key does not have the `expected` entry, nothing is written, and the result has a zero stamp.
+Written StoreCore::write(const LookupKey& key, BlockRef&& block, bool deletes, Ms ttl, WallMs wall,
+                         const Expected* expected) {
+  Written written;
+  commit(key, [&](Shard& shard) -> std::optional<Stored> {
+    const Stamp stamp{clock_.tick(wall), self()};
+    if (expected != nullptr) {
+      // A clear or tag erase of this node is stamped before it takes effect. This write must not come in
+      // between, or it would outlive the entry that it was computed from. The clock orders the flag before
+      // the later tick.
+      if (is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
+      const WallMs now = stamp.hlc.ms();
+      const Block* const served = shard.served(shard.find_entry(key), key, now);
+      if (served != expected->entry && (served != nullptr || !shard.was_evicted(key, *expected->entry, now)))
+        return std::nullopt;
+      if (expected->keeps_expiry) ttl = expected->entry->fresh_until() - now;
+    }
+    const Meta meta{key.hash, stamp, stamp.hlc, static_cast<std::uint32_t>(ttl.count()), deletes};
+    const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
+    // Noted under the lock, so the erase is in force here before any watermark covers it.
+    if (is_tag_erase(meta)) note_tag_erase(meta);
+    return stored;
+  });
+  return written;
+}
+
+/// Puts a write or load of this node into its locked shard, queues it for all links, and fills `written`.
+StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, const LookupKey& key, BlockRef&& block,
+                                     Provenance provenance, Written& written) {
+  const bool is_too_large = !meta.deleted && !block;
+  shard.loads.record_came(meta.hash, meta.version());
+  const Known known = block && provenance == Provenance::written ? shard.find_entry(key) : shard.find(key);
+  const Block* const put = shard.put(meta, key, known, std::move(block),
+                                     {.provenance = provenance,
+                                      .at = meta.stamp.hlc.ms(),
+                                      .absence = is_too_large ? Absence::too_large : Absence::never_came,
+                                      .streams = Streams::writers});
+  if (is_too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
+  written = {meta.stamp, meta.expires(), note_change(key.place)};
+  return {put, meta.stamp};
+}
+
+}  // namespace geolru::crdt
