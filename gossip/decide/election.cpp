@@ -107,14 +107,21 @@ Rank Election::rank_deserved() const {
   return fitness_.is_warm && !fitness_.is_resyncing && !fitness_.is_draining ? Rank::full : Rank::spare;
 }
 
-/// Returns true if this node has a link with every running neighbour, or has waited long enough for that.
+/// Returns true if this node has a link with every running neighbour, and a live stream from each that decides,
+/// or has waited long enough for that. Without the stream, a yield could not count, and nobody would decide.
 bool Election::has_met_neighbours(Now now) {
   const auto is_missing = [&](const Member* member) {
     return member->region == options_.region && links_.with(member->origin) == nullptr &&
            !(member->address.empty() && options_.advertise.empty()) &&
            cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
   };
-  return std::ranges::none_of(cluster_.freshness.running_members(), is_missing) ||
+  const auto is_unheard = [&](const auto& neighbour) {
+    const Link* const link = links_.with(neighbour.first);
+    return link != nullptr && neighbour.second.rank != Rank::none && link->roles.peer_role() != Role::none &&
+           link->streams.in() != Link::In::live;
+  };
+  return (std::ranges::none_of(cluster_.freshness.running_members(), is_missing) &&
+          std::ranges::none_of(neighbours_, is_unheard)) ||
          has_waited(now, meeting_since_, timing::suspect_after);
 }
 
