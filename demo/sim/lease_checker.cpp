@@ -111,7 +111,8 @@ std::optional<std::size_t> LeaseChecker::membership(std::size_t region) {
     const gossip::EngineStats& stats = world_.engine(node).stats();
     changes += stats.links_opened + stats.links_lost + 1'000'003 * world_.incarnations(node);
   }
-  return all ? std::optional{changes} : std::nullopt;
+  // A drain changes the owners, but no link.
+  return all ? std::optional{changes + 1'009 * all->size()} : std::nullopt;
 }
 
 }  // namespace geolru::sim
