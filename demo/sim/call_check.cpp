@@ -10,7 +10,6 @@
 namespace geolru::sim {
 namespace {
 
-/// Each region has three nodes, so that a fetch asks all of them.
 Faults draw_call_faults(std::uint64_t seed, bool is_full) {
   Random random{seed};
   Faults faults = Faults::none(seed);

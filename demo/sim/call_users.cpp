@@ -30,7 +30,8 @@ CallUsers::CallUsers(World& world, std::uint64_t seed, bool fills)
       seed_{seed},
       fills_{fills},
       random_{seed},
-      counters_(world.regions().size(), std::vector<CounterRef>(counters_per_region)) {
+      counters_(world.regions().size(), std::vector<CounterRef>(counters_per_region)),
+      tokens_(world.regions().size()) {
   world_.watch(*this);
 }
 
@@ -123,12 +124,14 @@ void CallUsers::stepped(NodeId node) {
     if (counter && counter->is_atomic && may_be_lost(world_.region(node), counter->key))
       counter->is_atomic = false;
   }
+  std::erase_if(tokens_[world_.region(node)],
+                [&](const std::string& key) { return may_be_lost(world_.region(node), key); });
 }
 
 // -- Counters ----------------------------------------------------------------------------------------
 
-/// Returns true if no node of the region holds the key's newest value, or if a node has forgotten the key and
-/// would not ask for it.
+/// Returns true if neither the decider nor the writer holds the key's newest value, or if a node has forgotten the
+/// key and would not ask for it. A fetch need not find the copy of another node.
 bool CallUsers::may_be_lost(std::size_t region, const std::string& key) {
   Version newest, newest_held;
   for (NodeId node = 0; node < world_.size(); ++node) {
@@ -136,8 +139,12 @@ bool CallUsers::may_be_lost(std::size_t region, const std::string& key) {
     crdt::Store& store = world_.store(node);
     const std::optional<crdt::Outgoing> held = store.peek(world_.hash(key));
     if (!held && !store.shares_keys() && store.stats().stubs_dropped != 0) return true;
-    if (held) newest = std::max(newest, held->meta.version());
-    if (held && held->block) newest_held = std::max(newest_held, held->meta.version());
+    if (!held) continue;
+    newest = std::max(newest, held->meta.version());
+    const bool is_asked = !store.shares_keys() || held->meta.stamp.origin == store.self() ||
+                          world_.engine(node).decides(held->meta.hash);
+    if (held->meta.deleted || (held->block && is_asked))
+      newest_held = std::max(newest_held, held->meta.version());
   }
   return newest_held < newest;
 }
@@ -227,15 +234,17 @@ void CallUsers::use_token(NodeId node) {
   if (!is_calm_) return;
   const std::size_t region = world_.region(node);
   const std::string key = "t" + std::to_string(++last_key_);
-  const auto check_takers = [this, node, key](unsigned takers) {
+  tokens_[region].insert(key);
+  const auto check_takers = [this, node, region, key](unsigned takers) {
     ++atomic_calls_;
-    if (takers > 1 || (takers == 0 && !fills_))
+    if (const bool is_kept = tokens_[region].erase(key) != 0; takers != 1 && is_kept)
       fail("Atomic", node, key + " was taken " + std::to_string(takers) + " times");
   };
   race(region,
        {.key = key, .condition = Condition::absent, .action = Action::set, .value = "t", .ttl = call_ttl},
        [this, node, region, key, check_takers](unsigned adders) {
-         if (adders != 1) fail("Atomic", node, key + " was added " + std::to_string(adders) + " times");
+         if (adders != 1 && tokens_[region].contains(key))
+           fail("Atomic", node, key + " was added " + std::to_string(adders) + " times");
          race(region, {.key = key, .condition = Condition::present, .action = Action::erase}, check_takers);
        });
 }
@@ -271,15 +280,15 @@ void CallUsers::use_session(NodeId node) {
 void CallUsers::use_limit(NodeId node) {
   if (!is_calm_) return;
   const std::string key = "l" + std::to_string(world_.now() / Us{100'000});
-  limits_.insert(key);
+  limits_.try_emplace(key, true);
   const Ms max_ttl = world_.spec(node).store.max_ttl;
   call(node, {.key = key, .action = Action::increment, .amount = 1, .ttl = max_ttl, .keeps_expiry = true},
        [this, node, key](const gossip::Decision& decision) {
          if (is_answer(decision) && number_in(decision.entry) != 1) return;
-         if (!is_answer(decision) || !may_call(node)) return static_cast<void>(limits_.erase(key));
+         if (!is_answer(decision) || !may_call(node)) return static_cast<void>(limits_[key] = false);
          call(node, {.key = key, .action = Action::expire, .ttl = call_ttl},
               [this, key](const gossip::Decision& last) {
-                if (last.outcome != CallOutcome::written) limits_.erase(key);
+                if (last.outcome != CallOutcome::written) limits_[key] = false;
               });
        });
 }
@@ -313,9 +322,9 @@ void CallUsers::check_confirmed(NodeId node, const Confirming& confirming) {
 
 void CallUsers::check_end() {
   for (NodeId node = 0; node < world_.size(); ++node) {
-    for (const std::string& key : limits_) {
+    for (const auto& [key, is_promised] : limits_) {
       const crdt::BlockRef limit = world_.store(node).get_unused(key, world_.wall(node));
-      if (limit && Ms{limit->ttl_ms()} >= world_.spec(node).store.max_ttl)
+      if (is_promised && limit && Ms{limit->ttl_ms()} >= world_.spec(node).store.max_ttl)
         fail("First TTL", node, key + " never expires");
     }
   }

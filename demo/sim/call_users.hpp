@@ -92,7 +92,8 @@ class CallUsers final : public Watcher {
   std::map<gossip::CallId, Confirming> confirmations_;
   std::vector<std::vector<CounterRef>> counters_;  // Of each region, the most used first.
   std::deque<Session> sessions_;                   // The latest few.
-  std::set<std::string> limits_;                   // The keys for "First TTL".
+  std::map<std::string, bool> limits_;         // The keys for "First TTL", and whether it applies to them.
+  std::vector<std::set<std::string>> tokens_;  // Of each region, those in use that cannot have been lost.
 };
 
 }  // namespace geolru::sim

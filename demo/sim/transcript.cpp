@@ -122,6 +122,11 @@ void Transcript::delivering(NodeId to, NodeId from, const gossip::Received* rece
   mix(static_cast<std::uint64_t>(world_.now().count()) ^ to << 48 ^ from << 56);
   mix(header);
   if (!out_) return;
+  // World reports no write of a decider, so these keys are known only from requests.
+  if (const auto* request = std::get_if<gossip::ReceivedDecideRequest>(received)) {
+    const std::string key{request->operation.key};
+    keys_[static_cast<std::uint64_t>(world_.hash(key))] = key;
+  }
   line() << world_.name(from) << " -> " << world_.name(to) << ": "
          << (received ? describe(*received) : std::string{"garbage"}) << "\n";
 }
