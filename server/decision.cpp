@@ -4,6 +4,7 @@
 
 #include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
+#include "server/session.hpp"
 
 namespace geolru::server {
 namespace {
@@ -20,6 +21,12 @@ void check_outcome(Decided::Outcome outcome) {
 }
 
 }  // namespace
+
+void Decision::Pending::close(Node& node) {
+  if (!std::exchange(is_open, false)) return;
+  for (const ClientId id : node.open_decisions.close(proposal.key))
+    if (Session* const session = node.find_session(id)) session->resume();
+}
 
 bool Decision::confirms_at_once(const Proposal& proposal) const {
   return proposal.is_last && node_.settings.cache.confirm_writes;
@@ -38,34 +45,43 @@ void Decision::propose(Proposal proposal) {
   is_increment = is_increment && swap.first.turn == 0 &&
                  (!draft.seen() || node_.cache.presence(key) == KeyPresence::held);
   if (is_increment) swap.second.has_fetched = !draft.seen();
-  Pending* const to = pending.get();
   if (is_increment) {
     waits_.start<Decided>(
         [&](auto done) { node_.cache.increment_async(key, draft.added(), std::move(done), swap.second); },
-        [to](Decided decided) {
-          to->answer = {.outcome = decided.outcome, .token = decided.token};
-          to->sum = std::move(decided.value);
-        });
+        [&node = node_, pending](Decided decided) {
+          pending->close(node);
+          pending->answer = {.outcome = decided.outcome, .token = decided.token};
+          pending->sum = std::move(decided.value);
+        },
+        [&node = node_, pending](const Decided&) { pending->close(node); });
   } else {
     waits_.start<Swapped>(
         [&](auto done) {
           node_.cache.swap_async(key, draft.seen(), swap.first, std::move(done), swap.second);
         },
-        [to](Swapped swapped) { to->answer = std::move(swapped); },
-        [&keyspace = node_.keyspace, pending](const Swapped& swapped) {
+        [&node = node_, pending](Swapped swapped) {
+          pending->close(node);
+          pending->answer = std::move(swapped);
+        },
+        [&node = node_, pending](const Swapped& swapped) {
+          pending->close(node);
           if (swapped.outcome != Decided::Outcome::written) return;
           // RENAME has taken its source, so the destination must be written although the client has left.
           Client departed;
           pending->proposal.drafts.erase(pending->proposal.key);
-          keyspace.commit(departed, pending->proposal.drafts);
+          node.keyspace.commit(departed, pending->proposal.drafts);
         });
+  }
+  if (waits_.is_waiting()) {
+    node_.open_decisions.open(key);
+    pending->is_open = true;
   }
   proposal_ = std::move(pending);
 }
 
 bool Decision::conclude(Buffer& out) {
   const std::shared_ptr<Pending> pending = std::move(proposal_);
-  auto& [proposal, answer, sum] = *pending;
+  auto& [proposal, answer, sum, is_open] = *pending;
   check_outcome(answer.outcome);
   const bool is_declined = answer.outcome == Decided::Outcome::declined;
   const std::optional<std::int64_t> number = sum ? to_integer(sum->view()) : std::nullopt;

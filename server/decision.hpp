@@ -58,6 +58,10 @@ class Decision {
     Proposal proposal;
     Swapped answer = {};
     std::optional<Value> sum = std::nullopt;  ///< For an increment: the value that it wrote or declined.
+    bool is_open = false;                     ///< Counted in `Node::open_decisions`.
+
+    /// Called when the answer arrives. Resumes the sessions that have waited for it.
+    void close(Node& node);
   };
   struct Reservation {
     std::string key;

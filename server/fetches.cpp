@@ -27,6 +27,7 @@ FetchOptions fetch_options_for(Need need) {
 }  // namespace
 
 bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
+  if (std::exchange(has_waited_, false) && need == Need::rewrite) catch_up_results();
   if (need == Need::nothing || std::exchange(has_asked_, true)) return true;
   std::vector<Results::iterator> wanted;
   const auto gather_key = [&](std::string_view key) {
@@ -38,7 +39,17 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   ask(std::move(wanted), For::current_request);
   if (!waits_.is_waiting()) return true;
   look_ahead(rest);
+  on_waiting();
   return false;
+}
+
+/// Lets the current request see what other clients wrote while it waited.
+void Fetches::catch_up_results() {
+  for (auto& [key, result] : results_) {
+    if (result.request != request_) continue;
+    std::optional<FetchedEntry> held = node_.cache.peek(key);
+    if (held || node_.cache.presence(key) == KeyPresence::absent) result.entry = std::move(held);
+  }
 }
 
 void Fetches::gather_also(const std::vector<std::string>& keys) {

@@ -23,7 +23,7 @@ namespace geolru::server {
 /// When a request has to wait for another node, the keys of the requests behind it are fetched in the same
 /// round. The results are kept until those requests are served, because a full node may evict them sooner.
 ///
-/// A result holds for the request that waited for it. A later request uses it only while it is still the
+/// A result holds for the request that waited for it, unless this node has since seen a newer write. A later request uses it only while it is still the
 /// key's latest write, so a client always sees its own writes. A round covers only requests that had arrived
 /// when it began, and keeps at most `max_buffer_bytes` for them.
 class Fetches {
@@ -39,6 +39,8 @@ class Fetches {
   /// Makes the next `gather` fetch these keys too, which the current request has turned out to need. Throws
   /// CommandError if the request does this too often.
   void gather_also(const std::vector<std::string>& keys);
+  /// Called when the request waits for something else, so that other clients may write its keys meanwhile.
+  void on_waiting() { has_waited_ = true; }
   /// Replaces the entry of a gathered key by that of its decider.
   void correct(std::string_view key, std::optional<FetchedEntry> entry);
   /// Returns whether the key was gathered, or this node can tell its state without a fetch.
@@ -74,6 +76,7 @@ class Fetches {
 
   [[nodiscard]] Strings unread_strings() const { return Strings{strings_}.subspan(strings_read_); }
   [[nodiscard]] bool settle(std::string_view key, Need need);
+  void catch_up_results();
   [[nodiscard]] Results::iterator prepare(std::string_view key, Need need);
   void ask(std::vector<Results::iterator> wanted, For whom);
   void take(const std::vector<Results::iterator>& wanted, std::vector<std::optional<FetchedEntry>> entries,
@@ -83,8 +86,9 @@ class Fetches {
   Node& node_;
   Waits& waits_;
   Results results_;
-  bool has_asked_ = false;                 // For the current request.
-  std::uint64_t request_ = 1;              // Numbers the current request.
+  bool has_asked_ = false;     // For the current request.
+  bool has_waited_ = false;    // Since the current request's results were last brought up to date.
+  std::uint64_t request_ = 1;  // Numbers the current request.
   std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
   unsigned further_rounds_ = 0;
   bool has_round_ = false;

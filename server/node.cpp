@@ -27,7 +27,7 @@ Node::Node(Settings given)
 void Node::check_loading() {
   if (!is_loading() || cache.health().joining) return;
   metrics.loading.set(0);
-  for (const auto& [id, session] : sessions) session->on_loaded();
+  for (const auto& [id, session] : sessions) session->resume();
 }
 
 Session* Node::find_session(ClientId id) const {

@@ -15,6 +15,7 @@
 
 #include "server/keyspace.hpp"
 #include "server/mailbox.hpp"
+#include "server/open_decisions.hpp"
 #include "server/resp/parser.hpp"
 #include "server/scans.hpp"
 #include "server/script/interpreter.hpp"
@@ -87,6 +88,7 @@ struct Node {
   std::mt19937_64 random{std::random_device{}()};  ///< For RANDOMKEY and HRANDFIELD.
   std::optional<Interpreter> interpreter;          ///< Starts with the first script.
   Scans scans{random()};
+  OpenDecisions open_decisions;
   Mailbox mailbox;
   Cache cache;
   Tracking tracking;

@@ -1,5 +1,6 @@
 #include "server/session.hpp"
 
+#include <algorithm>
 #include <limits>
 
 #include "server/commands/table.hpp"
@@ -30,6 +31,12 @@ std::optional<std::string_view> decided_key(Call& call) {
   const DraftsByKey& drafts = call.drafts.all();
   if (drafts.empty() || call.command.need_of(call.arguments) != Need::rewrite) return std::nullopt;
   if (call.command.has(Command::takes_first_key)) return call.keys[0];
+  if (call.command.has(Command::adds_other_key)) {
+    const auto added = std::ranges::find_if(drafts, [&](const auto& each) {
+      return each.first != call.keys[0] && each.second.change() != Draft::Change::none;
+    });
+    return added != drafts.end() ? std::optional<std::string_view>{added->first} : std::nullopt;
+  }
   return drafts.size() == 1 ? std::optional<std::string_view>{drafts.begin()->first} : std::nullopt;
 }
 
@@ -59,8 +66,8 @@ std::size_t Session::held_bytes() const {
   return (transaction ? transaction->requests.size() : 0) + executing_.size() + invalidations_.size();
 }
 
-void Session::on_loaded() {
-  if (std::exchange(waits_for_loading_, false)) transport_.wake();
+void Session::resume() {
+  if (std::exchange(is_held_, false)) transport_.wake();
 }
 
 std::size_t Session::serve(std::string_view input, Buffer& out) {
@@ -167,8 +174,8 @@ bool Session::dispatch(const Request& request, Buffer& out) {
 }
 
 bool Session::run(const Command& command, const Request& request, Buffer& out) {
-  waits_for_loading_ = node_.is_loading() && (command.has(Command::reads) || command.has(Command::writes));
-  if (waits_for_loading_) return false;
+  is_held_ = node_.is_loading() && (command.has(Command::reads) || command.has(Command::writes));
+  if (is_held_) return false;
   const std::size_t size_before = out.size();
   try {
     collect_keys(command, request.arguments);
@@ -204,6 +211,10 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     }
     Keyspace::check_keys(drafts.all());
     const std::optional<std::string_view> key = decided_key(call);
+    if (holds_back(drafts.all(), key.has_value())) {
+      out.truncate(size_before);
+      return false;
+    }
     if (!key) {
       node_.keyspace.commit(client, drafts.all());
       return true;
@@ -218,6 +229,17 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       return false;
     }
   }
+}
+
+/// Returns true if the command must wait for other clients' decisions, and then run again.
+bool Session::holds_back(const DraftsByKey& drafts, bool is_proposal) {
+  if (!is_proposal && drafts.size() == 1) return false;  // A plain write of one key needs no order.
+  is_held_ = std::ranges::any_of(drafts, [&](const auto& each) {
+    return each.second.change() != Draft::Change::none &&
+           node_.open_decisions.holds_back(client.id, each.first, is_proposal);
+  });
+  if (is_held_) fetches_.on_waiting();
+  return is_held_;
 }
 
 void Session::reject(const Command* command, const std::string& error, Reply& reply) {

@@ -49,7 +49,7 @@ class Session {
   [[nodiscard]] std::size_t serve(std::string_view input, Buffer& out);
 
   /// The session waits for other nodes or for a job, and will wake its transport.
-  [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || waits_for_loading_; }
+  [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || is_held_; }
   /// The connection should be closed once the output is sent.
   [[nodiscard]] bool has_ended() const { return has_ended_ && confirmations_ == 0; }
   /// The violation of the protocol that ended the session, if any.
@@ -57,8 +57,8 @@ class Session {
   /// The size of queued commands and of invalidations that `serve` has not passed on yet.
   [[nodiscard]] std::size_t held_bytes() const;
 
-  /// Called when the node has joined its cluster.
-  void on_loaded();
+  /// Called when the node has joined its cluster, or when the decisions on a key have ended.
+  void resume();
 
   // -- For commands --------------------------------------------------------------------------------------
 
@@ -100,6 +100,7 @@ class Session {
   bool run(const Command& command, const Request& request, Buffer& out);
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
+  [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
   void hold_until_confirmed(Buffer& out);
   void reject(const Command* command, const std::string& error, Reply& reply);
   void collect_keys(const Command& command, std::span<const std::string_view> arguments);
@@ -118,7 +119,7 @@ class Session {
   std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
   bool has_job_ = false;
   bool is_mid_array_ = false;  // The reply of EXEC still lacks elements.
-  bool waits_for_loading_ = false;
+  bool is_held_ = false;
   bool has_ended_ = false;
   unsigned confirmations_ = 0;  // The number of those under way.
   Buffer unconfirmed_replies_;

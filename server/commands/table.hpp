@@ -78,6 +78,7 @@ struct Command {
     in_scripts = 256,        ///< Scripts may call it although it has no keys.
     increments = 512,        ///< Only calls `Draft::add`, and replies with the sum.
     takes_first_key = 1024,  ///< Has several keys, but the decider of the first must agree to its change.
+    adds_other_key = 2048,   ///< The same for the key that gets the value of the first.
   };
 
   std::string_view name;  ///< In lower case. A subcommand is named like "client|id".

@@ -4,6 +4,7 @@ import pathlib
 import socket
 import struct
 import sys
+import threading
 import time
 
 import pytest
@@ -18,6 +19,14 @@ from aged import AgedServers  # noqa: E402
 @pytest.fixture(scope="module")
 def region(shared_world):
     return shared_world.start_region(3, "--fetch-timeout", "1m")
+
+
+@pytest.fixture(scope="module")
+def full_region(shared_world):
+    """A full server must ask its neighbours about a new key, and other clients run meanwhile."""
+    servers = shared_world.start_region(3, "--fetch-timeout", "1m", "--capacity-bytes", "1MiB")
+    servers[0].connect().pipeline([["SET", f"filler:{i}", "v" * 2000] for i in range(2000)])
+    return servers
 
 
 def race(region, work, clients_each=2):
@@ -81,6 +90,31 @@ COUNT = "local n = tonumber(redis.call('GET', KEYS[1]) or 0) + 1 redis.call('SET
 def test_no_change_of_a_hot_key_is_lost(region, words):
     sums = race(region, lambda client: client.pipeline([words] * 100))
     assert sorted(map(int, sums)) == list(range(1, 601))
+
+
+BOTH = "if redis.call('EXISTS', unpack(KEYS)) > 0 then return 0 end redis.call('MSET', KEYS[1], 1, KEYS[2], 1)"
+
+
+@pytest.mark.parametrize("words, servers", [
+    (["MSETNX", "KEY", 1, "OTHER", 1], 1), (["EVAL", BOTH + " return 1", 2, "KEY", "OTHER"], 1),
+    (["COPY", "OWN", "KEY"], 3), (["RENAMENX", "OWN", "KEY"], 3)], ids=["MSETNX", "EVAL", "COPY", "RENAMENX"])
+def test_one_client_wins_a_new_key_by_a_command_with_several_keys(full_region, words, servers):
+    def work(client):
+        for i in range(40):
+            names = {name: f"{name}:{words[0]}:{i}" for name in ("KEY", "OTHER")} | {"OWN": f"{id(client)}:{i}"}
+            client("SET", names["OWN"], 1)
+            together.wait(60)
+            yield i, client(*(names.get(word, word) for word in words))
+    together = threading.Barrier(3)
+    replies = race(full_region[:servers], lambda client: list(work(client)), 3 // servers)
+    assert sorted(i for i, reply in replies if reply == 1) == list(range(40))
+
+
+def test_a_script_with_several_keys_loses_no_increment_of_its_server(region):
+    for key in (f"mixed:{i}" for i in range(6)):  # Some of these have another decider.
+        commands = [["INCR", key]] * 3 + [["EVAL", f"redis.call('SET', KEYS[2], 1) {COUNT}", 2, key, "other"]]
+        sums = race(region[:1], lambda client: client.pipeline([commands.pop()] * 50), 4)
+        assert sorted(sums) == list(range(1, 201))
 
 
 def test_changes_of_different_fields_all_stay(region):
