@@ -23,7 +23,7 @@ Interpreter& interpreter_of(Call& call) {
 /// Runs the commands of one run of a script.
 class ScriptCommands {
  public:
-  explicit ScriptCommands(Call& script) : script_{script} {}
+  ScriptCommands(Call& script, bool may_write) : script_{script}, may_write_{may_write} {}
 
   void run(Arguments words, Buffer& out) {
     keys_.clear();
@@ -53,7 +53,7 @@ class ScriptCommands {
     const bool has_keys = command->keys.first != 0 && !command->has(Command::runs_script);
     if (!has_keys && !command->has(Command::in_scripts))
       throw CommandError{"ERR This Redis command is not allowed from script"};
-    if (command->has(Command::writes) && !script_.command.has(Command::writes))
+    if (command->has(Command::writes) && !may_write_)
       throw CommandError{"ERR Write commands are not allowed from read-only scripts."};
     return *command;
   }
@@ -66,6 +66,7 @@ class ScriptCommands {
   }
 
   Call& script_;
+  const bool may_write_;
   std::vector<std::string> keys_;  // Of the current command.
 };
 
@@ -83,7 +84,7 @@ void eval(Call& call) {
       Script == Given::source ? interpreter.load(given) : to_lower(given.substr(0, 41));
   if (!interpreter.knows(digest)) throw CommandError{"NOSCRIPT No matching script. Please use EVAL."};
 
-  ScriptCommands commands{call};
+  ScriptCommands commands{call, call.command.has(Command::writes) && interpreter.may_write(digest)};
   interpreter.run(digest,
                   {.keys = rest.first(call.keys.size()),
                    .arguments = rest.subspan(call.keys.size()),

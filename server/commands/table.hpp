@@ -138,9 +138,6 @@ inline constexpr const char* not_an_integer = "ERR value is not an integer or ou
 /// Returns as much of an argument as Redis quotes in an error.
 [[nodiscard]] std::string excerpt(std::string_view argument, std::size_t bytes_max = 128);
 
-/// The version of Redis whose commands these are. Clients choose their features by it.
-inline constexpr std::string_view redis_version = "7.2.0";
-
 /// Throws if `allow_conditional` is off.
 void require_conditional_writes(const Call& call);
 

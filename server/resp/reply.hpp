@@ -12,6 +12,10 @@
 
 namespace geolru::server {
 
+/// The version of Redis whose commands these are. Clients choose their features by it.
+inline constexpr std::string_view redis_version = "7.2.0";
+inline constexpr int redis_version_number = 0x070200;
+
 enum class Protocol : std::uint8_t { resp2 = 2, resp3 = 3 };
 
 /// Appends to a buffer. Types that RESP2 lacks are written as Redis writes them for RESP2 clients.
@@ -38,6 +42,9 @@ class Reply {
   }
 
   void bulk(std::string_view bytes) { blob('$', bytes); }
+
+  /// `digits` is a floating-point number.
+  void real(std::string_view digits) { is_resp3_ ? line(',', digits) : bulk(digits); }
 
   /// Text for people, which redis-cli prints without quotes.
   void text(const std::string& text) { is_resp3_ ? blob('=', "txt:" + text) : bulk(text); }

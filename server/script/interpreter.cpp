@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <new>
+#include <utility>
 #include <vector>
 
 #include "server/script/sandbox.hpp"
@@ -106,16 +107,29 @@ void push_redis(lua_State* lua, const ScriptRun** current) {
                                                       {"sha1hex", sha1hex},
                                                       {"setresp", set_protocol},
                                                       {"replicate_commands", succeed},
+                                                      {"set_repl", succeed},
                                                       {"log", succeed},
                                                       {nullptr, nullptr}});
   lua_newtable(lua);
   lua_pushlightuserdata(lua, static_cast<void*>(current));
   luaL_setfuncs(lua, functions.data(), 1);
-  lua_Integer level = 0;
-  for (const char* name : {"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"}) {
-    lua_pushinteger(lua, level++);
+  constexpr auto constants =
+      std::to_array<std::pair<const char*, lua_Integer>>({{"LOG_DEBUG", 0},
+                                                          {"LOG_VERBOSE", 1},
+                                                          {"LOG_NOTICE", 2},
+                                                          {"LOG_WARNING", 3},
+                                                          {"REPL_NONE", 0},
+                                                          {"REPL_AOF", 1},
+                                                          {"REPL_REPLICA", 2},
+                                                          {"REPL_SLAVE", 2},
+                                                          {"REPL_ALL", 3},
+                                                          {"REDIS_VERSION_NUM", redis_version_number}});
+  for (const auto& [name, number] : constants) {
+    lua_pushinteger(lua, number);
     lua_setfield(lua, -2, name);
   }
+  lua_pushlstring(lua, redis_version.data(), redis_version.size());
+  lua_setfield(lua, -2, "REDIS_VERSION");
 }
 
 // -- A run ---------------------------------------------------------------------------------------------
@@ -189,10 +203,11 @@ std::string Interpreter::load(std::string_view source) {
     known->second.last_use = ++uses_;
     return digest;
   }
-  // The flags of a first line such as "#!lua flags=no-writes" concern replicas and clusters.
-  if (source.starts_with("#!lua")) source.remove_prefix(std::min(source.find('\n'), source.size()));
-  const std::string adapted = with_joiners(source);
-  Script script{.last_use = ++uses_};
+  // The other flags of a first line such as "#!lua flags=no-writes" concern replicas and clusters.
+  const std::string_view flags = source.substr(0, source.starts_with("#!lua") ? source.find('\n') : 0);
+  source.remove_prefix(flags.size());
+  const std::string adapted = adapt_source(source);
+  Script script{.last_use = ++uses_, .may_write = flags.find("no-writes") == std::string_view::npos};
   lua_State* const lua = lua_.get();
   protect([&] {
     if (luaL_loadbufferx(lua, adapted.data(), adapted.size(), chunk_name, "t") != LUA_OK)

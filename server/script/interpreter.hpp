@@ -39,6 +39,10 @@ class Interpreter {
   /// Compiles a script unless it is known, and returns its SHA-1 in lower case. Throws CommandError.
   std::string load(std::string_view source);
   [[nodiscard]] bool knows(std::string_view digest) const { return scripts_.contains(digest); }
+  /// Returns false if the first line of a known script has the flag no-writes.
+  [[nodiscard]] bool may_write(std::string_view digest) const {
+    return scripts_.find(digest)->second.may_write;
+  }
   [[nodiscard]] std::size_t script_count() const { return scripts_.size(); }
   void forget_all();
 
@@ -51,6 +55,7 @@ class Interpreter {
     int reference = 0;  ///< To the compiled function, in Lua's registry.
     std::size_t bytes = 0;
     std::uint64_t last_use = 0;
+    bool may_write = true;
   };
   using Scripts = std::map<std::string, Script, std::less<>>;
 

@@ -75,9 +75,25 @@ function table.maxn(list)
   end
   return most
 end
+for _, name in ipairs({"max", "min"}) do
+  local choose = math[name]
+  math[name] = function(...)
+    local numbers = {...}
+    for i, value in ipairs(numbers) do
+      numbers[i] = tonumber(value) or error("bad argument #" .. i .. " to '" .. name .. "' (number expected)", 2)
+    end
+    return choose(unpack(numbers, 1, select("#", ...)))
+  end
+end
 function math.pow(base, exponent) return base ^ exponent end
 function math.log10(number) return math.log(number, 10) end
 function math.ldexp(number, exponent) return number * 2 ^ exponent end
+local random = math.random
+function math.random(...)
+  local bounds = {...}
+  for i, bound in ipairs(bounds) do bounds[i] = math.modf(bound) end
+  return random(unpack(bounds))
+end
 math.mod, string.gfind = math.fmod, gmatch
 table.move, string.dump, string.pack, string.packsize, string.unpack = nil
 getmetatable("").__metatable = false
@@ -129,6 +145,7 @@ std::size_t rehearse(lua_State* lua, Search search, int start_index, bool may_an
   const std::string_view subject = checked_text(lua, 1);
   std::string_view pattern = checked_text(lua, 2);
   const auto size = static_cast<lua_Integer>(subject.size());
+  if (start_index != 0) truncate_arguments(lua, start_index, start_index);
   const lua_Integer given = start_index != 0 ? luaL_optinteger(lua, start_index, 1) : 1;
   const lua_Integer start = std::max<lua_Integer>(given < 0 ? size + given : given - 1, 0);
   const bool is_anchored = may_anchor && pattern.starts_with('^');
@@ -157,6 +174,8 @@ int guarded_gmatch(lua_State* lua) {
 int guarded_gsub(lua_State* lua) {
   // A replacement of empty captures takes time but no memory.
   constexpr std::size_t replacement_bytes_max = std::size_t{1} << 28;
+  if (lua_type(lua, 3) == LUA_TNUMBER) checked_text(lua, 3);
+  truncate_arguments(lua, 4, 4);
   const auto most = static_cast<std::size_t>(luaL_optinteger(lua, 4, LUA_MAXINTEGER));
   const std::size_t matches = std::min(rehearse(lua, Search::all_matches, 0, true), most);
   if (lua_type(lua, 3) == LUA_TSTRING && matches * lua_rawlen(lua, 3) > replacement_bytes_max)
@@ -164,7 +183,21 @@ int guarded_gsub(lua_State* lua) {
   return call_guarded(lua);
 }
 
+/// For a function whose arguments from `First` on are integers.
+template <int First>
+int with_integers(lua_State* lua) {
+  truncate_arguments(lua, First, lua_gettop(lua));
+  return call_guarded(lua);
+}
+
+/// For a function of a text, and perhaps of integers.
+int with_text(lua_State* lua) {
+  checked_text(lua, 1);
+  return with_integers<2>(lua);
+}
+
 int guarded_rep(lua_State* lua) {
+  truncate_arguments(lua, 2, 2);
   if (!checked_text(lua, 1).empty() || (!lua_isnoneornil(lua, 3) && !checked_text(lua, 3).empty()))
     return call_guarded(lua);
   lua_pushliteral(lua, "");
@@ -178,6 +211,22 @@ int guarded_list(lua_State* lua) {
   if (luaL_getmetafield(lua, 1, "__len") != LUA_TNIL) return luaL_argerror(lua, 1, "the table has __len");
   luaL_argcheck(lua, lua_rawlen(lua, 1) <= length_max, 1, "the table is too long");
   return call_guarded(lua);
+}
+
+int guarded_remove(lua_State* lua) {
+  truncate_arguments(lua, 2, 2);
+  return guarded_list(lua);
+}
+
+/// Lua 5.1 also inserts beyond the end of a list.
+int guarded_insert(lua_State* lua) {
+  if (lua_gettop(lua) != 3) return guarded_list(lua);
+  luaL_checktype(lua, 1, LUA_TTABLE);
+  truncate_arguments(lua, 2, 2);
+  const lua_Integer position = luaL_checkinteger(lua, 2);
+  if (position <= static_cast<lua_Integer>(lua_rawlen(lua, 1))) return guarded_list(lua);
+  lua_seti(lua, 1, position);
+  return 0;
 }
 
 /// Does not catch an exceeded limit. As in Redis, the error of a command is returned as its text.
@@ -211,7 +260,13 @@ void open_sandbox(lua_State* lua) {
   guard(lua, "string", "gmatch", guarded_gmatch);
   guard(lua, "string", "gsub", guarded_gsub);
   guard(lua, "string", "rep", guarded_rep);
-  for (const char* name : {"insert", "remove", "sort"}) guard(lua, "table", name, guarded_list);
+  for (const char* name : {"byte", "len", "lower", "reverse", "sub", "upper"})
+    guard(lua, "string", name, with_text);
+  guard(lua, "string", "char", with_integers<1>);
+  guard(lua, "table", "insert", guarded_insert);
+  guard(lua, "table", "remove", guarded_remove);
+  guard(lua, "table", "sort", guarded_list);
+  guard(lua, "table", "unpack", with_integers<2>);
 
   if (luaL_loadbufferx(lua, prelude.data(), prelude.size(), "=library", "t") != LUA_OK) lua_error(lua);
   lua_insert(lua, -2);

@@ -29,13 +29,27 @@ std::size_t token_size(std::string_view rest) {
   return std::max<std::size_t>(long_string_size(rest), 1);
 }
 
+/// Lua 5.1 ignores the backslash of an unknown escape, such as "\:", which Lua 5.4 rejects.
+void append_quoted(std::string& to, std::string_view quoted) {
+  constexpr std::string_view known = "abfnrtv\\\"'\r\n0123456789";
+  for (std::size_t i = 0; i < quoted.size(); ++i) {
+    const bool is_escape = quoted[i] == '\\' && i + 1 < quoted.size();
+    if (is_escape && known.find(quoted[++i]) != std::string_view::npos) to += '\\';
+    to += quoted[i];
+  }
+}
+
 }  // namespace
 
-std::string with_joiners(std::string_view source) {
+std::string adapt_source(std::string_view source) {
   std::string adapted;
   while (!source.empty()) {
     const std::string_view token = source.substr(0, token_size(source));
-    adapted += token;
+    if (token[0] == '"' || token[0] == '\'') {
+      append_quoted(adapted, token);
+    } else {
+      adapted += token;
+    }
     if (token == "..") adapted.append(joiner_name).append("..");
     source.remove_prefix(token.size());
   }

@@ -2,6 +2,7 @@
 
 #include <lua.hpp>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstdint>
@@ -21,6 +22,18 @@ std::int64_t truncated(lua_State* lua, int index) {
   const double number = lua_tonumber(lua, index);
   return number > -0x1p63 && number < 0x1p63 ? static_cast<std::int64_t>(number)
                                              : std::numeric_limits<std::int64_t>::min();
+}
+
+bool push_field(lua_State* lua, int index, const char* name, int type) {
+  const int table = lua_absindex(lua, index);
+  lua_pushstring(lua, name);
+  if (lua_rawget(lua, table) == type) return true;
+  lua_pop(lua, 1);
+  return false;
+}
+
+bool is_float(lua_State* lua, int index) {
+  return lua_type(lua, index) == LUA_TNUMBER && lua_isinteger(lua, index) == 0;
 }
 
 class ResultWriter {
@@ -51,12 +64,18 @@ class ResultWriter {
 
  private:
   void write_table(int depth) {
-    luaL_checkstack(lua_, 4, nullptr);
+    luaL_checkstack(lua_, 8, nullptr);
     const bool is_error = push_text_field(lua_, -1, "err");
     if (is_error || push_text_field(lua_, -1, "ok")) {
       is_error ? reply_.error(checked_text(lua_, -1)) : reply_.status(checked_text(lua_, -1));
       return lua_pop(lua_, 1);
     }
+    if (push_field(lua_, -1, "double", LUA_TNUMBER)) {
+      reply_.real(number_as_argument(lua_, -1));
+      return lua_pop(lua_, 1);
+    }
+    const bool is_map = push_field(lua_, -1, "map", LUA_TTABLE);
+    if (is_map || push_field(lua_, -1, "set", LUA_TTABLE)) return pop_members(is_map, depth);
     lua_Integer size = 0;  // The array ends at the first nil.
     for (; lua_rawgeti(lua_, -1, size + 1) != LUA_TNIL; ++size) lua_pop(lua_, 1);
     lua_pop(lua_, 1);
@@ -65,6 +84,19 @@ class ResultWriter {
       lua_rawgeti(lua_, -1, i);
       pop(depth + 1);
     }
+  }
+
+  /// Pops a table, and writes its pairs or only its keys.
+  void pop_members(bool has_values, int depth) {
+    std::size_t size = 0;
+    for (lua_pushnil(lua_); lua_next(lua_, -2) != 0; ++size) lua_pop(lua_, 1);
+    has_values ? reply_.map(size) : reply_.set(size);
+    for (lua_pushnil(lua_); lua_next(lua_, -2) != 0;) {
+      lua_pushvalue(lua_, -2);
+      pop(depth + 1);
+      has_values ? pop(depth + 1) : lua_pop(lua_, 1);
+    }
+    lua_pop(lua_, 1);
   }
 
   lua_State* lua_;
@@ -76,17 +108,30 @@ class ResultWriter {
 }  // namespace
 
 std::string_view checked_text(lua_State* lua, int index) {
+  if (is_float(lua, index)) {
+    const int argument = lua_absindex(lua, index);
+    std::array<char, 32> digits{};
+    char* const end = std::to_chars(digits.data(), digits.data() + digits.size(), lua_tonumber(lua, index),
+                                    std::chars_format::general, 14)
+                          .ptr;
+    lua_pushlstring(lua, digits.data(), static_cast<std::size_t>(end - digits.data()));
+    lua_replace(lua, argument);
+  }
   std::size_t size = 0;
   const char* const text = luaL_checklstring(lua, index, &size);
   return {text, size};
 }
 
+void truncate_arguments(lua_State* lua, int first, int last) {
+  for (int index = first; index <= std::min(last, lua_gettop(lua)); ++index) {
+    if (!is_float(lua, index)) continue;
+    lua_pushinteger(lua, truncated(lua, index));
+    lua_replace(lua, index);
+  }
+}
+
 bool push_text_field(lua_State* lua, int index, const char* name) {
-  const int table = lua_absindex(lua, index);
-  lua_pushstring(lua, name);
-  if (lua_rawget(lua, table) == LUA_TSTRING) return true;
-  lua_pop(lua, 1);
-  return false;
+  return push_field(lua, index, name, LUA_TSTRING);
 }
 
 void push_tagged(lua_State* lua, const char* tag, std::string_view text) {

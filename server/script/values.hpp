@@ -11,8 +11,12 @@ struct lua_State;
 
 namespace geolru::server {
 
-/// Returns a function's argument, which must be a string or a number.
-[[nodiscard]] std::string_view checked_text(lua_State* lua, int index);
+/// Returns a function's argument, which must be a string or a number. A number is replaced by the text that
+/// Lua 5.1 gives it.
+std::string_view checked_text(lua_State* lua, int index);
+
+/// Cuts off the fractions of those arguments that are numbers, as Lua 5.1 does where it needs an integer.
+void truncate_arguments(lua_State* lua, int first, int last);
 
 /// Pushes a field of the table at `index` if that field is a string, without metamethods.
 [[nodiscard]] bool push_text_field(lua_State* lua, int index, const char* name);

@@ -222,6 +222,11 @@ def test_scripts_convert_values_and_report_errors_as_in_redis(shared_server, red
         "string.format('%d %5.2f %s %% %x', 7 / 2, 1 / 3, 4 / 2, 255), ('x'):rep(4 / 2)",
         "tonumber('10') / 4 * 2 .. '', tonumber('0x10'), tonumber('x') == nil, select('#', unpack({1, 2}))",
         "redis.call('ECHO', 10 / 2), redis.call('ECHO', 0.5), redis.call('ECHO', 2 ^ 53)",
+        "math.max('10', '9'), math.min('10', 5), math.random(3 / 2), (pcall(math.max, 'x', 1))",
+        "('abcdef'):sub(1, 7 / 2), ('x'):rep(2.5), unpack({1, 2}, 1.5, 1.5), string.char(65.5), #('ab'):upper()",
+        "string.len(10 / 2), (('n=X'):gsub('X', 10 / 2)), ('a:b'):match('([^\\:]+)'), '\\65\\n\\\\:'",
+        "(function() local t = {} table.insert(t, 5, 'x') table.insert(t, 1, 'y') return t[1], t[5] end)()",
+        "{map = {a = 1}}, {set = {a = true}}, redis.REPL_ALL, redis.REDIS_VERSION_NUM > 0x70000",
         "#redis.call('TIME'), redis.sha1hex('')",
         "redis.status_reply('UP'), redis.error_reply('MY fault'), redis.error_reply('fault')",
         "redis.pcall(), redis.pcall('GET', {}), redis.pcall('GET'), redis.pcall('NOTHING')",
@@ -230,7 +235,8 @@ def test_scripts_convert_values_and_report_errors_as_in_redis(shared_server, red
     ]
     scripts = [f"return {{{each}}}" for each in results] + [
         "return", "return false", "return redis.error_reply('MY fault')", "\nerror('mine')", "return missing",
-        "error({err = 'MY fault'})", "x = 1", "return redis.call('INCRBY', 'a', 'x')", "#!lua\nreturn 1"]
+        "error({err = 'MY fault'})", "x = 1", "return redis.call('INCRBY', 'a', 'x')", "#!lua\nreturn 1",
+        "#!lua flags=no-writes\nreturn redis.pcall('SET', 'a', 1)", "redis.set_repl(redis.REPL_ALL)"]
     commands = [["EVAL", script, 0] for script in scripts] + [
         ["SCRIPT", "LOAD", "return 7"], ["EVALSHA_RO", "59b6ab2fbe0ee4b25733de0f62e6cda4899ef8e9", 0],
         ["SCRIPT", "FLUSH", "now"], ["SCRIPT", "FLUSH"], ["SCRIPT", "EXISTS", "abc"], ["EVALSHA", "abc", 0],

@@ -138,6 +138,10 @@ def test_scripts_may_not_call_commands_that_wait_or_cannot_be_undone(patient, wo
     assert "not allowed from script" in patient("EVAL", f"return redis.call({words})", 0)
 
 
+def test_a_script_can_return_a_fraction(patient):
+    assert patient("EVAL", "return {double = 7 / 2}", 0) == b"3.5"
+
+
 def test_a_script_learns_why_a_command_is_missing(patient):
     assert "TAGS" in patient("EVAL", "return redis.call('SADD', 'a', 1)", 0)
 
