@@ -131,15 +131,17 @@ void CallUsers::stepped(NodeId node) {
 // -- Counters ----------------------------------------------------------------------------------------
 
 /// Returns true if neither the decider nor the writer holds the key's newest value, or if a node has forgotten the
-/// key and would not ask for it. A fetch need not find the copy of another node.
+/// key and would not ask for it. A fetch need not find the copy of another node. A node also refuses a value if its sender may have missed a write that the node has forgotten.
 bool CallUsers::may_be_lost(std::size_t region, const std::string& key) {
-  Version newest, newest_held;
+  Version& newest = newest_[key];  // Nodes may forget the stub together with the value.
+  Version newest_held;
   for (NodeId node = 0; node < world_.size(); ++node) {
     if (world_.region(node) != region || !world_.up(node) || world_.leaving(node)) continue;
     crdt::Store& store = world_.store(node);
     const std::optional<crdt::Outgoing> held = store.peek(world_.hash(key));
     if (!held && !store.shares_keys() && store.stats().stubs_dropped != 0) return true;
     if (!held) continue;
+    if (store.explain(key, world_.wall(node)).absence == crdt::Absence::doubtful) return true;
     newest = std::max(newest, held->meta.version());
     const bool is_asked = !store.shares_keys() || held->meta.stamp.origin == store.self() ||
                           world_.engine(node).decides(held->meta.hash);

@@ -91,7 +91,8 @@ class CallUsers final : public Watcher {
   std::map<gossip::CallId, Then> calls_;
   std::map<gossip::CallId, Confirming> confirmations_;
   std::vector<std::vector<CounterRef>> counters_;  // Of each region, the most used first.
-  std::deque<Session> sessions_;                   // The latest few.
+  std::map<std::string, Version> newest_;      // The highest version that `may_be_lost` has seen of each key.
+  std::deque<Session> sessions_;               // The latest few.
   std::map<std::string, bool> limits_;         // The keys for "First TTL", and whether it applies to them.
   std::vector<std::set<std::string>> tokens_;  // Of each region, those in use that cannot have been lost.
 };
