@@ -42,14 +42,14 @@ Poll Fetching::poll() {
 }
 
 /// In a full cache, the values of one large fetch evict each other. So a fetched value counts even if it is no
-/// longer stored, as long as its stub is the key's latest write.
+/// longer stored, unless this node knows of a later write.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
   if (peers_.held().take(miss)) return;
   const std::optional<crdt::Outgoing> fetched = request.wait.take_answer();
   if (!fetched || !fetched->block) return;
   const crdt::Block& entry = *fetched->block;
-  if (entry.has_key(miss.key) && miss.accepts(entry) && peers_.held().is_latest(entry)) miss.fill(entry);
+  if (entry.has_key(miss.key) && miss.accepts(entry) && peers_.held().may_return(*fetched)) miss.fill(entry);
 }
 
 }  // namespace geolru

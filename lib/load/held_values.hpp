@@ -22,16 +22,25 @@ class HeldValues {
 
   /// Returns whether an entry, which may have been evicted, is fresh and the latest write of its key.
   [[nodiscard]] bool is_latest(const crdt::Block& entry) const {
-    const crdt::WallMs wall = clock_.now();
     const std::optional<crdt::Outgoing> latest = store_.peek(store_.hash(entry.key()));
     if (!latest || latest->meta.deleted || latest->meta.as_of != entry.as_of()) return false;
     // Writes of two nodes can have the same time.
     if (latest->block && latest->block->value() != entry.value()) return false;
-    return store_.serves({latest->meta, crdt::BlockRef::share(&entry)}, wall) &&
-           entry.fresh_until() > store_.clock().now(wall);
+    return is_fresh({latest->meta, crdt::BlockRef::share(&entry)});
+  }
+
+  /// Returns whether a call may return the entry that it has fetched. The entry was the latest write during the
+  /// call, so it still counts if this node has since evicted it and forgotten its stub, as happens to old keys.
+  [[nodiscard]] bool may_return(const crdt::Outgoing& fetched) const {
+    return is_latest(*fetched.block) || (!store_.peek(fetched.meta.hash) && is_fresh(fetched));
   }
 
  private:
+  [[nodiscard]] bool is_fresh(const crdt::Outgoing& record) const {
+    const crdt::WallMs wall = clock_.now();
+    return store_.serves(record, wall) && record.block->fresh_until() > store_.clock().now(wall);
+  }
+
   crdt::CallerStore& store_;
   const gossip::NodeClock& clock_;
 };

@@ -2,6 +2,7 @@
 
 These tests freeze the node that has the values, or count requests. None of them measures a time.
 """
+import itertools
 import socket
 
 import pytest
@@ -128,6 +129,20 @@ def test_a_pipeline_moves_each_value_once_and_counts_each_get_once(world, betwee
     assert replies.count(value) == 64
     moved, hits, misses, served = (new - old for new, old in zip(counts(), before))
     assert moved < 1.1 * 64 * len(value) and hits + misses == served == 64
+
+
+@pytest.mark.parametrize("between", [[], [["PING"]]], ids=["only GETs", "other commands"])
+def test_a_round_returns_old_values_that_evict_each_other_and_leave_no_stub(world, between):
+    cluster = Cluster(world, "us")
+    value = b"v" * 50_000
+    keys, numbers = cluster.evicted(64, value), itertools.count()
+
+    def are_forgotten():
+        cluster.client.pipeline([["DEL", *itertools.islice(numbers, 5000)], ["WAIT", 1, 0]])
+        return cluster.client("GEOLRU.WHY", keys[-1]) == b"never seen"
+    eventually(are_forgotten, "the end of the stubs")
+    replies = cluster.client.pipeline([words for key in keys for words in (["GET", key], *between)])
+    assert replies.count(value) == 64
 
 
 def test_a_pipeline_may_read_more_than_its_client_may_hold(world):
