@@ -121,15 +121,15 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
 }
 
 std::optional<WriteToken> Cache::update_with(
-    std::string_view key, const crdt::Block* fetched,
+    std::string_view key, const FetchedEntry& fetched,
     const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
     const SetOptions& options) {
   check_key(key);
   impl().policy.check(options);
-  for (;; fetched = nullptr) {
+  for (const crdt::Block* copy = fetched.block.get();; copy = nullptr) {
     crdt::BlockRef held = impl().store.get_unused(key, impl().clock.now());
-    if (!held && fetched != nullptr && fetched->has_key(key) && impl().values.is_latest(*fetched))
-      held = crdt::BlockRef::share(fetched);
+    if (!held && copy != nullptr && copy->has_key(key) && impl().values.is_latest(*copy))
+      held = crdt::BlockRef::share(copy);
     const std::optional<std::string> value =
         change(held && !held->is_hash() ? std::optional{held->value()} : std::nullopt);
     if (!value) return std::nullopt;

@@ -370,7 +370,7 @@ class GEOLRU_API Cache {
     auto call = [&change](std::optional<std::string_view> held) -> std::optional<std::string> {
       return std::invoke(change, held);
     };
-    return update_with(key, fetched.block.get(), call, options);
+    return update_with(key, fetched, call, options);
   }
 
   /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws
@@ -609,7 +609,7 @@ class GEOLRU_API Cache {
   static void note_type(const Cache* cache, std::string_view prefix, std::string_view type);
 
   std::optional<WriteToken> update_with(
-      std::string_view key, const crdt::Block* fetched,
+      std::string_view key, const FetchedEntry& fetched,
       const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
       const SetOptions& options);
 
