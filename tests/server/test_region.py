@@ -60,13 +60,13 @@ def test_a_reply_waits_for_a_neighbour_but_other_clients_do_not(region):
 
 def test_a_rename_is_completed_although_its_client_has_gone(region):
     other = region[0].connect()
-    other.pipeline([["SET", f"old:{i}", i] for i in range(20)])
+    other.pipeline([["MSET", f"old:{i}", i, f"new:{i}", "replaced"] for i in range(20)])
     clients_before = other.info("connected_clients")
     with region[1].frozen():
         leavers = [region[0].connect() for _ in range(20)]
         for i, leaver in enumerate(leavers):
             leaver.send(encode("RENAME", f"old:{i}", f"new:{i}"))
-        other("PING")
+        eventually(lambda: other("CLIENT", "LIST").count(b"cmd=rename") >= 20)
         for leaver in leavers:
             leaver.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # A reset.
             leaver.close()
@@ -113,7 +113,7 @@ def test_one_client_wins_a_new_key_by_a_command_with_several_keys(full_region, w
 def test_a_script_with_several_keys_loses_no_increment_of_its_server(region):
     for key in (f"mixed:{i}" for i in range(6)):  # Some of these have another decider.
         commands = [["INCR", key]] * 3 + [["EVAL", f"redis.call('SET', KEYS[2], 1) {COUNT}", 2, key, "other"]]
-        sums = race(region[:1], lambda client: client.pipeline([commands.pop()] * 50), 4)
+        sums = race(region[:1], lambda client: [client(*words) for words in [commands.pop()] * 50], 4)
         assert sorted(sums) == list(range(1, 201))
 
 
