@@ -156,8 +156,8 @@ std::vector<std::string> checked_arguments(const CLI::App& app, const std::vecto
       checked.push_back(words[++i]);
     } else if (flag->get_items_expected_min() > 0) {
       if (word == name)
-        throw std::invalid_argument{name + " needs a value; for one that begins with dashes, write " + name +
-                                    "=VALUE"};
+        throw std::invalid_argument{
+            (name + " needs a value; for one that begins with dashes, write ").append(name).append("=VALUE")};
       checked.emplace_back();
     }
   }
