@@ -16,7 +16,7 @@ std::pair<std::uint64_t, std::uint64_t> seeds() {
 #ifdef GEOLRU_SANITIZED
   const char* usual = "0..9";  // sanitizers take ten times as long
 #else
-  const char* usual = "0..99";
+  const char* usual = "0..31";  // The step `swarm` of tests/run adds 100 others.
 #endif
   const char* wanted = std::getenv("GEOLRU_SWARM_SEEDS");
   return parse_seeds(wanted != nullptr ? wanted : usual);
