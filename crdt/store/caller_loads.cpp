@@ -56,14 +56,14 @@ Load CallerStore::begin_load(const LockedKey& locked, WallMs wall) {
   }
   clock_.lift(begun.as_of);  // Later writes of this node, including the load, must be stamped above it.
   begun.clock = clock_.last();
+  begun.is_doubtful = may_be_overwritten(begun.as_of);
   begun.ticket = locked.shard.loads.enter(locked.key.hash, held);
   return {*this, begun};
 }
 
 bool CallerStore::is_current(const Load::Begun& load) {
   if (load.incarnation != self()) return false;
-  // A resync stands for writes that a peer has forgotten, and one of them may be of this key.
-  if (load.resync_steps != gc_floor_.resync_steps() && may_be_overwritten(load.as_of)) return false;
+  if (is_overtaken_by_resync(load)) return false;
   Shard& shard = shard_for(load.hash);
   const std::lock_guard lock{shard.mutex};
   return shard.loads.contains(load.hash, load.ticket);
@@ -72,6 +72,13 @@ bool CallerStore::is_current(const Load::Begun& load) {
 /// Returns whether a forgotten write may have overwritten a load with this version, which is so at or below a
 /// GC horizon. In a local cache, such a write has already voided the load.
 bool CallerStore::may_be_overwritten(Hlc load) const { return options_.replicated && gc_floor_.covers(load); }
+
+/// A resync stands for writes that a peer has forgotten, and one of them may be of the load's key. Without a
+/// resync, the GC horizons that rise during a load do not matter: every write that this node forgets meanwhile
+/// was either held when the load began, and is older than it, or has voided the load by its arrival.
+bool CallerStore::is_overtaken_by_resync(const Load::Begun& load) const {
+  return load.resync_steps != gc_floor_.resync_steps() && may_be_overwritten(load.as_of);
+}
 
 /// Remembers an oversize load for `explain`. Storing it as a stub would delete the value on nodes with more
 /// capacity.
@@ -134,7 +141,7 @@ std::optional<Loaded> CallerStore::store_load(Load& load, Draft&& draft, Ms ttl,
     load.store_ = nullptr;
     if (!shard.loads.leave(draft.key.hash, begun.ticket)) return std::nullopt;
     if (begun.incarnation != self()) return std::nullopt;
-    if (may_be_overwritten(begun.as_of)) return std::nullopt;
+    if (begun.is_doubtful || is_overtaken_by_resync(begun)) return std::nullopt;
     const Stamp stamp{clock_.tick(wall), begun.incarnation};
     const Meta meta{draft.key.hash, stamp, begun.as_of, static_cast<std::uint32_t>(ttl.count()), deletes};
     if (meta.expires() <= stamp.hlc.ms()) return std::nullopt;

@@ -118,6 +118,7 @@ class CallerStore : public virtual StoreCore {
   void note_oversize_load(const Meta& load);
   [[nodiscard]] std::optional<Meta> oversize_load(KeyHash hash, Version after, WallMs now);
   [[nodiscard]] bool may_be_overwritten(Hlc load) const;
+  [[nodiscard]] bool is_overtaken_by_resync(const Load::Begun& load) const;
   [[nodiscard]] Load begin_load(const LockedKey& locked, WallMs wall);
   void give_up(const Load& load);
   [[nodiscard]] bool lift_above_tags(Load::Begun& load, const Tags& tags);

@@ -220,7 +220,7 @@ void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
     fold_gc_horizons(all);
     adopted_gc_horizons_ = std::move(all);
   }
-  gc_floor_.raise(highest);
+  gc_floor_.adopt(highest);
 }
 
 bool EngineStore::evict_origins(const PriorityOf& priority_of) {

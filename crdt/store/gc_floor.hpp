@@ -21,6 +21,11 @@ class GcFloor {
     }
     revision_.fetch_add(1, std::memory_order_acq_rel);
   }
+  /// Like `raise`, for the GC horizon of a peer, which covers writes that never arrived here.
+  void adopt(Hlc gc_horizon) {
+    raise(gc_horizon);
+    resync_steps_.fetch_add(1, std::memory_order_acq_rel);
+  }
   /// Sets the GC horizon that a pending resync will adopt, or zero if none is pending.
   void set_pending(Hlc pending) {
     if (pending_.exchange(pending.raw, std::memory_order_acq_rel) != pending.raw)
@@ -44,7 +49,7 @@ class GcFloor {
   }
   /// Returns a counter that increases whenever a GC horizon rises.
   [[nodiscard]] std::uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
-  /// Returns a counter that increases whenever the pending horizon changes.
+  /// Returns a counter that increases whenever the pending horizon changes, or a horizon is adopted.
   [[nodiscard]] std::uint32_t resync_steps() const { return resync_steps_.load(std::memory_order_acquire); }
 
  private:

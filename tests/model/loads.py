@@ -9,7 +9,12 @@ For every set of rules it prints how many histories break which promise, and the
   long    such a load is served later than 3 * DRIFT after that write, anywhere, in true time
   known   a load is stored though such a write had come to its node before the load ended
 
-Status 1 unless all rules together keep `safe`, `long` and `known`, and no rule can be left out.
+In a second series, nodes also forget what they hold, and miss records that a resync then stands for. Both raise the
+node's GC horizon. A load checks that horizon when it begins, and again at its end only if there was a resync:
+
+  back    a load is stored though its node has had a higher version, or a resync that stood for one
+
+Status 1 unless all rules together keep `safe`, `long`, `known` and `back`, and no rule can be left out.
 """
 import random
 import sys
@@ -18,6 +23,7 @@ DRIFT = 10           # units of true time; walls are that far apart at most
 UNIT = 64            # hybrid times to a unit of wall time
 MAX_TTL = 1_000 * DRIFT
 ALL = ("wall", "void", "expiry", "parity")
+FORGETTING = ("begin", "resync")
 
 
 class Record:
@@ -31,11 +37,14 @@ class Load:
     def __init__(self, node, began, held, as_of, ends_by):
         self.node, self.began, self.held, self.as_of, self.ends_by = node, began, held, as_of, ends_by
         self.void, self.came, self.is_safe = False, [], False
+        self.is_doubtful, self.resyncs = as_of <= node.horizon, node.resyncs
 
 
 class Node:
     def __init__(self, number, offset):
         self.number, self.offset, self.clock, self.held = number, offset, 0, None
+        self.horizon, self.resyncs = 0, 0
+        self.highest = (0, 0)                        # of all versions that it has had or missed; no rule may use this
 
     def wall(self, time):
         return time + self.offset
@@ -144,6 +153,58 @@ class History:
             self.broken |= {"long"} if hidden and self.time > min(hidden) + 3 * DRIFT else set()
 
 
+class ForgetfulHistory(History):
+    """Judges only whether loads go back. The rule `always` checks the horizon at the end of every load."""
+
+    def __init__(self, seed, rules):
+        super().__init__(seed, (*ALL, *rules))
+
+    def end(self, load):
+        node = load.node
+        checks = "always" in self.rules or ("resync" in self.rules and load.resyncs != node.resyncs)
+        if ("begin" in self.rules and load.is_doubtful) or (checks and load.as_of <= node.horizon):
+            return
+        highest, made = node.highest, len(self.records)
+        super().end(load)
+        if len(self.records) > made:
+            self.broken |= {"stored", "back"} if self.records[-1].version < highest else {"stored"}
+
+    def take(self, node, record):
+        node.highest = max(node.highest, record.version)
+        if record.version[1] == node.number or self.random.random() < 0.8:
+            return super().take(node, record)
+        node.horizon, node.resyncs = max(node.horizon, record.stamp), node.resyncs + 1
+        node.clock = max(node.clock, record.stamp)
+        if node.held and node.held.version[0] <= node.horizon:
+            node.held = None
+
+    def look(self):
+        """Forgets a record of any age, and now and then one of another key that is just older than DRIFT."""
+        for node in self.nodes:
+            if node.held and self.random.random() < 0.3:
+                node.horizon, node.held = max(node.horizon, node.held.stamp), None
+            if self.loads and self.random.random() < 0.2:
+                node.horizon = max(node.horizon, (node.wall(self.time) - DRIFT - 2) * UNIT)
+
+
+def count_forgetful(rules, histories):
+    """How many histories store a load, and how many store one that goes back."""
+    outcomes = [ForgetfulHistory(seed, rules).run() for seed in range(histories)]
+    return {name: sum(name in each for each in outcomes) for name in ("stored", "back")}
+
+
+def check_forgetting(histories):
+    with_all = count_forgetful(FORGETTING, histories)
+    always = count_forgetful(["always"], histories)
+    print(f"{histories} histories that forget, all rules: {with_all}; with a check at each end: {always}")
+    failed = bool(with_all["back"]) or with_all["stored"] <= always["stored"]
+    for rule in FORGETTING:
+        counts = count_forgetful([r for r in FORGETTING if r != rule], histories)
+        print(f"without {rule}: {counts}")
+        failed |= not counts["back"]
+    return failed
+
+
 def count(rules, histories):
     """How many histories break which promise; and the first of each."""
     counts, first = dict.fromkeys(("hides", "safe", "long", "known"), 0), {}
@@ -164,7 +225,7 @@ def main():
         counts, first = count([r for r in ALL if r != rule], histories)
         print(f"without {rule}: {counts}, first seeds {first}")
         failed |= counts[promise] <= with_all[promise]
-    return failed
+    return check_forgetting(histories // 3) or failed
 
 
 sys.exit(main())
