@@ -83,6 +83,7 @@ crdt_tests = files(
   'crdt/store_room_test.cpp',
   'crdt/store_soak_test.cpp',
   'crdt/store_stubs_test.cpp',
+  'crdt/store_traces_test.cpp',
   'crdt/store_walk_test.cpp',
   'crdt/stubs/stub_table_test.cpp',
   'crdt/table/index_test.cpp',

@@ -2,7 +2,7 @@
 // shard's lock.
 //
 // Each word of the table is a queue of four fingerprints, so the table as a whole approximates one long
-// queue. A false match, about one in 16,000, only lets a key skip its probation.
+// queue. About one other key in 16,000 matches too.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +16,8 @@ namespace geolru::crdt {
 
 class Ghosts {
  public:
+  static constexpr std::size_t bytes_per_key = 2;
+
   /// Sizes the table for about `count` keys, unless it is near that size. Resizing forgets all keys. Keeps
   /// the old table if there is no memory.
   void fit(std::size_t count) noexcept try {
@@ -32,9 +34,15 @@ class Ghosts {
     std::uint64_t& word = words_[word_of(place)];
     word = word << bits | fingerprint_of(place);
   }
+  [[nodiscard]] bool contains(Place place) const {
+    if (words_.empty()) return false;
+    // Tests all four fingerprints at once for a difference of zero.
+    const std::uint64_t differing = words_[word_of(place)] ^ each_position * fingerprint_of(place);
+    return ((differing - each_position) & ~differing & each_position << (bits - 1)) != 0;
+  }
   /// Forgets a key. Returns whether it was remembered.
   [[nodiscard]] bool take(Place place) {
-    if (words_.empty()) return false;
+    if (!contains(place)) return false;
     std::uint64_t& word = words_[word_of(place)];
     for (unsigned at = 0; at < 64; at += bits) {
       if ((word >> at & 0xffff) != fingerprint_of(place)) continue;
@@ -51,8 +59,9 @@ class Ghosts {
   [[nodiscard]] std::size_t bytes() const { return words_.size() * sizeof(std::uint64_t); }
 
  private:
-  static constexpr unsigned bits = 16;
+  static constexpr unsigned bits = 8 * bytes_per_key;
   static constexpr std::size_t per_word = 64 / bits;
+  static constexpr std::uint64_t each_position = 0x0001'0001'0001'0001;
 
   [[nodiscard]] std::size_t word_of(Place place) const {
     return (static_cast<std::uint64_t>(place) >> 32) * words_.size() >> 32;

@@ -37,12 +37,19 @@ class ChangeLog {
   }
   /// Called before an entry is evicted. Keeps its value if a link has yet to stream it.
   void keep_if_unsent(const Block& block, Place place) {
-    if (!block.was_queued()) return;
-    const std::uint32_t back = static_cast<std::uint32_t>(ring_.head()) - block.last_event();
-    unsent_.keep(place, ring_.head() - std::min<std::uint64_t>(back, ring_.head()), block);
+    if (block.was_queued()) unsent_.keep(place, last_event_of(block), block);
+  }
+  /// Returns whether a link has yet to stream the entry, or a peer may still pull its chunks.
+  [[nodiscard]] bool is_unsent(const Block& block) const {
+    return block.was_queued() && unsent_.is_awaited(last_event_of(block), block);
   }
 
  private:
+  [[nodiscard]] std::uint64_t last_event_of(const Block& block) const {
+    const std::uint32_t back = static_cast<std::uint32_t>(ring_.head()) - block.last_event();
+    return ring_.head() - std::min<std::uint64_t>(back, ring_.head());
+  }
+
   ChangeRing ring_;
   Origins& origins_;
   UnsentValues unsent_;

@@ -135,8 +135,16 @@ void Shard::retire(Block* block) {
   epochs_.retire(block->as_retired(), Kind::block, bytes);
 }
 
+/// Called when this node needs a key that has no entry. A trace counts like the stub of an evicted entry.
+void Shard::note_return(Place place) {
+  if (ledger_.traces().take_read(place)) evictor_.note_demand(Absence::evicted, true);
+}
+
 /// Invalidates all spots in the stub table.
 [[gnu::flatten, gnu::noinline]] void Shard::erase_superseded_now() {
+  if (ledger_.traces().bytes() != 0) {
+    for (const Place place : ledger_.superseded()) note_return(place);
+  }
   ledger_.erase_superseded([&](const Stub& stub) { evictor_.note_demand(stub.absence, true); });
 }
 
@@ -194,8 +202,10 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   Use before = known.cell ? known.block()->use() : Use{};
   const bool is_owned = evictor_.owns(meta.hash);
   before.read = before.read || (!arrival.is_from_afar && is_owned);
-  evictor_.note_demand(known.absence(), before.read || arrival.streams == Streams::writers ||
-                                            arrival.provenance == Provenance::fetched);
+  const bool is_needed_here =
+      before.read || arrival.streams == Streams::writers || arrival.provenance == Provenance::fetched;
+  evictor_.note_demand(known.absence(), is_needed_here);
+  if (!known && !known.may_have_stub && is_needed_here) note_return(key.place);
   Block* const stored = put_block(write(), known, std::move(block), before, arrival.streams);
   if (evictor_.shares_keys()) evictor_.copies().mark(*stored, !is_owned);
   if (listener != nullptr) [[unlikely]]
@@ -307,6 +317,17 @@ void Shard::make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch
   if (!is_kept) return ledger_.forget_at_once(stub);
   batch.add({stub, ledger_.table().prefetch_for_new(place)});
   if (batch.is_full()) ledger_.add(batch);
+}
+
+/// Evicts an entry without a stub. Returns false, and changes nothing, if a peer may still need its write.
+bool Shard::make_trace(const Index::Cell& cell, Absence absence, WallMs now) {
+  const Block& block = *cell.block();
+  if (log_.is_unsent(block) || !ledger_.forget_acknowledged(block.origin(), block.stamp())) return false;
+  const Place place = options_.place_of(block);
+  ledger_.traces().prefetch(place);
+  remove_entry(cell, place, absence);
+  ledger_.traces().add(place, absence, now);
+  return true;
 }
 
 bool Shard::clear(Version version) {

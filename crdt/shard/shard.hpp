@@ -193,6 +193,7 @@ class Shard {
     std::size_t bytes_max = ~std::size_t{0};
     std::size_t count_max = 1;
     std::size_t live_min = 1;  ///< A shard with fewer entries evicts only surplus copies.
+    WallMs traced_before{};  ///< Only an entry that was written earlier may leave a trace in place of a stub.
   };
   /// Evicts entries. Prefers expired and cleared entries, and then copies beyond their budget. Otherwise the
   /// policy chooses among the entries that `wanted.which` allows. Returns the number of evictions, in which
@@ -241,7 +242,7 @@ class Shard {
   /// Bytes that count against the capacity.
   [[nodiscard]] std::size_t bytes() const {
     return index_.bytes() + evictor_.bytes() + block_bytes_ + ledger_.bytes_within_capacity() +
-           dropped_.bytes();
+           ledger_.traces().bytes() + dropped_.bytes();
   }
   /// Amounts of `bytes()` and `live()`. A negative difference wraps around.
   struct Totals {
@@ -258,8 +259,8 @@ class Shard {
   /// Estimates how many bytes more than an empty shard this shard would use if all entries except `spare`
   /// were evicted.
   [[nodiscard]] std::size_t bytes_without_values(const Block* spare, WallMs now) const {
-    return ledger_.bytes_after(live() - (spare != nullptr ? 1 : 0), now) + evictor_.bytes() + index_.bytes() -
-           Index{}.bytes();
+    return ledger_.bytes_after(live() - (spare != nullptr ? 1 : 0), now) + ledger_.traces().bytes() +
+           evictor_.bytes() + index_.bytes() - Index{}.bytes();
   }
   [[nodiscard]] std::size_t bytes_in_arena() const {
     return block_bytes_ + log_.unsent().block_bytes() + ledger_.table().bytes_in_arena() +
@@ -295,6 +296,8 @@ class Shard {
   void put_stub(const Stub& stub, KeyHash hash, Known known, Streams who);
   Block* put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who);
   void make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch);
+  bool make_trace(const Index::Cell& cell, Absence absence, WallMs now);
+  void note_return(Place place);
   void erase_superseded() {
     if (!ledger_.superseded().empty()) erase_superseded_now();
   }

@@ -45,8 +45,12 @@ std::optional<WallMs> Shard::reap(const Index::Cell& cell, const Block* spare, W
   };
   StubBatch batch;
   const auto take_dead = [&](const Index::Cell& cell) { return reap(cell, wanted.spare, now, batch); };
+  const Hlc traced_below =
+      ledger_.traces().are_wanted(now) ? StubLedger::step_below(wanted.traced_before) : Hlc{};
   const auto take_live = [&](const Index::Cell& cell) {
-    make_stub(cell, cell.block()->use().read ? Absence::evicted : Absence::evicted_unread, batch);
+    const Absence absence = cell.block()->use().read ? Absence::evicted : Absence::evicted_unread;
+    if (cell.block()->stamp() < traced_below && make_trace(cell, absence, now)) return;
+    make_stub(cell, absence, batch);
   };
   const auto evict_next = [&] {
     const Copies& copies = evictor_.copies();

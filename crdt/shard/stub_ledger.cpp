@@ -7,6 +7,8 @@
 //   2. Borrow memory from the store's reserve, and forget nothing.
 //   3. Forget stubs that this node's watermarks cover. The peers that lack them have to resync.
 //   4. Forget any stubs, if at least half are uncovered. If their origin is dead, all nodes have to resync.
+//
+// While young stubs exceed the budget, evictions take the first step at once, and leave only Traces.
 #include "crdt/shard/stub_ledger.hpp"
 
 #include <new>
@@ -80,6 +82,17 @@ void StubLedger::put(const StubTable::Spot& spot, const Stub& stub, const Known&
 void StubLedger::forget_at_once(const Stub& stub) {
   raise_gc_horizon(origins_[stub.origin], stub.stamp);
   ++stubs_dropped_;
+}
+
+bool StubLedger::forget_acknowledged(std::uint16_t origin, Hlc stamp) {
+  Origins::Row& row = origins_[origin];
+  last_victim_ = stamp;
+  const Hlc acknowledged = forgettable_up_to(row.origin, Forgets::acknowledged);
+  if (stamp > acknowledged) return false;
+  if (stamp > row.gc_horizon)
+    raise_gc_horizon(row, std::min({Hlc{(stamp.raw | step_mask) + 1}, acknowledged, row.newest}));
+  ++stubs_dropped_;
+  return true;
 }
 
 [[gnu::noinline]] void StubLedger::erase(const StubTable::Spot& spot, const Stub& stub) {
@@ -252,7 +265,9 @@ bool StubLedger::relieve_stubs(WallMs now) {
     if (!has_too_many() && !(may_repay && loan_ != 0)) break;
     if (!presses && !may_repay && size() < next_sample_at_) break;
     next_sample_at_ = 0;
-    if (relieve_stubs(now)) continue;
+    const bool is_relieved = relieve_stubs(now);
+    if (presses || (!is_relieved && has_too_many())) traces_.note_overflow(now);
+    if (is_relieved) continue;
     next_sample_at_ = size() + size() / growth_between_samples_share;
     break;
   }
@@ -266,6 +281,10 @@ void StubLedger::reconsider(WallMs now) {
 }
 
 void StubLedger::sweep(WallMs now) {
+  traces_.sweep(now);
+  // Traces displace the old stubs, as new stubs would have.
+  if (is_sifted_ && traces_.take_turnover() && size() != 0)
+    raise_threshold(end_of_stubs(now - options_.stubs.age_min), Forgets::acknowledged);
   if (clear_ && options_.is_past_retention(clear_->stamp, now)) set_clear(std::nullopt);
   const Ms overdue = size() > StubBucket::rows_max ? options_.retention / overdue_share : Ms{0};
   if (is_sifted_ && size() != 0 && options_.is_past_retention(oldest_, now - overdue)) begin_sifting();
@@ -277,7 +296,8 @@ StubTable StubLedger::reset(Arena& arena) noexcept {
   publish_size();
   repay_loan();
   watermarks_ = acknowledged_ = nullptr;
-  threshold_ = dropped_gc_horizon_ = risen_ = {};
+  threshold_ = dropped_gc_horizon_ = risen_ = last_victim_ = {};
+  traces_.reset();
   superseded_count_ = counter_max_ = 0;
   is_sifted_ = true;
   clear_.reset();
@@ -314,8 +334,9 @@ std::string_view StubLedger::check(std::span<std::size_t> held) const {
   return is_sound ? "" : "a stub that is earlier than the oldest, or later than its origin's newest";
 }
 
-StubPressure StubLedger::pressure() const {
+StubPressure StubLedger::pressure(WallMs now) const {
   using Level = StubPressure::Level;
+  if (traces_.are_wanted(now)) return {.level = Level::waiting, .horizon = std::max(oldest(), last_victim_)};
   const bool is_over = options_.stubs.excess(stubs_.bytes(), size()) != 0;
   const bool is_near = options_.stubs.excess(2 * stubs_.bytes(), 2 * size() + 1) != 0;
   return {.level = is_over ? Level::waiting : is_near ? Level::high : Level::low, .horizon = oldest()};

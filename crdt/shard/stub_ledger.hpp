@@ -14,6 +14,7 @@
 #include "crdt/shard/origins.hpp"
 #include "crdt/shard/shard_options.hpp"
 #include "crdt/shard/stub_pressure.hpp"
+#include "crdt/shard/traces.hpp"
 #include "crdt/shard/unsent_values.hpp"
 #include "crdt/stamps.hpp"
 #include "crdt/stubs/stub_batch.hpp"
@@ -69,6 +70,13 @@ class StubLedger {
   void add(StubBatch& batch);
   /// Accounts for a stub that is not stored, by raising the GC horizon of its origin.
   void forget_at_once(const Stub& stub);
+  /// Accounts for an entry that is evicted with a trace in place of its stub, by raising the GC horizon of its
+  /// origin. Returns false, and changes nothing, unless all peers have acknowledged the write.
+  [[nodiscard]] bool forget_acknowledged(std::uint16_t origin, Hlc stamp);
+  /// Returns the stamp below which `forget_acknowledged` raises no GC horizon above `time`.
+  [[nodiscard]] static Hlc step_below(WallMs time) { return Hlc{Hlc::at(time).raw & ~step_mask}; }
+  [[nodiscard]] Traces& traces() { return traces_; }
+  [[nodiscard]] const Traces& traces() const { return traces_; }
   /// Removes a stub without raising a GC horizon.
   void erase(const StubTable::Spot& spot, const Stub& stub);
   /// Records why a stub has no value.
@@ -154,7 +162,7 @@ class StubLedger {
   [[nodiscard]] Hlc oldest() const { return size() == 0 ? Hlc{} : std::max(oldest_, threshold_); }
   /// Returns the shared GC horizon of the origins that were dropped.
   [[nodiscard]] Hlc dropped_gc_horizon() const { return dropped_gc_horizon_; }
-  [[nodiscard]] StubPressure pressure() const;
+  [[nodiscard]] StubPressure pressure(WallMs now) const;
   [[nodiscard]] std::size_t loan() const { return loan_; }
   [[nodiscard]] std::size_t bytes_within_capacity() const {
     const std::size_t all = stubs_.bytes();
@@ -170,6 +178,8 @@ class StubLedger {
   /// Which stubs may be forgotten; see stub_ledger.cpp.
   enum class Forgets : std::uint8_t { acknowledged, covered, any };
   struct StubSample;
+  /// Evictions raise a GC horizon in steps of 128 ms, because the engine locks all shards after each rise.
+  static constexpr std::uint64_t step_mask = Hlc::at(WallMs{Ms{128}}).raw - 1;
 
   void add_stub(const StubTable::Spot& spot, const Stub& stub);
   void publish_size() { has_stubs_.store(size() != 0, std::memory_order_relaxed); }
@@ -200,6 +210,7 @@ class StubLedger {
   Hlc risen_;                      // The highest GC horizon that rose since `trim` last returned.
   StubTable stubs_;
   const ShardOptions& options_;
+  Traces traces_{options_};
   Origins& origins_;
   UnsentValues& unsent_;
   Reserve& reserve_;
@@ -216,6 +227,7 @@ class StubLedger {
   Hlc threshold_;
   Place sifted_{};  // The buckets before this place contain no forgotten stubs.
   Hlc dropped_gc_horizon_;
+  Hlc last_victim_;  // The stamp that `forget_acknowledged` was last called with.
   std::optional<Stub> clear_;
   std::size_t next_sample_at_ = 0;  // The stubs are not sampled again until there are this many.
   WallMs reconsidered_at_{};

@@ -9,12 +9,13 @@ namespace geolru::crdt {
 
 struct StubPressure {
   enum class Level : std::uint8_t {
-    low,      ///< Stubs take less than half of their budget.
-    high,     ///< Stubs will have to be forgotten soon.
-    waiting,  ///< Stubs exceed their budget, because they are young or not acknowledged.
+    low,   ///< Stubs take less than half of their budget.
+    high,  ///< Stubs will have to be forgotten soon.
+    /// Stubs exceed their budget, because they are young or not acknowledged, or they would without Traces.
+    waiting,
   };
   Level level = Level::low;  ///< The level of the fullest shard.
-  Hlc horizon;               ///< Every shard still has its stubs from this stamp on.
+  Hlc horizon;               ///< No shard is about to forget a write with a later stamp.
 };
 
 }  // namespace geolru::crdt

@@ -40,6 +40,10 @@ class UnsentValues {
   void keep(Place place, std::uint64_t event, const Block& block) noexcept {
     if (!streamed_.covers(event, block)) add(place, event, block);
   }
+  /// Returns whether `keep` would try to keep the value.
+  [[nodiscard]] bool is_awaited(std::uint64_t event, const Block& block) const {
+    return !streamed_.covers(event, block);
+  }
   /// Returns the value that is kept for a key, or null.
   [[nodiscard]] const Block* find(Place place) const;
   /// Must be called whenever the slot of a key changes, and when its value can no longer be trusted.

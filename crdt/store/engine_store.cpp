@@ -145,7 +145,7 @@ void EngineStore::keep_unacknowledged(const std::shared_ptr<const Stamps>& ackno
 StubPressure EngineStore::stub_pressure() {
   StubPressure most;
   each_shard([&](const Shard& shard) {
-    const StubPressure own = shard.stubs().pressure();
+    const StubPressure own = shard.stubs().pressure(clock_.last().ms());
     most = {std::max(most.level, own.level), std::max(most.horizon, own.horizon)};
   });
   return most;

@@ -21,6 +21,10 @@ constexpr std::size_t overdrawing_bytes_min = 32 * 1024;
 constexpr std::size_t overdrawing_entries_min = 128;
 /// Bytes of the overdraft that each other write repays.
 constexpr std::size_t repaid_per_write = 2 * 1024;
+/// A load competes as of `max_drift` before the wall time, and is not stored if a GC horizon has reached that
+/// time. So an entry leaves a trace only if it is older by this margin. The hybrid clock would not do for the
+/// age, since a peer may have moved it ahead of the wall time.
+constexpr Ms trace_margin{100};
 
 }  // namespace
 
@@ -147,6 +151,7 @@ std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t
   // Taking many from one before going on to the next is quicker, and no less fair in the end.
   const std::size_t enough = std::max<std::size_t>(share - std::min(share / 8, evictions_per_hold), 1);
   const WallMs now = clock_.last().ms();
+  const WallMs traced_before = swept_at_.load(std::memory_order_relaxed) - options_.max_drift - trace_margin;
   std::size_t evicted = 0;
   do {
     const std::size_t before = shard->bytes();
@@ -158,7 +163,8 @@ std::optional<Absence> StoreCore::why_no_space(const LookupKey& key, std::size_t
                                  .entries = excess.entries,
                                  .bytes_max = debt.bytes,
                                  .count_max = evictions_per_hold - evicted,
-                                 .live_min = enough};
+                                 .live_min = enough,
+                                 .traced_before = traced_before};
     // Free the tables of a previous incarnation before evicting anything.
     const std::size_t count = shard->free_dropped(1) != 0 ? 1 : shard->evict(wanted, now);
     if (count == 0) break;

@@ -22,6 +22,8 @@ void free_table(Retired& what, void*) noexcept { delete &Index::Table::of(what);
 
 /// Size of a stub bucket that holds one stub.
 constexpr std::size_t stub_bytes_min = 256;
+/// The traces of evicted keys take this fraction of the capacity. About as many fit as stubs into their budget.
+constexpr std::size_t traces_share = 64;
 
 /// One shard per MiB, so that a small cache has a single LRU order, and at least 512 entries per shard.
 std::size_t shards_for(const StoreOptions& options) {
@@ -45,7 +47,8 @@ StubBudget stub_budget_for(const StoreOptions& options, std::size_t shards) {
   const std::size_t half = (options.capacity_bytes - std::min(rings, options.capacity_bytes)) / 2;
   StubBudget budget{.bytes = options.capacity_bytes / share / shards,
                     .bytes_hard = std::max(half / shards, stub_bytes_min),
-                    .age_min = options.replicated ? options.stub_age_min : Ms{0}};
+                    .age_min = options.replicated ? options.stub_age_min : Ms{0},
+                    .trace_bytes = options.replicated ? options.capacity_bytes / traces_share / shards : 0};
   if (options.stub_slots) {
     budget.count = *options.stub_slots / shards;
     budget.bytes = budget.bytes_hard;
@@ -58,6 +61,8 @@ constexpr std::size_t debt_per_slot_swept = 1'024;
 constexpr std::size_t debt_of_sweep_max = 8 * 1'024 * 1'024;
 /// Bytes of the overdraft that a sweep repays for each slot that it may look at.
 constexpr std::size_t repaid_per_slot_swept = 32;
+/// Evicting this many bytes counts as sweeping one slot.
+constexpr std::size_t displaced_bytes_per_slot = 128;
 
 }  // namespace
 
@@ -99,7 +104,8 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
     sizes_.empty += shards_.back()->bytes() + events * sizeof(ChangeRing::Event);
   }
   bytes_ = sizes_.empty;
-  const std::size_t stubs_max = count * std::max(shard.stubs.bytes_hard, shard.stubs.kept());
+  const std::size_t stubs_max =
+      count * (std::max(shard.stubs.bytes_hard, shard.stubs.kept()) + shard.stubs.trace_bytes);
   sizes_.sure = options.capacity_bytes - std::min(options.capacity_bytes, stubs_max);
   for (std::size_t bytes = 1; bytes <= limits::value_bytes_max && bytes_alone(bytes) <= sizes_.sure;
        bytes *= 2)
@@ -177,6 +183,7 @@ void StoreCore::trim_stubs(Shard& shard, std::size_t added) {
 
 void StoreCore::sweep(std::size_t slots, WallMs wall) {
   const WallMs now = clock_.now(wall);
+  swept_at_.store(wall, std::memory_order_relaxed);
   epochs_.reclaim_all();  // Also frees blocks that were retired by threads which are now idle.
   if (const std::size_t repaid = overdraft_.repay(slots * repaid_per_slot_swept))
     evict_to_fit(evict_hand_.load(std::memory_order_relaxed) % shards_.size(), nullptr,
@@ -191,6 +198,7 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
     {
       Hold shard{*this, sweep_shard_};
       const std::size_t stubs = shard->stubs().size();
+      const std::size_t traces = shard->stubs().traces().bytes();
       // Sifting a bucket costs its rows. The hand gets as many looks, or it would fall behind while stubs are
       // sifted.
       const std::size_t looks =
@@ -201,6 +209,8 @@ void StoreCore::sweep(std::size_t slots, WallMs wall) {
       debt.bytes = shard.publish();
       // Buckets and steps of a rebuild are larger than a step of the sweep.
       step = std::max(looks, stubs - std::min(stubs, shard->stubs().size()));
+      // A new filter of traces displaces entries, which this sweep must evict.
+      step += (std::max(shard->stubs().traces().bytes(), traces) - traces) / displaced_bytes_per_slot;
       if (shard->index().is_rebuilding()) step += Index::cells_of(Index::groups_per_step);
     }
     // The stubs of expired entries may take more memory than the entries did.

@@ -77,6 +77,8 @@ class StoreCore {
   /// served. If the key is unknown and `may_lack_keys`, returns the zero version, which stands for any.
   /// Otherwise returns nullopt.
   [[nodiscard]] std::optional<Version> wanted(KeyHash hash, WallMs wall);
+  /// Returns whether a key without an entry or a stub was probably evicted here a short while ago. See Traces.
+  [[nodiscard]] bool has_trace(KeyHash hash);
   /// Returns whether an entry of this size would fit into an otherwise empty store.
   [[nodiscard]] bool may_fit(std::size_t key_bytes, std::size_t value_bytes) const;
   /// Voids the running loads of a record's key. Called for a record that arrived but is not stored, because
@@ -256,6 +258,7 @@ class StoreCore {
 
   alignas(64) Overdraft overdraft_;
   std::atomic<std::size_t> evict_hand_{0};
+  std::atomic<WallMs> swept_at_{WallMs{}};  // The wall time of the last sweep.
   struct {
     std::mutex mutex;  // Held to begin and to end a round of compaction.
     std::atomic<std::size_t> hand{0};

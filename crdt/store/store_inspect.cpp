@@ -36,6 +36,11 @@ std::optional<Version> StoreCore::wanted(KeyHash key_hash, WallMs wall) {
   return locked.meta().version();
 }
 
+bool StoreCore::has_trace(KeyHash key_hash) {
+  const LockedKey locked{*this, lookup_key(key_hash)};
+  return !locked.known && locked.shard.stubs().traces().contains(locked.key.place);
+}
+
 bool StoreCore::lose(KeyHash hash) {
   const LookupKey key = lookup_key(hash);
   const Hold shard{*this, shard_of(key.place)};

@@ -234,6 +234,7 @@ constexpr std::array all_knobs{
     knob<&Faults::regions>("regions", 1),
     knob<&Faults::keys>("keys", 1),
     knob<&Faults::operations_per_s>("operations_per_s", 1),
+    knob<&Faults::stub_age_min>("stub_age_ms"),
     knob<&Faults::erases>("erases"),
     knob<&Faults::loads>("loads"),
     knob<&Faults::races>("races"),

@@ -31,7 +31,8 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash) {
   Fetching& fetching = fetching_[hash];
   ++stats_.fetches;
   fetching.version = *version;
-  fetching.question = {*version, store_.clock().now(now.wall)};
+  fetching.question = {*version, store_.clock().now(now.wall),
+                       *version == crdt::Version{} && store_.has_trace(hash)};
   timers_.schedule_by(Timer::fetches, now.steady + options_.fetch_timeout);
   return &fetching;
 }
@@ -39,7 +40,7 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash) {
 /// Lets a fetch ask the peers within `radius`. The fetch may end during the call.
 void Fetcher::extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at) {
   if (radius > fetching.radius) {
-    fetching.order = sources_.rank(now, hash, fetching.version);
+    fetching.order = sources_.rank(now, hash, fetching.version, fetching.question.has_trace);
     fetching.next = 0;
     fetching.radius = radius;
     fetching.give_up_at = std::max(fetching.give_up_at, give_up_at);

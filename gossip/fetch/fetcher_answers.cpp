@@ -86,8 +86,8 @@ bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
   if (!owners || replica_.is_quarantined()) return false;
   if (link.is_near()) {
     const auto known = store_.wanted(wanted.hash, now.wall);
-    if (known && *known != crdt::Version{} && owners->owns(wanted.hash))
-      static_cast<void>(fetch_in_region(now, wanted.hash));
+    const bool was_here = known && (*known != crdt::Version{} || store_.has_trace(wanted.hash));
+    if (was_here && owners->owns(wanted.hash)) static_cast<void>(fetch_in_region(now, wanted.hash));
     return false;
   }
   Fetching* const fetching = fetch_in_region(now, wanted.hash);

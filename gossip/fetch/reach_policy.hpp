@@ -23,10 +23,11 @@ inline constexpr Ms nearby_region{5};
 
 /// What another region is asked for, and when.
 struct Question {
-  crdt::Version version;  ///< The version of the key's stub, or zero for a key without a trace.
+  crdt::Version version;  ///< The version of the key's stub, or zero for a key without one.
   WallMs asked_at{};
+  bool has_trace = false;  ///< The key was evicted without a stub, and its fingerprint counts as one.
 
-  [[nodiscard]] bool has_stub() const { return version != crdt::Version{}; }
+  [[nodiscard]] bool has_stub() const { return version != crdt::Version{} || has_trace; }
   /// Returns true if the record has a value that existed at the miss. A caller often writes the key right
   /// after its miss, and that write can reach the other region before the question does.
   [[nodiscard]] bool is_answered_by(const crdt::Incoming& record) const {

@@ -19,9 +19,9 @@ Ms hedge_delay(const Link& link) {
 /// The order is: a draining owner of the key, its owners in this region, the member next in line to own it,
 /// the node that wrote `version`, the nearest node of another region, and the nearest node of a much larger
 /// region. A node of another region asks that region's owners.
-std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version) {
+std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace) {
   const crdt::Owners* const owners = ownership_.owners();
-  if (!owners && version != crdt::Version{}) return rank_by_distance(now, version);
+  if (!owners && (version != crdt::Version{} || has_trace)) return rank_by_distance(now, version);
   std::vector<Source> order;
   const auto add = [&](const Link* link) {
     if (link != nullptr && std::ranges::find(order, link->id, &Source::link) == order.end())

@@ -26,8 +26,8 @@ class Sources : Component {
   Sources(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership)
       : Component{context}, replica_{replica}, ownership_{ownership}, membership_{membership} {}
 
-  /// Returns the peers to ask for a key, best first. `version` is zero for a key without a trace.
-  [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version);
+  /// Returns the peers to ask for a key, best first. `version` is zero for a key without a stub.
+  [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace);
   /// Returns the link to a source, or null if that peer cannot give this version now.
   [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
   /// Returns true if another region has at least four times the capacity of this one.

@@ -4,12 +4,15 @@
 // calling thread, and its name ends with the number of calls.
 #include <valgrind/callgrind.h>
 
+#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <thread>
 
 #include <geolru/cache.hpp>
 
@@ -27,6 +30,10 @@ namespace {
 constexpr std::size_t capacity_bytes = 8 << 20, value_bytes = 100;
 /// The first keys fit into every subject. The keys that follow fill it, and a node's budget for stubs too.
 constexpr std::size_t keys_that_fit = 20'000, keys_that_fill = 400'000, keys_counted = 40'000;
+/// A node evicts without stubs only if its entries are old enough, as they are in a large cache. Pauses make
+/// them so. The other subjects need none.
+constexpr std::size_t keys_per_pause = 5'000, keys_to_settle = 200'000;
+constexpr std::chrono::milliseconds pause_of_node{400};
 
 class GeolruSubject {
  public:
@@ -80,7 +87,8 @@ void count_calls(const std::string& name, const Strings& keys, std::size_t first
 }
 
 template <typename Subject>
-void count_subject(const std::string& name, const Strings& keys, Subject subject) {
+void count_subject(const std::string& name, const Strings& keys, std::chrono::milliseconds pause,
+                   Subject subject) {
   const std::string value(value_bytes, 'v');
   std::string out(value_bytes, ' ');
   const auto set = [&](std::string_view key) { subject.set(key, value); };
@@ -92,6 +100,15 @@ void count_subject(const std::string& name, const Strings& keys, Subject subject
   count_calls(name + "/An overwrite", keys, 0, keys_that_fit, set);
   for (std::size_t i = keys_that_fit; i < keys_that_fill; ++i) set(keys[i]);
   count_calls(name + "/A new key in a full cache", keys, keys_that_fill, keys_counted, set);
+
+  std::size_t written = 0;
+  const auto set_slowly = [&](std::string_view key) {
+    if (++written % keys_per_pause == 0) std::this_thread::sleep_for(pause);
+    set(key);
+  };
+  for (std::size_t i = 0; i < keys_to_settle; ++i) set_slowly(keys[i]);
+  count_calls(name + "/The same, if entries live for seconds", keys, keys_to_settle, keys_counted,
+              set_slowly);
 }
 
 }  // namespace
@@ -102,9 +119,9 @@ int main() {
   constexpr std::uint64_t seed = 1;
   std::printf("keys from seed %llu\n", static_cast<unsigned long long>(seed));
   const Strings keys = make_keys(keys_that_fill + keys_counted, seed);
-  count_subject("node", keys, GeolruSubject{"127.0.0.1:0"});
-  count_subject("local cache", keys, GeolruSubject{""});
+  count_subject("node", keys, pause_of_node, GeolruSubject{"127.0.0.1:0"});
+  count_subject("local cache", keys, {}, GeolruSubject{""});
 #ifdef GEOLRU_HAS_LEVELDB
-  count_subject("LevelDB", keys, LevelDbSubject{});
+  count_subject("LevelDB", keys, {}, LevelDbSubject{});
 #endif
 }

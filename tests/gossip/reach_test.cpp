@@ -61,6 +61,30 @@ struct Ocean {
   [[nodiscard]] std::uint64_t requests() const { return near.stats().remote_fetches; }
 };
 
+TEST_CASE("reach: a key that was evicted without a stub is fetched like one with a stub") {
+  Wires wires;
+  wires.latency = 40ms;
+  Setup small = holding(50, "near");
+  small.store.stub_slots = 20;
+  Node& far = wires.add(holding(150, "far"));
+  Node& forgetful = wires.add(holding(1, "nearest"));
+  Node& near = wires.add(joining({&far, &forgetful}, small));
+  wires.run(5s);
+  for (int i = 0; i < 300; ++i) {
+    wires.set(near, std::to_string(i), "v");
+    near.store->sweep(64, wires.wall(near));
+    wires.run(40ms);
+  }
+  REQUIRE(near.store->has_trace(near.store->hash("200")));
+  const FetchRequest rewrite{.reach = Reach::automatic, .purpose = Purpose::rewrite};
+  CHECK(wait_for_fetch(wires, near, "unknown", rewrite) == 0ms);
+  for (const FetchRequest& request : {rewrite, automatic}) {
+    CHECK(wait_for_fetch(wires, near, request.purpose == Purpose::rewrite ? "200" : "201", request) > 0ms);
+    CHECK(near.fetched.back().found);
+  }
+  CHECK(far.stats().resyncs + forgetful.stats().resyncs + near.stats().resyncs == 0);
+}
+
 TEST_CASE("reach: a fetch waits while the other region has the values") {
   Ocean ocean;
   for (int i = 0; i < 40; ++i) {

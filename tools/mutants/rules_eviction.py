@@ -56,7 +56,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("stubs: so is an old entry that goes", "crdt/shard/shard.cpp",
      "bool is_kept = !ledger_.is_forgotten(stub);", "bool is_kept = true;"),
     ("stubs: those over the budget go", "crdt/shard/stub_ledger.cpp",
-     "    if (relieve_stubs(now)) continue;\n", "    if (false && relieve_stubs(now)) continue;\n"),
+     "is_relieved = relieve_stubs(now);", "is_relieved = false;"),
     ("stubs: all that are forgotten are erased", "crdt/shard/stub_ledger.cpp",
      "  is_sifted_ = sifted_ == Place{};\n", "  is_sifted_ = true;\n"),
     ("stubs: fingerprints count them", "crdt/shard/shard.cpp",

@@ -1,0 +1,77 @@
+// crdt/shard/traces.hpp – the fingerprints that evicted keys leave in place of stubs, while stubs come faster
+// than their budget can hold them. Guarded by the shard's lock.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "crdt/eviction/ghosts.hpp"
+#include "crdt/provenance.hpp"
+#include "crdt/shard/shard_options.hpp"
+
+namespace geolru::crdt {
+
+/// A trace says that a key was probably evicted here not long ago, so that another node may have its value. It
+/// has no version, and decides no conflict: a GC horizon covers the evicted write, as for any forgotten stub.
+/// So a false or a lost trace only changes how long a miss waits, and for which nodes.
+///
+/// Evictions may leave traces for `StubBudget::age_min` after young stubs last exceeded their budget. That
+/// period begins again whenever the traces would have filled the budget as stubs. So a shard returns to stubs
+/// once its keys change slowly enough.
+class Traces {
+ public:
+  explicit Traces(const ShardOptions& options) : options_{options} {}
+
+  /// Called while young stubs exceed their budget.
+  void note_overflow(WallMs now) { wanted_until_ = now + options_.stubs.age_min; }
+  /// Returns whether an eviction may leave a trace.
+  [[nodiscard]] bool are_wanted(WallMs now) const { return now < wanted_until_ && bytes() != 0; }
+  /// Called by each sweep. Allocates the filter when it is wanted, and frees it once all its keys have expired.
+  void sweep(WallMs now) {
+    if (now < wanted_until_) {
+      filter_.fit(options_.stubs.trace_bytes / Ghosts::bytes_per_key);
+    } else if (bytes() != 0 && now >= wanted_until_ + options_.retention) {
+      reset();
+    }
+  }
+  void reset() noexcept {
+    filter_ = {};
+    wanted_until_ = {};
+    has_turned_over_ = false;
+  }
+
+  /// `absence` is `evicted` or `evicted_unread`.
+  void add(Place place, Absence absence, WallMs now) {
+    filter_.add(absence == Absence::evicted ? marked_as_read(place) : place);
+    if (++added_ * StubBudget::bytes_typical < options_.stubs.kept()) return;
+    added_ = 0;
+    has_turned_over_ = true;
+    note_overflow(now);
+  }
+  /// Returns whether the traces would have filled the budget as stubs, since this call last returned true.
+  [[nodiscard]] bool take_turnover() { return std::exchange(has_turned_over_, false); }
+  [[gnu::always_inline]] void prefetch(Place place) const { filter_.prefetch(place); }
+  /// About one other key in 8,000 matches too.
+  [[nodiscard]] bool contains(Place place) const {
+    return filter_.contains(place) || filter_.contains(marked_as_read(place));
+  }
+  /// Removes the trace of a key that had been read here. Returns whether there was one.
+  [[nodiscard]] bool take_read(Place place) { return filter_.take(marked_as_read(place)); }
+
+  [[nodiscard]] std::size_t bytes() const { return filter_.bytes(); }
+
+ private:
+  /// Changes the lowest bit of the fingerprint, which hardly ever selects another word of the filter.
+  [[nodiscard]] static Place marked_as_read(Place place) {
+    return Place{static_cast<std::uint64_t>(place) ^ std::uint64_t{1} << 32};
+  }
+
+  Ghosts filter_;
+  const ShardOptions& options_;
+  WallMs wanted_until_{};
+  std::size_t added_ = 0;  // Number of traces since they last prolonged `wanted_until_`.
+  bool has_turned_over_ = false;
+};
+
+}  // namespace geolru::crdt
