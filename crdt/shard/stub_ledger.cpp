@@ -21,6 +21,9 @@ namespace {
 constexpr std::size_t stubs_few = 64;
 /// An eighth of the stubs is forgotten at once, so that a pass over the buckets removes many stubs from each.
 constexpr std::size_t forgotten_share = 8;
+/// If most stubs are young, a pass waits until it can remove this fraction of them. Otherwise one pass would
+/// follow the other, each for the few stubs that have just become old enough.
+constexpr std::size_t old_share_min = 16;
 /// `trim` sifts one bucket per this many added stubs. Sifting a bucket removes more stubs than that.
 constexpr std::size_t added_per_bucket_sifted = 4;
 /// A loan covers this fraction more than is needed, so that the stubs are not sampled again for each new one.
@@ -41,6 +44,7 @@ struct StubLedger::StubSample {
   std::array<Hlc, StubTable::sample_max> stamps;
   std::size_t count = 0;       // Number of elements used in `stamps`.
   std::size_t sampled = 0;     // Number of stubs in the sample, forgettable or not.
+  std::size_t old_count = 0;   // Number of those `stamps` that are old enough.
   std::size_t old_others = 0;  // Stubs that the step may not forget, although they are old enough.
 };
 
@@ -132,6 +136,7 @@ StubLedger::StubSample StubLedger::sample_stubs(Forgets which, Hlc old) const {
       up_to = forgettable_up_to(origins_[stub.origin].origin, which);
     if (stub.stamp <= up_to) {
       sample.stamps[sample.count++] = stub.stamp;
+      sample.old_count += stub.stamp <= old ? 1 : 0;
     } else if (stub.stamp <= old) {
       ++sample.old_others;
     }
@@ -234,7 +239,9 @@ bool StubLedger::relieve_stubs(WallMs now) {
   const std::size_t to_repay = loan_ != 0 ? budget.excess(stubs_.bytes(), size()) : 0;
   const std::size_t share =
       std::max(sample.count / forgotten_share, sample.sampled * to_repay / stubs_.bytes());
-  if (sample.count * forgotten_share >= sample.sampled &&
+  const bool has_enough_old = loan_ != 0 || size() <= StubTable::sample_max ||
+                              sample.old_count * old_share_min >= sample.sampled;
+  if (sample.count * forgotten_share >= sample.sampled && has_enough_old &&
       forget_oldest(sample, share, Forgets::acknowledged, loan_ != 0 ? any_stamp : old))
     return true;
 
