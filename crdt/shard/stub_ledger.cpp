@@ -239,8 +239,8 @@ bool StubLedger::relieve_stubs(WallMs now) {
   const std::size_t to_repay = loan_ != 0 ? budget.excess(stubs_.bytes(), size()) : 0;
   const std::size_t share =
       std::max(sample.count / forgotten_share, sample.sampled * to_repay / stubs_.bytes());
-  const bool has_enough_old = loan_ != 0 || size() <= StubTable::sample_max ||
-                              sample.old_count * old_share_min >= sample.sampled;
+  const bool has_enough_old =
+      loan_ != 0 || size() <= StubTable::sample_max || sample.old_count * old_share_min >= sample.sampled;
   if (sample.count * forgotten_share >= sample.sampled && has_enough_old &&
       forget_oldest(sample, share, Forgets::acknowledged, loan_ != 0 ? any_stamp : old))
     return true;

@@ -33,7 +33,7 @@ class Load {
     std::uint64_t tag_erases = 0;    ///< `CallerStore::tag_erases()` when the load began.
     Hlc clock = {};  ///< The hybrid clock when the load began. No erase known by then is later.
     Hlc writes_from{
-        ~std::uint64_t{0}};  ///< Other nodes stamp the writes that follow the begin from this time on.
+        ~std::uint64_t{0}};    ///< Other nodes stamp the writes that follow the begin from this time on.
     bool is_doubtful = false;  ///< A write that was forgotten before the load began may have overwritten it.
 
     /// Whether a later write may lose against the load, which limits the entry's lifetime to `max_drift`.
