@@ -22,7 +22,7 @@ using Outcome = Decided::Outcome;
 struct Nodes {
   std::vector<std::unique_ptr<Cache>> all;
 
-  explicit Nodes(std::initializer_list<const char*> regions, bool confirms = false) {
+  Nodes(std::initializer_list<const char*> regions, bool confirms = false) {
     for (const char* region : regions) add(region, confirms);
     for (const auto& node : all) {
       REQUIRE(eventually([&] {

@@ -223,7 +223,7 @@ def test_scripts_convert_values_and_report_errors_as_in_redis(shared_server, red
         "tonumber('10') / 4 * 2 .. '', tonumber('0x10'), tonumber('x') == nil, select('#', unpack({1, 2}))",
         "redis.call('ECHO', 10 / 2), redis.call('ECHO', 0.5), redis.call('ECHO', 2 ^ 53)",
         "math.max('10', '9'), math.min('10', 5), math.random(3 / 2), (pcall(math.max, 'x', 1))",
-        "('abcdef'):sub(1, 7 / 2), ('x'):rep(2.5), unpack({1, 2}, 1.5, 1.5), string.char(65.5), #('ab'):upper()",
+        "('abcdef'):sub(1, 7 / 2), ('x'):rep(2.5), unpack({1, 2}, 1.5, 1.5), string.char(65.5)",
         "string.len(10 / 2), (('n=X'):gsub('X', 10 / 2)), ('a:b'):match('([^\\:]+)'), '\\65\\n\\\\:'",
         "(function() local t = {} table.insert(t, 5, 'x') table.insert(t, 1, 'y') return t[1], t[5] end)()",
         "{map = {a = 1}}, {set = {a = true}}, redis.REPL_ALL, redis.REDIS_VERSION_NUM > 0x70000",

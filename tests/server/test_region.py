@@ -92,16 +92,18 @@ def test_no_change_of_a_hot_key_is_lost(region, words):
     assert sorted(map(int, sums)) == list(range(1, 601))
 
 
-BOTH = "if redis.call('EXISTS', unpack(KEYS)) > 0 then return 0 end redis.call('MSET', KEYS[1], 1, KEYS[2], 1)"
+BOTH = """if redis.call('EXISTS', unpack(KEYS)) > 0 then return 0 end
+redis.call('MSET', KEYS[1], 1, KEYS[2], 1) return 1"""
 
 
 @pytest.mark.parametrize("words, servers", [
-    (["MSETNX", "KEY", 1, "OTHER", 1], 1), (["EVAL", BOTH + " return 1", 2, "KEY", "OTHER"], 1),
+    (["MSETNX", "KEY", 1, "OTHER", 1], 1), (["EVAL", BOTH, 2, "KEY", "OTHER"], 1),
     (["COPY", "OWN", "KEY"], 3), (["RENAMENX", "OWN", "KEY"], 3)], ids=["MSETNX", "EVAL", "COPY", "RENAMENX"])
 def test_one_client_wins_a_new_key_by_a_command_with_several_keys(full_region, words, servers):
     def work(client):
         for i in range(40):
-            names = {name: f"{name}:{words[0]}:{i}" for name in ("KEY", "OTHER")} | {"OWN": f"{id(client)}:{i}"}
+            names = {name: f"{name}:{words[0]}:{i}" for name in ("KEY", "OTHER")}
+            names["OWN"] = f"{id(client)}:{i}"
             client("SET", names["OWN"], 1)
             together.wait(60)
             yield i, client(*(names.get(word, word) for word in words))
