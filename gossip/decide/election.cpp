@@ -10,6 +10,7 @@ namespace {
 /// A neighbour keeps its keys for this long after its link has closed, because a duplicate link may be about
 /// to take its place.
 constexpr Ms relink_wait{50};
+constexpr Ms stream_check_interval{100};
 
 }  // namespace
 
@@ -107,29 +108,34 @@ Rank Election::rank_deserved() const {
   return fitness_.is_warm && !fitness_.is_resyncing && !fitness_.is_draining ? Rank::full : Rank::spare;
 }
 
-/// Returns true if this node has a link with every running neighbour, and a live stream from each that decides,
-/// or has waited long enough for that. Without the stream, a yield could not count, and nobody would decide.
+/// Returns true if this node has a link with every running neighbour, or has waited long enough for that.
 bool Election::has_met_neighbours(Now now) {
   const auto is_missing = [&](const Member* member) {
     return member->region == options_.region && links_.with(member->origin) == nullptr &&
            !(member->address.empty() && options_.advertise.empty()) &&
            cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
   };
-  const auto is_unheard = [&](const auto& neighbour) {
-    const Link* const link = links_.with(neighbour.first);
-    return link != nullptr && neighbour.second.rank != Rank::none && link->roles.peer_role() != Role::none &&
-           link->streams.in() != Link::In::live;
-  };
-  return (std::ranges::none_of(cluster_.freshness.running_members(), is_missing) &&
-          std::ranges::none_of(neighbours_, is_unheard)) ||
+  return std::ranges::none_of(cluster_.freshness.running_members(), is_missing) ||
          has_waited(now, meeting_since_, timing::suspect_after);
+}
+
+/// Returns true if the stream of every live neighbour with a rank is live. Without that stream its yield could
+/// not count, and nobody would decide. This wait needs no limit, because that neighbour decides meanwhile.
+bool Election::hears_deciders(Now now) {
+  const bool hears_all = std::ranges::none_of(neighbours_, [&](const auto& each) {
+    const Link* const link = links_.with(each.first);
+    return link != nullptr && each.second.is_live && each.second.rank != Rank::none &&
+           link->roles.peer_role() != Role::none && link->streams.in() != Link::In::live;
+  });
+  if (!hears_all) timers_.schedule_by(Timer::election, now.steady + stream_check_interval);
+  return hears_all;
 }
 
 void Election::review_rank(Now now) {
   const Rank deserved = rank_deserved();
   // Neighbours give up keys as soon as they hear a higher rank, so it is announced only when all can yield.
   // A node that has lost its neighbours goes on deciding at its old rank meanwhile.
-  if (deserved > rank_ && !has_met_neighbours(now)) return;
+  if (deserved > rank_ && !(has_met_neighbours(now) && hears_deciders(now))) return;
   meeting_since_.reset();
   if (deserved == rank_) return;
   ++term_;

@@ -82,6 +82,7 @@ class Election : Component {
   void review_neighbours(Now now);
   [[nodiscard]] Rank rank_deserved() const;
   [[nodiscard]] bool has_met_neighbours(Now now);
+  [[nodiscard]] bool hears_deciders(Now now);
   void review_rank(Now now);
   void review_yields(Now now);
   void announce();
