@@ -140,6 +140,10 @@ bool CallUsers::may_be_lost(std::size_t region, const std::string& key) {
     crdt::Store& store = world_.store(node);
     const std::optional<crdt::Outgoing> held = store.peek(world_.hash(key));
     if (!held && !store.shares_keys() && store.stats().stubs_dropped != 0) return true;
+    const auto covers_key = [&](const auto& horizon) { return horizon.second >= newest.as_of; };
+    if (newest != Version{} && !(held && held->block) && world_.engine(node).decides(world_.hash(key)) &&
+        std::ranges::any_of(store.gc_horizons(), covers_key))
+      return true;
     if (!held) continue;
     if (store.explain(key, world_.wall(node)).absence == crdt::Absence::doubtful) return true;
     newest = std::max(newest, held->meta.version());
@@ -282,7 +286,10 @@ void CallUsers::use_session(NodeId node) {
 void CallUsers::use_limit(NodeId node) {
   if (!is_calm_) return;
   const std::string key = "l" + std::to_string(world_.now() / Us{100'000});
-  limits_.try_emplace(key, true);
+  bool& is_promised = limits_.try_emplace(key, true).first->second;
+  // A first TTL beats only a few concurrent increments where clocks are far apart.
+  for (NodeId each = 0; each < world_.size(); ++each)
+    is_promised = is_promised && std::chrono::abs(world_.clock_error(each)) < 5ms;
   const Ms max_ttl = world_.spec(node).store.max_ttl;
   call(node, {.key = key, .action = Action::increment, .amount = 1, .ttl = max_ttl, .keeps_expiry = true},
        [this, node, key](const gossip::Decision& decision) {

@@ -187,7 +187,7 @@ void Cluster::loses_and_repairs(unsigned slots) {
     const crdt::Meta& lost = loss.slot.meta;
     world_->happened(world_->name(loss.node) + " loses a slot");
     checker_->expect_repair(loss.node, lost);
-    world_->store(loss.node).lose(lost.hash);
+    world_->lose_slot(loss.node, lost.hash);
     const auto is_back = [&] {
       const auto held = world_->store(loss.node).peek(lost.hash);
       return held && held->meta.version() >= lost.version();

@@ -21,6 +21,7 @@ class MirrorChecker final : public Watcher {
 
   void started(NodeId node) override;
   void stepped(NodeId node) override;
+  void lost_slot(NodeId node) override { mirrors_[node].needs_scan = true; }
 
  private:
   struct Mirrored {

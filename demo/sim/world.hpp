@@ -103,6 +103,7 @@ class Watcher {
   virtual void clock_changing(NodeId) {}  ///< It still shows what it showed.
   virtual void wall_set(NodeId) {}        ///< Its wall time begins anew at the system's clock.
   virtual void started(NodeId) {}
+  virtual void lost_slot(NodeId) {}  ///< Its store has lost a slot, as by a bug, and has told nobody.
   virtual void claims(NodeId, KeyHash, gossip::ClaimId) {}  ///< The node asks for the lease on loading a key.
   virtual void claimed(NodeId, const gossip::Claimed&) {}
   virtual void ends_claim(NodeId, KeyHash, gossip::ClaimId, const gossip::LoadResult&) {}
@@ -154,6 +155,10 @@ class World : private Hosts {
   void begin_drain(NodeId node);
   /// Leaves politely, then stops within a second.
   void leave(NodeId node);
+  void lose_slot(NodeId node, KeyHash hash) {
+    store(node).lose(hash);
+    for (Watcher* watcher : watchers_) watcher->lost_slot(node);
+  }
   void lose_snapshot(NodeId node) { nodes_[node]->snapshot.clear(); }
   /// Nothing reaches the node, and it does nothing, until then.
   void pause(NodeId node, Us until);
