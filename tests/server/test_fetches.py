@@ -117,7 +117,7 @@ def test_counters_keep_their_value_and_expiry_although_their_own_round_evicts_th
 
 @pytest.mark.parametrize("between", [[], [["PING"]]], ids=["only GETs", "other commands"])
 def test_a_pipeline_moves_each_value_once_and_counts_each_get_once(world, between):
-    cluster = Cluster(world, "eu", "--capacity", "4MiB")
+    cluster = Cluster(world, "us", "--capacity", "4MiB")
     value = b"v" * (256 << 10)
     keys = cluster.evicted(64, value)
 
