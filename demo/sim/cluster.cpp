@@ -122,7 +122,8 @@ bool Cluster::agrees_within(Us time) {
 }
 
 void Cluster::falls_quiet_for(Us time) {
-  constexpr std::uint64_t windows_max = 12;
+  // A slow link can hold a minute of large values, and repairs go on until those have arrived.
+  const std::uint64_t windows_max = faults_.bytes_per_s != 0 ? 48 : 12;
   const auto count = [&] {
     const gossip::EngineStats stats = world_->total_stats();
     return stats.values_out_by_anti_entropy + stats.resyncs;
