@@ -25,8 +25,12 @@ void Fetcher::serve(Now now, Waiter waiter) {
 
 /// Returns null if no value is wanted or too many fetches run. The caller must extend() a new fetch.
 Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash) {
-  if (const auto found = fetching_.find(hash); found != fetching_.end()) return &found->second;
   const auto version = store_.wanted(hash, now.wall);
+  if (const auto found = fetching_.find(hash); found != fetching_.end()) {
+    if (!version || *version <= found->second.version) return &found->second;
+    end(now, hash,
+        false);  // The key was written since, so that fetch would end without asking for this version.
+  }
   if (!version || fetching_.size() >= limits::fetches_max) return nullptr;
   Fetching& fetching = fetching_[hash];
   ++stats_.fetches;
