@@ -130,8 +130,9 @@ void CallUsers::stepped(NodeId node) {
 
 // -- Counters ----------------------------------------------------------------------------------------
 
-/// Returns true if neither the decider nor the writer holds the key's newest value, or if a node has forgotten the
-/// key and would not ask for it. A fetch need not find the copy of another node. A node also refuses a value if its sender may have missed a write that the node has forgotten.
+/// Returns true if the key's decider has evicted it, which ends the promise: a fetch need not find the copy of
+/// another node, and refuses one that a forgotten write may have replaced. Also returns true if neither the
+/// decider nor the writer holds the newest value, or if a node has forgotten the key and would not ask for it.
 bool CallUsers::may_be_lost(std::size_t region, const std::string& key) {
   Version& newest = newest_[key];  // Nodes may forget the stub together with the value.
   Version newest_held;
@@ -140,10 +141,8 @@ bool CallUsers::may_be_lost(std::size_t region, const std::string& key) {
     crdt::Store& store = world_.store(node);
     const std::optional<crdt::Outgoing> held = store.peek(world_.hash(key));
     if (!held && !store.shares_keys() && store.stats().stubs_dropped != 0) return true;
-    const auto covers_key = [&](const auto& horizon) { return horizon.second >= newest.as_of; };
-    if (newest != Version{} && !(held && held->block) && world_.engine(node).decides(world_.hash(key)) &&
-        std::ranges::any_of(store.gc_horizons(), covers_key))
-      return true;
+    const bool lacks_value = held ? !held->block && !held->meta.deleted : newest != Version{};
+    if (lacks_value && world_.engine(node).decides(world_.hash(key))) return true;
     if (!held) continue;
     if (store.explain(key, world_.wall(node)).absence == crdt::Absence::doubtful) return true;
     newest = std::max(newest, held->meta.version());
