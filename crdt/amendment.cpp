@@ -12,15 +12,21 @@ constexpr std::uint64_t ticks_per_ms = 1 << 16;
 /// Returns the step of an amendment that gives an entry its first TTL. It must beat concurrent changes, or a
 /// counter would never expire. The step is a millisecond, but it lifts the hybrid clock if the entry is new.
 /// So it shrinks as that clock gets ahead, or a stream of new counters would push the clock beyond max_drift.
-std::uint64_t first_ttl_step(Hlc held, WallMs wall) {
-  const auto lead = static_cast<std::uint64_t>(std::clamp(held.ms() - wall, Ms{0}, Ms{31}).count());
-  return ticks_per_ms / ((lead + 1) * (lead + 1));
+/// The lead may be due to a peer's fast clock, so a node may always spend a 64th of the time since its last step.
+std::uint64_t first_ttl_step(Hlc held, const AmendmentRules& rules) {
+  constexpr Ms idle_for_full_step{64};
+  const auto lead = static_cast<std::uint64_t>(std::clamp(held.ms() - rules.wall, Ms{0}, Ms{31}).count());
+  const Ms idle = std::clamp(rules.wall - rules.first_ttl_at, Ms{0}, idle_for_full_step);
+  const std::uint64_t earned = held.ms() - rules.wall < rules.max_drift / 2
+                                   ? ticks_per_ms * idle.count() / idle_for_full_step.count()
+                                   : 0;
+  return std::max(ticks_per_ms / ((lead + 1) * (lead + 1)), earned);
 }
 
 /// Returns the lowest version time of the amendment. It is odd, unless it is that of the held record.
 Hlc time_after(const Meta& held, const Attributes& attributes, bool changes_value, bool gets_first_ttl,
                const AmendmentRules& rules) {
-  if (gets_first_ttl) return {(held.as_of.raw + first_ttl_step(held.as_of, rules.wall)) | 1};
+  if (gets_first_ttl) return {(held.as_of.raw + first_ttl_step(held.as_of, rules)) | 1};
   if (changes_value) return {(held.as_of.raw + change_step) | 1};
   // A node's own record is replaced by the stamp alone, so that repeated touches never overtake a change. But
   // records of one version must have equal attributes, and a logical expiry would differ.
@@ -62,6 +68,7 @@ Amendment plan_amendment(const Meta& held, const Attributes& attributes, const A
                          const AmendmentRules& rules) {
   EntryOptions kept = options_of(attributes, Ms{held.ttl_ms});
   if (wish.changes_value) kept.is_hash = wish.is_hash;
+  for (const Tag tag : wish.added_tags) kept.tags.add(tag);
   const bool had_ttl = Ms{held.ttl_ms} < rules.max_ttl;
   const bool has_ttl = wish.ttl ? *wish.ttl < rules.max_ttl : had_ttl;
   // The entry ends by this long after its version. Otherwise a chain of touches could outlive the tombstone
@@ -85,7 +92,9 @@ Amendment plan_amendment(const Meta& held, const Attributes& attributes, const A
   if (is_short_lived) return ending_at(std::min(expires, held.expires()), as_of, held, kept, rules.now);
   as_of = renewed_time(as_of, expires - limit, wish, rules);
   const WallMs latest = as_of.ms() + limit;
-  return ending_at(has_ttl ? std::min(expires, latest) : latest, as_of, held, kept, rules.now);
+  Amendment planned = ending_at(has_ttl ? std::min(expires, latest) : latest, as_of, held, kept, rules.now);
+  planned.gets_first_ttl = has_ttl && !had_ttl;
+  return planned;
 }
 
 }  // namespace geolru::crdt

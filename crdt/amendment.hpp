@@ -27,6 +27,7 @@ struct AmendmentWish {
   Renewal renewal = Renewal::none;
   bool is_ordinary = false;  ///< The write competes as of its own stamp.
   bool is_hash = false;      ///< Of the new value, if it changes.
+  Tags added_tags = {};
 };
 
 /// The state of the amending node.
@@ -34,13 +35,15 @@ struct AmendmentRules {
   Ms max_ttl{}, max_drift{};
   Origin self{};
   WallMs wall{};
-  WallMs now{};  ///< By the hybrid clock, so not before `wall`.
+  WallMs now{};           ///< By the hybrid clock, so not before `wall`.
+  WallMs first_ttl_at{};  ///< When this node last gave an entry its first TTL.
 };
 
 struct Amendment {
   std::optional<Hlc> as_of;  ///< Nullopt for an ordinary write.
   EntryPlan plan;            ///< Its times count from `as_of`, or else from now.
   WallMs expires{};          ///< Includes the stale period.
+  bool gets_first_ttl = false;
 };
 
 /// Plans the record that follows `held`, which must be fresh. The record keeps the tags, the refresh time and

@@ -19,6 +19,7 @@ crdt_sources = files(
   'memory/thread_number.cpp',
   'register.cpp',
   'shard/copies.cpp',
+  'shard/read_copies.cpp',
   'shard/erased_tags.cpp',
   'shard/evictor.cpp',
   'shard/shard.cpp',

@@ -210,7 +210,8 @@ class Siege {
                           .ttl = Ms{number()} + Ms{1},
                           .keeps_expiry = input_.flag(),
                           .renewal = static_cast<crdt::Renewal>(input_.next() % 3)},
-            .confirms = input_.flag()};
+            .confirms = input_.flag(),
+            .deadline = SteadyMs{Ms{number()}}};
   }
 
   Message message() {
@@ -271,7 +272,8 @@ class Siege {
       case 16:
         return CatchUpNotice{.is_complete = input_.flag()};
       case 17:
-        return Candidacy{static_cast<Rank>(input_.next() % 4), number() & 3, number() & 3, hlc()};
+        return Candidacy{static_cast<Rank>(input_.next() % 4), number() & 3, number() & 3, hlc(),
+                         input_.flag()};
       case 18:
         return decide_request();
       case 19:
@@ -283,6 +285,7 @@ class Siege {
       default:
         if (const std::uint32_t choice = input_.next(); choice >= 192) {
           if (choice >= 240) return Acknowledgements{choice % 2 == 0 ? hlc() : Hlc{}, stamps()};
+          if (choice >= 224) return ReadReport{{wanted().hash, wanted().hash}};
           if (choice % 2 == 0) return ListKeys{.id = number(), .position = number(), .count = choice - 191};
           return KeyList{.id = number(), .next = number()};
         }

@@ -5,6 +5,7 @@
 #include "gossip/decide/deciding.hpp"
 #include "gossip/engine.hpp"
 #include "gossip/fetch/key_lister.hpp"
+#include "gossip/fetch/read_reports.hpp"
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {
@@ -24,6 +25,7 @@ struct Engine::State : Context {
   Incarnation incarnation;
   Deciding deciding;
   KeyLister key_lister{*this};
+  ReadReports read_reports{*this, cluster.ownership, fetcher};
 
  private:
   struct Dispatch;

@@ -71,6 +71,7 @@ Health Engine::health(Now now) const {
   health.joining = is_joining(now);
   health.warm = state_->sessions.is_warm(now);
   state_->replication.restoration.add_to(health, now);
+  state_->deciding.add_to(health, now);
   return health;
 }
 
@@ -84,7 +85,8 @@ bool Engine::has_applied(Now now, const Stamp& write) const {
   const State& s = *state_;
   // A write that has expired on every node counts as applied, because its watermark may have been dropped.
   const bool has_expired = write.hlc.ms() + s.store.options().retention() < s.store.clock().now(now.wall);
-  return has_expired || write.origin == s.store.self() || write.hlc <= s.cluster.watermarks.of(write.origin);
+  if (has_expired || write.origin == s.store.self()) return true;
+  return write.hlc <= s.cluster.watermarks.of(write.origin) && !s.store.hides_replicas();
 }
 
 Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {

@@ -72,13 +72,16 @@ void Cache::Impl::load_async(AsyncCalls::Load&& load, bool* hit, Done done) {
   const bool must_load = load.rejected != nullptr || load.refresh == RefreshMode::now;
   std::optional<Value> value = must_load ? std::nullopt : find(load.key, &due);
   if (hit != nullptr) *hit = value.has_value();
+  if (policy.may_verify(load.options) && !must_load) note_if_verified(load.key, load.options, due);
   if (!value || (due && load.refresh == RefreshMode::in_call)) {
     check_key(load.key);
     return async.load(std::move(load), LoadReportCallback{std::move(done)}, std::move(due));
   }
   const auto outcome = due ? LoadReport::Outcome::refresh_due : LoadReport::Outcome::hit;
+  const bool is_verification = due && due->verification();
   if (due) async.refresh(*std::move(due), std::move(load.source), std::move(load.options));
-  deliver(done, LoadReport{.outcome = outcome, .value = std::move(value)});
+  deliver(done,
+          LoadReport{.outcome = outcome, .value = std::move(value), .is_verification = is_verification});
 }
 
 }  // namespace geolru

@@ -34,6 +34,7 @@ Loader::LoadOne to_load_one(decltype(Options::loader) loader) {
 
 Cache::Impl::Impl(Setup&& setup, Options&& options)
     : replicated{setup.store.replicated},
+      verifies_gets{options.loader && options.verify_share != 0},
       region{std::move(options.region)},
       default_loader{to_load_one(std::move(options.loader))},
       name{setup.loop.engine.name},
@@ -48,9 +49,9 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
             {.fetch_timeout = replicated ? options.fetch_timeout : crdt::Ms::zero(),
              .load_wait = options.load_wait,
              .reach = options.reach}},
-      loader{
-          {store, clock, throttle, policy, peers, [this](const crdt::Written& written) { wrote(written); }},
-          loop},
+      loader{{store, clock, throttle, policy, peers, [this](const crdt::Written& written) { wrote(written); },
+              [this](std::string_view key) { return to_string(why(key)); }},
+             loop},
       atomic_calls{{store, clock, loop, throttle, policy, peers, region,
                     [this](const crdt::Written& written) { wrote(written); }},
                    options},
@@ -110,6 +111,7 @@ void Cache::Impl::close() {
     const crdt::Lock lock{close_mutex};
     if (!closed.load(std::memory_order_relaxed)) {
       loop.close(flush_for);
+      store.set_applied_before({});  // No further write can arrive.
       closed.store(true, std::memory_order_release);
       peers.close();
       atomic_calls.close();

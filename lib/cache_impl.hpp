@@ -67,6 +67,12 @@ struct GEOLRU_HIDDEN Cache::Impl {
                                                             const OnAttributes& on_attributes = nullptr);
   /// Called when `get` hits an entry with attributes. Starts a refresh with `Options::loader` if one is due.
   void refresh_if_due(const crdt::Block& hit);
+  /// Starts a verification with `Options::loader` if one is due.
+  void verify_if_due(std::string_view key);
+  /// Called after `find`, if the call may verify. Sets `due` if that is unset and a verification is due.
+  void note_if_verified(std::string_view key, const SetOptions& options,
+                        std::optional<Refreshes::Attempt>& due);
+  [[nodiscard]] Why why(std::string_view key);
   /// Returns the result of `get` for a key that this node does not hold.
   [[nodiscard]] std::optional<Value> get_missed(std::string_view key);
   /// Returns nullopt for a null block, and for one which records that the source has no value.
@@ -158,6 +164,7 @@ struct GEOLRU_HIDDEN Cache::Impl {
   void log_snapshot_lines();
 
   const bool replicated;
+  const bool verifies_gets;
   const std::string region;
   const Loader::LoadOne default_loader;
   const std::string name;

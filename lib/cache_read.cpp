@@ -92,10 +92,23 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
   if (auto attempt = loader.try_refresh(hit)) async.refresh(*std::move(attempt), default_loader);
 }
 
+[[gnu::noinline]] void Cache::Impl::verify_if_due(std::string_view key) {
+  if (auto attempt = loader.try_verify(key, policy.verify_share()))
+    async.refresh(*std::move(attempt), default_loader);
+}
+
+[[gnu::noinline]] void Cache::Impl::note_if_verified(std::string_view key, const SetOptions& options,
+                                                     std::optional<Refreshes::Attempt>& due) {
+  if (due) return;
+  if (auto attempt = loader.try_verify(key, policy.verify_share_of(options)))
+    due.emplace(*std::move(attempt));
+}
+
 [[gnu::noinline]] std::optional<Value> Cache::Impl::get_missed(std::string_view key) {
   std::optional<Value> value;
   if (default_loader) {
     check_key(key);
+    verify_if_due(key);
     loader.load({key, &value}, default_loader, {});
   } else {
     peers.fetch_in_background(key);
@@ -112,6 +125,8 @@ template <typename OnHit, typename OnMiss>
     if (const crdt::Block* block = cache.find_block(reading, key)) [[likely]] {
       if (block->has_attributes()) [[unlikely]]
         impl_->refresh_if_due(*block);
+      if (cache.verifies_gets) [[unlikely]]
+        impl_->verify_if_due(block->key());
       return on_hit(*block);
     }
   }
@@ -183,6 +198,7 @@ std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::strin
   std::vector<std::optional<Value>> values =
       cache.find_many(keys, hits, [&](const Miss&, const crdt::Block& hit) { cache.refresh_if_due(hit); });
   for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (values[i] && cache.verifies_gets) cache.verify_if_due(keys[i]);
     if (!values[i]) values[i] = cache.get_missed(keys[i]);
   }
   return values;
@@ -195,6 +211,8 @@ std::optional<Value> Cache::load(std::string_view key, LoaderRef loader, const S
   std::optional<Refreshes::Attempt> due;
   std::optional<Value> value = rejected ? std::nullopt : cache.find(key, &due);
   if (hit != nullptr) *hit = value.has_value();
+  if (cache.policy.may_verify(options) && rejected == nullptr) [[unlikely]]
+    cache.note_if_verified(key, options, due);
   if (due) {
     cache.loader.refresh({{key, &value}, *std::move(due)}, loader, options);
     return value;
@@ -211,12 +229,17 @@ std::vector<std::optional<Value>> Cache::load_many(std::span<const std::string_v
   Impl& cache = impl();
   for (const std::string_view key : keys) check_key(key);
   cache.policy.check(options);
+  const double verify_share = cache.policy.verify_share_of(options);
   std::vector<DueHit> due;
   const auto note_if_due = [&](const Miss& place, const crdt::Block& hit) {
     if (auto attempt = cache.loader.try_refresh(hit)) due.push_back({place, *std::move(attempt)});
   };
   auto values = rejected.empty() ? cache.find_many(keys, hits, note_if_due)
                                  : std::vector<std::optional<Value>>(keys.size());
+  for (std::size_t i = 0; i < keys.size() && verify_share != 0 && rejected.empty(); ++i) {
+    if (auto attempt = cache.loader.try_verify(keys[i], verify_share))
+      due.push_back({{keys[i], &values[i]}, *std::move(attempt)});
+  }
   cache.loader.load_many(misses_among(keys, values, {.reach = options.reach}, rejected), std::move(due),
                          loader, options);
   return values;

@@ -32,6 +32,7 @@ lib_sources = files(
   'load/loader.cpp',
   'load/peers.cpp',
   'load/refreshes.cpp',
+  'load/verifications.cpp',
   'observe/cache_observe.cpp',
   'observe/log.cpp',
   'observe/metric_table.cpp',

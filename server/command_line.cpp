@@ -78,7 +78,7 @@ class ConfigFile {
     const bool is_secret = name == "password" || name == "secrets";
     if (const auto* number = node.as_integer(); number != nullptr && (!is_secret || is_plain(*number))) {
       text << (number->flags() == toml::value_flags::format_as_octal ? std::oct : std::dec) << number->get();
-    } else if (node.is_floating_point() && name == "ttl_jitter") {
+    } else if (node.is_floating_point() && (name == "ttl_jitter" || name == "verify_share")) {
       text << node.as_floating_point()->get();
     } else {
       throw std::invalid_argument{name + ": write the value in quotes"};

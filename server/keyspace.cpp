@@ -9,8 +9,9 @@ namespace geolru::server {
 
 namespace {
 
-/// A call whose answer is late may take effect twice, so a busy host must not make it late.
-constexpr Ms decider_timeout_min{2'000};
+/// A call whose answer is late may take effect twice, so a busy host must not make it late. And the successor of
+/// a silent decider takes over after 3 s, which the server must await before it decides alone.
+constexpr Ms decider_timeout_min{4'000};
 
 EntryChange::Kind kind_of(Draft::Change change) {
   using Kind = EntryChange::Kind;

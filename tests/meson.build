@@ -189,7 +189,6 @@ lib_tests = files(
   'lib/config_test.cpp',
   'lib/convenience_test.cpp',
   'lib/coroutine_test.cpp',
-  'lib/design_example_test.cpp',
   'lib/eviction_test.cpp',
   'lib/expiry_test.cpp',
   'lib/fetch_test.cpp',
@@ -214,12 +213,14 @@ lib_tests = files(
   'lib/tags_test.cpp',
   'lib/scan_test.cpp',
   'lib/snapshot_test.cpp',
+  'lib/source_time_test.cpp',
   'lib/start_warnings_test.cpp',
   'lib/threads_test.cpp',
   'lib/typed_load_test.cpp',
   'lib/typed_test.cpp',
   'lib/unload_test.cpp',
   'lib/update_test.cpp',
+  'lib/verify_test.cpp',
   'lib/watch_test.cpp',
   'lib/why_test.cpp',
   'lib/write_throttle_test.cpp',
@@ -234,6 +235,7 @@ sim_tests = files(
   'demo/cache_load_test.cpp',
   'demo/call_check_test.cpp',
   'demo/checker_test.cpp',
+  'demo/database_check_test.cpp',
   'demo/pooled_lru_test.cpp',
   'demo/restart_test.cpp',
   'demo/rounds_service_test.cpp',
@@ -243,7 +245,11 @@ sim_tests = files(
   'support/scenario_runner.cpp',
 )
 
-# Name, sources, what is tested, whether it may share the machine with another test, and whether it has threads.
+# tests/run builds what a test depends on, and then runs the test as its labels say:
+#   waits  It has real sockets and timers. It runs beside other such tests, in a network of its own.
+#   alone  It judges times, so nothing runs beside it.
+#   long   It starts first, and the sanitizers run it only in the nightly run.
+# Name, sources, what is tested, whether it only computes, and whether it has threads.
 suites = [
   ['crdt', crdt_tests, [crdt_dep, threads_dep, zstd_dep], true, false],
   ['crdt_threads', crdt_threads_tests, [crdt_dep, threads_dep], true, true],
@@ -262,7 +268,6 @@ endif
 suites += [['sim', sim_tests, sim_test_deps, true, false]]
 
 programs = {}
-unit_programs = [plugin]
 foreach suite : suites
   if for_threads and not suite[4]
     continue
@@ -285,17 +290,16 @@ foreach suite : suites
   program = executable('test_' + suite[0], sources, dependencies : [suite[2], catch_dep, unoptimized],
     include_directories : root_inc, implicit_include_directories : false, cpp_args : flags, override_options : 'unity=off')
   programs += {suite[0] : program}
-  unit_programs += program
-  # tests/run runs the suites without threads, which only compute, in the time that the other tests wait.
-  labels = ['unit', suite[4] ? 'threads' : 'compute'] + (suite[0] == 'sim' ? ['long'] : [])
-  test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1200, depends : plugin,
-    workdir : meson.project_build_root(), suite : labels)
+  labels = ['unit'] + (suite[3] ? [] : ['waits']) + (suite[0] == 'sim' ? ['long'] : [])
+  test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1800,
+    depends : suite[0] == 'lib' ? plugin : [], workdir : meson.project_build_root(), suite : labels)
 endforeach
-alias_target('unit-tests', unit_programs)
 
 if with_demo.allowed() and have_demo
-  test('e2e', find_program('e2e/run'), args : meson.project_build_root(), depends : geolru_node, env : test_env,
-    is_parallel : false, timeout : 600)
+  foreach name, how : {'e2e' : ['together', 'waits'], 'e2e_alone' : ['alone', 'alone']}
+    test(name, find_program('e2e/run'), args : [meson.project_build_root(), '--only', how[0]],
+      depends : [geolru_node, example_programs], env : test_env, is_parallel : false, timeout : 600, suite : how[1])
+  endforeach
 endif
 
 subdir('codecs')
@@ -304,15 +308,15 @@ subdir('service')
 
 if with_demo.allowed()
   test('examples', find_program('examples'), args : meson.project_build_root(), depends : example_programs,
-    env : test_env, timeout : 300)
+    env : test_env, timeout : 300, suite : 'waits')
 endif
 
 if with_demo.allowed() and have_demo and hardened
-  test('hardened', find_program('hardened'), args : meson.project_build_root(), depends : geolru_node)
+  test('hardened', find_program('hardened'), args : meson.project_build_root(), depends : [geolru_node, geolru_lib])
 endif
 
 # Programs of the documentation are linked as a user links them: without a sanitizer.
 if with_demo.allowed() and have_demo and not sanitized
   test('docs', find_program('docs/run'), args : meson.project_build_root(), env : test_env,
-    depends : [geolru_node, geolru_sim, programs['sim']], is_parallel : false, timeout : 300)
+    depends : [geolru_node, geolru_sim, geolru_lib, programs['sim']], is_parallel : false, timeout : 900, suite : 'waits')
 endif

@@ -75,12 +75,6 @@ class Block {
   }
   /// The same once more, where compaction wants it. Null: it should rather be dropped.
   [[nodiscard]] Block* make_moved(Arena& arena) const noexcept;
-  [[nodiscard]] Hlc stamp() const {
-    if (!is_load()) return as_of();
-    Hlc stamp;
-    std::memcpy(&stamp, bytes() + key_size_ + value_size(), sizeof stamp);
-    return stamp;
-  }
 
   // -- By any thread ---------------------------------------------------------------------------------
 
@@ -93,6 +87,12 @@ class Block {
   /// Returns the key followed by the value, which is the form in which they are sent in chunks.
   [[nodiscard]] std::string_view content() const { return {bytes(), key_size_ + value_size()}; }
   [[nodiscard]] Hlc as_of() const { return Hlc{as_of_}; }
+  [[nodiscard]] Hlc stamp() const {
+    if (!is_load()) return as_of();
+    Hlc stamp;
+    std::memcpy(&stamp, bytes() + key_size_ + value_size(), sizeof stamp);
+    return stamp;
+  }
   [[nodiscard]] std::uint32_t ttl_ms() const { return ttl_ms_; }
   [[nodiscard]] WallMs expires() const { return as_of().ms() + Ms{ttl_ms_}; }
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "crdt/eviction/owners.hpp"
+#include "crdt/shard/read_copies.hpp"
 #include "crdt/shard/shard_options.hpp"
 
 namespace geolru::crdt {
@@ -35,10 +36,20 @@ class CopyBudget {
   [[nodiscard]] std::size_t limit() const { return limit_; }
   [[nodiscard]] std::size_t shards() const { return shards_; }
 
+  /// Notes that a shard has a pass of ReadCopies due.
+  void set_reads_due() {
+    if (!are_reads_due_.load(std::memory_order_relaxed))
+      are_reads_due_.store(true, std::memory_order_relaxed);
+  }
+  [[nodiscard]] bool take_reads_due() {
+    return are_reads_due_.load(std::memory_order_relaxed) && are_reads_due_.exchange(false);
+  }
+
  private:
   static constexpr std::size_t index_bytes_per_entry = 14;
 
   const std::size_t limit_, weight_min_, shards_;
+  std::atomic<bool> are_reads_due_{false};
   alignas(64) std::atomic<std::size_t> total_{0};
 };
 
@@ -71,8 +82,15 @@ class Copies {
   bool correct(Block& block);
   /// Called when the owners change, and for each step of a hand-over.
   void put_off_review() { review_ = Review::put_off; }
+  /// Returns false while entries that this node has given up may still be marked as owned.
+  [[nodiscard]] bool is_reviewed() const { return review_ == Review::done; }
   /// Called by each sweep. Corrects about `looks` entries, if a review is due.
   void review(WallMs now, std::size_t looks);
+  /// Called for each entry that is added to the index or evicted.
+  void note_turnover() {
+    if (shares_keys() && read_.note_turnover(index_.size())) budget_.set_reads_due();
+  }
+  [[nodiscard]] ReadCopies& read() { return read_; }
   /// Called when the index was emptied.
   void reset() { budget_.subtract(std::exchange(weight_, 0)); }
 
@@ -101,6 +119,7 @@ class Copies {
   const Index& index_;
   Review review_ = Review::done;
   WallMs review_at_{};
+  ReadCopies read_;
   Place reviewed_{};  // The review has corrected the entries before this place.
 };
 

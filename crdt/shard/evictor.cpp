@@ -92,12 +92,23 @@ bool Evictor::has_entries_to_spare(Place near) const {
   return shares_keys() && unread >= spare_min;
 }
 
-void Evictor::backdate(const Block& block, unsigned part, unsigned whole) const {
-  // The last uses of a shard's entries span at least one step of ticks per entry. Half a step more makes up
-  // for the ticks that the arriving values themselves count, so that a later part stays older than an earlier
-  // one.
-  const auto age = static_cast<std::uint32_t>(3 * index_.size() * part / whole / 2 * tick_step_);
-  block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = true});
+/// The last uses of a shard's entries span at least one step of ticks per entry, and reads add to that. Values
+/// that only pass through count ticks too, so the span of a full shard is often much longer.
+std::size_t Evictor::span_of_uses() const {
+  return std::max<std::size_t>(3 * index_.size() / 2 * tick_step_, victim_age_);
+}
+
+void Evictor::place(const Block& block, unsigned part, unsigned whole) const {
+  const auto age = static_cast<std::uint32_t>(span_of_uses() / tick_step_ * part / whole * tick_step_);
+  const std::uint32_t used = block.use().tick;
+  std::uint32_t placed = tick() - age;
+  if (!is_lru_) {
+    // The other policies go by the marks of reads, and keep flags in the tick.
+    placed = 2 * part < whole ? tick_after_read(block) : used - age;
+  } else if (used % 2 == 1 && ticks::age_of(used, tick()) < age) {
+    placed = used;
+  }
+  block.note_use({.tick = placed & EvictionPolicy::tick_mask, .read = true});
 }
 
 }  // namespace geolru::crdt

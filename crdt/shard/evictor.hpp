@@ -54,8 +54,17 @@ class Evictor {
   }
   void note_demand(Absence before, bool is_needed_here);
   void note_time(WallMs now);
-  /// Marks an entry as read, and moves its last use back by about `part` / `whole` of the order of use.
-  void backdate(const Block& block, unsigned part, unsigned whole) const;
+  /// Marks an entry as read, without changing its place in the order of use.
+  static void protect(const Block& block) { block.note_use({.tick = block.use().tick, .read = true}); }
+  /// Marks an entry as read, and puts it about `part` / `whole` of the way from the newest to the oldest entry.
+  /// A more recent read on this node still counts.
+  void place(const Block& block, unsigned part, unsigned whole) const;
+  /// Estimates for how many ticks an entry stays after its last use, once the shard is full.
+  [[nodiscard]] std::size_t span_of_uses() const;
+  /// Takes back the tick of a value that was handed over. It is no new use, and must not age the other entries.
+  void uncount_tick() {
+    if (is_lru_) ticks_.store((tick() - tick_step_) & ticks::mask, std::memory_order_relaxed);
+  }
   /// Returns the tick that a read would record now.
   [[nodiscard]] std::uint32_t tick() const { return ticks_.load(std::memory_order_relaxed); }
   /// Advances the tick, and returns the tick for a write. Reads use the odd ticks, and writes the even ones.
@@ -102,8 +111,11 @@ class Evictor {
   /// instead.
   template <typename Reap, typename Evict>
   bool evict_copy(const Block* spare, WallMs now, Reap reap, Evict evict);
-  /// Counts an eviction that compaction forced.
-  void note_eviction() { ++evictions_; }
+  /// Counts an eviction. The shard calls this for those that compaction forces.
+  void note_eviction() {
+    ++evictions_;
+    copies_.note_turnover();
+  }
   /// Called when the index has a new table.
   void restart() {
     policy_->forget();
@@ -166,6 +178,7 @@ class Evictor {
   // Number of evictions until the hand looks for unread entries again.
   std::uint32_t unread_sampled_for_ = 0;
   std::uint32_t copies_sampled_for_ = 0;  // The same for copies.
+  std::uint32_t victim_age_ = 0;  // The age in ticks of the last entry that was evicted although it was read.
   std::uint64_t evictions_ = 0;
   TickHistory tick_history_;
   Pool copy_victims_{Pool::Holds::copies};
@@ -216,9 +229,10 @@ bool Evictor::evict_one(const Block* spare, MayGo which, WallMs now, Reap reap, 
     }
     const Sampling sampling = is_exact || groups >= round ? Sampling::ended : Sampling::continues;
     if (const Index::Cell cell = choose(which, spare, sampling, now)) {
+      if (const Use use = cell.block()->use(); use.read) victim_age_ = ticks::age_of(use.tick, tick());
       evict(cell);
       unread_sampled_for_ -= unread_sampled_for_ != 0 ? 1 : 0;
-      ++evictions_;
+      note_eviction();
       return true;
     }
     if (groups >= groups_max) return false;
@@ -242,7 +256,7 @@ template <typename Reap, typename Evict>
   // A reader may have used the last candidate just now.
   if (const Index::Cell cell = copy_victims_.take(spare); cell && copies_.correct(*cell.block())) {
     evict(cell);
-    ++evictions_;
+    note_eviction();
   }
   return true;
 }

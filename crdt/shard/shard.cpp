@@ -1,6 +1,7 @@
 // crdt/shard/shard.cpp – looks up and changes the slots of a shard, and reports the changes.
 #include "crdt/shard/shard.hpp"
 
+#include <mutex>
 #include <utility>
 
 #include "crdt/check.hpp"
@@ -13,6 +14,8 @@ namespace {
 constexpr std::size_t entries_explained_max = 1'024;
 /// A table of fewer stubs is in the processor's cache, so `find_entry` gains nothing by skipping it.
 constexpr std::size_t stubs_skipped_min = 128;
+/// As `cleared_at()`, this sends every reader to `unless_hidden`.
+constexpr Hlc end_of_time{~std::uint64_t{0}};
 
 }  // namespace
 
@@ -55,6 +58,19 @@ Known Shard::find(const LookupKey& key) const {
   if (!has_fresh_value(block, now) || !survives_tag_erases(block)) return nullptr;
   evictor_.note_read(block);
   return &block;
+}
+
+/// Finishes a look-up that has found a version at or below `cleared_at()`. Hits of a node that hides nothing
+/// never come here, so they pay nothing for the check.
+[[gnu::noinline, gnu::cold]] const Block* Shard::unless_hidden(const Block& block, WallMs now) {
+  // If the time has just fallen below the block's, the hiding has ended.
+  if (const Hlc at = cleared_at(); at != end_of_time && block.as_of() <= at) return nullptr;
+  const std::lock_guard lock{mutex};
+  // The entry may have been replaced by now, and a retired block has no flags.
+  const Index::Cell cell = cell_of({options_.hash_of(block), options_.place_of(block), block.key()});
+  const Block* const held = cell && cell.block()->has_key(block.key()) ? cell.block() : nullptr;
+  if (held == nullptr || hides(*held) || held->expires() <= now) return nullptr;
+  return held->as_of() > std::max(cleared_.as_of, withheld_up_to_) ? held : nullptr;
 }
 
 const Block* Shard::look_up_held(const Index::Probe& probe, Hlc cleared_at, Place place, std::string_view key,
@@ -259,6 +275,7 @@ Block* Shard::put_block(const Stub& write, const Known& known, BlockRef block, U
     if (known.may_have_stub && ledger_.supersede(write.place)) erase_superseded_now();
     unsent().discard(write.place);
     index_.insert(write.place, put);
+    evictor_.copies().note_turnover();
   }
   return put;
 }
@@ -336,13 +353,23 @@ bool Shard::clear(Version version) {
   if (version < cleared_) return false;
   cleared_ = version;
   hand_.note_due(WallMs::min());
-  cleared_at_.store(std::max(version.as_of, withheld_up_to_).raw, std::memory_order_release);
+  publish_cleared_at();
   return true;
 }
 
 void Shard::withhold_up_to(Hlc as_of) {
   withheld_up_to_ = as_of;
-  cleared_at_.store(std::max(cleared_.as_of, as_of).raw, std::memory_order_release);
+  publish_cleared_at();
+}
+
+void Shard::hide_replicas(bool hides) {
+  hides_replicas_ = hides;
+  publish_cleared_at();
+}
+
+void Shard::publish_cleared_at() {
+  const Hlc at = hides_replicas_ ? end_of_time : std::max(cleared_.as_of, withheld_up_to_);
+  cleared_at_.store(at.raw, std::memory_order_release);
 }
 
 /// Reports a write that has just become the key's slot. `stored` is its entry and `replaced` the previous
@@ -352,6 +379,11 @@ void Shard::withhold_up_to(Hlc as_of) {
   const Meta meta = meta_of(write);
   if (key.hash == clear_hash || is_tag_erase(meta) || meta.version() <= cleared_ || withholds(meta.as_of))
     return;
+  if (stored != nullptr && hides(*stored)) {
+    // The value is reported when it comes into view. Until then, reads see at most that the old one is gone.
+    if (replaced == nullptr || hides(*replaced)) return;
+    return listener->on_change({.hash = key.hash, .key = replaced->key()});
+  }
   Change change{.is_local = is_own_write(write.provenance), .hash = key.hash};
   if (const Block* const named = stored != nullptr ? stored : replaced) {
     change.key = named->key();
@@ -373,7 +405,7 @@ void Shard::withhold_up_to(Hlc as_of) {
 /// Reports an entry that has just turned stale, or left the index without a write. `why` is the absence of
 /// its stub.
 [[gnu::noinline]] void Shard::report_removal(const Block& block, Absence why) const {
-  if (block.is_absent() || withholds(block.as_of())) return;
+  if (block.is_absent() || withholds(block.as_of()) || hides(block)) return;
   const Change::Kind kind = is_tag_erased(block, block.as_of()) ? Change::Kind::erased
                             : why == Absence::never_came        ? Change::Kind::expired
                                                                 : Change::Kind::evicted;

@@ -65,8 +65,8 @@ class Shard {
   // -- Without the lock, under a guard of the epoch domain ------------------------------------------------
 
   [[nodiscard]] Index::Probe probe_for(Place place) const { return index_.probe_for(place); }
-  /// Returns the time of the last clear, or the later time up to which values are withheld. Readers must miss
-  /// entries whose version is at or below that time, and must call this before `probe_for`.
+  /// Returns the time of the last clear, or the later time up to which values are withheld or hidden. Readers
+  /// must call this before `probe_for`.
   [[nodiscard]] Hlc cleared_at() const { return Hlc{cleared_at_.load(std::memory_order_acquire)}; }
   /// Returns the entry of `key` and records the read. Returns null if no entry may be served at `now`.
   [[nodiscard, gnu::always_inline]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at,
@@ -121,6 +121,12 @@ class Shard {
   [[nodiscard]] const Block* served(const Known& known, const LookupKey& key, WallMs now) const {
     const bool is_served = known.cell && is_hit(*known.block(), now) && known.block()->key() == key.key;
     return is_served ? known.block() : nullptr;
+  }
+  /// See `EngineStore::hide_replicas`.
+  void hide_replicas(bool hides);
+  /// Returns whether callers must miss the entry, even if it is served to peers.
+  [[nodiscard]] bool hides(const Block& entry) const {
+    return hides_replicas_ && !is_own_write(entry.provenance());
   }
   /// Returns whether `known` is a stub whose value could be stored and served if it arrived now.
   [[nodiscard]] bool may_revive(const Known& known, WallMs now) const;
@@ -278,11 +284,13 @@ class Shard {
   /// Returns the entry of `key`, unless it is expired, cleared or withheld. A write with exactly the time of
   /// a clear counts as cleared here. The tie is broken by origin, and origins can be read only under the
   /// lock.
-  [[nodiscard, gnu::always_inline]] static const Block* look_up_valid(const Index::Probe& probe,
-                                                                      Hlc cleared_at, Place place,
-                                                                      std::string_view key, WallMs now) {
+  [[nodiscard, gnu::always_inline]] const Block* look_up_valid(const Index::Probe& probe, Hlc cleared_at,
+                                                               Place place, std::string_view key,
+                                                               WallMs now) {
     const Block* block = Index::look_up(probe, place, key);
-    if (block == nullptr || block->expires() <= now || block->as_of() <= cleared_at) return nullptr;
+    if (block == nullptr || block->expires() <= now) return nullptr;
+    if (block->as_of() <= cleared_at) [[unlikely]]
+      return unless_hidden(*block, now);
     return block;
   }
   [[nodiscard]] static bool has_fresh_value(const Block& block, WallMs now) {
@@ -297,6 +305,8 @@ class Shard {
   Block* put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who);
   void make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch);
   bool make_trace(const Index::Cell& cell, Absence absence, WallMs now);
+  [[nodiscard]] const Block* unless_hidden(const Block& block, WallMs now);
+  void publish_cleared_at();
   void note_return(Place place);
   void erase_superseded() {
     if (!ledger_.superseded().empty()) erase_superseded_now();
@@ -336,6 +346,7 @@ class Shard {
   std::atomic<std::size_t> groups_to_move_{0};
   Version cleared_;  // The latest clear: older versions are dead.
   Hlc withheld_up_to_;
+  bool hides_replicas_ = false;
 };
 
 }  // namespace geolru::crdt

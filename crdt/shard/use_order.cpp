@@ -50,6 +50,12 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   for (unsigned band = 0; band < UseOrder::bands; ++band)
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
   visit.age_max.back() = EvictionPolicy::tick_mask;
+  // A key in use was last used within a tenth of the span of uses. That span is an estimate, so the newest
+  // quarter of the entries always counts.
+  const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 8;
+  visit.bands_in_use = UseOrder::bands / 4;
+  while (visit.bands_in_use < UseOrder::bands && visit.age_max[visit.bands_in_use - 1] < in_use_age_max)
+    ++visit.bands_in_use;
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 // each band. It takes linear time and constant memory. The order within a band is arbitrary.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -21,10 +22,11 @@ struct UseOrder {
 
   /// The walk's state in one shard. Times are ticks of that shard.
   struct Visit {
-    std::uint32_t began = 0;                      ///< When the first pass began.
-    std::uint32_t previous_pass = 0, pass = 0;    ///< When the previous and the current pass began.
-    std::array<std::uint32_t, bands> age_max{};   ///< The greatest age at `began` of an entry of each band.
-    Place next{};                                 ///< The current pass has visited all places before this.
+    std::uint32_t began = 0;                     ///< When the first pass began.
+    std::uint32_t previous_pass = 0, pass = 0;   ///< When the previous and the current pass began.
+    std::array<std::uint32_t, bands> age_max{};  ///< The greatest age at `began` of an entry of each band.
+    unsigned bands_in_use = 0;  ///< Only this many of the first bands can hold keys that are in use.
+    Place next{};               ///< The current pass has visited all places before this.
     unsigned passes_begun = 0, passes_ended = 0;  ///< These differ while a pass is under way.
   };
 
@@ -32,6 +34,11 @@ struct UseOrder {
   std::vector<Visit> visits = {};  ///< Indexed by shard.
   std::size_t turn = 0;            ///< The shard that is visited next. The shards take turns.
   std::size_t shards_done = 0;     ///< Number of shards in which the pass for `band` has ended.
+
+  /// Returns false if the values of `band` were last used too long ago to be in use; see docs/guarantees.md.
+  [[nodiscard]] bool may_be_in_use() const {
+    return std::ranges::any_of(visits, [&](const Visit& visit) { return band < visit.bands_in_use; });
+  }
 };
 
 }  // namespace geolru::crdt

@@ -55,7 +55,9 @@ Listing StoreCore::list(std::uint64_t position, std::size_t count, std::string_v
       const Block* const block = slot.block();
       if (block == nullptr && !listing.is_partial)
         listing.is_partial = shard->may_revive(shard->find(lookup_key(slot.meta.hash)), now);
-      if (block == nullptr || !shard->is_hit(*block, now) || !block->key().starts_with(prefix)) continue;
+      if (block == nullptr || !shard->is_hit(*block, now) || shard->hides(*block) ||
+          !block->key().starts_with(prefix))
+        continue;
       // A position is rounded down, so the call must not end before it has advanced.
       const std::uint64_t here = position_of({at.shard, slot.place});
       if ((listing.entries.size() >= count || key_bytes >= listing_key_bytes_max) && here != position) {

@@ -42,12 +42,22 @@ bool EngineStore::has_spare_room(KeyHash hash) {
   return shards_[shard_of(place)]->evictor().has_entries_to_spare(place);
 }
 
-void EngineStore::own(KeyHash hash, unsigned band) {
+void EngineStore::own(KeyHash hash, std::optional<unsigned> band) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (!locked.known.cell) return;
   Evictor& evictor = locked.shard.evictor();
-  evictor.backdate(*locked.known.block(), band, UseOrder::bands);
+  band ? evictor.place(*locked.known.block(), *band, UseOrder::bands)
+       : Evictor::protect(*locked.known.block());
   evictor.copies().correct(*locked.known.block());
+}
+
+void EngineStore::own_handed(KeyHash hash, unsigned band) {
+  {
+    Shard& shard = shard_for(hash);
+    const std::lock_guard lock{shard.mutex};
+    shard.evictor().uncount_tick();
+  }
+  own(hash, band);
 }
 
 bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots) {
@@ -56,7 +66,7 @@ bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots) {
     for (const Slot& slot : some) {
       if (!slot.cell || !shard.evictor().owns(slot.meta.hash)) continue;
       shard.evictor().copies().mark(*slot.cell.block(), false);
-      if (!slot.cell.block()->use().read) shard.evictor().backdate(*slot.cell.block(), 0, 1);
+      if (!slot.cell.block()->use().read) Evictor::protect(*slot.cell.block());
     }
   });
 }
@@ -68,6 +78,29 @@ void EngineStore::disown(KeyHash hash) {
   block->note_use({.tick = block->use().tick, .read = false});
   locked.shard.evictor().copies().correct(*block);
   locked.shard.evictor().copies().put_off_review();
+}
+
+bool EngineStore::collect_read_copies(std::size_t slots, std::vector<KeyHash>& out) {
+  if (!copy_budget_->take_reads_due()) return false;
+  std::size_t looks = 0;
+  for (std::size_t turn = 0; turn < shards_.size() && looks < slots;) {
+    Shard& shard = *shards_[reading_shard_ % shards_.size()];
+    const std::lock_guard lock{shard.mutex};
+    const std::size_t some = shard.evictor().copies().read().collect(
+        shard.index(), shard.options(), shard.evictor(), limits::slots_per_hold_max, out);
+    looks += some;
+    if (some != 0) continue;
+    ++turn;
+    ++reading_shard_;
+  }
+  if (looks >= slots) copy_budget_->set_reads_due();
+  return looks >= slots;
+}
+
+bool EngineStore::note_read_elsewhere(KeyHash hash) {
+  const LockedKey locked{*this, lookup_key(hash)};
+  if (locked.known.cell) locked.shard.evictor().note_given(*locked.known.block(), hash);
+  return static_cast<bool>(locked.known.cell);
 }
 
 }  // namespace geolru::crdt

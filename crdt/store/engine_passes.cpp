@@ -12,12 +12,12 @@ namespace {
 /// When withheld values are released, a store of up to this many entries reports each.
 constexpr std::size_t released_reported_max = 16'384;
 
-/// Reports the entries that reads hit, and that were withheld while the limit was `before`.
-void report_released(const Shard& shard, Hlc before, WallMs now) {
+/// Reports the entries that reads hit now, and for which `was_missed` is true.
+void report_released(const Shard& shard, WallMs now, auto was_missed) {
   for (std::size_t group = 0; group < shard.index().groups(); ++group) {
     shard.index().visit_group(group, [&](const Index::Cell& cell) {
       const Block& block = *cell.block();
-      if (block.as_of() <= before && shard.is_hit(block, now))
+      if (was_missed(block) && shard.is_hit(block, now) && !shard.hides(block))
         shard.listener->on_change(
             {.hash = shard.options().hash_of(block), .key = block.key(), .value = &block});
     });
@@ -162,9 +162,27 @@ void EngineStore::withhold_up_to(Hlc as_of) {
     const Hlc before = shard.withheld_up_to();
     shard.withhold_up_to(as_of);
     if (shard.listener == nullptr || as_of == before) return;
-    if (as_of < before && is_small) return report_released(shard, before, clock_.last().ms());
+    const auto was_withheld = [&](const Block& block) { return block.as_of() <= before; };
+    if (as_of < before && is_small) return report_released(shard, clock_.last().ms(), was_withheld);
     is_unreported = true;
   });
+  if (is_unreported) report({.kind = Change::Kind::many});
+}
+
+void EngineStore::hide_replicas(bool hides) {
+  if (hides_replicas_ == hides) return;
+  const bool is_small = live_.load(std::memory_order_relaxed) <= released_reported_max;
+  const auto is_replica = [](const Block& block) { return !is_own_write(block.provenance()); };
+  bool is_unreported = false;
+  each_shard([&](Shard& shard) {
+    shard.hide_replicas(hides);
+    if (shard.listener == nullptr) return;
+    if (!hides && is_small) return report_released(shard, clock_.last().ms(), is_replica);
+    for (std::size_t group = 0; group < shard.index().groups() && !is_unreported; ++group)
+      shard.index().visit_group(group,
+                                [&](const Index::Cell& cell) { is_unreported |= is_replica(*cell.block()); });
+  });
+  hides_replicas_ = hides;
   if (is_unreported) report({.kind = Change::Kind::many});
 }
 

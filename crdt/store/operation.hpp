@@ -23,7 +23,7 @@ struct Operation {
   enum class Action : std::uint8_t {
     keep,
     expire,     ///< Amends the expiry of an entry. Declined if the key is absent.
-    amend,      ///< Amends the value, or sets an absent key.
+    amend,      ///< Amends the value and adds the tags of `entry` that fit, or sets an absent key.
     set,        ///< An ordinary write.
     erase,      ///< An ordinary erase.
     increment,  ///< Like `amend`, with the sum of `amount` and the decimal value.

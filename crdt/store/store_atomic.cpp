@@ -90,6 +90,8 @@ Executed StoreCore::execute(const Operation& operation, const Execution& how, Wa
     Shard& shard = shard_for(key.hash);
     std::unique_lock lock{shard.mutex};
     const Sighting seen = sight(shard, key, how.copy, now);
+    // Every call is a use, also one that declines.
+    if (seen.entry) shard.evictor().note_read(*seen.entry);
     lock.unlock();
 
     const bool is_lost = operation.lost && (!seen.meta || seen.meta->version() == *operation.lost);
@@ -115,9 +117,13 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
                            .ttl = keeps_expiry ? std::nullopt : std::optional{operation.ttl},
                            .renewal = operation.renewal,
                            .is_ordinary = is_set || !options_.replicated,
-                           .is_hash = operation.entry.is_hash};
-  return plan_amendment(*seen.meta, seen.entry->attributes(), wish,
-                        {options_.max_ttl, options_.max_drift, self(), wall, now});
+                           .is_hash = operation.entry.is_hash,
+                           .added_tags = operation.action == Action::amend ? operation.entry.tags : Tags{}};
+  Amendment planned = plan_amendment(*seen.meta, seen.entry->attributes(), wish,
+                                     {options_.max_ttl, options_.max_drift, self(), wall, now,
+                                      first_ttl_at_.load(std::memory_order_relaxed)});
+  if (planned.gets_first_ttl) first_ttl_at_.store(wall, std::memory_order_relaxed);
+  return planned;
 }
 
 /// Returns nullopt, and changes nothing, if the key has changed since it was seen.
@@ -158,7 +164,10 @@ std::optional<Executed> StoreCore::try_write(const Operation& operation, const E
     Written written;
     const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
     if (executed.entry) executed.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);
-    if (stored.block != nullptr) executed.entry = BlockRef::share(stored.block);
+    if (stored.block != nullptr) {
+      shard.evictor().note_read(*stored.block);
+      executed.entry = BlockRef::share(stored.block);
+    }
     executed.meta = meta;
     executed.wake = written.wake;
     return stored;

@@ -122,7 +122,9 @@ struct StoreCore::LockedKey {
   const Known known;
 
   [[nodiscard]] Meta meta() const { return shard.meta_of(key, known); }
-  [[nodiscard]] const Block* served(WallMs now) const { return shard.served(known, key, now); }
+  [[nodiscard]] const Block* served(WallMs now) const {
+    return known.cell && !shard.hides(*known.block()) ? shard.served(known, key, now) : nullptr;
+  }
 };
 
 /// Passes about `slots` slots, starting at `at`, to `visit(shard, some)` in batches, each under its shard's

@@ -39,7 +39,8 @@ Written StoreCore::write(const LookupKey& key, BlockRef&& block, bool deletes, M
       if (is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
       const WallMs now = stamp.hlc.ms();
       const Block* const served = shard.served(shard.find_entry(key), key, now);
-      if (served != expected->entry && (served != nullptr || !shard.was_evicted(key, *expected->entry, now)))
+      const bool is_same = served == expected->entry || (expected->entry == nullptr && shard.hides(*served));
+      if (!is_same && (served != nullptr || !shard.was_evicted(key, *expected->entry, now)))
         return std::nullopt;
       if (expected->keeps_expiry) ttl = expected->entry->fresh_until() - now;
     }

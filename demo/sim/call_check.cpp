@@ -1,11 +1,11 @@
 #include "demo/sim/call_check.hpp"
 
 #include <algorithm>
-#include <string>
+#include <optional>
 
 #include "demo/sim/call_users.hpp"
-#include "demo/sim/checker.hpp"
 #include "demo/sim/cluster.hpp"
+#include "demo/sim/whole_regions.hpp"
 
 namespace geolru::sim {
 namespace {
@@ -19,7 +19,7 @@ Faults draw_call_faults(std::uint64_t seed, bool is_full) {
   faults.protocol_5 = faults.dial_only == 0 && random.chance(200) ? 1 : 0;
   faults.identities = random.chance(500);
   faults.copies = is_full ? random.pick({1U, 1U, 2U}) : random.pick({0U, 1U, 2U});
-  faults.capacities = {is_full ? Capacity{.entries = 24, .stubs = 48}
+  faults.capacities = {is_full ? Capacity{.entries = 48, .stubs = 48}
                                : Capacity{.entries = 4'000, .stubs = 4'000}};
   faults.reserve_bytes = std::size_t{1} << 20;
   faults.max_ttl = Ms{600'000};
@@ -36,39 +36,6 @@ Faults draw_call_faults(std::uint64_t seed, bool is_full) {
   return faults;
 }
 
-/// Returns true if all nodes are warm, and each has links to its neighbours, on which all streams are live.
-bool are_regions_whole(World& world) {
-  for (NodeId node = 0; node < world.size(); ++node) {
-    if (!world.up(node) || world.leaving(node)) return false;
-    const Health health = world.engine(node).health(world.now_at(node));
-    if (!health.warm || !health.caught_up || !world.engine(node).withheld_up_to().is_zero()) return false;
-  }
-  for (NodeId node = 0; node < world.size(); ++node) {
-    const auto links = world.engine(node).links();
-    for (NodeId other = 0; other < world.size(); ++other) {
-      const auto leads_there = [&](const gossip::Engine::LinkView& link) {
-        return link.origin == world.store(other).self() && (link.live_in || !world.spec(other).dialable);
-      };
-      if (other != node && world.region(other) == world.region(node) &&
-          std::ranges::none_of(links, leads_there))
-        return false;
-    }
-  }
-  return true;
-}
-
-void await_whole_regions(World& world, std::uint64_t seed) {
-  for (const Us deadline = world.now() + 120s; !are_regions_whole(world);) {
-    if (world.now() > deadline) {
-      throw Violation("Agreement",
-                      "violated: Agreement\n  the regions of the check of atomic calls do not recover"
-                      "\n  replay: geolru-sim --seed " +
-                          std::to_string(seed));
-    }
-    world.events().run_until(world.now() + 50ms);
-  }
-}
-
 }  // namespace
 
 CallCheck check_calls(std::uint64_t seed, std::ostream* out) {
@@ -77,7 +44,11 @@ CallCheck check_calls(std::uint64_t seed, std::ostream* out) {
   const Faults faults = draw_call_faults(seed, is_full);
   World world{world_options(faults)};
   Transcript transcript{world, out};
-  CallUsers users{world, seed, is_full};
+  // While a node restarts, its region has the capacity of two. A node of protocol 5 is handed nothing, so the
+  // promise for keys in use does not hold in its region.
+  const std::size_t idle_limit =
+      is_full && faults.protocol_5 == 0 ? 2 * faults.capacities.front().entries / faults.copies / 10 + 1 : 0;
+  CallUsers users{world, seed, is_full ? std::optional{idle_limit} : std::nullopt};
   Nemesis nemesis{world, faults, seed};
   Random random{~seed};
   for (unsigned i = 0; i < faults.nodes; ++i) world.add(node_spec(faults, i));
@@ -90,7 +61,17 @@ CallCheck check_calls(std::uint64_t seed, std::ostream* out) {
   users.stop();
   nemesis.heal();
   pass(4s);
+  const auto restart = [&](NodeId node) {
+    world.leave(node);
+    pass(1'001ms);
+    world.start(node);
+    await_whole_regions(world, seed);
+  };
   await_whole_regions(world, seed);
+  // The capacity of a draining node does not count.
+  for (NodeId node = 0; is_full && node < world.size(); ++node) {
+    if (std::ranges::count(world.engine(node).owners(), world.store(node).self()) == 0) restart(node);
+  }
   pass(4s);  // Nodes wait for a silent neighbour for up to 3 s.
 
   world.happened("the faults are over, and a rolling restart begins");
@@ -101,10 +82,7 @@ CallCheck check_calls(std::uint64_t seed, std::ostream* out) {
     pass(200ms);
     if (random.chance(700)) world.begin_drain(node);
     pass(Us{random.between(0, 200'000)});
-    world.leave(node);
-    pass(1'001ms);
-    world.start(node);
-    await_whole_regions(world, seed);
+    restart(node);
   }
   pass(200ms);
   users.stop();

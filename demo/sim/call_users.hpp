@@ -6,7 +6,7 @@
 //   Undo       No node serves a session, however it was touched or changed, after it has applied its erase.
 //   Confirmed  Once a write is confirmed, no linked neighbour serves an older value.
 // These hold for the calls that begin after `calm_down`, while nodes only join, drain, leave and evict:
-//   Atomic     The calls on a counter or a token are linearizable within their region.
+//   Atomic     The calls on a token, or on a counter that is in use, are linearizable within their region.
 //   Answers    Every call gets an answer, and no swap is starved.
 //   First TTL  A counter that is created in several regions, and then given a TTL, has a TTL.
 #pragma once
@@ -16,19 +16,21 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "demo/sim/callers.hpp"
 #include "demo/sim/random.hpp"
-#include "demo/sim/world.hpp"
 
 namespace geolru::sim {
 
 class CallUsers final : public Watcher {
  public:
-  /// With `fills`, the users also write so many other keys that small nodes evict.
-  CallUsers(World& world, std::uint64_t seed, bool fills);
+  /// With `idle_limit`, the users also write so many other keys that small nodes evict. A key is then in use
+  /// while fewer than that many new keys are written between two of its uses.
+  CallUsers(World& world, std::uint64_t seed, std::optional<std::uint64_t> idle_limit);
 
   void run();
   void stop() { ++round_; }
@@ -40,11 +42,12 @@ class CallUsers final : public Watcher {
   [[nodiscard]] std::uint64_t atomic_calls() const { return atomic_calls_; }
 
  private:
-  using Then = std::function<void(const gossip::Decision&)>;
+  using Then = Callers::Then;
   /// A key that only the nodes of one region increment.
   struct Counter {
     std::string key;
-    bool is_atomic = false;  // False once the promise no longer applies, as after the eviction of all copies.
+    bool is_atomic = false;
+    std::uint64_t used_at = 0;  // The number of keys that had been created at its last atomic call.
     std::int64_t begun = 0, highest = 0;
     std::set<std::int64_t> results = {};
   };
@@ -54,25 +57,24 @@ class CallUsers final : public Watcher {
     Stamp set, erase = {};
   };
   struct Confirming {
-    KeyHash hash{};
+    std::string key;
     Stamp write;
   };
 
-  void decided(NodeId node, const gossip::Output& output) override;
   void stepped(NodeId node) override;
 
   void next(NodeId node, std::uint64_t round);
-  [[nodiscard]] bool may_call(NodeId node);
   void operate(NodeId node);
   void call(NodeId node, const crdt::Operation& operation, Then then, gossip::CallId id = {});
-  void touch(NodeId node, const std::string& key);
+  [[nodiscard]] bool is_in_use(std::uint64_t used_at) const {
+    return !idle_limit_ || last_key_ - used_at < *idle_limit_;
+  }
 
   [[nodiscard]] CounterRef draw_counter(NodeId node);
   void increment(NodeId node);
   void swap(NodeId node, const CounterRef& counter, const crdt::BlockRef& seen, Then then, gossip::CallId id,
             unsigned conflicts);
   void read_counter(NodeId node);
-  [[nodiscard]] bool may_be_lost(std::size_t region, const std::string& key);
 
   void race(std::size_t region, const crdt::Operation& operation, std::function<void(unsigned)> then);
   void use_token(NodeId node);
@@ -80,21 +82,16 @@ class CallUsers final : public Watcher {
   void use_limit(NodeId node);
   void write_confirmed(NodeId node);
   void check_confirmed(NodeId node, const Confirming& confirming);
-  [[noreturn]] void fail(const std::string& rule, NodeId node, const std::string& what) const;
 
   World& world_;
-  const std::uint64_t seed_;
-  const bool fills_;
+  Callers callers_;
+  const std::optional<std::uint64_t> idle_limit_;
   Random random_;
   bool is_calm_ = false;
-  std::uint64_t round_ = 0, last_id_ = 0, last_key_ = 0, atomic_calls_ = 0;
-  std::map<gossip::CallId, Then> calls_;
-  std::map<gossip::CallId, Confirming> confirmations_;
+  std::uint64_t round_ = 0, last_key_ = 0, atomic_calls_ = 0;
   std::vector<std::vector<CounterRef>> counters_;  // Of each region, the most used first.
-  std::map<std::string, Version> newest_;      // The highest version that `may_be_lost` has seen of each key.
-  std::deque<Session> sessions_;               // The latest few.
-  std::map<std::string, bool> limits_;         // The keys for "First TTL", and whether it applies to them.
-  std::vector<std::set<std::string>> tokens_;  // Of each region, those in use that cannot have been lost.
+  std::deque<Session> sessions_;                   // The latest few.
+  std::map<std::string, bool> limits_;  // The keys for "First TTL", and whether it applies to them.
 };
 
 }  // namespace geolru::sim

@@ -44,9 +44,7 @@ bool has_arrived(World& world, NodeId from, const crdt::Meta& meta) {
     if (node == from || world.region(node) != world.region(from)) continue;
     const bool is_doubtful =
         meta.as_of <= gossip::unsafe_up_to(world.store(node).gc_horizons(), world.engine(from).watermarks());
-    // A node that saves a snapshot hands its values over into spare room only.
-    const bool is_full = world.spec(from).saves_snapshots && !world.store(node).has_spare_room(meta.hash);
-    if (is_doubtful || is_full || is_served_at(world, node, meta)) return true;
+    if (is_doubtful || is_served_at(world, node, meta)) return true;
   }
   return false;
 }

@@ -15,9 +15,12 @@
 #include "crdt/units.hpp"
 #include "demo/sim/call_check.hpp"
 #include "demo/sim/cluster.hpp"
+#include "demo/sim/database_check.hpp"
 #include "demo/sim/drain_check.hpp"
+#include "demo/sim/freeze_check.hpp"
 #include "demo/sim/late_joiner.hpp"
 #include "demo/sim/room_check.hpp"
+#include "demo/sim/use_check.hpp"
 
 namespace geolru::sim {
 
@@ -255,6 +258,8 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   bool keeps_flapping = false;
   CallCheck calls;
   RoomOutcome room;
+  DatabaseOutcome database;
+  UseOutcome use;
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
@@ -267,15 +272,21 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
     if (faults.seed % 8 == 7 && faults.nodes > 1)
       outcome.transcript = check_late_joiner(faults, options.transcript);
     calls = check_calls(faults.seed, options.transcript);
+    outcome.transcript ^= check_freeze(faults.seed, options.transcript);
+    if (faults.seed % 2 == 0) use = check_use(faults.seed, options.transcript);
+    database = check_database(faults.seed, options.transcript);
     if (faults.seed % 8 == 3) room = check_room(faults, options.transcript);
     outcome.ok = true;
   } catch (const Violation& violation) {
     outcome.problem = violation.what();
   }
-  outcome.transcript ^= cluster.transcript_hash() ^ calls.transcript ^ room.transcript;
+  outcome.transcript ^=
+      cluster.transcript_hash() ^ calls.transcript ^ room.transcript ^ database.transcript ^ use.transcript;
   outcome.tally = tally_of(cluster);
   outcome.tally.emplace_back("atomic calls checked", calls.atomic_calls);
+  outcome.tally.emplace_back("uses of kept keys checked in full regions", use.uses);
   outcome.tally.emplace_back("keys checked in regions with room", room.keys_checked);
+  outcome.tally.emplace_back("old rows checked against their erases", database.old_rows);
   outcome.tally.emplace_back(kept_flapping, keeps_flapping);
   return outcome;
 }

@@ -271,6 +271,8 @@ std::string Transcript::describe(const gossip::Received& received) const {
     return m->awaited.is_zero() ? "reports " + std::to_string(m->by_peer.size()) + " acknowledgements"
                                 : "asks who has acknowledged " + short_stamp(m->awaited);
   }
+  if (const auto* m = std::get_if<gossip::ReadReport>(&received))
+    return "has read " + std::to_string(m->hashes.size()) + " copies";
   if (const auto* m = std::get_if<gossip::Members>(&received)) {
     std::string text = "members";
     for (const auto& member : m->members)

@@ -313,8 +313,11 @@ std::optional<std::string> World::show(NodeId id, const std::string& key, const 
 bool World::fetch(NodeId id, const std::string& key, gossip::FetchRequest::Purpose purpose,
                   std::optional<Us> load_time) {
   if (!options_.fetches) return false;
-  const gossip::FetchRequest request{
-      .hash = hash(key), .reach = options_.reach, .purpose = purpose, .load_time = load_time};
+  const gossip::FetchRequest request{.hash = hash(key),
+                                     .reach = options_.reach,
+                                     .purpose = purpose,
+                                     .load_time = load_time,
+                                     .kind = gossip::kind_of_key(key)};
   nodes_[id]->engine->fetch(now_at(id), {&request, 1});
   drain(id);
   return true;

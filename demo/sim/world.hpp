@@ -189,10 +189,14 @@ class World : private Hosts {
   /// Like set() and finish_load(), with attributes.
   void set_entry(NodeId node, const std::string& key, Ms ttl, std::size_t bytes,
                  const crdt::EntryOptions& entry);
-  void finish_entry_load(NodeId node, LoadId load, Ms ttl, const crdt::EntryOptions& entry);
+  void finish_entry_load(NodeId node, LoadId load, Ms ttl, const crdt::EntryOptions& entry,
+                         std::optional<WallMs> source = std::nullopt);
   /// Ends a load that found nothing by removing the key's value.
   void finish_empty_load(NodeId node, LoadId load);
   void erase_tag(NodeId node, const std::string& tag);
+  [[nodiscard]] const crdt::Load::Begun& begun(NodeId node, LoadId load) const {
+    return nodes_[node]->loads.at(load).load.begun();
+  }
   void give_up_load(NodeId node, LoadId load) { nodes_[node]->loads.erase(load); }
   /// Looks here, and has the value fetched in the background where it is missed.
   std::optional<std::string> get(NodeId node, const std::string& key);

@@ -31,13 +31,14 @@ void World::erase_tag(NodeId id, const std::string& tag) {
              written);
 }
 
-void World::finish_entry_load(NodeId id, LoadId ended, Ms ttl, const crdt::EntryOptions& entry) {
+void World::finish_entry_load(NodeId id, LoadId ended, Ms ttl, const crdt::EntryOptions& entry,
+                              std::optional<WallMs> source) {
   auto node = nodes_[id]->loads.extract(ended);
   if (node.empty()) return;
   auto& [load, key, began] = node.mapped();
   const std::uint64_t write = ++last_write_;
   const std::string loaded = entry.is_absent ? "" : value(write, 0, {});
-  const auto written = store(id).finish_load(std::move(load), key, loaded, ttl, wall(id), entry);
+  const auto written = store(id).finish_load(std::move(load), key, loaded, ttl, wall(id), entry, source);
   if (!written) return;
   const crdt::Block& block = *written->block;
   note_write(id,

@@ -59,6 +59,11 @@ void Dialer::learn(SteadyMs now, const std::string& address, Origin origin, bool
   if (!target.link) lower_deadline(target.next);
 }
 
+bool Dialer::has_failed(const std::string& address) const {
+  const auto it = targets_.find(address);
+  return it != targets_.end() && it->second.failures != 0;
+}
+
 Origin Dialer::expected_at(const std::string& address) const {
   const auto it = targets_.find(address);
   return it == targets_.end() ? Origin::none : it->second.origin;

@@ -23,6 +23,8 @@ class Dialer {
   /// Adds a member's "host:port" to the addresses to dial. If `waits` is true, the first dial is delayed, so
   /// that the two nodes do not dial each other at the same time.
   void learn(SteadyMs now, const std::string& address, Origin origin, bool waits);
+  /// Returns true if the last dial of the address has failed, or its link has closed.
+  [[nodiscard]] bool has_failed(const std::string& address) const;
   [[nodiscard]] Origin expected_at(const std::string& address) const;
   /// Called when a member's record has expired. Its address is still dialled for an hour, so that the nodes
   /// reconnect after a long partition. At most limits::lost_addresses_max addresses are kept, the newest.

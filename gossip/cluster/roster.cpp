@@ -108,7 +108,9 @@ void Roster::learn_targets(Now now, const Member& member) {
     if (other != nullptr && other->address == member.address && other->stamp > member.stamp && !other->left)
       return;
   }
-  dialer_.learn(now.steady, member.address, member.origin, member.origin < store_.self());
+  // A new node is ready only with links to its neighbours, and they may not know of it yet.
+  const bool is_urgent = member.region == options_.region && now.wall - began_ < options_.connect_timeout;
+  dialer_.learn(now.steady, member.address, member.origin, !is_urgent && member.origin < store_.self());
 }
 
 void Roster::spread_news() {

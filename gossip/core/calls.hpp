@@ -36,6 +36,9 @@ class OwnedOperation {
   return fetch_timeout > Ms{0} ? fetch_timeout : Ms{250};
 }
 
+/// A caller that may decide alone waits this long, so that a silent decider's successor takes over first.
+inline constexpr Ms patience_for_takeover{4'000};
+
 /// How an atomic call finds its decider. See geolru::AtomicOptions.
 struct CallTerms {
   Ms timeout{250};

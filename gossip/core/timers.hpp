@@ -27,6 +27,7 @@ enum class Timer : std::uint8_t {
   confirmations,     ///< The neighbours are asked to acknowledge a write, or are skipped.
   spares,            ///< Resumes the pass that gives neighbours the values which a caller waits for.
   acknowledgements,  ///< All peers are asked to acknowledge a write that a neighbour waits for.
+  reads,             ///< Resumes the search for copies that were read.
   fetches,
   claims,
   leases,

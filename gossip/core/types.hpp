@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gossip/core/calls.hpp"
+#include "gossip/core/key_kind.hpp"
 #include "gossip/core/log_book.hpp"
 #include "gossip/core/saved_state.hpp"
 #include "gossip/wire/codec.hpp"
@@ -43,8 +44,7 @@ struct EngineOptions {
   /// Determines this node's share of the region's keys, so that a restart with the same identity gets the
   /// same share. 0 means that the origin, which is new in every run, determines the share.
   std::uint64_t identity = 0;
-  /// True if the store is saved after leave(). The values that leave() hands over then displace nothing that
-  /// a neighbour owns, so that stopping a whole region node by node does not evict the last nodes' shares.
+  /// True if the store is saved after leave(). The peers then keep the stubs that this node will need. Its idle values displace nothing that a neighbour owns, so that stopping a whole region node by node does not evict the last nodes' shares.
   bool saves_store = false;
   RestartOptions restart = {};
   bool compresses = false;  ///< The driver can compress links, so the hello offers that to other regions.
@@ -87,6 +87,7 @@ struct FetchRequest {
   /// For loads: the time that loaders have recently taken, or nullopt if none has been timed.
   std::optional<std::chrono::microseconds> load_time = std::nullopt;
   bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
+  KeyKind kind = KeyKind::none;
 };
 struct FetchEnded {
   crdt::KeyHash hash;

@@ -64,6 +64,8 @@ void Calls::send(Now now, Table::iterator entry, Link& link) {
   if (record) request.records.push_back(*std::move(record));
   sender_.pump(now, link);  // This node's earlier clears and tag erases must precede the request.
   if (!has_room_for_calls(link)) return pause(now, call);
+  if (link.peer().version >= protocol_version_of_read_reports)
+    request.deadline = link.clock.at_peer(call.give_up_at);
   outbox_.send(link, request);
   call.phase = Call::Phase::asking;
   call.asked = link.id;
@@ -116,6 +118,7 @@ void Calls::take_results(Now now) {
         take(now, entry, std::move(answer));
     }
     for (const FetchEnded& ended : fetches) {
+      if (ended.id == FetchId{}) decider_.on_fetched(now, ended);
       const auto entry = calls_.find(static_cast<CallId>(ended.id));
       if (entry == calls_.end() || entry->second.phase != Call::Phase::fetching) continue;
       Call& call = entry->second;
@@ -180,7 +183,8 @@ void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
                              .id = static_cast<FetchId>(id),
                              .reach = call.terms.reach,
                              .purpose = FetchRequest::Purpose::rewrite,
-                             .is_for_call = true};
+                             .is_for_call = true,
+                             .kind = kind_of_key(call.operation.view().key)};
   fetcher_.fetch(now, {&request, 1});
 }
 
@@ -188,6 +192,10 @@ void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
 
 void Calls::on_withdrawn(const Link& link) {
   for (auto& [id, call] : calls_) call.is_withdrawn = call.is_withdrawn || call.asked == link.id;
+}
+
+void Calls::on_stall(Now now) {
+  for (auto& [id, call] : calls_) call.give_up_at = now.steady + call.terms.timeout;
 }
 
 bool Calls::on_confirmed(const Confirmed& confirmed) {
@@ -206,7 +214,11 @@ void Calls::review(Now now, bool has_changed) {
     const bool is_remote = call.phase == Call::Phase::asking && call.asked != LinkId{};
     const Link* const link = is_remote ? links_.find(call.asked) : nullptr;
     const bool is_lost = is_remote && link == nullptr;
-    const bool is_under_way = call.phase == Call::Phase::asking && !(is_lost && call.is_withdrawn);
+    // Two callers that each decided alone could both win, so such a call first goes to the next decider.
+    const bool is_repeated =
+        is_remote && call.terms.alone_if_unreachable && (is_lost || !election_.is_live(*link));
+    const bool is_under_way =
+        call.phase == Call::Phase::asking && !(is_lost && call.is_withdrawn) && !is_repeated;
     // This node's own decider answers every call that it has queued.
     const bool is_overdue = now.steady >= call.give_up_at && (is_remote || !is_under_way);
     if (is_overdue || (is_lost && is_under_way)) {
@@ -216,7 +228,8 @@ void Calls::review(Now now, bool has_changed) {
     }
     if (is_remote || !is_under_way) timers_.schedule_by(Timer::calls, call.give_up_at);
     if (is_under_way) continue;
-    if (has_changed || is_lost || now.steady >= call.since) {
+    if (is_repeated && !call.is_withdrawn) ++stats_.atomic_calls_unanswered;
+    if (has_changed || is_remote || now.steady >= call.since) {
       ask(now, entry);
     } else {
       timers_.schedule_by(Timer::calls, call.since);

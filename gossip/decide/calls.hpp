@@ -32,6 +32,9 @@ class Calls : Component {
   /// Called when a neighbour has given up its rank or says goodbye. It has answered every request that it
   /// executed, so the others may be asked again if the link closes.
   void on_withdrawn(const Link& link);
+  /// Called when this node resumes after a stall. Its calls get their time again, as their answers may be
+  /// waiting to be read.
+  void on_stall(Now now);
   /// Returns false if no call waits for this confirmation.
   bool on_confirmed(const Confirmed& confirmed);
   /// Called at Timer::calls, and with `has_changed` when links or deciders have changed.

@@ -7,6 +7,9 @@ namespace {
 
 /// The neighbours are asked again at this interval, because a stream that is not live passes no request on.
 constexpr Ms confirmation_retry{25};
+/// A neighbour is late if it must be asked this often. A stall of this node costs only one of these rounds.
+constexpr unsigned rounds_when_late = 3;
+constexpr Ms lateness_remembered{30'000};
 
 }  // namespace
 
@@ -48,6 +51,15 @@ void Confirmations::on_message(Now now, Link& link, const Confirmation& message)
   waiters_.erase(waiter);
 }
 
+/// Returns true if the peer is a neighbour that has yet to acknowledge the write.
+bool Confirmations::is_awaited(const Link& link, const Waiter& waiter) const {
+  // A node without an address streams to one neighbour, which relays a write before it acknowledges it.
+  const bool is_exempt =
+      options_.advertise.empty() ? link.roles.role() == Role::none : link.roles.is_joining();
+  return link.is_near() && !is_exempt && link.id != waiter.asker.link &&
+         link.progress.watermarks().find(store_.self()) < waiter.write;
+}
+
 /// Returns nullopt while the confirmation must wait.
 std::optional<bool> Confirmations::result_of(Now now, const Waiter& waiter) {
   const bool is_overdue = now.steady >= waiter.give_up_at;
@@ -55,16 +67,13 @@ std::optional<bool> Confirmations::result_of(Now now, const Waiter& waiter) {
     return is_overdue || links_.find(waiter.writer) == nullptr ? std::optional{false} : std::nullopt;
 
   // A node that is still joining does not know its neighbours.
-  bool has_skipped = election_.is_joining();
+  bool has_skipped = admission_.is_joining();
   if (has_skipped && !has_missed_joining_ && !is_overdue) return std::nullopt;
   has_missed_joining_ = has_missed_joining_ || has_skipped;
   for (const auto& [origin, link] : links_.established()) {
-    // A node without an address streams to one neighbour, which relays a write before it acknowledges it.
-    const bool is_relayed_to = options_.advertise.empty() && link->roles.role() == Role::none;
-    if (!link->is_near() || is_relayed_to || link->id == waiter.asker.link) continue;
-    const Hlc acknowledged = link->progress.watermarks().find(store_.self());
-    if (acknowledged >= waiter.write) continue;
-    if (acknowledged >= missed_[*link]) {
+    if (link->roles.is_joining()) election_.on_decided(waiter.write);
+    if (!is_awaited(*link, waiter)) continue;
+    if (link->progress.watermarks().find(store_.self()) >= missed_[*link]) {
       if (!is_overdue) return std::nullopt;
       missed_[*link] = waiter.write;
     }
@@ -88,9 +97,40 @@ void Confirmations::update(Now now) {
   waiters_ = std::move(remaining);
   if (!is_time && !waiters_.empty()) return;
   timers_.stop(Timer::confirmations);
-  for (const Waiter& waiter : waiters_) {
+  for (Waiter& waiter : waiters_) {
     timers_.schedule_by(Timer::confirmations, std::min(waiter.give_up_at, now.steady + confirmation_retry));
-    is_round_due_ = is_round_due_ || waiter.writer == LinkId{};
+    awaited_ = std::max(awaited_, waiter.write);
+    if (now.steady < waiter.next_round_at) continue;
+    waiter.next_round_at = now.steady + confirmation_retry;
+    if (++waiter.rounds == rounds_when_late) note_late(now, waiter);
+  }
+}
+
+void Confirmations::note_late(Now now, const Waiter& waiter) {
+  for (const auto& [origin, link] : links_.established()) {
+    Lateness& lateness = lateness_[*link];
+    if (!is_awaited(*link, waiter) || link->progress.watermarks().find(store_.self()) < lateness.write)
+      continue;
+    lateness.write = waiter.write;
+    lateness.times[lateness.count++ % lateness.times.size()] = now.steady;
+  }
+}
+
+void Confirmations::add_to(Health& health, Now now) const {
+  for (const auto& [origin, link] : links_.established()) {
+    const Lateness& lateness = lateness_[*link];
+    const SteadyMs oldest = lateness.times[lateness.count % lateness.times.size()];
+    if (lateness.count < lateness.times.size() || now.steady - oldest >= lateness_remembered) continue;
+    const Words text{"the neighbour ",
+                     Quoted{link->peer().name},
+                     " has delayed confirmed writes by ",
+                     (rounds_when_late - 1) * confirmation_retry,
+                     " or more, at least ",
+                     lateness.times.size(),
+                     " times within ",
+                     lateness_remembered,
+                     "; check whether it is short of CPU or throttled"};
+    return health.problems.push_back({.code = "neighbour_slow", .text = text.text()});
   }
 }
 

@@ -1,5 +1,7 @@
 #include "gossip/decide/decider.hpp"
 
+#include <algorithm>
+
 namespace geolru::gossip {
 namespace {
 
@@ -29,6 +31,7 @@ bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link&
 
 void Decider::on_request(Now now, Link& link, const ReceivedDecideRequest& received) {
   Request request{.asker = {link.id, received.id}, .confirms = received.confirms};
+  if (received.deadline != SteadyMs{}) request.deadline = received.deadline;
   const crdt::KeyHash hash = store_.hash(received.operation.key);
   if (!election_.decides(hash)) return answer(request.asker, {.ruling = Ruling::moved});
   // The caller's record ensures that a call sees its node's earlier writes.
@@ -48,10 +51,11 @@ void Decider::on_request(Now now, Link& link, const ReceivedDecideRequest& recei
 void Decider::submit(Now now, const Request& request, const crdt::Operation& operation) {
   const crdt::KeyHash hash = store_.hash(operation.key);
   if (!election_.decides(hash)) return answer(request.asker, {.ruling = Ruling::moved});
+  if (begin_fetch(now, hash, request, operation)) return;
   const auto reservation = reservations_.find(hash);
   const bool is_reserved = reservation != reservations_.end();
   if (is_reserved && reservation->second.holder != request.asker)
-    return enqueue(reservation->second, request, operation);
+    return enqueue(now, reservation->second, request, operation);
   const bool has_lost = execute(now, request, operation) == Ruling::conflict;
   // A holder can still lose to ordinary writes. It then goes to the back of the queue with its next attempt.
   if (is_reserved && (!has_lost || !reservation->second.queue.empty())) return pass_on(now, reservation);
@@ -59,8 +63,40 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
     reserve(now, reservations_[hash], request.asker);
 }
 
+/// A caller may have no link to the node that holds a value. So before a value that was here counts as lost,
+/// this node looks for it too. Returns true if the request waits for that.
+bool Decider::begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
+                          const crdt::Operation& operation) {
+  if (!operation.lost || request.copy || request.asker.is_local() || options_.fetch_timeout == Ms::zero() ||
+      reservations_.contains(hash) || reservations_.size() >= limits::atomic_calls_max)
+    return false;
+  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
+  if (!wanted || !(*wanted == crdt::Version{} ? store_.has_trace(hash) : wanted == operation.lost))
+    return false;
+  Reservation& reservation = reservations_[hash];
+  reservation.until = now.steady + options_.fetch_timeout;
+  timers_.schedule_by(Timer::reservations, now.steady + reservation_time);
+  enqueue(now, reservation, request, operation);
+  const FetchRequest fetch{.hash = hash, .reach = Reach::region, .is_for_call = true};
+  fetcher_.fetch(now, {&fetch, 1});
+  return true;
+}
+
+void Decider::on_fetched(Now now, const FetchEnded& ended) {
+  const auto reservation = reservations_.find(ended.hash);
+  if (reservation == reservations_.end() || reservation->second.holder != Asker{}) return;
+  // A full store may evict the value again.
+  std::deque<Queued>& queue = reservation->second.queue;
+  if (!queue.empty()) queue.front().request.copy = ended.record.block;
+  pass_on(now, reservation);
+}
+
 /// Does nothing if the answer could not be sent. The caller then times out.
 Ruling Decider::execute(Now now, const Request& request, const crdt::Operation& operation) {
+  if (now.steady >= request.deadline) {
+    answer(request.asker, {.ruling = Ruling::moved});
+    return Ruling::moved;
+  }
   crdt::Execution how{.copy = request.copy.get()};
   if (!request.asker.is_local()) {
     const Link* const link = links_.find(request.asker.link);
@@ -80,13 +116,24 @@ Ruling Decider::execute(Now now, const Request& request, const crdt::Operation& 
   return ruling;
 }
 
-void Decider::enqueue(Reservation& reservation, const Request& request, const crdt::Operation& operation) {
-  Queued queued{{.asker = request.asker, .confirms = request.confirms}, OwnedOperation{operation}};
+/// Tells a caller that its request is queued. The caller then waits longer, if the notice arrives in time.
+void Decider::notify_queued(Now now, Request& request) {
+  const Link* const link = links_.find(request.asker.link);
+  if (link != nullptr && has_room_for_calls(*link) &&
+      now.steady + link->clock.round_trip() < request.deadline)
+    request.deadline = std::max(request.deadline, now.steady + 2 * queue_notice_interval);
+  answer(request.asker, {.ruling = Ruling::queued});
+}
+
+void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
+                      const crdt::Operation& operation) {
+  Queued queued{{.asker = request.asker, .confirms = request.confirms, .deadline = request.deadline},
+                OwnedOperation{operation}};
   const std::size_t bytes = queued.operation.bytes() + queued_overhead;
   if (queued_bytes_ + bytes > queued_bytes_max) return answer(request.asker, {.ruling = Ruling::moved});
   reservation.queue.push_back(std::move(queued));
   queued_bytes_ += bytes;
-  answer(request.asker, {.ruling = Ruling::queued});
+  notify_queued(now, reservation.queue.back().request);
 }
 
 void Decider::reserve(Now now, Reservation& reservation, const Asker& holder) {
@@ -121,10 +168,10 @@ void Decider::on_tick(Now now) {
   const bool is_notice_due = now.steady - noticed_at_ >= queue_notice_interval - reservation_time;
   if (is_notice_due) noticed_at_ = now.steady;
   timers_.stop(Timer::reservations);
-  for (const auto& [hash, reservation] : reservations_) {
-    timers_.schedule_by(Timer::reservations, reservation.until);
+  for (auto& [hash, reservation] : reservations_) {
+    timers_.schedule_by(Timer::reservations, std::min(reservation.until, now.steady + reservation_time));
     if (!is_notice_due) continue;
-    for (const Queued& queued : reservation.queue) answer(queued.request.asker, {.ruling = Ruling::queued});
+    for (Queued& queued : reservation.queue) notify_queued(now, queued.request);
   }
 }
 

@@ -2,7 +2,8 @@
 // for its neighbours. Not thread-safe: the engine serialises all calls.
 //
 // A caller that loses a compare-and-swap gets the key reserved for its next attempt. Other requests for that
-// key wait in the order of their arrival, so a slow or distant caller cannot starve.
+// key wait in the order of their arrival, so a slow or distant caller cannot starve. Requests wait in the
+// same way while the decider fetches a value that their caller could not find.
 #pragma once
 
 #include <deque>
@@ -11,7 +12,7 @@
 #include <vector>
 
 #include "gossip/decide/confirmations.hpp"
-#include "gossip/replication/replica.hpp"
+#include "gossip/fetch/fetcher.hpp"
 
 namespace geolru::gossip {
 
@@ -33,13 +34,19 @@ bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link&
 
 class Decider : Component {
  public:
-  Decider(Context& context, Replica& replica, Election& election, Confirmations& confirmations)
-      : Component{context}, replica_{replica}, election_{election}, confirmations_{confirmations} {}
+  Decider(Context& context, Replica& replica, Fetcher& fetcher, Election& election,
+          Confirmations& confirmations)
+      : Component{context},
+        replica_{replica},
+        fetcher_{fetcher},
+        election_{election},
+        confirmations_{confirmations} {}
 
   struct Request {
     Asker asker;
     bool confirms = false;
-    crdt::BlockRef copy = {};  ///< See crdt::Execution::copy.
+    crdt::BlockRef copy = {};             ///< See crdt::Execution::copy.
+    SteadyMs deadline = SteadyMs::max();  ///< From then on, the caller may have given up.
   };
   /// Executes, queues or refuses an operation. Each answer to a local asker goes to take_answers().
   void submit(Now now, const Request& request, const crdt::Operation& operation);
@@ -48,6 +55,8 @@ class Decider : Component {
     execute(now, request, operation);
   }
   void on_request(Now now, Link& link, const ReceivedDecideRequest& request);
+  /// Called when a fetch with the id zero has ended.
+  void on_fetched(Now now, const FetchEnded& ended);
   /// Called at Timer::reservations.
   void on_tick(Now now);
 
@@ -62,19 +71,23 @@ class Decider : Component {
     OwnedOperation operation;
   };
   struct Reservation {
-    Asker holder;
+    Asker holder;  // Zero while the value is being fetched.
     SteadyMs until{};
     std::deque<Queued> queue;
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;
 
   Ruling execute(Now now, const Request& request, const crdt::Operation& operation);
-  void enqueue(Reservation& reservation, const Request& request, const crdt::Operation& operation);
+  [[nodiscard]] bool begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
+                                 const crdt::Operation& operation);
+  void notify_queued(Now now, Request& request);
+  void enqueue(Now now, Reservation& reservation, const Request& request, const crdt::Operation& operation);
   void reserve(Now now, Reservation& reservation, const Asker& holder);
   void pass_on(Now now, Reservations::iterator reservation);
   void answer(const Asker& asker, Answer answer);
 
   Replica& replica_;
+  Fetcher& fetcher_;
   Election& election_;
   Confirmations& confirmations_;
   Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.

@@ -5,33 +5,47 @@
 namespace geolru::gossip {
 
 std::optional<Decision> Deciding::decide(Now now, const CallRequest& request) {
-  if (election_.is_joining()) update_election(now);  // The engine may not have had any input yet.
+  update_election(now);  // This may be the first input, or the first after a stall.
+  update_admission(now);
   return calls_.begin(now, request);
 }
 
 std::optional<bool> Deciding::confirm(Now now, CallId id, const Stamp& write) {
-  if (election_.is_joining()) update_election(now);
+  update_election(now);
+  update_admission(now);
   return confirmations_.begin(now, {.id = id}, write);
 }
 
 void Deciding::on_message(Now now, Link& link, const Candidacy& candidacy) {
   election_.on_candidacy(now, link, candidacy);
+  link.roles.on_candidacy(candidacy);
+  confirmations_.schedule();
   if (candidacy.rank == Rank::none) calls_.on_withdrawn(link);
 }
 
 void Deciding::update_election(Now now) {
-  election_.update(now, {.is_joining = election_.is_joining() && sessions_.is_joining(now),
+  election_.update(now, {.is_copying = election_.is_copying() && sessions_.is_copying(now),
                          .has_caught_up = replication_.catch_up_client.ever_caught_up(),
                          .is_warm = sessions_.health().was_warm(),
                          .is_resyncing = replication_.catch_up_client.resync().is_running(),
                          .is_draining = cluster_.ownership.is_draining(),
                          .is_quarantined = replication_.replica.is_quarantined(),
                          .is_leaving = sessions_.departure().has_begun()});
+  if (election_.take_stalled()) calls_.on_stall(now);
+}
+
+void Deciding::update_admission(Now now) {
+  while (admission_.update(now)) {
+    sessions_.note_warmth(now);
+    update_election(now);
+    confirmations_.schedule();
+  }
 }
 
 void Deciding::settle(Now now) {
   if (!store_.options().replicated) return;
   update_election(now);
+  update_admission(now);
   const bool has_changed = election_.take_changed();
   if (has_changed || timers_.is_due(Timer::reservations, now.steady)) decider_.on_tick(now);
   calls_.take_results(now);
@@ -45,8 +59,9 @@ void Deciding::settle(Now now) {
     if (!calls_.on_confirmed(confirmed)) outbox_.add(confirmed);
   }
   const bool is_watermark_due = election_.take_watermark_due();
-  if (confirmations_.take_round_due() || is_watermark_due) {
-    replication_.sender.begin_round(now, true, Sender::Audience::neighbours);
+  if (const Hlc awaited = confirmations_.take_awaited(); is_watermark_due || !awaited.is_zero()) {
+    replication_.sender.begin_round(now, true, Sender::Audience::neighbours,
+                                    is_watermark_due ? Hlc{} : awaited);
     replication_.sender.pump_all(now);
   }
 }

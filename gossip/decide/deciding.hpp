@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "gossip/decide/admission.hpp"
 #include "gossip/decide/calls.hpp"
-#include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
 
@@ -21,8 +21,9 @@ class Deciding : Component {
         replication_{replication},
         sessions_{sessions},
         election_{context, cluster},
-        confirmations_{context, election_},
-        decider_{context, replication.replica, election_, confirmations_},
+        admission_{context, cluster, replication.catch_up_client, sessions, election_},
+        confirmations_{context, election_, admission_},
+        decider_{context, replication.replica, fetcher, election_, confirmations_},
         calls_{context,  replication.replica, replication.sender, fetcher, election_,
                decider_, confirmations_} {}
 
@@ -34,6 +35,7 @@ class Deciding : Component {
 
   void on_message(Now now, Link& link, const Candidacy& candidacy);
   void on_message(Now now, Link& link, const ReceivedDecideRequest& request) {
+    update_election(now);  // This may be the first input after a stall.
     decider_.on_request(now, link, request);
   }
   void on_message(Now now, Link& link, const ReceivedDecideAnswer& answer) {
@@ -48,15 +50,18 @@ class Deciding : Component {
   /// Called after each input of the engine. Does the work that has become due.
   void settle(Now now);
 
+  void add_to(Health& health, Now now) const { confirmations_.add_to(health, now); }
   [[nodiscard]] std::string_view check() const;
 
  private:
   void update_election(Now now);
+  void update_admission(Now now);
 
   const ClusterState& cluster_;
   Replication& replication_;
   Sessions& sessions_;
   Election election_;
+  Admission admission_;
   Confirmations confirmations_;
   Decider decider_;
   Calls calls_;

@@ -11,10 +11,13 @@ namespace {
 /// to take its place.
 constexpr Ms relink_wait{50};
 constexpr Ms stream_check_interval{100};
+/// After a stall of this length, a neighbour may have heard nothing for timing::suspect_after.
+constexpr Ms stall_min = timing::suspect_after - timing::near_heartbeat_idle - timing::round_interval;
 
 }  // namespace
 
 void Election::update(Now now, const Fitness& fitness) {
+  if (now.steady - std::exchange(updated_at_, now.steady) >= stall_min && !neighbours_.empty()) on_stall(now);
   const bool links_changed =
       links_opened_ != stats_.links_opened || links_established_ != links_.established().size();
   const bool may_end_wait =
@@ -29,6 +32,19 @@ void Election::update(Now now, const Fitness& fitness) {
   links_opened_ = stats_.links_opened;
   links_established_ = links_.established().size();
   watermarks_revision_ = cluster_.watermarks.revision();
+}
+
+void Election::on_stall(Now now) {
+  raised_in_ = ++term_;
+  acts_at_ = Rank::none;
+  resuming_until_ = now.steady + timing::suspect_after;
+  for (auto& [origin, neighbour] : neighbours_) neighbour.awaited_since.reset();
+  has_stalled_ = is_due_ = true;
+}
+
+bool Election::is_live(const Link& link) const {
+  const auto neighbour = neighbours_.find(link.peer().origin);
+  return neighbour != neighbours_.end() && neighbour->second.is_live;
 }
 
 void Election::on_candidacy(Now now, const Link& link, const Candidacy& candidacy) {
@@ -51,7 +67,7 @@ Link* Election::decider_of(crdt::KeyHash hash) const {
 
 void Election::review(Now now) {
   timers_.stop(Timer::election);
-  has_joined_ = has_joined_ || !fitness_.is_joining;
+  has_copied_ = has_copied_ || !fitness_.is_copying;
   if (std::exchange(origin_, store_.self()) != store_.self()) {
     rank_ = acts_at_ = Rank::none;
     last_decision_ = {};
@@ -79,12 +95,13 @@ void Election::review_neighbours(Now now) {
     if (speaks_decide(*link))
       neighbours_[origin].member = {origin, link->peer().capacity, link->peer().identity};
   }
+  const bool is_resuming = now.steady < resuming_until_;
   for (auto each = neighbours_.begin(); each != neighbours_.end();) {
     auto& [origin, neighbour] = *each;
     if (const Link* const link = links_.with(origin)) {
       neighbour.unlinked_since.reset();
-      neighbour.is_live = is_live_neighbour(now, *link);
-    } else if (has_waited(now, neighbour.unlinked_since, relink_wait)) {
+      neighbour.is_live = is_live_neighbour(now, *link) || (neighbour.is_live && is_resuming);
+    } else if (has_waited(now, neighbour.unlinked_since, is_resuming ? timing::suspect_after : relink_wait)) {
       each = neighbours_.erase(each);
       continue;
     }
@@ -99,7 +116,7 @@ void Election::review_neighbours(Now now) {
 }
 
 Rank Election::rank_deserved() const {
-  if (!has_joined_) return Rank::none;
+  if (!has_copied_ || joined_in_ == 0) return Rank::none;
   // A node without neighbours is the only candidate, whatever its state. But one that leaves has lost them by
   // closing its links.
   if (neighbours_.empty()) return fitness_.is_leaving ? rank_ : Rank::full;
@@ -108,15 +125,34 @@ Rank Election::rank_deserved() const {
   return fitness_.is_warm && !fitness_.is_resyncing && !fitness_.is_draining ? Rank::full : Rank::spare;
 }
 
+bool Election::misses_neighbour(Now now) const {
+  return std::ranges::any_of(cluster_.freshness.running_members(), [&](const Member* member) {
+    if (member->region != options_.region || links_.with(member->origin) != nullptr) return false;
+    if ((member->address.empty() && options_.advertise.empty()) ||
+        cluster_.dialer.has_failed(member->address))
+      return false;
+    // A watermark is missing if the member has just started, or if this node has.
+    return !cluster_.freshness.lag_of(now, member->origin) ||
+           cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
+  });
+}
+
 /// Returns true if this node has a link with every running neighbour, or has waited long enough for that.
 bool Election::has_met_neighbours(Now now) {
-  const auto is_missing = [&](const Member* member) {
-    return member->region == options_.region && links_.with(member->origin) == nullptr &&
-           !(member->address.empty() && options_.advertise.empty()) &&
-           cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
-  };
-  return std::ranges::none_of(cluster_.freshness.running_members(), is_missing) ||
-         has_waited(now, meeting_since_, timing::suspect_after);
+  return !misses_neighbour(now) || has_waited(now, meeting_since_, timing::suspect_after);
+}
+
+bool Election::end_joining() {
+  if (joined_in_ != 0) return false;
+  joined_in_ = ++term_;
+  is_due_ = true;
+  return true;
+}
+
+bool Election::have_all_admitted() const {
+  return std::ranges::all_of(neighbours_, [&](const auto& each) {
+    return !each.second.is_live || each.second.yields_to >= joined_in_;
+  });
 }
 
 /// Returns true if the stream of every live neighbour with a rank is live. Without that stream its yield could
@@ -164,7 +200,8 @@ void Election::announce() {
   for (const auto& [origin, link] : links_.established()) {
     if (!speaks_decide(*link)) continue;
     const Neighbour& neighbour = neighbours_[origin];
-    const Candidacy candidacy{rank_, term_, neighbour.is_live ? neighbour.heard.term : 0, last_decision_};
+    const Candidacy candidacy{rank_, term_, neighbour.is_live ? neighbour.heard.term : 0, last_decision_,
+                              joined_in_ == 0 && link->peer().version >= protocol_version_of_read_reports};
     std::optional<Candidacy>& told = told_[*link];
     if (told && told->term == candidacy.term && told->yields_to == candidacy.yields_to) continue;
     if (!has_room_for_calls(*link)) continue;

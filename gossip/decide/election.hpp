@@ -5,9 +5,11 @@
 // work, every node's view of another's rank is at least the rank at which that node acts, so at most one node
 // sees itself first. A node acts at a higher rank only after its neighbours have yielded to it, and acts at a
 // lower rank before it announces that. A yield or a lower rank counts only once the sender's last decision has
-// arrived, so a key's next decider has all earlier decisions.
+// arrived, so a key's next decider has all earlier decisions. A node that has stalled may have been replaced,
+// so it acts again only after its neighbours have yielded anew.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 
@@ -30,7 +32,7 @@ namespace geolru::gossip {
 
 /// The state of this node from which its rank follows.
 struct Fitness {
-  bool is_joining = false;
+  bool is_copying = false;
   bool has_caught_up = false;
   bool is_warm = false;
   bool is_resyncing = false;
@@ -49,8 +51,15 @@ class Election : Component {
   void update(Now now, const Fitness& fitness);
   void schedule() { is_due_ = true; }
   void on_candidacy(Now now, const Link& link, const Candidacy& candidacy);
-  /// Called when this node has written as a decider.
-  void on_decided(Hlc stamp) { last_decision_ = stamp; }
+  /// Called when this node has written as a decider, or has confirmed a write without a joining neighbour.
+  void on_decided(Hlc stamp) { last_decision_ = std::max(last_decision_, stamp); }
+
+  /// Makes the neighbours wait for this node in their confirmations. Returns false if that was done before.
+  bool end_joining();
+  /// Returns true if every live neighbour has yielded since end_joining().
+  [[nodiscard]] bool have_all_admitted() const;
+  /// Returns true if a neighbour is probably running, but has no link with this node.
+  [[nodiscard]] bool misses_neighbour(Now now) const;
 
   /// Returns true if this node may execute the key's calls now.
   [[nodiscard]] bool decides(crdt::KeyHash hash) const {
@@ -58,7 +67,11 @@ class Election : Component {
   }
   /// Returns the link to the neighbour that should get the key's calls now, or null if there is none.
   [[nodiscard]] Link* decider_of(crdt::KeyHash hash) const;
-  [[nodiscard]] bool is_joining() const { return !has_joined_; }
+  [[nodiscard]] bool is_copying() const { return !has_copied_; }
+  /// Returns false once a silent neighbour's keys have passed to others.
+  [[nodiscard]] bool is_live(const Link& link) const;
+  /// Returns true once after this node has stood still for so long that others may have taken its keys.
+  [[nodiscard]] bool take_stalled() { return std::exchange(has_stalled_, false); }
   /// Returns true once after the links or the deciders have changed.
   [[nodiscard]] bool take_changed() { return std::exchange(has_changed_, false); }
   /// Returns true once after a Candidacy was sent whose receiver may wait for this node's watermark.
@@ -78,6 +91,7 @@ class Election : Component {
     bool is_live = false;
   };
 
+  void on_stall(Now now);
   void review(Now now);
   void review_neighbours(Now now);
   [[nodiscard]] Rank rank_deserved() const;
@@ -91,20 +105,23 @@ class Election : Component {
 
   const ClusterState& cluster_;
   Fitness fitness_;
-  bool has_joined_ = false;
+  bool has_copied_ = false;
   Origin origin_ = Origin::none;  // This node's origin at the last review.
   Rank rank_ = Rank::none;        // The rank that this node announces.
   Rank acts_at_ = Rank::none;     // Invariant: at most `rank_`.
   bool is_paused_ = false;        // A neighbour that may be deciding has not yielded.
   std::uint32_t term_ = 0;
   std::uint32_t raised_in_ = 0;  // The term in which `rank_` last rose.
+  std::uint32_t joined_in_ = 0;  // The term that end_joining() began, or 0.
   Hlc last_decision_;
   std::optional<SteadyMs> meeting_since_;   // Since when a higher rank waits for links to all neighbours.
   std::map<Origin, Neighbour> neighbours_;  // Those with a link, or whose link has just closed.
   PerLink<std::optional<Candidacy>> told_{links_};
   std::optional<crdt::Owners> announced_, acting_;  // The deciders with this node at `rank_`, and `acts_at_`.
 
-  bool is_due_ = true, has_changed_ = false, is_watermark_due_ = false;
+  SteadyMs updated_at_{};
+  SteadyMs resuming_until_{};  // Until then, the silence of a neighbour may be due to this node's stall.
+  bool is_due_ = true, has_stalled_ = false, has_changed_ = false, is_watermark_due_ = false;
   std::uint64_t links_opened_ = 0, watermarks_revision_ = 0;
   std::size_t links_established_ = 0;
 };

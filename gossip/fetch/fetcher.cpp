@@ -4,6 +4,12 @@
 #include <utility>
 
 namespace geolru::gossip {
+namespace {
+
+/// A key that is overwritten again and again must not keep its readers waiting.
+constexpr unsigned restarts_max = 3;
+
+}  // namespace
 
 void Fetcher::fetch(Now now, std::span<const FetchRequest> requests) {
   for (const FetchRequest& request : requests)
@@ -11,12 +17,26 @@ void Fetcher::fetch(Now now, std::span<const FetchRequest> requests) {
   sources_.send_requests();
 }
 
+void Fetcher::fetch_from(Now now, const Link& holder, std::span<const crdt::KeyHash> hashes) {
+  for (const crdt::KeyHash hash : hashes) {
+    if (fetching_.size() >= limits::fetches_max / 2) break;
+    Fetching* const fetching = find_or_add(now, hash);
+    if (fetching == nullptr) continue;
+    fetching->holder = holder.id;
+    extend(now, hash, *fetching, within_region, now.steady + options_.fetch_timeout);
+  }
+  sources_.send_requests();
+}
+
 /// Makes a local caller wait for the fetch of its key, and starts that fetch if necessary.
 void Fetcher::serve(Now now, Waiter waiter) {
   const FetchRequest& request = waiter.request;
+  if (store_.hides_replicas() && !request.is_for_call) return release(now, waiter, false);
   Fetching* const fetching = find_or_add(now, request.hash);
   if (fetching == nullptr || fetching->waiters.size() >= limits::fetches_max)
     return release(now, waiter, false);
+  fetching->question.kind = request.kind;
+  policy_.count(request.kind);
   waiter.radius = policy_.radius_of(request, fetching->question, sources_.has_large_region());
   fetching->may_probe = fetching->may_probe || request.reach == Reach::automatic;
   if (request.purpose != FetchRequest::Purpose::background) fetching->waiters.push_back(waiter);
@@ -28,8 +48,9 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash) {
   const auto version = store_.wanted(hash, now.wall);
   if (const auto found = fetching_.find(hash); found != fetching_.end()) {
     if (!version || *version <= found->second.version) return &found->second;
-    end(now, hash,
-        false);  // The key was written since, so that fetch would end without asking for this version.
+    // The key was written since, so the fetch begins again for this version, or ends.
+    request_next(now, hash, found->second);
+    if (const auto running = fetching_.find(hash); running != fetching_.end()) return &running->second;
   }
   if (!version || fetching_.size() >= limits::fetches_max) return nullptr;
   Fetching& fetching = fetching_[hash];
@@ -45,6 +66,8 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash) {
 void Fetcher::extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at) {
   if (radius > fetching.radius) {
     fetching.order = sources_.rank(now, hash, fetching.version, fetching.question.has_trace);
+    if (fetching.holder != LinkId{})
+      fetching.order.insert(fetching.order.begin(), {fetching.holder, within_region});
     fetching.next = 0;
     fetching.radius = radius;
     fetching.give_up_at = std::max(fetching.give_up_at, give_up_at);
@@ -67,9 +90,28 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
   return nullptr;
 }
 
+/// Adapts a fetch to what the store wants by now. Returns false if the fetch should end.
+bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
+  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
+  // A full store may forget a stub during the fetch.
+  if (wanted == crdt::Version{}) fetching.version = {};
+  // It may also keep only the stub of a new write. Neighbours are near enough to be asked again.
+  const auto is_near = [](const Fetching::Attempt& attempt) {
+    return attempt.source.distance == within_region;
+  };
+  if (wanted > fetching.version && std::ranges::all_of(fetching.attempts, is_near) &&
+      fetching.restarts++ < restarts_max) {
+    fetching.version = *wanted;
+    fetching.order = sources_.rank(now, hash, *wanted, false);
+    fetching.next = 0;
+    fetching.attempts.clear();
+  }
+  return wanted == fetching.version;
+}
+
 void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
   // End the fetch if the store no longer wants this version, as after a newer write of the key.
-  if (store_.wanted(hash, now.wall) != fetching.version) return end(now, hash, false);
+  if (!is_still_wanted(now, hash, fetching)) return end(now, hash, false);
   const Transfers::Turn turn = transfers_.note_miss(hash);
   if (turn == Transfers::Turn::now) {
     fetching.hedge_at = fetching.give_up_at;
@@ -141,12 +183,13 @@ void Fetcher::release(Now now, const Waiter& waiter, bool found) {
   const FetchRequest& request = waiter.request;
   if (request.purpose == FetchRequest::Purpose::background) return;
   crdt::Outgoing record = store_.peek(request.hash).value_or(crdt::Outgoing{});
-  const bool may_wait = !found && now.steady < waiter.give_up_at && early_.size() < limits::fetches_max;
-  if (may_wait && is_joining_(now) && !store_.serves(record, now.wall)) {
-    early_.push_back(waiter);
-    return timers_.schedule_by(Timer::joining,
-                               std::min(now.steady + timing::joining_check, waiter.give_up_at));
-  }
+  if (store_.hides_replicas() && !request.is_for_call) record.block = {};
+  const bool may_wait = now.steady < waiter.give_up_at && early_.size() < limits::fetches_max;
+  if (may_wait && is_joining_(now) && !store_.serves(record, now.wall)) return wait_for_joining(now, waiter);
+  output(request, found, std::move(record));
+}
+
+void Fetcher::output(const FetchRequest& request, bool found, crdt::Outgoing record) {
   FetchEnded ended{.hash = request.hash, .found = found, .record = std::move(record), .id = request.id};
   if (request.is_for_call) return ended_for_calls_.push_back(std::move(ended));
   outbox_.add(std::move(ended));
@@ -167,19 +210,6 @@ void Fetcher::on_tick(Now now) {
       request_next(now, hash, fetching);
     } else {
       timers_.schedule_by(Timer::fetches, fetching.hedge_at);
-    }
-  }
-  sources_.send_requests();
-}
-
-void Fetcher::on_joining_tick(Now now) {
-  timers_.stop(Timer::joining);
-  const bool has_joined = !is_joining_(now);
-  for (const Waiter& waiter : std::exchange(early_, {})) {
-    if (has_joined && now.steady < waiter.give_up_at) {
-      serve(now, waiter);
-    } else {
-      release(now, waiter, false);
     }
   }
   sources_.send_requests();
@@ -226,6 +256,7 @@ void Fetcher::on_fetched(Now now, Link& link, const ReceivedFetched& fetched) {
   for (const crdt::Incoming& record : fetched.records) {
     const crdt::KeyHash hash = record.meta.hash;
     if (!link.is_near()) ++stats_.remote_fetches_found;
+    if (on_vouched(now, link, hash, &record)) continue;
     const bool was_probed = probes_.on_answer(now, link.id, hash, &record);
     if (Fetching* fetching = mark_answered(link, hash, &record)) {
       take(now, link, record, *fetching);
@@ -237,6 +268,7 @@ void Fetcher::on_fetched(Now now, Link& link, const ReceivedFetched& fetched) {
     }
   }
   for (const crdt::KeyHash hash : fetched.missing) {
+    if (on_vouched(now, link, hash, nullptr)) continue;
     probes_.on_answer(now, link.id, hash, nullptr);
     if (Fetching* fetching = mark_answered(link, hash, nullptr)) request_next(now, hash, *fetching);
   }
@@ -247,6 +279,7 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
   crdt::Version& wanted = fetching.version;
+  if (store_.wanted(hash, now.wall) == crdt::Version{}) wanted = {};  // The stub has been forgotten.
   bool is_stored = false;
   if (version > wanted && (ownership_.owners() || wanted == crdt::Version{})) {
     is_stored = replica_.take_news(now, link, record);

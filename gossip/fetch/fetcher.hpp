@@ -41,6 +41,8 @@ class Fetcher : Component {
 
   /// See Engine::fetch().
   void fetch(Now now, std::span<const FetchRequest> requests);
+  /// Fetches values of which a neighbour has copies, as far as that leaves room for the callers' fetches.
+  void fetch_from(Now now, const Link& holder, std::span<const crdt::KeyHash> hashes);
   /// Returns the results for the requests with `is_for_call` that have ended since the last call.
   [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
@@ -81,6 +83,8 @@ class Fetcher : Component {
     crdt::Version version;  // The wanted version, or zero if this node knows no version of the key.
     Question question;      // Has the first `version`, which a large value's record may replace.
     Ms radius = Ms::min();
+    LinkId holder{};              // A neighbour that is known to have had the value, and is asked first.
+    unsigned restarts = 0;        // How often a newer write has made the fetch begin again.
     bool may_probe = false;       // A caller has left the radius to ReachPolicy.
     bool was_found_afar = false;  // A distant region had the value, whether or not it was still needed.
     std::vector<Source> order;    // The peers to request the value from, best first.
@@ -98,6 +102,17 @@ class Fetcher : Component {
       return nullptr;
     }
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
+  };
+
+  /// A caller that waits for this node to join.
+  struct Early {
+    Waiter waiter;
+    bool has_asked = false;
+  };
+  /// A request to a warm neighbour, on behalf of one caller.
+  struct Vouching {
+    crdt::KeyHash hash{};
+    std::uint64_t early = 0;  // The caller's key in `early_`.
   };
 
   /// A request of a peer.
@@ -125,13 +140,20 @@ class Fetcher : Component {
   [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash);
   void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);
   [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching);
+  [[nodiscard]] bool is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching);
   void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching);
   [[nodiscard]] Ms nearest_source(crdt::KeyHash hash, Fetching& fetching) const;
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
   void release(Now now, const Waiter& waiter, bool found);
+  void output(const FetchRequest& request, bool found, crdt::Outgoing record);
   [[nodiscard]] Fetching* mark_answered(const Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
   void take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching);
+
+  void wait_for_joining(Now now, const Waiter& waiter);
+  void ask_to_vouch(Now now, std::uint64_t number, Early& early);
+  [[nodiscard]] const Link* voucher_of(Now now, crdt::KeyHash hash) const;
+  [[nodiscard]] bool on_vouched(Now now, Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
 
   void accept(Now now, Link& link, PeerRequest request);
   void answer(Now now, Link& link, PeerRequest& request);
@@ -150,7 +172,9 @@ class Fetcher : Component {
   Sources sources_;
   Probes probes_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
-  std::vector<Waiter> early_;  // Callers that wait for this node to join. At most limits::fetches_max.
+  std::map<std::uint64_t, Early> early_;        // In the order of their arrival. At most limits::fetches_max.
+  std::uint64_t last_early_ = 0;
+  PerLink<std::vector<Vouching>> vouching_{links_};  // Oldest first. At most limits::fetches_max.
   std::vector<FetchEnded> ended_for_calls_;
   std::map<LinkId, Waiting> waiting_;  // Invariant: no queue is empty.
 };

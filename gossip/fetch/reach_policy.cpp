@@ -11,14 +11,38 @@ constexpr double share_worth_waiting = 0.75;
 /// The weight of the newest answer in the average.
 constexpr double answer_weight = 1.0 / 16;
 constexpr unsigned misses_per_probe = 50;
+constexpr std::size_t kinds_max = 64;
+/// Once there are too many kinds, a row is used only from this count on. Most new kinds are then ids that look
+/// like words, and each would wait for another region before it had learned better.
+constexpr unsigned misses_when_frequent = 4;
+constexpr unsigned misses_counted_max = 256;
 
 }  // namespace
 
-Ms ReachPolicy::radius_of(const FetchRequest& request, const Question& question,
-                          bool has_large_region) const {
+/// Keeps the frequent kinds (Misra and Gries, "Finding repeated elements", 1982).
+void ReachPolicy::count(KeyKind kind) {
+  if (kind == KeyKind::none) return;
+  if (rows_.size() < kinds_max || rows_.contains(kind)) {
+    unsigned& misses = rows_[kind].misses;
+    misses = std::min(misses + 1, misses_counted_max);
+    return;
+  }
+  has_overflowed_ = true;
+  for (auto& [each, row] : rows_) --row.misses;
+  std::erase_if(rows_, [](const auto& entry) { return entry.second.misses == 0; });
+}
+
+ReachPolicy::History& ReachPolicy::history_of(const Question& question) {
+  const auto own = rows_.find(question.kind);
+  const bool has_own = own != rows_.end() && (!has_overflowed_ || own->second.misses >= misses_when_frequent);
+  Row& row = has_own ? own->second : shared_;
+  return question.has_stub() ? row.with_stub : row.without_trace;
+}
+
+Ms ReachPolicy::radius_of(const FetchRequest& request, const Question& question, bool has_large_region) {
   if (request.reach == Reach::region) return within_region;
   if (request.reach == Reach::everywhere) return Ms::max();
-  const double share = (question.has_stub() ? with_stub_ : without_trace_).share;
+  const double share = history_of(question).share;
   if (request.purpose == FetchRequest::Purpose::load) {
     if (!request.load_time) return Ms::max();
     return std::max(nearby_region, std::chrono::floor<Ms>(share * *request.load_time));

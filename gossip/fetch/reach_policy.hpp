@@ -4,8 +4,11 @@
 // Waiting pays only if the other region probably has the value. So the policy keeps an exponentially weighted
 // moving average of the share of misses that were found there. Keys with a live stub and keys without any
 // trace have separate averages, because a stub shows that the value existed a moment ago. While callers do not
-// wait, probes keep the averages current.
+// wait, probes keep the averages current. Each frequent kind of key has averages of its own, so that misses of
+// pages do not stop the fetches of sessions.
 #pragma once
+
+#include <map>
 
 #include "gossip/link/link.hpp"
 
@@ -26,6 +29,7 @@ struct Question {
   crdt::Version version;  ///< The version of the key's stub, or zero for a key without one.
   WallMs asked_at{};
   bool has_trace = false;  ///< The key was evicted without a stub, and its fingerprint counts as one.
+  KeyKind kind = KeyKind::none;
 
   [[nodiscard]] bool has_stub() const { return version != crdt::Version{} || has_trace; }
   /// Returns true if the record has a value that existed at the miss. A caller often writes the key right
@@ -38,10 +42,11 @@ struct Question {
 
 class ReachPolicy {
  public:
+  /// Called for each miss of a local caller, before radius_of().
+  void count(KeyKind kind);
   /// Returns the greatest distance of a peer for which the request waits. `has_large_region` is true if
   /// another region has so much more capacity that it holds keys which this region has forgotten.
-  [[nodiscard]] Ms radius_of(const FetchRequest& request, const Question& question,
-                             bool has_large_region) const;
+  [[nodiscard]] Ms radius_of(const FetchRequest& request, const Question& question, bool has_large_region);
 
   /// Called for each miss that did not ask a distant region. Returns true if a probe should ask instead.
   [[nodiscard]] bool take_probe(const Question& question);
@@ -56,12 +61,17 @@ class ReachPolicy {
     unsigned misses_until_probe = 0;
   };
 
-  [[nodiscard]] History& history_of(const Question& question) {
-    return question.has_stub() ? with_stub_ : without_trace_;
-  }
+  struct Row {
+    History with_stub{.share = 1};
+    History without_trace{.share = 0.25};  // Too low for a fetch, but enough for a very slow loader.
+    unsigned misses = 0;
+  };
 
-  History with_stub_{.share = 1};
-  History without_trace_{.share = 0.25};  // Too low for a fetch, but enough for a very slow loader.
+  [[nodiscard]] History& history_of(const Question& question);
+
+  std::map<KeyKind, Row> rows_;  // Invariant: at most `kinds_max`.
+  Row shared_;                   // For the keys of all other kinds.
+  bool has_overflowed_ = false;
 };
 
 }  // namespace geolru::gossip

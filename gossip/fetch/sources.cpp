@@ -39,6 +39,10 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   // Without GC horizons, this node has never forgotten a write early, so it knows every key in the cluster.
   // Asking another region for an unknown key is then pointless.
   if (version == crdt::Version{} && replica_.gc_horizons().empty()) return order;
+  // In a region of at most `copies` nodes, every neighbour is an owner.
+  for (const auto& [origin, link] : links_.established()) {
+    if (!owners && options_.copies != 0 && link->is_near()) add(link);
+  }
   add(nearest_in({}));
   if (has_large_region()) add(nearest_in(large_region()));
   return order;

@@ -23,12 +23,17 @@ class LinkClock {
   std::optional<SteadyMs> on_heartbeat(SteadyMs now, const Heartbeat& heartbeat) {
     peer_ping_ = heartbeat.ping;
     peer_ping_at_ = now;
+    const std::uint64_t least_offset = heartbeat.ping - to_ping(now);
+    if (!ping_offset_ || is_above(least_offset, *ping_offset_)) ping_offset_ = least_offset;
     if (heartbeat.pong == 0 || heartbeat.pong > to_ping(now)) {
       peer_.heard(heartbeat.wall, now);
       return std::nullopt;
     }
     const SteadyMs sent_at{Ms{static_cast<Ms::rep>(heartbeat.pong)}};
     const Ms elapsed = now - sent_at, held{heartbeat.held_ms};
+    // The peer's clock has fallen behind the estimate.
+    if (is_above(*ping_offset_, heartbeat.ping - heartbeat.held_ms - heartbeat.pong))
+      ping_offset_ = least_offset;
     // `held` is how long the peer waited before echoing the ping. It can exceed `elapsed` (plus 2 ms of
     // rounding) only if this node's clock was paused, as in a virtual machine. The heartbeat may then be as
     // old as the pause, so it is no measurement of the round trip.
@@ -53,6 +58,11 @@ class LinkClock {
     heartbeat.held_ms = static_cast<std::uint32_t>((now.steady - peer_ping_at_).count());
   }
 
+  /// Converts a time to the peer's steady clock, erring on the early side. Returns zero before the first ping.
+  [[nodiscard]] SteadyMs at_peer(SteadyMs time) const {
+    if (!ping_offset_) return {};
+    return SteadyMs{Ms{static_cast<Ms::rep>(to_ping(time - timing::rounding) + *ping_offset_)}};
+  }
   [[nodiscard]] const PeerClock& peer() const { return peer_; }
   /// Returns the last measured round trip, or zero if there is none yet.
   [[nodiscard]] Ms round_trip() const { return round_trip_; }
@@ -64,7 +74,12 @@ class LinkClock {
   static std::uint64_t to_ping(SteadyMs time) {
     return static_cast<std::uint64_t>(time.time_since_epoch().count());
   }
+  /// Offsets wrap around, because a peer may send any ping.
+  static bool is_above(std::uint64_t offset, std::uint64_t other) {
+    return static_cast<std::int64_t>(offset - other) > 0;
+  }
 
+  std::optional<std::uint64_t> ping_offset_;  // The peer's steady time minus this node's, at least.
   PeerClock peer_;
   Ms round_trip_{};
   std::array<Ms, 8> recent_{};  // The last round trips, as a ring.

@@ -48,6 +48,7 @@ class LinkRoles {
   void set_peer_role(Role role) { peer_role_ = role; }
   void set_full(bool is_full) { is_full_ = is_full; }
   void on_draining() { is_draining_ = true; }
+  void on_candidacy(const Candidacy& candidacy) { candidacy_ = candidacy; }
 
   /// Returns whether this node streams to the peer, and whether the peer is to relay that stream.
   [[nodiscard]] Role role() const { return role_; }
@@ -58,11 +59,16 @@ class LinkRoles {
   [[nodiscard]] bool is_full() const { return is_full_; }
   /// Returns true if the peer has given up its share of the keys.
   [[nodiscard]] bool is_draining() const { return is_draining_; }
+  /// Returns true if the peer is a neighbour that confirmations need not wait for. See Admission.
+  [[nodiscard]] bool is_joining() const { return candidacy_.is_joining; }
+  /// Returns true if the peer is a neighbour that is warm, and so has all confirmed writes.
+  [[nodiscard]] bool is_warm() const { return candidacy_.rank == Rank::full; }
 
  private:
   Role role_ = Role::none, peer_role_ = Role::none;
   bool is_full_ = false;
   bool is_draining_ = false;
+  Candidacy candidacy_;  // The latest on this link.
 };
 
 /// The state of a link's outbound and inbound streams. Each catch-up begins a stream with a higher number.

@@ -130,8 +130,10 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
     for (std::size_t i = 0; i < links.size(); ++i) {
       const auto& [peer, link] = links[i];
       // A peer needs no stubs for its own writes. Nor does it need stubs for writes from before it started,
-      // because it never held the values that those writes replaced, unless it has them from a snapshot.
-      const Hlc began = digests_.may_be_restored(*link) ? Hlc{} : Hlc::at(link->peer().began);
+      // because it never held the values that those writes replaced, unless it has them from a snapshot. But
+      // it adopts its source's watermarks, which lag, and would resync if writes above those were forgotten.
+      const Hlc began =
+          digests_.may_be_restored(*link) ? Hlc{} : Hlc::at(link->peer().began - acknowledgement_margin);
       const Hlc implied = peer == origin ? watermark : std::min(watermark, began);
       const Hlc theirs = std::max(link->progress.watermarks().find(origin), implied);
       stamp = std::min(stamp, theirs);

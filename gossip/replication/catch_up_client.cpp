@@ -7,6 +7,7 @@ namespace geolru::gossip {
 
 void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   region_source_.on_neighbour_sends(now, link);
+  has_met_source_ = has_met_source_ || !link.roles.is_joining();
   if (!digest.resumes) {
     requests_[link].current = CatchUp{.resync = resync_.runs_with(link),
                                       .relayed = link.relays(),
@@ -158,6 +159,7 @@ void CatchUpClient::request_if_due(Now now) {
     const Hlc behind = replica_.unsafe_up_to(link.progress.gc_horizons());
     if (behind.is_zero()) {
       state.behind_since.reset();
+      state.has_asked_other = false;
       state.resyncs = 0;
       if (link.roles.peer_role() == Role::none || !is_unrequested) continue;
       if (resync_.awaits(link)) resync_.abandon();  // Other peers have delivered the missed writes.
@@ -210,15 +212,30 @@ void CatchUpClient::exchange_testimony(Now now, Link& link) {
     request(now, link, Request::catch_up);
 }
 
+/// A peer may have forgotten writes before it knew of this node. A peer that streams to this node has kept them,
+/// but sends them, and its watermarks for other origins, only in a catch-up.
+void CatchUpClient::ask_other_peer(Now now, const Link& forgetful) {
+  if (resync_.is_running() || requests_[forgetful].has_asked_other) return;
+  for (const auto& [origin, other] : links_.established()) {
+    if (other->streams.in() != Link::In::live || other->roles.is_joining() ||
+        !replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero())
+      continue;
+    requests_[forgetful].has_asked_other = true;
+    return request(now, *other, Request::catch_up);
+  }
+}
+
 /// Called while the peer has forgotten writes that this node may lack. Returns true if a resync should start.
 /// A resync discards cached values, so this node first waits in case those writes still arrive.
 bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   CatchUpRequest& state = requests_[link];
   if (!state.behind_since) state.behind_since = now.steady;
+  ask_other_peer(now, link);
   const Ms waited = now.steady - *state.behind_since;
   // An unconfirmed peer would confirm none of its restored values, so give it time to be confirmed first.
   if (restoration_.is_unconfirmed(link) && waited < timing::behind_before_resync) return false;
-  const bool has_waited = (!ever_caught_up_ && !is_restored_) || waited >= patience_with(now, link);
+  const bool is_empty = !ever_caught_up_ || (store_.hides_replicas() && !has_met_source_);
+  const bool has_waited = (is_empty && !is_restored_) || waited >= patience_with(now, link);
   return has_waited && link.streams.in() != Link::In::live && !link.progress.is_quarantined() &&
          now.steady >= state.not_before;
 }
@@ -258,11 +275,12 @@ void CatchUpClient::back_off(Now now, const Link& link) {
 Ms CatchUpClient::patience_with(Now now, const Link& forgetful) const {
   bool may_hear = false;
   for (const auto& [origin, other] : links_.established()) {
+    if (!replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero()) continue;
     const bool has_writes =
-        replica_.unsafe_up_to(other->progress.gc_horizons()).is_zero() &&
         unsafe_up_to(forgetful.progress.gc_horizons(), other->progress.watermarks()).is_zero();
     if (has_writes && is_receiving(*other)) return timing::behind_while_catching_up;
-    may_hear = may_hear || has_writes;
+    may_hear = may_hear || has_writes ||
+               (requests_[forgetful].has_asked_other && other->streams.in() == Link::In::requested);
   }
   const bool has_resynced = now.steady - resync_.last_ended_at() < 2 * timing::behind_before_resync;
   return may_hear || has_resynced || expects_neighbour(now, forgetful) ? timing::behind_before_resync : Ms{0};

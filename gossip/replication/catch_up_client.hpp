@@ -90,6 +90,7 @@ class CatchUpClient : Component {
     SteadyMs not_before{};                 // Earliest time of the next request.
     SteadyMs stopped_at{};                 // When the peer last stopped a stream.
     std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
+    bool has_asked_other = false;          // Another peer has been asked for those writes.
     unsigned resyncs = 0;                  // Number of resyncs with this peer since this node last kept up.
     std::optional<SteadyMs> deferred_at;   // Since when the request waits for another peer's catch-up.
     bool is_for_region = false;           // The neighbours wait for the requested catch-up; see RegionSource.
@@ -105,6 +106,7 @@ class CatchUpClient : Component {
 
   void exchange_testimony(Now now, Link& link);
   [[nodiscard]] bool wants_no_push(Now now, const Link& link) const;
+  void ask_other_peer(Now now, const Link& forgetful);
   [[nodiscard]] bool is_resync_due(Now now, const Link& link);
   [[nodiscard]] Ms patience_with(Now now, const Link& forgetful) const;
   [[nodiscard]] bool expects_neighbour(Now now, const Link& peer) const;
@@ -129,6 +131,7 @@ class CatchUpClient : Component {
   Resync resync_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
+  bool has_met_source_ = false;  // A catch-up has begun from a peer that was not joining itself.
   bool is_restored_ = options_.restart.restored.has_value();  // The store has values to lose from the start.
   Source source_;
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.

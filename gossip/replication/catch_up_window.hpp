@@ -22,7 +22,8 @@ class CatchUpWindow {
   [[nodiscard]] std::size_t frame_bytes() const {
     // The first frame is small, so that its receipt measures the round trip and not the bandwidth.
     if (delivered_.bytes == 0) return size_min / 4;
-    return std::min(size_ / 2, limits::records_frame_bytes_target);
+    // The last frame overshoots the window, so it must be a small part of it.
+    return std::min(size_ / 4, limits::records_frame_bytes_target);
   }
 
   /// Called for a frame of the catch-up that occupies the bytes from `begin` to `end` of the link.

@@ -60,9 +60,11 @@ void HandoverReceiver::on_offer(Now now, Link& link, const ReceivedHandover& off
   Handover answer{.kind = HandoverKind::want};
   bool wants_copies = false;
   const Hlc unsafe = replica_.unsafe_for(link);
+  std::optional<unsigned> band;
+  if (link.peer().version >= protocol_version_of_read_reports) band = offer.band;
   for (std::size_t i = 0; i < offer.records.size(); ++i) {
     const crdt::Meta& meta = offer.records[i].meta;
-    answer.marks.push_back(meta.as_of > unsafe && wants(now, meta, offer.marks[i]));
+    answer.marks.push_back(meta.as_of > unsafe && wants(now, meta, offer.marks[i], band));
     wants_copies = wants_copies || (answer.marks.back() && !offer.marks[i]);
   }
   sources_[link].answer = std::move(answer);
@@ -73,11 +75,13 @@ void HandoverReceiver::on_offer(Now now, Link& link, const ReceivedHandover& off
 
 /// Returns true if this node lacks the offered value and would store it. The sender's choice of the owner is
 /// trusted, because this node may notice a change of the members a moment later than the sender.
-bool HandoverReceiver::wants(Now now, const crdt::Meta& offered, bool is_given_up) {
+bool HandoverReceiver::wants(Now now, const crdt::Meta& offered, bool is_given_up,
+                             std::optional<unsigned> band) {
   if (cluster_.ownership.is_draining()) return false;
   const auto held = store_.peek(offered.hash);
   if (held && held->meta.version() >= offered.version()) {
-    if (held->block && store_.shares_keys()) store_.own(offered.hash);
+    // A catch-up or a snapshot does not tell which of its values are in use.
+    if (held->block) store_.own(offered.hash, band);
     if (store_.wanted(offered.hash, now.wall) != offered.version()) return false;
   }
   // An additional copy must not displace an entry of which the region may have no other.
@@ -104,7 +108,7 @@ void HandoverReceiver::on_values(Now now, Link& link, const ReceivedHandover& va
     const crdt::Incoming& record = values.records[i];
     const crdt::KeyHash hash = record.meta.hash;
     if (!values.marks[i] && !store_.has_spare_room(hash)) continue;
-    if (replica_.take_handed(now, link, record)) store_.own(hash, values.band);
+    if (replica_.take_handed(now, link, record)) store_.own_handed(hash, values.band);
     if (record.large_bytes == 0) continue;
     transfers_.await_value(now, link, record, {.is_missed = true});
     if (large.size() < limits::transfers_max) large.push_back(hash);

@@ -49,7 +49,8 @@ class HandoverReceiver : Component {
     std::vector<crdt::KeyHash> large;  // The large values of the previous offer that are still arriving.
   };
 
-  [[nodiscard]] bool wants(Now now, const crdt::Meta& offered, bool is_given_up);
+  [[nodiscard]] bool wants(Now now, const crdt::Meta& offered, bool is_given_up,
+                           std::optional<unsigned> band);
   [[nodiscard]] bool awaits_link(Now now, const Member& member) const;
   [[nodiscard]] bool takes_share() const;
   void send_answer(Link& link);

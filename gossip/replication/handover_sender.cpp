@@ -170,25 +170,28 @@ void HandoverSender::advance_walk(Now now) {
   if (!walk_->is_complete) timers_.schedule_by(Timer::handover, next_step_at_);
 }
 
-/// Queues a value for each of its owners that may lack it.
+/// Queues a value for each of its owners that may lack it. A draining node may have the last copy of any
+/// value that it owns or reads, so it gives all those up, also to the members that owned them before.
 void HandoverSender::distribute(const crdt::Outgoing& value) {
-  // A node that saves its store brings its values back, so they must not displace those of its neighbours.
-  const bool is_returning = options_.saves_store && ownership_.is_draining();
   const crdt::KeyHash hash = value.meta.hash;
   const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
-  if (!walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
+  // A node that saves its store brings its idle values back, so they must not displace those of its neighbours.
+  const bool comes_back = ownership_.is_draining() && options_.saves_store && !walk_->order.may_be_in_use();
+  const bool may_be_last = ownership_.is_draining() && value.block->use().read && !comes_back;
+  if (!may_be_last && !walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
   const std::vector<Origin> before = walk_->before.ranked(hash, options_.copies);
   const bool was_own = includes_value(before, store_.self());
   const Item item{.meta = value.meta,
                   .bytes = value.block->footprint(),
                   .band = static_cast<std::uint8_t>(walk_->order.band),
-                  .is_given_up = !is_returning && was_own && !walk_->after.owns(hash)};
+                  .is_given_up = may_be_last || (!comes_back && was_own && !walk_->after.owns(hash))};
   for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
     const Link* const link = links_.with(owner);
     if (link == nullptr) continue;
     Recipient& recipient = recipients_[*link];
     if (recipient.needs == Recipient::Needs::nothing_yet) continue;
-    if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner)) continue;
+    if (recipient.needs == Recipient::Needs::changes && includes_value(before, owner) && !may_be_last)
+      continue;
     if (recipient.needs == Recipient::Needs::share && value.meta.stamp.hlc <= recipient.has_up_to) {
       release(item);
       continue;
@@ -217,7 +220,8 @@ void HandoverSender::send_offer(Now now, Link& link) {
   std::vector<Item> items;
   for (std::size_t bytes = 0; !recipient.queued.empty(); recipient.queued.pop_front()) {
     const Item& item = recipient.queued.front();
-    if (items.size() == offer_values_max || bytes >= offer_bytes_max) break;
+    if (items.empty()) offer.band = item.band;
+    if (items.size() == offer_values_max || bytes >= offer_bytes_max || item.band != offer.band) break;
     bytes += item.bytes;
     items.push_back(item);
     offer.records.push_back({.meta = item.meta});

@@ -7,7 +7,7 @@
 
 namespace geolru::gossip {
 
-void Sender::begin_round(Now now, bool answer, Audience audience) {
+void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
   // The clock ticks before the ring heads are read, so the heads include every write with an earlier stamp.
   round_.at = store_.clock().tick(now.wall);
   ownership_.update_fullness();
@@ -18,6 +18,7 @@ void Sender::begin_round(Now now, bool answer, Audience audience) {
   crdt::raise_stamp(round_.watermarks, store_.self(), round_.at);
   for (Link& link : links_) {
     if (audience == Audience::neighbours && !link.is_near()) continue;
+    if (!awaited.is_zero() && link.progress.watermarks().find(store_.self()) >= awaited) continue;
     update_early(now, link);
     if (link.streams.out() != Link::Out::live || streams_[link].pending) acknowledge(now, link);
     if (link.streams.out() != Link::Out::live) continue;

@@ -17,8 +17,8 @@ void add_problem(std::vector<Problem>& problems, const char* code, const Parts&.
 }  // namespace
 
 void HealthMonitor::on_streams_changed(Now now) {
-  is_ready_ = is_ready(now);
-  if (is_ready_) return;
+  has_copied_ = has_copied(now);
+  if (has_copied_) return;
   const bool is_served = std::ranges::any_of(
       links_.established(), [](const auto& entry) { return entry.second->roles.peer_role() != Role::none; });
   if (std::exchange(is_served_, is_served)) served_at_ = now.steady;

@@ -19,12 +19,15 @@ class HealthMonitor : Component {
       : Component{context},
         clock_watch_{clock_watch},
         freshness_{freshness},
-        is_ready_{options_.seeds.empty()},
+        has_copied_{options_.seeds.empty()},
+        is_admitted_{has_copied_},
         served_at_{now.steady},
         started_at_{now.steady},
         unresolved_seeds_{options_.seeds.begin(), options_.seeds.end()} {}
 
-  void on_caught_up() { is_ready_ = true; }
+  void on_caught_up() { has_copied_ = true; }
+  /// Called when all neighbours confirm their writes with this node. See Admission.
+  void on_admitted() { is_admitted_ = true; }
   /// Called when this node has first pulled its share of the keys.
   void on_warm() { was_warm_ = true; }
   [[nodiscard]] bool was_warm() const { return was_warm_; }
@@ -38,17 +41,17 @@ class HealthMonitor : Component {
   void on_dial_failed(Now now, const Address& seed, bool were_credentials_refused);
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
 
-  /// Returns true once this node has copied a peer's data. Also returns true if no peer has sent it writes
-  /// for `connect_timeout`, so that an isolated node still starts serving.
-  [[nodiscard]] bool is_ready(Now now) const {
-    return is_ready_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
-  }
-  /// Returns Health::joining. A node has nobody to wait for if all its seeds have failed and no connection is
-  /// under way. A node without seeds is ready at once, but its former peers may dial it to confirm a snapshot.
+  /// Returns true once this node has copied a peer's data, and its neighbours have admitted it or have had
+  /// `connect_timeout` for that.
+  [[nodiscard]] bool is_ready(Now now) const { return has_copied(now) && (is_admitted_ || is_overdue(now)); }
+  /// Returns Health::joining. A node without seeds is ready at once, but its former peers may dial it to confirm
+  /// a snapshot.
   [[nodiscard]] bool is_joining(Now now, bool withholds_snapshot) const {
-    if (now.steady - started_at_ >= options_.connect_timeout || (is_ready_ && !withholds_snapshot))
-      return false;
-    return options_.seeds.empty() || !unresolved_seeds_.empty() || !links_.empty();
+    return (!has_copied_ || !is_admitted_ || withholds_snapshot) && may_wait(now);
+  }
+  /// Like is_joining(), but false while this node only waits to be admitted.
+  [[nodiscard]] bool is_copying(Now now, bool withholds_snapshot) const {
+    return (!has_copied_ || withholds_snapshot) && may_wait(now);
   }
   [[nodiscard]] Health report(Now now) const;
 
@@ -58,13 +61,24 @@ class HealthMonitor : Component {
     Words reason;
   };
 
+  /// Also returns true if no peer has sent writes for `connect_timeout`, so that an isolated node still serves.
+  [[nodiscard]] bool has_copied(Now now) const {
+    return has_copied_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
+  }
+  [[nodiscard]] bool is_overdue(Now now) const {
+    return now.steady - started_at_ >= options_.connect_timeout;
+  }
+  /// A node has nobody to wait for if all its seeds have failed and no connection is under way.
+  [[nodiscard]] bool may_wait(Now now) const {
+    return !is_overdue(now) && (options_.seeds.empty() || !unresolved_seeds_.empty() || !links_.empty());
+  }
   void add_link_problems(Now now, std::vector<Problem>& problems) const;
   void add_clock_problems(std::vector<Problem>& problems) const;
   void add_member_problems(Now now, std::vector<Problem>& problems) const;
 
   const ClockWatch& clock_watch_;
   const Freshness& freshness_;
-  bool is_ready_;
+  bool has_copied_, is_admitted_;
   bool was_warm_ = false;
   bool is_served_ = false;  // True if some peer streams to this node, or is about to.
   SteadyMs served_at_;      // Time at which a peer last streamed to this node, or at which the node started.

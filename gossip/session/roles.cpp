@@ -14,7 +14,7 @@ void Sessions::settle(Now now) {
   replication_.handover_sender.pump_if_due(now);
   replication_.handover_receiver.pump_if_due(now);
   replication_.spare_keeper.answer_if_due();
-  if (!health_.was_warm() && is_warm(now)) health_.on_warm();
+  note_warmth(now);
   if (departure_.has_begun()) finish_leaving(now);
 }
 

@@ -44,9 +44,15 @@ class Sessions : Component {
   void settle(Now now);
   /// Returns Health::warm, which stays true once it has been true.
   [[nodiscard]] bool is_warm(Now now) const;
+  void note_warmth(Now now) {
+    if (!health_.was_warm() && is_warm(now)) health_.on_warm();
+  }
   /// Returns Health::joining.
   [[nodiscard]] bool is_joining(Now now) const {
     return !departure_.has_begun() && health_.is_joining(now, replication_.restoration.withholds());
+  }
+  [[nodiscard]] bool is_copying(Now now) const {
+    return !departure_.has_begun() && health_.is_copying(now, replication_.restoration.withholds());
   }
 
   /// Logs `reason` and closes the link. If the link is established, sends the reason in a goodbye first.

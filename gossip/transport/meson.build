@@ -12,6 +12,7 @@ transport_sources = files(
   'net/connection.cpp',
   'net/listener.cpp',
   'net/resolver.cpp',
+  'net/siblings.cpp',
   'net/socket.cpp',
   'driver/driver.cpp',
   'driver/driver_outputs.cpp',

@@ -54,11 +54,12 @@ void fill_fields(const Candidacy& from, schema::Candidacy::Builder to) {
   to.setTerm(from.term);
   to.setYieldsTo(from.yields_to);
   to.setAfter(from.after.raw);
+  to.setIsJoining(from.is_joining);
 }
 
 Candidacy read_fields(schema::Candidacy::Reader from) {
   return {enumerator_up_to(Rank::full, from.getRank()), from.getTerm(), from.getYieldsTo(),
-          Hlc{from.getAfter()}};
+          Hlc{from.getAfter()}, from.getIsJoining()};
 }
 
 void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
@@ -73,6 +74,7 @@ void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   to.setTtlMs(static_cast<std::uint32_t>(plan.ttl().count()));
   to.setSeen(operation.seen);
   to.setAmount(operation.amount);
+  to.setDeadline(static_cast<std::uint64_t>(from.deadline.time_since_epoch().count()));
   to.setHasLost(operation.lost.has_value());
   to.setLostAsOf(operation.lost.value_or(crdt::Version{}).as_of.raw);
   to.setLostOrigin(static_cast<std::uint64_t>(operation.lost.value_or(crdt::Version{}).origin));
@@ -101,7 +103,8 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
     operation.lost = crdt::Version{Hlc{from.getLostAsOf()}, Origin{from.getLostOrigin()}};
 
   ReceivedDecideRequest to{CallId{from.getId()}, operation, from.getConfirms(),
-                           single_record(from.getRecords(), rules)};
+                           single_record(from.getRecords(), rules),
+                           SteadyMs{Ms{static_cast<Ms::rep>(from.getDeadline())}}};
   decoding::require(
       to.records.empty() || to.records.front().meta.hash == crdt::hash_key(operation.key, rules.hash_seed),
       "a record of something else");

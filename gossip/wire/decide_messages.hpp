@@ -28,7 +28,9 @@ struct Candidacy {
   Rank rank = Rank::none;
   std::uint32_t term = 0;       ///< Rises whenever the sender's rank changes.
   std::uint32_t yields_to = 0;  ///< The receiver's latest term that the sender respects, or 0.
-  crdt::Hlc after;              ///< The stamp of the last write that the sender has made as a decider.
+  crdt::Hlc after;  ///< The sender's last write as a decider, or that it confirmed without a joining node.
+  bool is_joining =
+      false;  ///< The sender serves no value of other nodes, so confirmations do not wait for it.
 };
 
 /// Asks a key's decider to execute an operation. It is never sent again unless it was answered.
@@ -39,6 +41,8 @@ struct BasicDecideRequest {
   bool confirms = false;  ///< The decider is to confirm a resulting write with its neighbours.
   /// At most one: the sender's record of the key. If it `is_held`, the sender has omitted its value.
   std::vector<Record> records = {};
+  /// When the caller may give up, on the steady clock of the receiver. Zero if the sender cannot tell.
+  crdt::SteadyMs deadline = {};
 };
 using DecideRequest = BasicDecideRequest<crdt::Outgoing>;
 using ReceivedDecideRequest = BasicDecideRequest<crdt::Incoming>;
@@ -51,7 +55,7 @@ enum class Ruling : std::uint8_t {
   conflict,
   lacks,
   too_large,
-  moved,   ///< The sender does not decide the key now, and has done nothing.
+  moved,   ///< The sender does not decide the key now, or the request is too late. Nothing was done.
   queued,  ///< The key is reserved for another call. The request waits, and a further answer follows.
 };
 

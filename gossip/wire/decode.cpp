@@ -187,6 +187,14 @@ Fetch decode_one(schema::Fetch::Reader from) {
   return to;
 }
 
+ReadReport decode_one(schema::ReadReport::Reader from) {
+  const auto hashes = from.getHashes();
+  require(hashes.size() <= limits::records_per_frame_max, "too many reads");
+  ReadReport to;
+  for (const std::uint64_t hash : hashes) to.hashes.push_back(crdt::KeyHash{hash});
+  return to;
+}
+
 ReceivedFetched decode_one(schema::Fetched::Reader from, Reading& reading) {
   const auto missing = from.getMissing();
   require(missing.size() <= limits::records_per_frame_max, "too many answers");
@@ -381,6 +389,8 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return decode_one(reading.inspect(root.getKeyList()), reading);
     case schema::Message::ACKNOWLEDGEMENTS:
       return decode_one(reading.inspect(root.getAcknowledgements()));
+    case schema::Message::READ_REPORT:
+      return decode_one(reading.inspect(root.getReadReport()));
     case schema::Message::CHUNK_REQUEST:
       return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:

@@ -350,6 +350,14 @@ Frame encode_one(const Fetch& fetch) {
   });
 }
 
+Frame encode_one(const ReadReport& reads) {
+  const auto count = static_cast<unsigned>(reads.hashes.size());
+  const std::size_t size = capnp::sizeInWords<schema::ReadReport>() + list_words<std::uint64_t>(count);
+  return build_packed(size, [&](schema::Message::Builder root) {
+    fill_numbers(root.initReadReport().initHashes(count), reads.hashes, std::identity{});
+  });
+}
+
 Frame encode_one(const Fetched& fetched, bool may_pack = false) {
   const std::size_t size =
       capnp::sizeInWords<schema::Fetched>() + list_words<std::uint64_t>(fetched.missing.size());

@@ -1,4 +1,4 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 7.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 8.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
 # Since protocol 7, Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
@@ -39,6 +39,7 @@ struct Message {
     listKeys @22 :ListKeys;                  # Since protocol 7.
     keyList @23 :KeyList;                    # Since protocol 7.
     acknowledgements @24 :Acknowledgements;  # Since protocol 7.
+    readReport @25 :ReadReport;              # Since protocol 8.
   }
 }
 
@@ -343,7 +344,7 @@ struct Handover {
   # A step in handing values over to a neighbour that has become an owner of their keys.
 
   kind @0 :HandoverKind;
-  band @1 :UInt8;       # In `values`: how recently they were used, from 0 (most recently) to 7.
+  band @1 :UInt8;       # In `values`, and in `offer` since protocol 8: from 0 (most recently used) to 7.
   records @2 :Records;  # Belongs to no stream.
 
   marks @3 :List(Bool);
@@ -397,6 +398,7 @@ struct Candidacy {
   term @1 :UInt32;      # Rises whenever the rank changes.
   yieldsTo @2 :UInt32;  # The receiver's latest term that the sender respects, or 0.
   after @3 :UInt64;     # A lower rank or a yield counts once the sender's writes up to here have arrived.
+  isJoining @4 :Bool;   # Since protocol 8. Confirmations need not wait for the sender.
 }
 
 struct DecideRequest {
@@ -418,6 +420,7 @@ struct DecideRequest {
   value @13 :Data;      # At most 256 KiB.
   attributes @14 :Data; # Of a new entry.
   records @15 :Records; # At most one: the sender's record of the key. Its value is not large.
+  deadline @16 :UInt64; # Since protocol 8. In milliseconds of the receiver's pings; 0 if there is none.
 }
 
 struct DecideAnswer {
@@ -441,4 +444,10 @@ struct Acknowledgements {
 
   awaited @0 :UInt64;  # In a request, the stamp of the receiver's write. 0 in a report.
   byPeer @1 :Data;     # Rows of stamps: peers of the sender, each with its watermark for the sender's origin.
+}
+
+struct ReadReport {
+  # Tells an owner which of its keys the sender's callers have read from their copies.
+
+  hashes @0 :List(UInt64);
 }

@@ -31,7 +31,7 @@ using ResumeToken = std::vector<std::byte>;
 
 /// The newest and the oldest protocol version that this node speaks. Any change that an old node could
 /// misread needs a new version.
-inline constexpr std::uint32_t protocol_version = 7;
+inline constexpr std::uint32_t protocol_version = 8;
 inline constexpr std::uint32_t protocol_version_lowest = 5;
 /// The first protocol version in which lease messages (Claim) have sequence numbers and loader results.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
@@ -55,6 +55,9 @@ inline constexpr std::uint32_t protocol_version_of_acknowledgements = 7;
 inline constexpr std::uint32_t protocol_version_of_packed_records = 7;
 /// The first protocol version in which a link can be compressed.
 inline constexpr std::uint32_t protocol_version_of_compression = 7;
+/// The first protocol version with ReadReport, DecideRequest::deadline, Candidacy::is_joining, and the
+/// band of an offer.
+inline constexpr std::uint32_t protocol_version_of_read_reports = 8;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -242,6 +245,11 @@ struct Fetch {
   bool or_newer = false;  ///< A later version of the same key is also acceptable.
 };
 
+/// Tells an owner which of its keys the sender's callers have read from their copies.
+struct ReadReport {
+  std::vector<crdt::KeyHash> hashes;
+};
+
 /// Requests one chunk of a large value. The receiver answers with a Chunk.
 struct ChunkRequest {
   KeyVersion wanted;
@@ -409,7 +417,8 @@ struct HeldShare {
 template <typename Record>
 struct BasicHandover {
   HandoverKind kind = HandoverKind::ask;
-  std::uint8_t band = 0;  ///< In `values`: how recently they were used, as a band of crdt::UseOrder.
+  std::uint8_t band =
+      0;  ///< In `values`, and in `offer` since protocol 8: the records' band of crdt::UseOrder.
   /// In `want` and `lacks`: one mark for each offered record. Empty in `spare`. Otherwise one mark for each of
   /// `records`, which is set if the sender has given up the key. Only such a value may displace entries that
   /// the receiver owns or reads.
@@ -425,14 +434,14 @@ struct CatchUpNotice {
   bool is_complete = false;  ///< The catch-up has ended, so the receiver should now invite a push.
 };
 
-using Message =
-    std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched, Audit,
-                 Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover, CatchUpNotice,
-                 Candidacy, DecideRequest, DecideAnswer, Confirmation, ListKeys, KeyList, Acknowledgements>;
+using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
+                             Audit, Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover,
+                             CatchUpNotice, Candidacy, DecideRequest, DecideAnswer, Confirmation, ListKeys,
+                             KeyList, Acknowledgements, ReadReport>;
 using Received =
     std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch, ReceivedFetched,
                  Audit, ReceivedVersions, ChunkRequest, ReceivedChunk, ReceivedClaim, Receipt,
                  WatermarkRequest, ReceivedHandover, CatchUpNotice, Candidacy, ReceivedDecideRequest,
-                 ReceivedDecideAnswer, Confirmation, ListKeys, KeyList, Acknowledgements>;
+                 ReceivedDecideAnswer, Confirmation, ListKeys, KeyList, Acknowledgements, ReadReport>;
 
 }  // namespace geolru::gossip

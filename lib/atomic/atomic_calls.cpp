@@ -43,6 +43,14 @@ void AtomicCalls::check_value(std::size_t bytes, const gossip::CallTerms& terms)
   if (bytes > most) refuse_size("value of an atomic call", bytes, most);
 }
 
+void AtomicCalls::check_added_tags(const crdt::Block* entry, const crdt::Tags& added) {
+  crdt::Tags tags = entry != nullptr ? entry->attributes().tags() : crdt::Tags{};
+  if (std::ranges::all_of(added, [&](crdt::Tag tag) { return tags.add(tag); })) return;
+  throw std::invalid_argument{"geolru: with the tags of this change, the entry would have more than " +
+                              std::to_string(crdt::Tags::size_max) +
+                              "; replace it by a set, which names all"};
+}
+
 crdt::Executed AtomicCalls::execute_here(const crdt::Operation& operation, crdt::Execution how) {
   how.lacks_nothing = true;
   crdt::Executed executed = cache_.store.execute(operation, how, cache_.clock.now());

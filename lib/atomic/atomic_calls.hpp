@@ -56,6 +56,8 @@ class AtomicCalls {
   [[nodiscard]] gossip::CallRequest prepare(crdt::Operation operation, const AtomicOptions& options);
   /// Throws std::length_error if a call with these terms cannot write a value of this size.
   void check_value(std::size_t bytes, const gossip::CallTerms& terms) const;
+  /// Throws std::invalid_argument if the entry, which may be null, has no room for the tags of an amendment.
+  static void check_added_tags(const crdt::Block* entry, const crdt::Tags& added);
   /// Returns true if no other node can take part in a call, because the cache is local or closed.
   [[nodiscard]] bool is_local() const {
     return !cache_.store.options().replicated || is_closed_.load(std::memory_order_acquire);

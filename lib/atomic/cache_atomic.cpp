@@ -64,6 +64,8 @@ gossip::CallRequest swap_request(AtomicCalls& calls, std::string_view key,
                                                .value = change.value,
                                                .keeps_expiry = change.keeps_ttl},
                                               options);
+  if (change.kind == EntryChange::Kind::amend)
+    AtomicCalls::check_added_tags(entry, request.operation.entry.tags);
   // An absent key has no expiry to change, and `declined` must mean a conflict.
   if (!seen && change.kind == EntryChange::Kind::expire) request.operation.action = Action::keep;
   if (change.turn != 0) request.id = gossip::CallId{change.turn};

@@ -88,6 +88,7 @@ void Modifying::attempt() {
   try {
     value = change_(seen != nullptr && !seen->is_hash() ? std::optional{seen->value()} : std::nullopt);
     if (value) calls_.check_value(value->size(), request_.terms);
+    if (value) AtomicCalls::check_added_tags(seen, request_.operation.entry.tags);
   } catch (...) {
     if (is_thread_ending()) throw;
     error_ = current_error();
@@ -130,7 +131,9 @@ Counting::Counting(AtomicCalls& calls, std::string_view name, std::int64_t amoun
   request.operation.keeps_expiry = true;
   request.operation.entry = {};
   request.operation.entry.tags.add(cache.store.tag(name));
-  request.terms.reach = gossip::Reach::region;
+  // Only a cell that this region is known to have evicted is worth the wait for another region.
+  const std::optional<crdt::Version> stub = cache.store.wanted(cache.store.hash(key), cache.clock.now());
+  if (stub.value_or(crdt::Version{}) == crdt::Version{}) request.terms.reach = gossip::Reach::region;
   request.terms.confirms = false;  // Every reader in the region asks the decider.
   own_.emplace(calls, request);
 

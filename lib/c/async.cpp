@@ -96,10 +96,7 @@ geolru_status geolru_fetch_many_async_with(geolru_cache* cache, const geolru_byt
 
 geolru_status geolru_promise_set(geolru_promise* promise, const char* value, size_t value_size,
                                  const geolru_entry_options* options) {
-  return c_api::fulfil(promise, [&] {
-    return geolru::Loaded{std::string{c_api::bytes_of(value, value_size, "value")},
-                          c_api::options_of(options)};
-  });
+  return c_api::fulfil(promise, [&] { return c_api::loaded_of(value, value_size, options); });
 }
 
 geolru_status geolru_promise_miss(geolru_promise* promise) {

@@ -5,6 +5,7 @@
 #include <geolru.h>
 
 #include <bit>
+#include <chrono>
 #include <optional>
 #include <span>
 #include <string>
@@ -21,6 +22,7 @@ struct geolru_options {
 
 struct geolru_entry_options {
   geolru::SetOptions options;
+  std::optional<std::chrono::system_clock::time_point> as_of;
 };
 
 struct geolru_cache {
@@ -62,6 +64,12 @@ std::span<T> array_of(T* items, std::size_t count, const char* argument) {
 
 inline std::string_view bytes_of(const char* data, std::size_t size, const char* argument) {
   return {size == 0 ? "" : &required(data, argument), size};
+}
+
+inline Loaded loaded_of(const char* value, std::size_t size, const geolru_entry_options* options) {
+  return {.value = std::string{bytes_of(value, size, "value")},
+          .options = options_of(options),
+          .as_of = options != nullptr ? options->as_of : std::nullopt};
 }
 
 inline std::vector<std::string_view> keys_of(const geolru_bytes* keys, std::size_t count) {

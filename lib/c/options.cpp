@@ -31,6 +31,7 @@ constexpr std::pair<std::string_view, OptionalDuration SetOptions::*> entry_dura
     {"refresh_after", &SetOptions::refresh_after},
     {"stale_if_error", &SetOptions::stale_if_error},
     {"empty_ttl", &SetOptions::empty_ttl},
+    {"source_lag", &SetOptions::source_lag},
 };
 
 OptionalDuration& entry_duration(geolru_entry_options* options, const char* name) {
@@ -41,7 +42,7 @@ OptionalDuration& entry_duration(geolru_entry_options* options, const char* name
   std::string known;
   for (const auto& each : entry_durations) known.append(known.empty() ? "" : ", ").append(each.first);
   throw std::invalid_argument{"geolru: " + text::quote(wanted) + " is not an option of an entry; those are " +
-                              known + ", and as text also reach"};
+                              known + ", and as text also reach and verify_share"};
 }
 
 Options& members_of(geolru_options* options) { return required(options, "options").options; }
@@ -66,12 +67,15 @@ geolru_entry_options* geolru_entry_options_new(void) { return c_api::make_handle
 geolru_status geolru_entry_options_set(geolru_entry_options* options, const char* name, const char* text) {
   return c_api::guarded([&] {
     const bool is_reach = c_api::text_of(name, "name") == "reach";
-    auto* const duration = is_reach ? nullptr : &c_api::entry_duration(options, name);
+    const bool is_share = c_api::text_of(name, "name") == "verify_share";
+    auto* const duration = is_reach || is_share ? nullptr : &c_api::entry_duration(options, name);
     geolru::SetOptions& members = c_api::required(options, "options").options;
     const std::string_view given = c_api::text_of(text, "text");
     try {
       if (is_reach) {
         members.reach = geolru::parse_reach(given);
+      } else if (is_share) {
+        members.verify_share = geolru::parse_share(given);
       } else {
         *duration = geolru::parse_duration(given);
       }
@@ -93,6 +97,18 @@ geolru_status geolru_entry_options_add_tag(geolru_entry_options* options, const 
 
 geolru_status geolru_entry_options_keep_ttl(geolru_entry_options* options, bool keep) {
   return c_api::guarded([&] { c_api::required(options, "options").options.keep_ttl = keep; });
+}
+
+geolru_status geolru_entry_options_as_of(geolru_entry_options* options, int64_t unix_ms) {
+  using Clock = std::chrono::system_clock;
+  using std::chrono::milliseconds;
+  return c_api::guarded([&] {
+    if (unix_ms < 0 || unix_ms > std::chrono::floor<milliseconds>(Clock::duration::max()).count()) {
+      throw std::invalid_argument{"geolru: as_of is " + std::to_string(unix_ms) +
+                                  "; pass milliseconds since 1970, and no smaller unit"};
+    }
+    c_api::required(options, "options").as_of = Clock::time_point{milliseconds{unix_ms}};
+  });
 }
 
 void geolru_entry_options_free(geolru_entry_options* options) { delete options; }

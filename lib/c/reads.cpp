@@ -71,10 +71,8 @@ void geolru_value_free(geolru_value* value) { delete value; }
 
 geolru_status geolru_result_set(geolru_result* result, const char* value, size_t value_size,
                                 const geolru_entry_options* options) {
-  return c_api::guarded([&] {
-    c_api::required(result, "result").loaded =
-        geolru::Loaded{std::string{c_api::bytes_of(value, value_size, "value")}, c_api::options_of(options)};
-  });
+  return c_api::guarded(
+      [&] { c_api::required(result, "result").loaded = c_api::loaded_of(value, value_size, options); });
 }
 
 geolru_status geolru_get(geolru_cache* cache, const char* key, size_t key_size, geolru_value** out) {

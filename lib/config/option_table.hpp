@@ -25,6 +25,9 @@ struct OptionSetter : OptionInfo {
 /// none.
 [[nodiscard]] const OptionSetter& find_option(std::string_view name);
 
+/// Parses a share such as "0.1" or "10%", without checking its range. Throws std::invalid_argument.
+[[nodiscard]] double parse_share(std::string_view input);
+
 /// Returns the value of `GEOLRU_SECRET` as it is, unless the variable is unset or blank.
 [[nodiscard]] std::optional<std::string> secret_from_env();
 

@@ -94,8 +94,8 @@ typedef struct geolru_entry_options geolru_entry_options;
 
 /// Returns NULL if there is no memory.
 GEOLRU_API geolru_entry_options* geolru_entry_options_new(void);
-/// Sets "ttl", "wait_at_most", "refresh_after", "stale_if_error" or "empty_ttl" to a duration, such as "10m".
-/// Sets "reach" to "automatic", "region" or "everywhere".
+/// Sets "ttl", "wait_at_most", "refresh_after", "stale_if_error", "empty_ttl" or "source_lag" to a duration, such as "10m".
+/// Sets "reach" to "automatic", "region" or "everywhere", and "verify_share" to a share, such as "0.1%".
 GEOLRU_API geolru_status geolru_entry_options_set(geolru_entry_options* options, const char* name,
                                                   const char* text);
 GEOLRU_API geolru_status geolru_entry_options_set_ms(geolru_entry_options* options, const char* name,
@@ -105,6 +105,9 @@ GEOLRU_API geolru_status geolru_entry_options_add_tag(geolru_entry_options* opti
                                                       size_t tag_size);
 /// Makes geolru_update keep the expiry and the tags of the entry that it replaces.
 GEOLRU_API geolru_status geolru_entry_options_keep_ttl(geolru_entry_options* options, bool keep);
+/// For geolru_result_set and geolru_promise_set: the source had every commit up to this time, in milliseconds
+/// since 1970. See geolru::Loaded::as_of.
+GEOLRU_API geolru_status geolru_entry_options_as_of(geolru_entry_options* options, int64_t unix_ms);
 GEOLRU_API void geolru_entry_options_free(geolru_entry_options* options);
 
 // -- Loaders -----------------------------------------------------------------------------------------
@@ -112,7 +115,7 @@ GEOLRU_API void geolru_entry_options_free(geolru_entry_options* options);
 /// Receives the value that a callback produces.
 typedef struct geolru_result geolru_result;
 
-/// Copies the value. `options` may choose its TTL and add tags, as in geolru::Loaded.
+/// Copies the value. `options` may choose its TTL, add tags and give the source's time, as in geolru::Loaded.
 GEOLRU_API geolru_status geolru_result_set(geolru_result* result, const char* value, size_t value_size,
                                            const geolru_entry_options* options);
 

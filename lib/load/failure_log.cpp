@@ -24,4 +24,14 @@ void FailureLog::note(const std::exception_ptr& error) noexcept {
   });
 }
 
+void FailureLog::note_source_ahead(crdt::Ms lead) {
+  const crdt::WallMs now = clock_.now();
+  crdt::WallMs due = next_line_at_;
+  if (now < due || !next_line_at_.compare_exchange_strong(due, now + interval)) return;
+  const gossip::Words line{"a loader's as_of is ", lead,
+                           " in the future, so it keeps no old row out of the cache; check its time zone and "
+                           "the clock of the database (logged once a minute)"};
+  loop_.log({gossip::Severity::warning, line.text()});
+}
+
 }  // namespace geolru

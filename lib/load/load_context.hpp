@@ -2,6 +2,8 @@
 #pragma once
 
 #include <functional>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "lib/config/entry_policy.hpp"
@@ -10,6 +12,7 @@
 #include "lib/load/flights.hpp"
 #include "lib/load/load_counts.hpp"
 #include "lib/load/peers.hpp"
+#include "lib/load/verifications.hpp"
 #include "lib/write_throttle.hpp"
 
 namespace geolru {
@@ -21,15 +24,18 @@ struct LoadParts {
   WriteThrottle& throttle;
   const EntryPolicy& policy;
   Peers& peers;
-  std::function<void(const crdt::Written&)> on_write;  ///< Called after a loaded value was stored.
+  std::function<void(const crdt::Written&)> on_write;        ///< Called after each write of a load.
+  std::function<std::string(std::string_view key)> explain;  ///< Returns the text of `Cache::why`.
 };
 
 struct LoadContext : LoadParts {
-  LoadContext(LoadParts parts, gossip::Loop& loop) : LoadParts{std::move(parts)}, failure_log{loop, clock} {}
+  LoadContext(LoadParts parts, gossip::Loop& its_loop) : LoadParts{std::move(parts)}, loop{its_loop} {}
 
+  gossip::Loop& loop;
   const HomeProcess home;
   Flights flights{store};
-  FailureLog failure_log;
+  FailureLog failure_log{loop, clock};
+  Verifications verifications{store, clock};
   LoadCounts counts;
 };
 

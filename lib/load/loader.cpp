@@ -59,6 +59,13 @@ void Loader::refresh(DueHit hit, const LoadOne& loader, const SetOptions& option
   run(load, loader, options, sleeper);
 }
 
+std::optional<Refreshes::Attempt> Loader::try_verify(std::string_view key, double share) {
+  if (share == 0 || context_.peers.is_closed()) return std::nullopt;
+  const std::optional<Verifications::Check> check = context_.verifications.try_begin(key, share);
+  if (!check) return std::nullopt;
+  return refreshes_.begin_verification(*check->entry, check->round);
+}
+
 /// Leads or follows one flight.
 void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) const {
   try {

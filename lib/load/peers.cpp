@@ -25,15 +25,18 @@ gossip::FetchRequest Peers::request_for(const Miss& miss, bool loads) {
           .id = gossip::FetchId{++last_id_},
           .reach = static_cast<gossip::Reach>(miss.options.reach.value_or(limits_.reach)),
           .purpose = loads ? FetchPurpose::load : of_fetch,
-          .load_time = load_time_.average()};
+          .load_time = load_time_.average(),
+          .kind = gossip::kind_of_key(miss.key)};
 }
 
 void Peers::fetch_in_background(std::string_view key) {
   if (!has_any()) return;
   const crdt::KeyHash hash = store_.hash(key);
   if (!store_.may_be_wanted(hash, clock_.now()) || !rate_limiter_.may_ask(hash, gossip::steady_now())) return;
-  const gossip::FetchRequest request{
-      .hash = hash, .reach = static_cast<gossip::Reach>(limits_.reach), .purpose = FetchPurpose::background};
+  const gossip::FetchRequest request{.hash = hash,
+                                     .reach = static_cast<gossip::Reach>(limits_.reach),
+                                     .purpose = FetchPurpose::background,
+                                     .kind = gossip::kind_of_key(key)};
   loop_.fetch({&request, 1});
 }
 

@@ -5,11 +5,14 @@
 namespace geolru {
 
 Refreshes::Attempt::~Attempt() {
-  if (held_ && !refreshes_.home_.is_inherited()) refreshes_.end(*this);
+  if (held_ && !verification_ && !refreshes_.home_.is_inherited()) refreshes_.end(*this);
 }
 
 bool Refreshes::Attempt::is_needed() const {
-  const crdt::BlockRef served = refreshes_.store_.get_unused(held_->key(), refreshes_.clock_.now());
+  crdt::CallerStore& store = refreshes_.store_;
+  const crdt::WallMs now = refreshes_.clock_.now();
+  const crdt::BlockRef served =
+      held_->is_absent() ? store.get_held(held_->key(), now) : store.get_unused(held_->key(), now);
   return served && served->as_of() == held_->as_of();
 }
 
@@ -29,7 +32,7 @@ std::optional<Refreshes::Attempt> Refreshes::try_begin(const crdt::Block& hit) {
   if (state.as_of != hit.as_of()) state = {.as_of = hit.as_of()};
   if (now < state.retry_at) return std::nullopt;
   state.is_running = true;
-  return Attempt{*this, hit};
+  return Attempt{*this, hit, std::nullopt};
 }
 
 /// Returns whether another key fits. A full table forgets the keys whose back-off is over.

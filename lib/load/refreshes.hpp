@@ -10,6 +10,7 @@
 #include "crdt/store/caller_store.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "lib/forking.hpp"
+#include "lib/load/verifications.hpp"
 
 namespace geolru {
 
@@ -21,7 +22,7 @@ inline constexpr crdt::Ms refresh_retry_max{10'000};
 class Refreshes {
  public:
   /// The permission to refresh one entry. Destroying it ends the attempt, and starts the back-off unless the
-  /// entry has been replaced.
+  /// entry has been replaced. A verification is a refresh that stores nothing and has no back-off.
   class Attempt {
    public:
     Attempt(Attempt&& other) noexcept = default;
@@ -31,14 +32,16 @@ class Refreshes {
     [[nodiscard]] const crdt::Block& held() const { return *held_; }
     /// Returns whether the store still serves that entry.
     [[nodiscard]] bool is_needed() const;
+    [[nodiscard]] std::optional<Verifications::Round> verification() const { return verification_; }
 
    private:
     friend class Refreshes;
-    Attempt(Refreshes& refreshes, const crdt::Block& held)
-        : refreshes_{refreshes}, held_{crdt::BlockRef::share(&held)} {}
+    Attempt(Refreshes& refreshes, const crdt::Block& held, std::optional<Verifications::Round> verification)
+        : refreshes_{refreshes}, held_{crdt::BlockRef::share(&held)}, verification_{verification} {}
 
     Refreshes& refreshes_;
     crdt::BlockRef held_;  // Null after a move.
+    std::optional<Verifications::Round> verification_;
   };
 
   /// Only stores the references, so their objects may be constructed later.
@@ -46,6 +49,9 @@ class Refreshes {
 
   /// Called for a hit. Returns nullopt unless the entry is due and the caller should refresh it.
   [[nodiscard]] std::optional<Attempt> try_begin(const crdt::Block& hit);
+  [[nodiscard]] Attempt begin_verification(const crdt::Block& hit, Verifications::Round round) {
+    return {*this, hit, round};
+  }
 
  private:
   struct State {

@@ -18,8 +18,8 @@ namespace {
 
 /// These problems always have a sample, so that their series exist before the first incident.
 constexpr std::string_view known_problems[] = {
-    "seed_unreachable",    "refused", "clock", "region_behind", "member_unreachable", "catching_up",
-    "snapshot_unconfirmed"};
+    "seed_unreachable",     "refused",       "clock", "region_behind", "member_unreachable", "catching_up",
+    "snapshot_unconfirmed", "neighbour_slow"};
 
 /// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if that sequence is invalid.
 std::size_t utf8_sequence_length(std::string_view text) {

@@ -64,8 +64,10 @@ SystemTime to_time(crdt::WallMs wall) { return SystemTime{wall.time_since_epoch(
 
 }  // namespace
 
-Why Cache::why(std::string_view key) const {
-  const crdt::Explanation explanation = impl().store.explain(key, impl().clock.now());
+Why Cache::why(std::string_view key) const { return impl().why(key); }
+
+Why Cache::Impl::why(std::string_view key) {
+  const crdt::Explanation explanation = store.explain(key, clock.now());
   Why why{.state = to_state(explanation)};
   const crdt::Version version = explanation.meta.version();
   if (why.state != Why::State::never_seen) {
@@ -74,14 +76,14 @@ Why Cache::why(std::string_view key) const {
     why.written = to_time(explanation.meta.stamp.hlc.ms());
     why.expires = to_time(explanation.meta.expires() - explanation.stale_for);
     why.came_after = explanation.arrived_after;
-    if (version.origin == impl().store.self()) {
-      why.writer = impl().name;
-      why.region = impl().region;
+    if (version.origin == store.self()) {
+      why.writer = name;
+      why.region = region;
     }
   }
-  if (impl().closed.load(std::memory_order_acquire)) return why;
-  impl().loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
-    const auto refusal = engine.refusal(impl().store.hash(key));
+  if (closed.load(std::memory_order_acquire)) return why;
+  loop.with_engine([&](gossip::Engine& engine, gossip::Now now) {
+    const auto refusal = engine.refusal(store.hash(key));
     if (refusal && refusal->version > version) why.refused_from = refusal->from;
     if (why.origin.empty() || !why.writer.empty()) return;
     for (const gossip::MemberView& member : engine.members(now)) {

@@ -179,6 +179,20 @@ TEST_CASE("operation: an optional touch writes nothing that is slight, or that a
   CHECK(nodes.b.expire(60s, 800, Renewal::none, {.slack = 0ms}).outcome == Outcome::kept);
 }
 
+TEST_CASE("operation: every call is a use, also one that declines", "[atomic]") {
+  Store store{{.capacity_bytes = std::size_t{1} << 20, .capacity_entries = 10, .shards = 1}, Origin{1}};
+  const WallMs wall{Ms{1'700'000'000'000}};
+  const Operation lock{.key = "lock",
+                       .condition = Operation::Condition::absent,
+                       .action = Operation::Action::set,
+                       .ttl = Ms{9'000}};
+  REQUIRE(store.execute(lock, {.lacks_nothing = true}, wall).outcome == Executed::Outcome::written);
+  for (int i = 0; i < 100; ++i) {
+    static_cast<void>(store.set(std::to_string(i), "v", Ms{9'000}, wall));
+    REQUIRE(store.execute(lock, {.lacks_nothing = true}, wall).outcome == Executed::Outcome::declined);
+  }
+}
+
 TEST_CASE("operation: only canonical 64-bit integers are incremented", "[atomic]") {
   Replica node{1, GENERATE(true, false)};
   for (const char* text :

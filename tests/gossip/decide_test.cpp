@@ -114,6 +114,49 @@ TEST_CASE("decide: a value that the decider and the caller have evicted is fetch
   CHECK(value_of(region.call(GENERATE(true, false) ? region.first : region.third, plus_one("k"))) == "42");
 }
 
+TEST_CASE("decide: the decider fetches a value whose holder the caller cannot reach", "[decide]") {
+  Deciders region;
+  region.wires.set(region.second, "k", "41");
+  region.wires.run(5ms);
+  for (Node* node : {&region.first, &region.third}) {
+    for (crdt::ScanPoint at; !node->store->drop_unconfirmed(node->store->clock().last(), {}, at, 1'000);) {
+    }
+  }
+  region.wires.cut(region.second, region.third);
+  CHECK(value_of(region.call(region.third, plus_one("k"))) == "42");
+}
+
+TEST_CASE("decide: a request that arrives after its caller has given up is not executed", "[decide]") {
+  Deciders region;
+  region.wires.run(1s);
+  region.wires.stall(region.third, region.first);
+  CHECK(region.call(region.third, plus_one("k")).outcome == Outcome::unknown);
+  region.wires.stall(region.third, region.first, false);
+  region.wires.run(1s);
+  CHECK(region.wires.get(region.first, "k") == "-");
+}
+
+TEST_CASE("decide: a node that has stalled decides again only after its neighbours have yielded",
+          "[decide]") {
+  Deciders region;
+  region.wires.steady += 2'500ms;
+  const CallId id = region.begin(region.first, plus_one("k"));
+  CHECK_FALSE(Deciders::has_ended(region.first, id));
+  CHECK(value_of(region.await(region.first, id)) == "1");
+}
+
+TEST_CASE("decide: a call that may decide alone goes to the successor of a silent decider", "[decide]") {
+  Deciders region;
+  for (const Node* node : {&region.second, &region.third}) {
+    region.wires.stall(*node, region.first);
+    region.wires.stall(region.first, *node);
+  }
+  const Decision decision = region.call(region.third, plus_one("k"),
+                                        {.timeout = patience_for_takeover, .alone_if_unreachable = true});
+  CHECK_FALSE(decision.was_alone);
+  CHECK(decision.stamp.origin == region.second.origin());
+}
+
 TEST_CASE("decide: a successor waits for the last decision of a node that drains", "[decide]") {
   Deciders region;
   region.wires.stall(region.first, region.second);
@@ -240,6 +283,101 @@ TEST_CASE("confirm: a silent neighbour is waited for once, and again after it ha
   region.wires.stall(region.third, region.second, false);
   region.wires.run(20ms);
   CHECK(write());
+}
+
+TEST_CASE("confirm: only a late neighbour is asked again, and is reported if that recurs", "[decide]") {
+  Deciders region;
+  const auto is_reported = [&] {
+    const Health health = region.first.engine->health(region.wires.now(region.first));
+    return std::ranges::count(health.problems, "neighbour_slow", &Problem::code) == 1;
+  };
+  for (int i = 0; i < 5; ++i) {
+    CHECK_FALSE(is_reported());
+    region.wires.stall(region.second, region.first);
+    const Stamp write = region.wires.set(region.first, "k", "v");
+    const std::uint64_t frames = region.third.stats().frames_in;
+    region.wires.act(region.first, [&](Engine& engine, Now at) {
+      REQUIRE_FALSE(engine.confirm(at, CallId{++region.last_id}, write));
+    });
+    region.wires.run(190ms);
+    CHECK(region.third.stats().frames_in - frames <= 6);
+    region.wires.stall(region.second, region.first, false);
+    region.wires.run(100ms);
+    CHECK(region.first.confirmed.back().is_everywhere);
+  }
+  CHECK(is_reported());
+  region.wires.run(30s);
+  CHECK_FALSE(is_reported());
+}
+
+/// Adds a node that has copied the region's values, but cannot complete its link with `third`.
+Node& add_joiner(Deciders& region) {
+  region.wires.set(region.first, "k", "old");
+  Node& joiner = region.wires.add(sharing(joining({&region.first})));
+  region.wires.stall(region.third, joiner);
+  region.wires.run(100ms);
+  REQUIRE(joiner.store->peek(joiner.store->hash("k")));
+  REQUIRE_FALSE(joiner.engine->is_ready(region.wires.now(joiner)));
+  return joiner;
+}
+
+TEST_CASE("admission: a joiner is not waited for, and serves no value that may have been replaced",
+          "[decide]") {
+  Deciders region;
+  Node& joiner = add_joiner(region);
+  region.wires.stall(region.second, joiner);
+  CHECK(region.time_of([&] {
+    CHECK(region.confirm(region.second, region.wires.set(region.second, "k", "new")));
+  }) < 5ms);
+  CHECK(region.wires.get(joiner, "k") == "-");
+  CHECK_FALSE(joiner.store->get_unused("k", region.wires.wall(joiner)));
+  region.wires.set(joiner, "own", "v");
+  CHECK(region.wires.get(joiner, "own") == "v");
+
+  region.wires.fetch(joiner, "k");
+  region.wires.run(5ms);
+  REQUIRE(joiner.fetched.size() == 1);
+  REQUIRE(joiner.fetched.front().record.block);
+  CHECK(joiner.fetched.front().record.block->value() == "new");
+}
+
+TEST_CASE("admission: a ready node has every earlier write, and confirms the next promptly", "[decide]") {
+  Deciders region;
+  Node& joiner = add_joiner(region);
+  region.wires.set(region.third, "k", "new");
+  region.wires.stall(region.third, joiner, false);
+  REQUIRE(region.wires.run_until([&] { return joiner.engine->is_ready(region.wires.now(joiner)); }, 100ms));
+  CHECK(region.wires.get(joiner, "k") == "new");
+  for (Node* node : region.nodes) {
+    CHECK(region.time_of([&] { CHECK(region.confirm(*node, region.wires.erase(*node, "k"))); }) < 5ms);
+    CHECK(region.wires.get(joiner, "k") == "-");
+  }
+}
+
+TEST_CASE("admission: a joiner that is not admitted serves after connect_timeout", "[decide]") {
+  Deciders region;
+  Node& joiner = add_joiner(region);
+  region.wires.run(5'200ms);
+  CHECK(joiner.engine->is_ready(region.wires.now(joiner)));
+  CHECK(region.wires.get(joiner, "k") == "old");
+}
+
+TEST_CASE("admission: nodes that join at once are ready only with links to each other", "[decide]") {
+  Deciders region;
+  std::vector<Node*> joiners;
+  joiners.reserve(6);
+  for (std::size_t i = 0; i < 6; ++i)
+    joiners.push_back(&region.wires.add(sharing(joining({region.nodes[i % 3]}))));
+  const auto is_ready = [&](const Node* node) { return node->engine->is_ready(region.wires.now(*node)); };
+  const auto are_all_ready = [&] {
+    for (const Node* one : joiners) {
+      for (const Node* other : joiners) {
+        if (one != other && is_ready(one) && is_ready(other)) REQUIRE(streams(*one, *other));
+      }
+    }
+    return std::ranges::all_of(joiners, is_ready);
+  };
+  CHECK(region.wires.run_until(are_all_ready, 100ms));
 }
 
 TEST_CASE("confirm: a decider confirms its write for the caller", "[decide]") {

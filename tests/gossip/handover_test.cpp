@@ -127,9 +127,9 @@ TEST_CASE("handover: a joining node is warm once it holds its share, and not bef
   Wires::Node& joiner = region.join();
   for (const Wires::Node* node : {region.nodes[1], region.nodes[2]}) region.wires.stall(*node, joiner);
   region.wires.run(1s);
-  CHECK(joiner.engine->health(region.wires.now(joiner)).ready);
   CHECK_FALSE(joiner.engine->health(region.wires.now(joiner)).warm);
   for (const Wires::Node* node : {region.nodes[1], region.nodes[2]}) region.wires.stall(*node, joiner, false);
+  REQUIRE(region.wires.run_until([&] { return joiner.engine->is_ready(region.wires.now(joiner)); }));
   REQUIRE(region.warms(joiner));
   CHECK(region.missing() == 0);
 }
@@ -190,28 +190,59 @@ TEST_CASE("handover: restoring a copy displaces no key of which the region would
   CHECK(lost <= 3);
 }
 
-TEST_CASE("handover: a node that will return displaces no owned entry that another region wrote") {
-  FullRegion region{3, 200, 1, true};
-  Wires::Node& writer = region.wires.add(joining({region.nodes[0]}, in_region("far", roomy())));
-  region.wires.run(2s);
-  for (region.keys = 0; region.keys < 330; ++region.keys) {
-    region.wires.set(writer, FullRegion::key(region.keys), "value");
+TEST_CASE("handover: a drain gives a full region the keys in use, also those that the node only reads") {
+  FullRegion region{3, 100, 1, GENERATE(false, true)};
+  region.write(900);
+  Wires::Node& old = *region.nodes[0];
+  std::vector<std::string> hot;
+  for (std::size_t i = 0; i < 12; ++i) {
+    hot.push_back("hot:" + std::to_string(i));
+    region.wires.set(old, hot.back(), "value");
+    REQUIRE(region.wires.get(old, hot.back()) == "value");
+  }
+  region.wires.run(5ms);
+  // The owners lose their entries, as if they had evicted them.
+  for (const std::string& key : hot) {
+    for (const Wires::Node* node : {region.nodes[1], region.nodes[2]})
+      node->store->lose(node->store->hash(key));
+  }
+  REQUIRE(region.drains(old));
+  region.kill(old);
+  for (const std::string& key : hot) CHECK(FullRegion::holds(*region.owners_of(key)[0], key));
+}
+
+TEST_CASE(
+    "reads: an owner keeps a key that is read only through a copy, and gets it back if it has lost it") {
+  FullRegion region{3, 100, 1};
+  Wires::Node& owner = *region.owners_of("session")[0];
+  Wires::Node& reader = *region.nodes[&owner == region.nodes[0] ? 1 : 0];
+  region.wires.set(reader, "session", "Ada");
+  region.wires.run(3s);
+  if (GENERATE(false, true)) owner.store->lose(owner.store->hash("session"));
+  for (std::size_t i = 0; i < 1'500; ++i) {
+    REQUIRE(region.wires.get(reader, "session") == "Ada");
+    region.wires.set(*region.nodes[i % 3], FullRegion::key(i), "value");
     region.wires.run(1ms);
   }
-  region.wires.run(1s);
-  Wires::Node& old = *region.nodes[0];
-  const auto held_by_other_owners = [&] {
-    std::size_t count = 0;
-    for (std::size_t i = 0; i < region.keys; ++i) {
-      const Wires::Node* const owner = region.owners_of(FullRegion::key(i))[0];
-      count += owner != &old && FullRegion::holds(*owner, FullRegion::key(i)) ? 1 : 0;
-    }
-    return count;
-  };
-  const std::size_t before = held_by_other_owners();
-  REQUIRE(region.drains(old));
-  CHECK(old.stats().entries_handed_over > 20);
-  CHECK(held_by_other_owners() == before);
+  CHECK(FullRegion::holds(owner, "session"));
+}
+
+TEST_CASE("reads: nothing is reported without new keys, or to a neighbour of protocol 7") {
+  const bool is_old = GENERATE(false, true), has_new_keys = GENERATE(false, true);
+  Wires wires;
+  Wires::Node& node = wires.add({.engine = {.copies = 1}});
+  Hello hello = hello_of(wires, node);
+  hello.region = "default";
+  hello.capacity = node.store->options().capacity_bytes;
+  hello.version = is_old ? 7 : 8;
+  const Wires::Stranger& owner = neighbour_of(wires, node, hello);
+  for (std::size_t i = 0; i < 100; ++i) wires.set(node, FullRegion::key(i), "value");
+  for (std::size_t i = 0; i < 100; ++i) {
+    REQUIRE(wires.get(node, FullRegion::key(i)) == "value");
+    wires.set(node, has_new_keys ? FullRegion::key(100 + i) : FullRegion::key(0), "value");
+  }
+  const auto is_report = [](const Received& message) { return std::holds_alternative<ReadReport>(message); };
+  CHECK(heard(owner, is_report) == (has_new_keys && !is_old));
 }
 
 TEST_CASE("handover: the most recently used values go first, large ones too") {

@@ -104,6 +104,54 @@ TEST_CASE("reach: after futile waits, fetches stop waiting and one miss in fifty
   CHECK(ocean.near.stats().remote_fetches_found == 0);
 }
 
+TEST_CASE("reach: futile waits for one kind of key do not stop the fetches of another") {
+  Ocean ocean;
+  const auto of_kind = [](std::string_view key) {
+    return FetchRequest{.reach = Reach::automatic, .kind = kind_of_key(key)};
+  };
+  for (int i = 0; i < 10; ++i) ocean.waits(ocean.lost_key(), of_kind("page:1"));
+  CHECK_FALSE(ocean.waits(ocean.lost_key(), of_kind("page:2")));
+  CHECK(ocean.waits(ocean.held_key(), of_kind("session:1")));
+}
+
+TEST_CASE("reach: endless new kinds share one row, and do not displace a frequent kind") {
+  ReachPolicy policy;
+  const auto waits = [&](std::uint64_t kind, bool is_found) {
+    const Question question{.has_trace = true, .kind = KeyKind{kind}};
+    policy.count(question.kind);
+    const bool has_waited = policy.radius_of(automatic, question, false) == Ms::max();
+    if (has_waited) policy.on_fetch_ended(question, is_found);
+    return has_waited;
+  };
+  int futile = 0;
+  for (std::uint64_t kind = 2; kind < 5'000; ++kind) {
+    futile += waits(kind, false) ? 1 : 0;
+    if (kind % 10 == 0) REQUIRE(waits(1, true));
+  }
+  CHECK(futile < 80);
+}
+
+TEST_CASE("reach: a key's kind ends at its first variable part, and leaves out databases and versions") {
+  const std::vector<std::vector<std::string_view>> kinds{
+      {"session:7", "session:12345", "session:abcdef", ":1:session:Ab3xQ", "v2:session:9f2c:data", "session7",
+       "\xffgeolru:db12:session:7"},
+      {"sess:Ab3xQ", "sess:AbxQ_k9", "sess:xyz"},
+      {":1:views.decorators.cache.cache_page..9f2c", ":2:views.decorators.cache.cache_page..a01b.d41d"},
+      {":1:django.contrib.sessions.cacheab12cd", ":1:django.contrib.sessions.cachexyz"},
+      {"shop:session:7"},
+      {"shop:page:7", "shop:page:/a/b", "shop:page:/c"},
+      {"", ":", "7", "9f2c41", "Ab3xQ", "550e8400-e29b-41d4-a716-446655440000", "word"}};
+  std::set<KeyKind> seen;
+  for (const std::vector<std::string_view>& keys : kinds) {
+    CHECK(seen.insert(kind_of_key(keys.front())).second);
+    for (const std::string_view key : keys) {
+      INFO(key);
+      CHECK(kind_of_key(key) == kind_of_key(keys.front()));
+    }
+  }
+  CHECK(kind_of_key("7") == KeyKind::none);
+}
+
 TEST_CASE("reach: probes that find values make fetches wait again, also if each missed key is then written") {
   const bool writes = GENERATE(false, true);
   Ocean ocean;

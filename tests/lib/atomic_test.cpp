@@ -278,5 +278,21 @@ TEST_CASE("c: atomic calls return a miss when they are declined", "[atomic]") {
   geolru_close(cache);
 }
 
+TEST_CASE("atomic: modify adds its tags to those of the entry, and drops none silently", "[lib][atomic]") {
+  Nodes nodes{{"eu", "eu"}, true};
+  const auto change = [](std::optional<std::string_view>) { return "changed"; };
+  for (const auto& node : nodes.all) {
+    for (const char* const erased : {"old", "added"}) {
+      node->set("key", "value", {.tags = {"old"}});
+      REQUIRE(node->modify("key", change, {.set = {.tags = {"added"}}}));
+      REQUIRE(node->peek("key")->tags.size() == 2);
+      node->erase_tag(erased);
+      CHECK_FALSE(node->contains("key"));
+    }
+    node->set("key", "value", {.tags = {"1", "2", "3", "4", "5", "6", "7", "8"}});
+    CHECK_THROWS_AS(node->modify("key", change, {.set = {.tags = {"9"}}}), std::invalid_argument);
+  }
+}
+
 }  // namespace atomic_test
 }  // namespace geolru::test

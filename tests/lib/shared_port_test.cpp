@@ -34,6 +34,20 @@ TEST_CASE("shared port: a second node joins through the port, and takes it over"
   CHECK(test::eventually([&] { return test::holds(stranger, "key", "value"); }));
 }
 
+TEST_CASE("shared port: a new node that gets the port is ready only with its siblings' entries", "[lib]") {
+  using namespace geolru;
+  Cache first{{.listen = "127.0.0.1:0"}};
+  const Options shared{
+      .listen = address_of_node(first), .connect_timeout = std::chrono::minutes{1}, .share_port = true};
+  Cache sibling{shared};
+  REQUIRE(sibling.wait_ready(std::chrono::minutes{1}));
+  sibling.set("key", "value");
+  first.close();
+  Cache replacement{shared};
+  REQUIRE(replacement.wait_ready(std::chrono::minutes{1}));
+  CHECK(test::holds(replacement, "key", "value"));
+}
+
 TEST_CASE("shared port: check_options refuses what the constructor would, and opens nothing", "[lib]") {
   using namespace geolru;
   const Cache holder{{.listen = "127.0.0.1:0"}};

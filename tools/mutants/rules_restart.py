@@ -50,7 +50,7 @@ RESTARTS: list[tuple[str, list[tuple[str, str, str]], list[str]]] = [
      [(RESTORATION, "withholds() && !unconfirmed_->has_caught_up", "false")],
      ["sim restart: newer values need"]),
     ("resync: a restored node waits for the missed writes too",
-     [(CATCH_UP, "(!ever_caught_up_ && !is_restored_)", "!ever_caught_up_")],
+     [(CATCH_UP, "(is_empty && !is_restored_)", "is_empty")],
      ["sim restart: nodes that return one after another"]),
     ("resync: a neighbour that has not been reached yet is waited for",
      [(CATCH_UP, "expects_neighbour(now, forgetful)", "(expects_neighbour(now, forgetful) && false)")],

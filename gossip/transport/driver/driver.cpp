@@ -39,7 +39,8 @@ Driver::Driver(LoopOptions options, crdt::EngineStore& store, NodeClock& clock)
   // for that, because a resolver thread may share ownership of the Waker.
   try {
     if (!options.listen.empty()) {
-      auto [socket, taken] = open_port(options);
+      auto [socket, taken, beacon] = open_port(options);
+      beacon_ = std::move(beacon);
       check_listening(options.listen, socket);
       if (const auto bound = parse_host_port(local_address(socket.get()))) port_ = bound->port;
       options.engine.advertise = advertised(options.engine.advertise, port_);
@@ -171,6 +172,7 @@ void Driver::shut_down() {
   resolver_.reset();
   listener_.reset();
   standby_.reset();
+  beacon_ = {};
   connections_.clear();
   waker_->close();
   write_poller_.reset();
@@ -295,6 +297,7 @@ bool Driver::is_done(SteadyMs now) {
   if (!std::exchange(is_draining_, true)) {
     listener_.reset();
     standby_.reset();
+    beacon_ = {};
     for (const auto& [link, connection] : connections_) disconnect(link, now + disconnect_max);
     close_delivered(now);
   }

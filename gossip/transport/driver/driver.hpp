@@ -185,6 +185,7 @@ class Driver final : private ConnectionOwner {
   Handle<uv_prepare_t> prepare_;
   std::unique_ptr<Listener> listener_;
   std::unique_ptr<Standby> standby_;  // Null unless another process had the port at the start.
+  FileDescriptor beacon_;
   std::unique_ptr<Resolver> resolver_;
   Upkeep upkeep_;
   std::map<LinkId, ConnectionPtr> connections_;

@@ -4,30 +4,55 @@
 #include <utility>
 
 #include "gossip/core/address.hpp"
+#include "gossip/transport/net/siblings.hpp"
 
 namespace geolru::gossip::transport {
 namespace {
 
 constexpr std::uint64_t standby_interval_ms = 200;
 
+/// The bound address is numeric, so the loop thread never waits for DNS when it retries.
+HostPort bound_to(const FileDescriptor& socket) {
+  return parse_host_port(local_address(socket.get())).value();
+}
+
+Address to_dial(const std::string& host, std::uint16_t port) {
+  return gossip::to_address(host == "::" || host == "0.0.0.0" ? "127.0.0.1" : host, port);
+}
+
 OpenedPort open_beside(const HostPort& shared, EngineOptions& engine) {
   FileDescriptor socket = listen_at(gossip::to_address(shared.host, 0));
-  // The bound address is numeric, so the loop thread never waits for DNS when it retries.
-  const std::string host = parse_host_port(local_address(socket.get())).value_or(shared).host;
-  const bool is_wildcard = host == "::" || host == "0.0.0.0";
-  engine.seeds.push_back(gossip::to_address(is_wildcard ? "127.0.0.1" : host, shared.port));
+  const auto [host, port] = bound_to(socket);
+  engine.seeds.push_back(to_dial(host, shared.port));
   if (const auto advertise = parse_host_port(engine.advertise))
     engine.advertise = gossip::to_address(advertise->host, 0);
-  return {.socket = std::move(socket), .taken = gossip::to_address(host, shared.port)};
+  const std::string taken = gossip::to_address(host, shared.port);
+  return {.socket = std::move(socket),
+          .taken = taken,
+          .beacon = open_beacon(sibling_seed(taken), to_dial(host, port))};
+}
+
+/// The port's last holder may have left other processes behind, which would dial it only after a while. With
+/// them as seeds, this node is not ready before it has their entries.
+OpenedPort join_siblings(FileDescriptor socket, EngineOptions& engine) {
+  const auto [host, port] = bound_to(socket);
+  const std::string seed = sibling_seed(gossip::to_address(host, port));
+  if (find_siblings(seed).empty()) return {.socket = std::move(socket)};
+  engine.seeds.push_back(seed);
+  // With a beacon of its own, the seed still resolves when the others have gone.
+  return {.socket = std::move(socket), .beacon = open_beacon(seed, to_dial(host, port))};
 }
 
 }  // namespace
 
 OpenedPort open_port(LoopOptions& options) {
+  if (!options.share_port) return {.socket = listen_at(options.listen)};
   try {
-    return {.socket = listen_at(options.listen), .taken = {}};
+    FileDescriptor socket = listen_at(options.listen);
+    if (parse_host_port(options.listen).value().port == 0) return {.socket = std::move(socket)};
+    return join_siblings(std::move(socket), options.engine);
   } catch (const std::system_error& error) {
-    if (!options.share_port || error.code() != std::errc::address_in_use) throw;
+    if (error.code() != std::errc::address_in_use) throw;
   }
   return open_beside(parse_host_port(options.listen).value(), options.engine);
 }

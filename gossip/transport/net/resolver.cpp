@@ -8,6 +8,7 @@
 #include "crdt/mutex.hpp"
 #include "gossip/core/address.hpp"
 #include "gossip/transport/bounds.hpp"
+#include "gossip/transport/net/siblings.hpp"
 #include "gossip/transport/net/socket.hpp"
 #include "gossip/transport/node_clock.hpp"
 #include "gossip/transport/signals.hpp"
@@ -23,6 +24,11 @@ void fill(Answer& answer, const Lookup& lookup) {
 
 void resolve_seed(Answer& answer) noexcept {
   try {
+    if (is_sibling_seed(answer.seed)) {
+      answer.addresses = find_siblings(answer.seed);
+      if (answer.addresses.empty()) answer.problem = "no process shares the port";
+      return;
+    }
     const auto parsed = parse_host_port(answer.seed);
     fill(answer, transport::look_up(parsed->host, parsed->port, false));
   } catch (...) {

@@ -4,6 +4,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/ioctl.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -129,6 +130,16 @@ FileDescriptor listen_at(const std::string& where) {
   }
   const auto why = lookup.problem.empty() ? std::string{} : " (" + lookup.problem + ")";
   throw std::system_error(error, std::generic_category(), "listen " + where + why);
+}
+
+FileDescriptor bind_abstract(const std::string& name) {
+  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+  if (name.size() >= sizeof address.sun_path) return {};
+  name.copy(address.sun_path + 1, name.size());
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
+  FileDescriptor socket = open_noted([] { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0); });
+  if (!socket || ::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) return {};
+  return socket;
 }
 
 Address local_address(int socket) {

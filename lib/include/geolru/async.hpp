@@ -131,6 +131,8 @@ struct LoadReport {
   Outcome outcome = Outcome::absent;
   std::optional<Value> value = std::nullopt;
   std::exception_ptr error = nullptr;
+  /// With `refresh_due`: the loader's result will only be compared with the value (`Options::verify_share`).
+  bool is_verification = false;
 };
 /// When an asynchronous load replaces a value that this node holds.
 enum class RefreshMode : std::uint8_t {

@@ -32,7 +32,8 @@ struct TouchOptions {
 
 /// The options of the atomic calls.
 struct AtomicOptions {
-  /// The TTL and tags of an entry that the call creates. `reach` applies if the value must be fetched first.
+  /// The TTL and tags of an entry that the call creates; `modify` also adds the tags to an existing one.
+  /// `reach` applies if the value must be fetched first.
   SetOptions set = {};
 
   /// How long the call waits for the key's decider. A fetch of the value, and the wait behind other calls on
@@ -86,8 +87,8 @@ struct EntryChange {
   enum class Kind : std::uint8_t {
     keep,    ///< Nothing. The result only tells whether the entry is still current.
     expire,  ///< Gives the entry the TTL of `AtomicOptions::set`, like `Cache::expire`.
-    /// Changes the value, like `Cache::modify`: the entry keeps its tags, and loses to a concurrent set or
-    /// erase. For an absent key it is the same as `set`.
+    /// Changes the value, like `Cache::modify`: the entry keeps its tags, gains those of the call, and loses to a
+    /// concurrent set or erase. For an absent key it is the same as `set`.
     amend,
     set,  ///< Writes a new entry, like `Cache::set`. With `keeps_ttl`, it has the tags of the old one.
     erase,

@@ -127,19 +127,19 @@ class GEOLRU_API Cache {
   ///     another caller in the region does so. If that loader throws, the call returns the held value.
   ///   - With `stale_if_error`, the call returns the expired value instead of an exception, and instead of
   ///     waiting past `wait_at_most` for a loader of this node or another.
-  ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the call,
-  ///     and `max_drift` earlier if the cache has peers.
+  ///   - With `verify_share`, some hits also run the loader, to check the value that they return.
+  ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the time as
+  ///     of which it competes with writes.
   ///
-  /// A set, erase or clear that begins after the loader began wins over the loaded value, on every node. If
-  /// the write came to this node before the loader returned, the value is not stored; the callers get it all
-  /// the same. A call that begins after this node has applied the write, wherever it was made, does not share
-  /// that load. Clocks may differ by up to `Options::max_drift`, which has two costs for a cache with peers:
-  ///   - The load also loses to another node's write of the last `max_drift` before the call, if that write
-  ///     has not arrived yet. The key is then not stored until `max_drift` after the write.
-  ///   - If this node knew of a write of the key, or of a clear, from the last `max_drift` before the call,
-  ///     the loaded value expires `max_drift` after that write, and is then loaded again. A node that did not
-  ///     know of that write, and whose clock is behind, may have written meanwhile: the load hides its write
-  ///     until then, at most 3 × `max_drift`.
+  /// A loaded value loses to every set, erase or clear that had not reached this node when the loader began,
+  /// also after a partition. If the write came before the loader returned, the value is not stored; the callers
+  /// get it all the same. A call that begins after this node has applied the write does not share that load.
+  /// A loader that reads a lagging replica reports `Loaded::as_of`, or the call sets `source_lag`. The value
+  /// then also loses to the erase of every commit that it lacks, and is not stored if that erase may be known.
+  ///
+  /// A load must beat the writes of its key that this node knows, and so it may beat an earlier one that has yet
+  /// to arrive. Such a value gets a short life: `Options::max_drift` after a write that has just been made, and
+  /// otherwise as long as this node or the source is behind. docs/guarantees.md has the rules.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
   ///
@@ -467,7 +467,8 @@ class GEOLRU_API Cache {
   Decided expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options = {});
   /// Like `update`, but atomic in the region. `change` runs on this node, first with the value that this node
   /// holds, and again if the decider has another. If it returns nullopt, the outcome is `declined`. The entry
-  /// keeps its tags, and gets the TTL of `options.set` unless `keep_ttl` is set there.
+  /// gets the TTL of `options.set` unless `keep_ttl` is set there, and those tags beside its own; more than 8
+  /// together throw std::invalid_argument. An earlier erase of an added tag may remove the entry.
   template <typename Change>
   Decided modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     static_assert(std::is_invocable_r_v<std::optional<std::string>, Change&, std::optional<std::string_view>>,
@@ -534,13 +535,12 @@ class GEOLRU_API Cache {
   /// `Stats::decode_misses`. If the read was counted as a hit, it becomes a miss.
   void note_decode_miss(bool was_hit);
 
-  /// Hands the keys that this node owns to the neighbours that are next in rank, most recently used first,
+  /// Hands the keys that this node owns or reads to their next owners, most recently used first,
   /// and stops owning keys for good. Call it before `close`. The node goes on serving reads and writes.
   /// Returns true when the neighbours have answered for every value, or if there is no neighbour. Returns
   /// false after `timeout` (zero or less: checks once); the hand-over then continues in the background, and
-  /// another call waits for it again. A full neighbour evicts its least recently used entries for the values,
-  /// unless this node has a `snapshot_dir` and so brings them back itself. Nodes of version 0.1 are handed
-  /// nothing. A local or closed cache returns true at once.
+  /// another call waits for it again. A full neighbour evicts its least recently used entries for the values.
+  /// Nodes of version 0.1 are handed nothing. A local or closed cache returns true at once.
   bool drain(std::chrono::milliseconds timeout);
 
   /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most

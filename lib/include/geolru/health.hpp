@@ -18,14 +18,15 @@ struct Problem {
   ///   - `member_unreachable`: a member of any region has not been heard of for 10 s, and may still run.
   ///   - `catching_up`: the node is linked, and still lacks writes that its peers have.
   ///   - `snapshot_unconfirmed`: the values restored from a snapshot are not served yet.
+  ///   - `neighbour_slow`: a neighbour has delayed confirmed writes by 50 ms or more, five times within 30 s.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
 
 struct Health {
   /// Suits a readiness probe. A local cache and a node without seeds are ready at once. Other nodes become
-  /// ready after a catch-up, or after `Options::connect_timeout` without a link. A node stays ready, also
-  /// when it is cut off.
+  /// ready once they have caught up and their neighbours confirm writes with them, or after
+  /// `Options::connect_timeout` without a link. A node stays ready, also when it is cut off.
   bool ready = false;
   /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A
   /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.

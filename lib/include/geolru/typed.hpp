@@ -359,9 +359,11 @@ class TypedCache : public TypedAtomicCalls<T> {
     bool hit = false;
     const std::optional<Value> first =
         cache_->load(wanted, Cache::LoaderRef::to(call), options, nullptr, &hit);
-    if (own || !first) return own;
+    if (!first) return std::nullopt;
+    if (own && !hit) return own;  // After a hit, the held value may stand although the loader has run.
     if (std::optional<T> decoded = decode(*cache_, first, hit)) return decoded;
 
+    own.reset();
     const std::optional<Value> second =
         cache_->load(wanted, Cache::LoaderRef::to(call), options, &*first, nullptr);
     if (own || !second) return own;

@@ -1,6 +1,7 @@
 // geolru/typed_load.hpp – what the loaders of a TypedCache return or fulfil. Include geolru/typed.hpp.
 #pragma once
 
+#include <chrono>
 #include <concepts>
 #include <exception>
 #include <optional>
@@ -13,11 +14,12 @@
 
 namespace geolru {
 
-/// Like `Loaded`: a loader's value, with a TTL or tags that depend on what the loader read.
+/// Like `Loaded`: a loader's value, with a TTL, tags or a time that depend on what the loader read.
 template <typename T>
 struct TypedLoaded {
   T value;
   SetOptions options = {};
+  std::optional<std::chrono::system_clock::time_point> as_of = std::nullopt;  ///< See `Loaded::as_of`.
 };
 
 namespace detail {
@@ -48,7 +50,7 @@ Loaded encode_loaded(const T& value) {
 
 template <typename T>
 Loaded encode_loaded(const TypedLoaded<T>& loaded) {
-  return {detail::encode_to_string(loaded.value), loaded.options};
+  return {.value = detail::encode_to_string(loaded.value), .options = loaded.options, .as_of = loaded.as_of};
 }
 
 }  // namespace detail

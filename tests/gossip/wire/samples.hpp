@@ -239,6 +239,9 @@ inline std::vector<Message> all() {
       KeyList{.id = 3, .next = 7, .entries = {{"page:1", Ms{5'000}, 9, true}, {"", Ms{1}, 0, false}}},
       Acknowledgements{.awaited = hlc(79)},
       Acknowledgements{.by_peer = {{origin(2), hlc(80)}, {origin(7), hlc(79)}}},
+      ReadReport{{crdt::KeyHash{1}, crdt::KeyHash{0xfedcba9876543210}}},
+      Candidacy{.is_joining = true},
+      DecideRequest{.operation = {.key = "late"}, .deadline = SteadyMs{Ms{123'456}}},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -317,7 +320,8 @@ inline Message resend(const Received& received) {
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedHandover>) {
           return Handover{message.kind, message.band, message.marks, resend(message.records), message.held};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideRequest>) {
-          return DecideRequest{message.id, message.operation, message.confirms, resend(message.records)};
+          return DecideRequest{message.id, message.operation, message.confirms, resend(message.records),
+                               message.deadline};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideAnswer>) {
           return DecideAnswer{message.id, message.ruling, message.is_confirming, resend(message.records),
                               message.taken};
@@ -477,7 +481,7 @@ class Text {
   }
   void add(const CatchUpNotice& m) { line("catchUpNotice", m.is_complete); }
   void add(const Candidacy& m) {
-    line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw);
+    line("candidacy", static_cast<int>(m.rank), m.term, m.yields_to, m.after.raw, m.is_joining);
   }
   void add(const DecideRequest& m) {
     const crdt::Operation& o = m.operation;
@@ -485,6 +489,7 @@ class Text {
     line(static_cast<int>(o.condition), static_cast<int>(o.action), o.seen, o.amount, o.keeps_expiry);
     const crdt::EntryPlan plan{o.entry, Ms{0}, o.ttl, crdt::limits::ttl_max};
     line(static_cast<int>(o.renewal), plan.ttl().count(), plan.attributes());
+    line(m.deadline.time_since_epoch().count());
     if (o.lost) line("lost", o.lost->as_of.raw, n(o.lost->origin));
     add(m.records);
   }
@@ -505,6 +510,10 @@ class Text {
   void add(const Acknowledgements& m) {
     line("acknowledgements", m.awaited.raw);
     for (const auto& [origin, stamp] : m.by_peer) line(n(origin), stamp.raw);
+  }
+  void add(const ReadReport& m) {
+    line("readReport");
+    for (const crdt::KeyHash hash : m.hashes) line(static_cast<std::uint64_t>(hash));
   }
   void add(const Receipt& m) { line("receipt", m.bytes); }
   void add(const WatermarkRequest& m) { line("watermarkRequest", m.write.hlc.raw, n(m.write.origin)); }

@@ -1,0 +1,35 @@
+#include "crdt/shard/read_copies.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "crdt/shard/evictor.hpp"
+
+namespace geolru::crdt {
+
+std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options, Evictor& evictor,
+                                std::size_t looks, std::vector<KeyHash>& out) {
+  if (!next_) {
+    if (!is_due(index.size())) return 0;
+    turnover_ = 0;
+    since_ = std::exchange(began_, evictor.count_tick());
+    next_ = Place{};
+  }
+  const std::uint32_t now = evictor.tick();
+  const std::size_t first = index.home_of(*next_);
+  const std::size_t end = std::min(first + looks / Index::cells_of(1) + 1, index.groups());
+  const PlaceRange range{*next_, index.begin_of(end)};
+  index.visit_range(range, [&](const Index::Cell& cell) {
+    const Block& block = *cell.block();
+    const Use use = block.use();
+    // A read under S3-FIFO leaves no time.
+    const bool is_recent =
+        options.eviction == Eviction::s3fifo || ticks::age_of(use.tick, now) <= ticks::age_of(since_, now);
+    if (!use.read || !is_recent || (!block.is_copy() && evictor.copies().is_reviewed())) return;
+    if (const KeyHash hash = options.hash_of(block); !evictor.owns(hash)) out.push_back(hash);
+  });
+  next_ = range.end != Place{} ? std::optional{range.end} : std::nullopt;
+  return Index::cells_of(end - first);
+}
+
+}  // namespace geolru::crdt

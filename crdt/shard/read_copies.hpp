@@ -1,0 +1,40 @@
+// crdt/shard/read_copies.hpp – finds the copies that were read, so that their owners can be told. Guarded by
+// the shard's lock.
+//
+// A hit only stamps its entry with the shard's tick. A pass over the index later collects the copies that were
+// stamped since the previous pass. Passes are paced by the entries that come and go, which all nodes of a
+// region see at about the same rate. So a cache without new keys makes none.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "crdt/shard/shard_options.hpp"
+
+namespace geolru::crdt {
+
+class Evictor;
+
+class ReadCopies {
+ public:
+  /// Called for each entry that enters or is evicted from a shard of `size` entries. Returns true if that makes
+  /// a pass due. A replacement counts twice, so a full shard makes eight passes while its memory turns over.
+  [[nodiscard]] bool note_turnover(std::size_t size) {
+    ++turnover_;
+    return is_due(size);
+  }
+  /// Advances a pass that is due by about `looks` entries, and appends the keys of the copies that were read.
+  /// Returns the number of entries that it has examined, or 0 if no pass is due.
+  std::size_t collect(const Index& index, const ShardOptions& options, Evictor& evictor, std::size_t looks,
+                      std::vector<KeyHash>& out);
+
+ private:
+  [[nodiscard]] bool is_due(std::size_t size) const { return turnover_ > size / 4; }
+
+  std::size_t turnover_ = 0;
+  std::optional<Place> next_;            // Where the running pass continues.
+  std::uint32_t since_ = 0, began_ = 0;  // The ticks at which the previous and the latest pass began.
+};
+
+}  // namespace geolru::crdt

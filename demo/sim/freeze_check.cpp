@@ -1,0 +1,114 @@
+#include "demo/sim/freeze_check.hpp"
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "demo/sim/callers.hpp"
+#include "demo/sim/cluster.hpp"
+#include "demo/sim/whole_regions.hpp"
+
+namespace geolru::sim {
+namespace {
+
+using Action = crdt::Operation::Action;
+using Condition = crdt::Operation::Condition;
+
+constexpr Ms lock_ttl{120'000};
+constexpr unsigned rounds = 12;
+
+class Freeze {
+ public:
+  Freeze(const Faults& faults, std::ostream* out)
+      : world_{world_options(faults)},
+        transcript_{world_, out},
+        callers_{world_, faults.seed, "a frozen node"},
+        random_{~faults.seed} {
+    for (unsigned i = 0; i < faults.nodes; ++i) world_.add(node_spec(faults, i));
+    for (NodeId node = 0; node < world_.size(); ++node) world_.start(node);
+    await_whole_regions(world_, faults.seed);
+  }
+
+  std::uint64_t run() {
+    for (unsigned i = 0; i < 2 * rounds; ++i) world_.set(0, token(i), lock_ttl);
+    pass(Us{random_.between(700'000, 1'500'000)});
+    const NodeId frozen = random_.below(world_.size());
+    // The frozen node has calls under way too, on the keys that others decide.
+    for (unsigned i = rounds; i < 2 * rounds; ++i) {
+      if (!world_.engine(frozen).decides(world_.hash(token(i)))) take_everywhere(token(i));
+    }
+    const Us length{random_.pick({1, 3, 4, 5, 12}) * random_.between(700'000, 1'000'000)};
+    world_.happened(world_.name(frozen) + " is frozen");
+    world_.pause(frozen, world_.now() + length);
+    for (unsigned i = 0; i < rounds; ++i) {
+      take_everywhere(token(i));
+      add_locks(i);
+      pass(Us{random_.between(0, 400'000)});
+    }
+    pass(length + 5s);
+    for (const std::string& key : given_up_) {
+      if (is_held(key)) callers_.fail("Late", frozen, key + " was added after its caller had given up");
+    }
+    return transcript_.hash();
+  }
+
+ private:
+  static std::string token(unsigned number) { return "t" + std::to_string(number); }
+  void pass(Us time) { world_.events().run_until(world_.now() + time); }
+
+  bool is_held(const std::string& key) {
+    for (NodeId node = 0; node < world_.size(); ++node) {
+      if (world_.store(node).peek(world_.hash(key))) return true;
+    }
+    return false;
+  }
+
+  void take_everywhere(const std::string& key) {
+    for (NodeId node = 0; node < world_.size(); ++node) {
+      if (!callers_.may_call(node)) continue;
+      callers_.call(node, {.key = key, .condition = Condition::present, .action = Action::erase},
+                    {.timeout = gossip::patience_for_takeover, .alone_if_unreachable = true},
+                    [this, node, key](const gossip::Decision& decision) {
+                      if (decision.taken && ++takers_[key] > 1)
+                        callers_.fail("Atomic", node, key + " was taken twice");
+                    });
+    }
+  }
+
+  void add_locks(unsigned round) {
+    for (NodeId node = 0; node < world_.size(); ++node) {
+      if (!callers_.may_call(node)) continue;
+      const std::string key = "l" + std::to_string(round) + '.' + std::to_string(node);
+      callers_.call(
+          node, {.key = key, .condition = Condition::absent, .action = Action::set, .ttl = lock_ttl},
+          {.timeout = Ms{random_.pick({250, 2'000})}}, [this, key](const gossip::Decision& decision) {
+            if (!is_answer(decision) && !is_held(key)) given_up_.push_back(key);
+          });
+    }
+  }
+
+  World world_;
+  Transcript transcript_;
+  Callers callers_;
+  Random random_;
+  std::map<std::string, unsigned> takers_;
+  std::vector<std::string> given_up_;  // The locks that no node held when their callers gave up.
+};
+
+}  // namespace
+
+std::uint64_t check_freeze(std::uint64_t seed, std::ostream* out) {
+  Random random{seed};
+  Faults faults = Faults::none(seed);
+  faults.regions = 1;
+  faults.nodes = random.pick({3U, 3U, 4U});
+  faults.copies = random.pick({0U, 1U, 2U});
+  faults.capacities = {{.entries = 1'000, .stubs = 1'000}};
+  faults.max_ttl = Ms{600'000};
+  faults.delay_near = Us{random.pick({50, 250, 2'000})};
+  faults.jitter_per_mille = random.pick({100U, 1'000U});
+  faults.wake_lateness = Us{random.pick({0, 500})};
+  return Freeze{faults, out}.run();
+}
+
+}  // namespace geolru::sim

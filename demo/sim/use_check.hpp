@@ -1,0 +1,20 @@
+// demo/sim/use_check.hpp – checks that a full region keeps the keys that are in use, through a join and a
+// rolling restart during a flood of new keys. Beside the promises of Keepers, it checks this one:
+//
+//   One copy  No node resyncs once it is ready.
+#pragma once
+
+#include <cstdint>
+#include <ostream>
+
+namespace geolru::sim {
+
+struct UseOutcome {
+  std::uint64_t transcript = 0;  ///< The hash of the transcript.
+  std::uint64_t uses = 0;        ///< The uses of kept keys that were checked.
+};
+
+/// Draws a cluster from `seed`. Throws a Violation. `out`, if not null, gets the transcript.
+UseOutcome check_use(std::uint64_t seed, std::ostream* out);
+
+}  // namespace geolru::sim

@@ -1,0 +1,58 @@
+#include "gossip/core/key_kind.hpp"
+
+#include <algorithm>
+
+#include "crdt/mix.hpp"
+#include "crdt/register.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// The server begins the keys of its databases 1 to 15 with this, the number and a colon.
+constexpr std::string_view database_prefix = "\xffgeolru:db";
+constexpr unsigned kind_words_max = 6;
+
+bool is_ascii_digit(char c) { return c >= '0' && c <= '9'; }
+bool is_ascii_capital(char c) { return c >= 'A' && c <= 'Z'; }
+bool is_ascii_letter(char c) { return is_ascii_capital(c) || (c >= 'a' && c <= 'z'); }
+bool is_word_byte(char c) {
+  return is_ascii_letter(c) || is_ascii_digit(c) || static_cast<unsigned char>(c) > 0x7f;
+}
+bool is_number(std::string_view word) { return !word.empty() && std::ranges::all_of(word, is_ascii_digit); }
+
+bool is_version(std::string_view word) {
+  return word.starts_with('v') ? is_number(word.substr(1)) : word.size() <= 2 && is_number(word);
+}
+
+/// After the first word, a capital within a word suggests a random id.
+bool is_fixed(std::string_view word, bool is_first) {
+  return std::ranges::none_of(word, is_ascii_digit) &&
+         (is_first || std::ranges::none_of(word.substr(1), is_ascii_capital));
+}
+
+}  // namespace
+
+KeyKind kind_of_key(std::string_view key) {
+  if (key.starts_with(database_prefix)) key.remove_prefix(database_prefix.size());
+  std::uint64_t kind = 0;
+  const auto add = [&](std::string_view word) { kind = crdt::mix(kind + crdt::hash_content(word)); };
+  for (unsigned words = 0; words < kind_words_max && !key.empty();) {
+    const std::string_view word{key.begin(), std::ranges::find_if_not(key, is_word_byte)};
+    key.remove_prefix(word.size());
+    const bool is_last = key.empty();
+    if (!word.empty() && !is_version(word)) {
+      if (is_last || !is_fixed(word, words == 0)) {
+        const std::string_view name{word.begin(), std::ranges::find_if(word, is_ascii_digit)};
+        if (words == 0 && name.size() >= 3 && is_number(word.substr(name.size()))) add(name);
+        break;
+      }
+      add(word);
+      ++words;
+    }
+    if (is_last || (key.front() == '/' && words != 0)) break;  // A path follows.
+    key.remove_prefix(1);
+  }
+  return KeyKind{kind};
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,39 @@
+#include "gossip/decide/admission.hpp"
+
+#include <algorithm>
+
+namespace geolru::gossip {
+
+bool Admission::update(Now now) {
+  is_joining_ = is_joining_ && sessions_.is_joining(now);
+  if (is_admitted_) return false;
+  const bool is_ready = sessions_.health().is_ready(now);
+  const bool may_count = catch_up_client_.ever_caught_up() && is_linked(now);
+  const bool has_announced = (may_count || is_ready || !is_joining_) && election_.end_joining();
+  is_admitted_ = is_ready || (may_count && election_.have_all_admitted());
+  if (is_admitted_) sessions_.health().on_admitted();
+  store_.hide_replicas(is_joining_ && !is_admitted_ && (store_.hides_replicas() || has_neighbours()));
+  return has_announced || is_admitted_;
+}
+
+/// Returns true if this node has a link with every running neighbour, and live streams with those that serve.
+bool Admission::is_linked(Now now) {
+  const auto lacks_stream = [&](const auto& entry) {
+    const Link& link = *entry.second;
+    if (!speaks_decide(link) || !is_live_neighbour(now, link) || link.roles.is_joining()) return false;
+    return (link.roles.peer_role() != Role::none && link.streams.in() != Link::In::live) ||
+           (link.roles.role() != Role::none && link.streams.out() != Link::Out::live);
+  };
+  return std::ranges::none_of(links_.established(), lacks_stream) && !election_.misses_neighbour(now);
+}
+
+bool Admission::has_neighbours() const {
+  return std::ranges::any_of(links_.established(),
+                             [](const auto& entry) { return entry.second->is_near(); }) ||
+         std::ranges::any_of(cluster_.membership.all(), [&](const auto& entry) {
+           return entry.first != store_.self() && entry.second.region == options_.region &&
+                  !entry.second.left;
+         });
+}
+
+}  // namespace geolru::gossip

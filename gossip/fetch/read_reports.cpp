@@ -1,0 +1,42 @@
+#include "gossip/fetch/read_reports.hpp"
+
+#include <map>
+#include <utility>
+#include <vector>
+
+namespace geolru::gossip {
+
+void ReadReports::send_if_due() {
+  std::vector<crdt::KeyHash> read;
+  timers_.stop(Timer::reads);
+  if (store_.collect_read_copies(limits::slots_per_turn_max, read)) timers_.now(Timer::reads);
+  const crdt::Owners* const owners = ownership_.owners();
+  if (read.empty() || owners == nullptr) return;
+  const auto send = [&](Origin owner, ReadReport& reads) {
+    Link* const link = links_.with(owner);
+    if (link != nullptr && link->peer().version >= protocol_version_of_read_reports &&
+        outbox_.can_send(*link, Priority::control))
+      outbox_.send(*link, reads);
+    reads.hashes.clear();
+  };
+  std::map<Origin, ReadReport> reports;
+  for (const crdt::KeyHash hash : read) {
+    for (const Origin owner : owners->ranked(hash, owners->copies())) {
+      ReadReport& reads = reports[owner];
+      if (reads.hashes.size() == limits::records_per_frame_max) send(owner, reads);
+      reads.hashes.push_back(hash);
+    }
+  }
+  for (auto& [owner, reads] : reports) send(owner, reads);
+}
+
+void ReadReports::on_report(Now now, const Link& link, const ReadReport& reads) {
+  if (!link.is_near() || ownership_.is_draining()) return;
+  std::vector<crdt::KeyHash> lacked;
+  for (const crdt::KeyHash hash : reads.hashes) {
+    if (!store_.note_read_elsewhere(hash)) lacked.push_back(hash);
+  }
+  fetcher_.fetch_from(now, link, lacked);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,83 @@
+// lib/load/verifications.hpp – chooses the hits whose value is checked against its source
+// (`Options::verify_share`), and judges the results. Thread-safe.
+//
+// A result that differs proves nothing, because the erase of that change may still be on its way. The entry
+// therefore becomes a *suspect*. Once the watermarks show that such an erase would have arrived, the next hit of
+// the same entry checks it again. Only a second difference is a mismatch.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "crdt/mutex.hpp"
+#include "crdt/store/caller_store.hpp"
+#include "gossip/transport/node_clock.hpp"
+
+namespace geolru {
+
+class Verifications {
+ public:
+  enum class Round : std::uint8_t { first, second };
+  struct Check {
+    crdt::BlockRef entry;
+    Round round = Round::first;
+  };
+
+  /// Only stores the references, so their objects may be constructed later.
+  Verifications(crdt::CallerStore& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
+
+  /// Called after a read. Returns the check that the caller should make, if any. Most calls neither take a lock
+  /// nor look at the store.
+  [[nodiscard]] std::optional<Check> try_begin(std::string_view key, double share);
+  /// Takes the result of a check. Returns true if it is a mismatch.
+  [[nodiscard]] bool judge(const crdt::Block& entry, Round round, bool agrees);
+  /// Returns true if a mismatch may be logged now, and then not again for `log_interval`.
+  [[nodiscard]] bool take_log_turn();
+
+ private:
+  static constexpr std::size_t checks_per_second_max = 10;
+  /// First checks leave a part of that rate to the second ones.
+  static constexpr crdt::Ms first_check_interval{125};
+  /// The time that a writer has between its commit and its erase.
+  static constexpr crdt::Ms erase_wait{5'000};
+  /// A suspect that has had no hit for this long gives its place to a new one.
+  static constexpr crdt::Ms suspect_lifetime{60'000};
+  static constexpr crdt::Ms log_interval{10'000};
+
+  /// Hits read the members without the lock, and writers hold it.
+  struct Suspect {
+    std::atomic<crdt::KeyHash> hash{};  // Zero if the place is free.
+    crdt::Hlc as_of;                    // Hits do not read this member.
+    std::atomic<crdt::WallMs> checked_at{};
+  };
+  /// The suspects form a set-associative table, in which a key's hash selects one set.
+  using Set = std::array<Suspect, 4>;
+  /// Each thread draws from one of several sequences, so that hits do not contend for a cache line.
+  struct alignas(64) Draws {
+    std::atomic<std::uint64_t> count{0};
+  };
+
+  [[nodiscard]] Set& set_of(crdt::KeyHash hash) {
+    return sets_[static_cast<std::uint64_t>(hash) % sets_.size()];
+  }
+  [[nodiscard]] Suspect* find(crdt::KeyHash hash);
+  [[nodiscard]] bool is_ripe(const Suspect& suspect, crdt::WallMs now) const;
+  [[nodiscard]] bool is_drawn(double share);
+  void count_check(crdt::WallMs now) REQUIRES(mutex_);
+  void add_suspect(crdt::KeyHash hash, crdt::Hlc as_of) REQUIRES(mutex_);
+
+  crdt::CallerStore& store_;
+  const gossip::NodeClock& clock_;
+  std::atomic<crdt::WallMs> next_check_at_{}, next_first_check_at_{};
+  std::array<Draws, 8> draws_;
+  std::array<Set, 250> sets_;
+
+  crdt::Mutex mutex_;
+  std::array<crdt::WallMs, checks_per_second_max> checks_ GUARDED_BY(mutex_){};  // The latest, oldest first.
+  crdt::WallMs next_line_at_ GUARDED_BY(mutex_){};
+};
+
+}  // namespace geolru
