@@ -98,6 +98,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the loads of {{ $labels.instance }} fail"
           description: Check the source behind the cache.
 
+      - alert: GeolruEntriesDifferFromSource
+        expr: increase(geolru_verify_mismatches_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} served entries that differed from their source"
+          description: A writer misses its erases, or a loader's bytes vary. The node's log names a key.
+
       - alert: GeolruLinksUnstable
         expr: increase(geolru_links_lost_total[5m]) > 0 or increase(geolru_ingress_failovers_total[5m]) > 0
         for: 30m

@@ -9,6 +9,8 @@ tests:
       - {series: 'geolru_staleness_seconds{instance="a", region="west"}', values: 0 90 0 120x20}
       - {series: 'geolru_loads_total{instance="a"}', values: 0+100x23}
       - {series: 'geolru_loads_failed_total{instance="a"}', values: 0+1x3 53+50x19}
+      - {series: 'geolru_verify_mismatches_total{instance="a"}', values: 0x9 1x13}
+      - {series: 'geolru_verify_mismatches_total{instance="b"}', values: 3x23}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 3m
@@ -19,6 +21,7 @@ tests:
           - {labels: '{alertname="GeolruProblem"}', value: 1}
           - {labels: '{alertname="GeolruRegionStale"}', value: 1}
           - {labels: '{alertname="GeolruLoadsFailing"}', value: 1}
+          - {labels: '{alertname="GeolruEntriesDifferFromSource"}', value: 1}
     alert_rule_test:
       - alertname: GeolruRegionStale
         eval_time: 20m
