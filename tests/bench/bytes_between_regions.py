@@ -17,10 +17,12 @@ import time
 import uuid
 from collections.abc import Callable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(TOP), str(TOP / "tests/support")]
 
-from tests.e2e.harness import Proxy, free_port  # noqa: E402
-from tests.server.harness import Server, eventually  # noqa: E402
+from rig import eventually, reserved_port  # noqa: E402
+from tests.e2e.harness import Proxy  # noqa: E402
+from tests.server.harness import Server  # noqa: E402
 
 FIRST_NAMES = "Ada Alan Barbara Dennis Donald Edsger Frances Grace John Ken Leslie Margaret Radia".split()
 LAST_NAMES = "Allen Backus Dijkstra Hamilton Hopper Knuth Lamport Liskov Perlman Ritchie Turing Wirth".split()
@@ -60,9 +62,10 @@ VALUES: dict[str, Callable[[random.Random], bytes]] = {
 def bytes_per_write(build: pathlib.Path, flags: list[str], writes: list[tuple[str, bytes]],
                     burst: int) -> float:
     """Sends the writes on a new link, `burst` at a time and 4 ms apart."""
-    program, port = build / "server/geolru-server", free_port()
+    program = build / "server/geolru-server"
     with contextlib.ExitStack() as stack:
         logs = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        port = stack.enter_context(reserved_port())
         proxy = stack.enter_context(Proxy(port))
         near = Server(program, logs / "near", ["--region", "eu", "--listen", f"127.0.0.1:{port}",
                                                "--advertise", proxy.address, *flags])

@@ -20,14 +20,14 @@ import statistics
 import subprocess
 import sys
 import tempfile
-import time
 
 from server import find_peer
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "service"))
+sys.path.append(str(HERE.parent / "support"))
 
 from network import ONE_WAY_SECONDS, Network, routing_variables  # noqa: E402
+from rig import Process, eventually  # noqa: E402
 
 HOSTS = [f"127.0.{region}.{node}" for region in (1, 2) for node in (1, 2, 3)]
 VALKEY_HOST = "127.0.2.9"
@@ -49,12 +49,11 @@ class Services:
         given = self._arguments
         settings = {"seed": f"{given.seed}:{self._started}", "keys": given.keys, "zipf": given.zipf,
                     "query_ms": given.query_ms, **subject}
-        variables = {**os.environ, **routing_variables(given.build, host),
+        variables = {**routing_variables(given.build, host),
                      "PYTHONPATH": str(given.build / "bindings/python")}
-        process = subprocess.Popen([PYTHON, HERE / "read_time_service.py", json.dumps(settings)], text=True,
-                                   env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.processes[host] = self._stack.enter_context(process)
-        self._stack.callback(process.kill)
+        self.processes[host] = self._stack.enter_context(Process(
+            [PYTHON, HERE / "read_time_service.py", json.dumps(settings)], variables,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE))
 
     def ask(self, *command, hosts=HOSTS):
         for host in hosts:
@@ -63,11 +62,7 @@ class Services:
         return [json.loads(line or sys.exit("A service has ended.")) for line in lines]
 
     def wait_for(self, condition, what):
-        deadline = time.monotonic() + 120
-        while not all(map(condition, self.ask("state"))):
-            if time.monotonic() > deadline:
-                sys.exit(f"The nodes do not {what}.")
-            time.sleep(0.5)
+        eventually(lambda: all(map(condition, self.ask("state"))), f"the nodes to {what}", 120, every=0.5)
 
 
 def measure_geolru(stack, arguments, reach):
@@ -87,7 +82,7 @@ def measure_geolru(stack, arguments, reach):
     for host in HOSTS:
         start(host)
     join_and_fill()
-    services.processes[HOSTS[-1]].communicate()
+    services.processes[HOSTS[-1]].stop()
     start(HOSTS[-1])
     join_and_fill()
     services.ask("serve", arguments.seconds, arguments.rate)
@@ -100,16 +95,14 @@ def measure_valkey(stack, arguments, program, folder):
     port = services.network.port
     services.network.add_host(VALKEY_HOST)
     # Protected mode admits 127.0.0.1 alone, and not the other loopback addresses.
-    valkey = stack.enter_context(subprocess.Popen(
+    valkey = stack.enter_context(Process(
         [program, "--bind", VALKEY_HOST, "--port", str(port), "--protected-mode", "no", "--save", "",
          "--maxmemory-policy", "allkeys-lru"], cwd=folder, stdout=subprocess.DEVNULL))
-    stack.callback(valkey.kill)
 
     def cli(*words):
         return subprocess.run(["redis-cli", "-h", VALKEY_HOST, "-p", str(port), *map(str, words)], text=True,
                               capture_output=True, check=False).stdout
-    while valkey.poll() is None and not cli("PING"):
-        time.sleep(0.1)
+    eventually(lambda: valkey.poll() is not None or cli("PING"), "Valkey", every=0.1)
     for host in HOSTS:
         services.start(host, valkey=(VALKEY_HOST, port))
     # The buffers of its clients and its own tables come on top of a region's memory.

@@ -21,9 +21,9 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 
-from harness import free_port  # noqa: E402
+from rig import Process, eventually, reserved_port  # noqa: E402
 
 VALUE_BYTES = 100
 IDLE_CLIENTS = 900
@@ -55,19 +55,14 @@ class Subject:
 
 @contextlib.contextmanager
 def running(program: str, folder: str, *flags: str) -> Iterator[Subject]:
-    port = free_port()
-    with subprocess.Popen([program, "--bind", "127.0.0.1", "--port", str(port), *flags], cwd=folder,
-                          stdout=subprocess.DEVNULL) as process:
-        try:
-            subject = Subject(process.pid, port)
-            time.sleep(0.2)
-            while process.poll() is None and not subject.cli("PING"):
-                time.sleep(0.1)
-            if process.poll() is not None:
-                sys.exit(f"{program} did not start.")
-            yield subject
-        finally:
-            process.kill()
+    with reserved_port() as port, Process([program, "--bind", "127.0.0.1", "--port", port, *flags],
+                                          cwd=folder, stdout=subprocess.DEVNULL) as process:
+        subject = Subject(process.pid, port)
+        time.sleep(0.2)
+        eventually(lambda: process.poll() is not None or subject.cli("PING"), program, every=0.1)
+        if process.poll() is not None:
+            sys.exit(f"{program} did not start.")
+        yield subject
 
 
 def find_peer(build: pathlib.Path, folder: str) -> str:
@@ -147,7 +142,7 @@ def main() -> None:
 
         peer = str(arguments.peer.absolute()) if arguments.peer else find_peer(build, folder)
         subprocess.run([peer, "--version"], check=True)
-        link = f"127.0.0.1:{free_port()}"
+        link = f"127.0.0.1:{stack.enter_context(reserved_port())}"
         geolru = [str(build / "server/geolru-server"), "--capacity", "1GiB", "--log-level", "error"]
         ours = start(*geolru, "--region", "eu", "--listen", link)
         start(*geolru, "--region", "us", "--seed", link)

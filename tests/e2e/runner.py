@@ -19,6 +19,8 @@ def parse_arguments(description):
     parser.add_argument("build", type=pathlib.Path, help="a Meson build folder")
     parser.add_argument("words", nargs="*", help="run only cases whose claim holds one of these")
     parser.add_argument("--big", action="store_true", help="also what takes long: a million entries")
+    parser.add_argument("--only", choices=("alone", "together"),
+                        help="the cases that measure and run by themselves, or the others")
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(10_000),
                         help="of everything random in the cases")
     parser.add_argument("-j", "--jobs", type=int, default=4, help="cases at the same time (4)")
@@ -62,6 +64,7 @@ def main(description, prepare=lambda: None):
     prepare()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     cases = [case for case in harness.CASES if (arguments.big or not case.big)
+             and arguments.only in (None, "alone" if case.alone else "together")
              and (not arguments.words or any(word in case.claim for word in arguments.words))]
     logs = pathlib.Path(tempfile.mkdtemp(prefix="geolru-e2e-"))
     print(f"{len(cases)} end-to-end cases, seed {arguments.seed}", flush=True)

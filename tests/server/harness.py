@@ -1,18 +1,15 @@
 """Starts servers on free loopback ports, and talks to them in plain RESP."""
 import contextlib
-import os
 import pathlib
 import re
 import select
 import shutil
-import signal
 import socket
 import subprocess
-import time
 import urllib.error
 import urllib.request
 
-PATIENCE = 60
+from rig import PATIENCE, Process, eventually, reserved_port, run
 
 
 class Error(str):
@@ -23,22 +20,9 @@ class Push(list):
     """A push message of RESP3."""
 
 
-def eventually(condition, what="the condition"):
-    """Returns the first true result of `condition`."""
-    deadline = time.monotonic() + PATIENCE
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.01)
-    return result
-
-
 def encode(*words):
     words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
-
-
-def clean_environment():
-    return {name: value for name, value in os.environ.items() if not name.startswith(("GEOLRU_", "REDIS"))}
 
 
 class Client:
@@ -124,21 +108,16 @@ class Server:
     """A geolru-server process. After a restart it has the same port for clients."""
 
     def __init__(self, program, log, flags=(), environment=None):
-        self.program, self.log_path, self.flags = program, log, [str(flag) for flag in flags]
-        self.environment = {**clean_environment(), **(environment or {})}
-        # A bound socket that does not listen keeps other programs from taking the port during a restart.
-        self.reservation = socket.socket()
-        self.reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self.reservation.bind(("127.0.0.1", 0))
-        self.port = self.reservation.getsockname()[1]
+        self.program, self.log_path, self.flags = program, log, flags
+        self.environment = environment
+        self.reservation = contextlib.ExitStack()
+        self.port = self.reservation.enter_context(reserved_port())
         self.clients = []
         self.start()
 
     def start(self):
-        self.earlier_log_bytes = self.log_path.stat().st_size if self.log_path.exists() else 0
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen([self.program, "--bind", "127.0.0.1", "--port", str(self.port),
-                                             *self.flags], stderr=log, env=self.environment)
+        self.process = Process([self.program, "--bind", "127.0.0.1", "--port", self.port, *self.flags],
+                               self.environment, self.log_path)
         try:
             eventually(lambda: "is serving" in self.log() or self.process.poll() is not None, "the start")
             assert self.process.poll() is None, self.log()
@@ -148,7 +127,7 @@ class Server:
 
     def log(self):
         """Returns what the server has logged since its last start."""
-        return self.log_path.read_bytes()[self.earlier_log_bytes:].decode()
+        return self.process.log()
 
     def port_for(self, whom):
         found = re.search(rf"listening for {whom} on [\d.]+:(\d+)", self.log())
@@ -192,19 +171,11 @@ class Server:
         """Returns a sample of /metrics. The server needs the flag --http."""
         return float(re.search(rf"^geolru_{name} (\S+)$", self.http("/metrics")[1], re.MULTILINE)[1])
 
-    @contextlib.contextmanager
     def frozen(self):
-        self.process.send_signal(signal.SIGSTOP)
-        try:
-            stat = pathlib.Path(f"/proc/{self.process.pid}/stat")
-            eventually(lambda: stat.read_text("utf-8").rpartition(")")[2].split()[0] == "T")
-            yield
-        finally:
-            self.process.send_signal(signal.SIGCONT)
+        return self.process.frozen()
 
     def kill(self):
         self.process.kill()
-        self.process.wait()
 
     def close_clients(self):
         while self.clients:
@@ -213,11 +184,7 @@ class Server:
     def stop(self):
         """Ends the server gracefully. A crash or a sanitizer's report fails the test."""
         self.close_clients()
-        try:
-            self.process.terminate()
-            assert self.process.wait(PATIENCE) == 0, self.log()
-        finally:
-            self.kill()
+        self.process.stop()
 
 
 class World:
@@ -258,10 +225,7 @@ class World:
 
     def check(self, *flags, environment=None):
         """Runs --check-config. Returns the exit status and all output."""
-        done = subprocess.run([self.program, "--check-config", *map(str, flags)], text=True, timeout=PATIENCE,
-                              env={**clean_environment(), **(environment or {})}, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, check=False)
-        return done.returncode, done.stdout
+        return run([self.program, "--check-config", *flags], environment, stderr=subprocess.STDOUT)[:2]
 
     def stop(self):
         try:

@@ -2,7 +2,6 @@
 import itertools
 import pathlib
 import random
-import sys
 import tempfile
 import time
 
@@ -11,12 +10,9 @@ import pytest
 import test_cluster
 import test_commands
 import test_scripts
-from harness import eventually
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "service"))
-
-from aged import VALUE, AgedServers  # noqa: E402
-from network import ONE_WAY_SECONDS  # noqa: E402
+from aged import VALUE, AgedServers
+from network import ONE_WAY_SECONDS
+from rig import eventually
 
 
 def make_cluster(config, **shape):
@@ -111,7 +107,7 @@ def test_a_small_region_finds_the_values_of_a_large_one_also_without_their_stubs
         def without_a_trace():
             whys = client.pipeline([["GEOLRU.WHY", key] for key in part[:100]])
             return [key for key, why in zip(part, whys) if b"(region-2)" not in why]
-        eventually(lambda: len(without_a_trace()) == 100 or time.sleep(0.2), "the oldest stubs to go")
+        eventually(lambda: len(without_a_trace()) == 100, "the oldest stubs to go", every=0.2)
         # Misses of keys that exist nowhere must not teach the region to stop asking.
         assert client("MGET", *keys_of("absent", 100)) == [None] * 100
         for some in (part[:100], part[-700:-600]):

@@ -9,19 +9,15 @@ import functools
 import itertools
 import os
 import pathlib
-import sys
 import tempfile
 import threading
 import time
 
 import pytest
 
-from harness import eventually
+from aged import AgedServers
+from rig import eventually
 from test_region import race
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "service"))
-
-from aged import AgedServers  # noqa: E402
 
 SCALE = int(os.environ.get("GEOLRU_TEST_SCALE", 1))
 # The timeout is long, so that a busy machine changes no outcome. The long max_ttl allows a long window.

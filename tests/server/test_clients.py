@@ -4,7 +4,6 @@ Each program in clients/ takes its client's name and the two ports. It writes to
 from the second: one key, many keys, a key that expires, and a pipeline. Then it prints "kill", and waits for
 a line. By then the second server has been killed and started again, and the same client object must go on.
 """
-import os
 import pathlib
 import shutil
 import subprocess
@@ -13,7 +12,7 @@ import threading
 
 import pytest
 
-from harness import PATIENCE, clean_environment, eventually
+from rig import PATIENCE, Process, eventually, run
 
 CLIENTS = pathlib.Path(__file__).parent / "clients"
 EXIT_IF_NOT_INSTALLED = 77
@@ -22,6 +21,11 @@ EXIT_IF_NOT_INSTALLED = 77
 def require(program, name):
     if not shutil.which(program):
         pytest.skip(f"{name} is skipped: {program} is not installed")
+
+
+def start_client(world, *command, **how):
+    return Process(command, {"NODE_PATH": str(world.build / "server-tests/node_modules")},
+                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, **how)
 
 
 def restart(server):
@@ -33,9 +37,7 @@ def restart(server):
 def drive(world, name, command):
     require(command[0], name)
     first, second = world.start_pair()
-    environment = {**clean_environment(), "NODE_PATH": str(world.build / "server-tests/node_modules")}
-    with subprocess.Popen([*command, name, str(first.port), str(second.port)], text=True, env=environment,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
+    with start_client(world, *command, name, first.port, second.port) as program:
         watchdog = threading.Timer(2 * PATIENCE, program.kill)
         watchdog.start()
         try:
@@ -47,7 +49,6 @@ def drive(world, name, command):
             assert program.communicate("restarted\n")[0] == "done\n" and program.returncode == 0
         finally:
             watchdog.cancel()
-            program.kill()
 
 
 @pytest.mark.parametrize("name", ["redis-py", "django-redis", "flask-caching"])
@@ -70,7 +71,7 @@ def test_hiredis(world):
         pytest.skip("hiredis is not installed")
     program = world.folder / "hiredis_client"
     subprocess.run(["cc", "-Wall", "-o", program, CLIENTS / "hiredis_client.c", "-lhiredis"], check=True)
-    drive(world, "hiredis", [os.fspath(program)])
+    drive(world, "hiredis", [program])
 
 
 @pytest.mark.parametrize("protocol", [[], ["-3"]], ids=["RESP2", "RESP3"])
@@ -79,21 +80,21 @@ def test_redis_cli(world, protocol):
     first, second = world.start_pair()
 
     def command(server, *words):
-        return ["redis-cli", "-h", "127.0.0.1", "-p", str(server.port), *protocol, *words]
+        return ["redis-cli", "-h", "127.0.0.1", "-p", server.port, *protocol, *words]
 
-    def run(server, *words, lines=None):
-        return subprocess.run(command(server, *words), input=lines, text=True, capture_output=True,
-                              check=True, timeout=PATIENCE, env=clean_environment()).stdout.split()
+    def cli(server, *words, lines=None):
+        status, output, errors = run(command(server, *words), lines=lines)
+        assert status == 0, errors
+        return output.split()
 
     writes = 'SET a "1"\nMSET b 2 c 3\nSET brief 1 PX 200\nWAIT 1 0\n'
-    assert run(first, lines=writes) == ["OK", "OK", "OK", "1"]
-    assert run(second, "GET", "a") == ["1"] and run(second, "MGET", "b", "c") == ["2", "3"]
-    eventually(lambda: run(second, "EXISTS", "brief") == ["0"])
-    assert run(second, "--pipe", lines="INCR n\r\n" * 500)[-4:] == ["errors:", "0,", "replies:", "500"]
-    assert sorted(run(second, "--scan")) == ["a", "b", "c", "n"]
+    assert cli(first, lines=writes) == ["OK", "OK", "OK", "1"]
+    assert cli(second, "GET", "a") == ["1"] and cli(second, "MGET", "b", "c") == ["2", "3"]
+    eventually(lambda: cli(second, "EXISTS", "brief") == ["0"])
+    assert cli(second, "--pipe", lines="INCR n\r\n" * 500)[-4:] == ["errors:", "0,", "replies:", "500"]
+    assert sorted(cli(second, "--scan")) == ["a", "b", "c", "n"]
 
-    with subprocess.Popen(command(second), text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL, env=clean_environment()) as session:
+    with start_client(world, *command(second), stderr=subprocess.DEVNULL) as session:
         print("GET a", file=session.stdin, flush=True)
         assert session.stdout.readline() == "1\n"
         restart(second)

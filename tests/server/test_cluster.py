@@ -3,7 +3,8 @@ import random
 
 import pytest
 
-from harness import encode, eventually
+from harness import encode
+from rig import eventually
 
 
 @pytest.fixture(scope="module")
@@ -219,6 +220,17 @@ def test_a_full_region_that_stops_keeps_its_keys_in_its_snapshots(world):
     clients = [server.connect() for server in start_both()]
     eventually(lambda: all(client("DBSIZE") > 900 for client in clients))
     assert keys_held() > 1300
+
+
+def test_a_count_that_was_evicted_comes_back_from_another_region(world):
+    large = world.start("--listen", "127.0.0.1:0", "--region", "us")
+    small = world.start("--listen", "127.0.0.1:0", "--region", "eu", "--capacity-entries", 100,
+                        "--seed", large.node_address())
+    small.wait_for_links(1)
+    client = small.connect()
+    assert client.pipeline([["GEOLRU.COUNT", "rate", 5, 86_400_000], ["SET", "a", 1], ["WAIT", 1, 0]])[0] == 5
+    client.pipeline([words for key in KEYS[:150] for words in (["SET", key, 1], ["GET", key])])
+    assert client("GEOLRU.COUNT", "rate", 1, 86_400_000) == 6
 
 
 def test_commands_see_the_keys_that_only_a_neighbour_holds(world):

@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from harness import Error, encode, eventually
+from harness import Error, encode
+from rig import eventually
 
 
 def test_a_key_without_a_ttl_looks_persistent_and_a_long_ttl_is_cut(world):

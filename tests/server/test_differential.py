@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from harness import Client, encode, eventually, find_redis
+from harness import Client, encode, find_redis
+from rig import Process, eventually
 
 KEYS = [b"a", b"b", b"n", b"user:1", b"user:22", b"x*y", b"with space", b"\xff\x00\r\n", "ключ".encode()]
 VALUES = [b"", b"v", b"0", b"7", b"-12", b"007", b" 1", b"1.5", b"+3", b"-0", b"9223372036854775806",
@@ -157,17 +158,14 @@ def redis(world):
     if not program:
         pytest.skip("redis-server is not installed")
     path = world.folder / "redis.sock"
-    with subprocess.Popen([program, "--port", "0", "--unixsocket", path, "--save", "", "--dir", world.folder],
-                          stdout=subprocess.DEVNULL) as process:
+    with Process([program, "--port", "0", "--unixsocket", path, "--save", "", "--dir", world.folder],
+                 stdout=subprocess.DEVNULL) as process:
         def connect():
             try:
                 return Client(path)
             except OSError:
                 assert process.poll() is None
-        try:
-            yield eventually(connect, "Redis")
-        finally:
-            process.kill()
+        yield eventually(connect, "Redis")
 
 
 @pytest.mark.parametrize("protocol", [2, 3])

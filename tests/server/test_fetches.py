@@ -7,7 +7,8 @@ import socket
 
 import pytest
 
-from harness import encode, eventually
+from harness import encode
+from rig import eventually, reserved_port
 
 SMALL = ["--capacity", "1MiB", "--fetch-timeout", "1m", "--http", "any"]
 
@@ -185,7 +186,6 @@ def test_a_starting_server_waits_for_a_silent_seed_no_longer_than_connect_timeou
 
 
 def test_a_starting_server_whose_seeds_refuse_serves_at_once(world):
-    with socket.socket() as refusing:
-        refusing.bind(("127.0.0.1", 0))
-        server = world.start("--seed", "127.0.0.1:%d" % refusing.getsockname()[1], "--connect-timeout", "10m")
+    with reserved_port() as refusing:
+        server = world.start("--seed", f"127.0.0.1:{refusing}", "--connect-timeout", "10m")
         assert server.connect()("INCR", "n") == 1

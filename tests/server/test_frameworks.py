@@ -6,13 +6,12 @@ lock's attempts each try another name, and none is released until all processes 
 Then each process gets another line, and releases its locks.
 """
 import contextlib
-import subprocess
 import sys
 
 import pytest
 
-from harness import PATIENCE, clean_environment
-from test_clients import CLIENTS, EXIT_IF_NOT_INSTALLED, require
+from rig import PATIENCE
+from test_clients import CLIENTS, EXIT_IF_NOT_INSTALLED, require, start_client
 
 PYTHON = [sys.executable, CLIENTS / "python_limits.py"]
 NODE = ["node", CLIENTS / "node_limits.cjs"]
@@ -27,13 +26,8 @@ def region(shared_world):
 def successes(world, region, command, task):
     require(command[0], task)
     region[0].connect()("FLUSHALL")
-    environment = {**clean_environment(), "NODE_PATH": str(world.build / "server-tests/node_modules")}
     with contextlib.ExitStack() as stack:
-        programs = [stack.enter_context(subprocess.Popen(
-            [*command, task, str(server.port)], text=True, env=environment, stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE)) for server in region]
-        for program in programs:
-            stack.callback(program.kill)
+        programs = [stack.enter_context(start_client(world, *command, task, each.port)) for each in region]
         for program in programs:
             said = program.stdout.readline()
             if not said and program.wait() == EXIT_IF_NOT_INSTALLED:

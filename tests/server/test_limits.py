@@ -5,7 +5,8 @@ import struct
 
 import pytest
 
-from harness import encode, eventually
+from harness import encode
+from rig import eventually
 
 
 def test_clients_beyond_the_limit_get_an_error(world):

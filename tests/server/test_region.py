@@ -1,19 +1,15 @@
 """The servers of one region behave like one cache, and other regions cannot undo an erase."""
 import concurrent.futures
-import pathlib
 import socket
 import struct
-import sys
 import threading
 import time
 
 import pytest
 
-from harness import Error, encode, eventually
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "service"))
-
-from aged import AgedServers  # noqa: E402
+from aged import AgedServers
+from harness import Error, encode
+from rig import eventually
 
 
 @pytest.fixture(scope="module")

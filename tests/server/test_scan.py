@@ -1,7 +1,7 @@
 """SCAN and KEYS in a cluster whose nodes hold only a part of the keys."""
 import pytest
 
-from harness import eventually
+from rig import eventually
 
 PAGES = {b"page:%d" % i for i in range(600)}
 QUESTIONS = [["GEOLRU.WHY", key] for key in PAGES]

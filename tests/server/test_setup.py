@@ -8,7 +8,8 @@ import subprocess
 
 import pytest
 
-from harness import Client, clean_environment, eventually
+from harness import Client
+from rig import Process, eventually, run
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 
@@ -105,15 +106,12 @@ def test_a_setting_whose_meaning_may_surprise_gets_a_warning(world):
 
 def test_closed_standard_streams_do_not_spoil_the_stop(world):
     path = world.folder / "socket"
-    with subprocess.Popen([world.program, "--port", "off", "--unix-socket", path, "--snapshot-dir",
-                           world.folder / "kept"], env=clean_environment(),
-                          preexec_fn=lambda: os.closerange(0, 3)) as process:
-        try:
-            eventually(path.exists)
-            assert Client(path)("SET", "a", 1) == "OK"
-        finally:
-            process.terminate()
-    assert process.returncode == 0 and os.listdir(world.folder / "kept") == ["snapshot"]
+    with Process([world.program, "--port", "off", "--unix-socket", path, "--snapshot-dir",
+                  world.folder / "kept"], preexec_fn=lambda: os.closerange(0, 3)) as process:
+        eventually(path.exists)
+        assert Client(path)("SET", "a", 1) == "OK"
+        process.stop()
+    assert os.listdir(world.folder / "kept") == ["snapshot"]
 
 
 def test_an_address_may_be_named_twice(world):
@@ -121,9 +119,8 @@ def test_an_address_may_be_named_twice(world):
 
 
 def test_a_taken_port_is_an_error(world, server):
-    done = subprocess.run([world.program, "--bind", "127.0.0.1", "--port", str(server.port)], text=True,
-                          capture_output=True, timeout=60, env=clean_environment(), check=False)
-    assert done.returncode == 1 and f"127.0.0.1:{server.port}: Address already in use" in done.stderr
+    status, _, errors = run([world.program, "--bind", "127.0.0.1", "--port", server.port])
+    assert status == 1 and f"127.0.0.1:{server.port}: Address already in use" in errors
 
 
 def test_a_unix_socket_is_replaced_after_a_crash_and_removed_at_the_end(world):

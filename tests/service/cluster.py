@@ -2,29 +2,26 @@
 import collections
 import contextlib
 import dataclasses
+import functools
 import json
-import os
 import pathlib
 import random
 import secrets
 import select
-import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from network import ONE_WAY_SECONDS, Network, region_of
+from rig import Failed, Process, eventually
 
 # The limit of every wait. It is far above what any step needs, so that a busy machine does not fail the run.
 PATIENCE_SECONDS = 30
+wait_for = functools.partial(eventually, within=PATIENCE_SECONDS, every=0.1)
 
 AGED_CAPACITY_BYTES = 512 * 1024
 # Stubs older than 10 s may take an eighth of the capacity, and each takes at least 11 bytes.
 AGED_STUBS_MAX = AGED_CAPACITY_BYTES // 8 // 11
-
-
-class Failed(Exception):
-    """The service was not served as the cache promises."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -46,32 +43,30 @@ class Setup:
     phase_seconds: float
     regions: int = 3
     options: dict[str, str] = dataclasses.field(default_factory=dict)  # Members of geolru::Options, as text.
-    # The nodes are small and full, they have forgotten stubs, and one has restarted; see aged.py.
+    # The nodes are small and full, they have forgotten stubs, and one has restarted.
     is_aged: bool = False
 
 
-class Process:
+class Service(Process):
+    """A process of service.cpp, which answers each command with one line."""
+
     def __init__(self, program: pathlib.Path, number: int, host: str, variables: dict[str, str],
                  log: pathlib.Path) -> None:
         self.number = number
         self.host = host
         self.region = region_of(host)
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("GEOLRU_")}
-        with log.open("w") as errors:
-            self.popen = subprocess.Popen([program], env=inherited | variables, bufsize=0,
-                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
+        super().__init__([program], variables, log, text=False, bufsize=0, stdin=subprocess.PIPE,
+                         stdout=subprocess.PIPE)
 
     def send(self, command: str, argument: int = 0) -> None:
-        assert self.popen.stdin
         with contextlib.suppress(BrokenPipeError):  # receive() reports the exit.
-            self.popen.stdin.write(f"{command} {argument}\n".encode())
+            self.stdin.write(f"{command} {argument}\n".encode())
 
     def receive(self) -> dict[str, int]:
-        assert self.popen.stdout
-        if not select.select([self.popen.stdout], [], [], PATIENCE_SECONDS)[0]:
+        if not select.select([self.stdout], [], [], PATIENCE_SECONDS)[0]:
             raise Failed(f"the process at {self.host} hangs")
-        if not (line := self.popen.stdout.readline()):
-            raise Failed(f"the process at {self.host} ended with status {self.popen.wait()}")
+        if not (line := self.stdout.readline()):
+            raise Failed(f"the process at {self.host} ended with status {self.wait()}")
         answer: dict[str, int] = json.loads(line)
         return answer
 
@@ -79,24 +74,12 @@ class Process:
         self.send(command, argument)
         return self.receive()
 
-    def shut_down(self) -> None:
-        try:
-            self.popen.communicate(timeout=PATIENCE_SECONDS)
-        except subprocess.TimeoutExpired:
-            raise Failed(f"the process at {self.host} does not shut down") from None
-        if self.popen.returncode != 0:
-            raise Failed(f"the process at {self.host} shut down with status {self.popen.returncode}")
-
-    def kill(self) -> None:
-        with self.popen:
-            self.popen.kill()
-
 
 class Cluster:
     def __init__(self, program: pathlib.Path, folder: pathlib.Path, setup: Setup, seed: int) -> None:
         self.setup = setup
         self.random = random.Random(seed)
-        self.processes: list[Process] = []
+        self.processes: list[Service] = []
         self.phases: dict[str, dict[str, int]] = {}  # The figures of each phase, by its name.
         self.findings: list[str] = []  # What a scenario has measured besides.
         self._program = program
@@ -113,7 +96,7 @@ class Cluster:
 
     # -- Steps of scenarios
 
-    def start(self, region: int, host: str | None = None, is_stopped: bool = False) -> Process:
+    def start(self, region: int, host: str | None = None, is_stopped: bool = False) -> Service:
         """Starts a process, by default at a new address. Its seeds are the processes that are running."""
         self._started += 1
         host = host or f"127.0.{region}.{self._started}"
@@ -131,36 +114,31 @@ class Cluster:
                      for prefix, values in (("GEOLRU", options), ("SERVICE", service))
                      for name, value in values.items()}
         log = self._folder / f"{self._started}-{host}.log"
-        process = Process(self._program, self._started, host, variables, log)
+        process = Service(self._program, self._started, host, variables, log)
         self.processes.append(process)
-        wait_for(lambda: process.ask("audit")["members"] >= len(self.processes), f"{host} does not join")
-        wait_for(lambda: bool(process.ask("audit")["warm"]), f"{host} does not get warm")
+        wait_for(lambda: process.ask("audit")["members"] >= len(self.processes), f"{host} to join")
+        wait_for(lambda: bool(process.ask("audit")["warm"]), f"{host} to get warm")
         return process
 
-    def stop(self, process: Process) -> None:
+    def stop(self, process: Service) -> None:
         """Shuts a process down in good order."""
-        process.shut_down()
+        process.stop(PATIENCE_SECONDS)
         self.processes.remove(process)
 
-    def crash(self, process: Process) -> None:
+    def crash(self, process: Service) -> None:
         """Kills a process. Its last erases may die with it, so a survivor repeats them, as from an outbox."""
         process.kill()
         self.processes.remove(process)
         self.random.choice(self.processes).ask("repeat_erases_of", process.number)
 
     @contextlib.contextmanager
-    def frozen(self, process: Process) -> Iterator[None]:
-        process.send("freeze")
-        os.waitid(os.P_PID, process.popen.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-        yield
-        process.popen.send_signal(signal.SIGCONT)
+    def frozen(self, process: Service) -> Iterator[None]:
+        with process.frozen(lambda: process.send("freeze")):
+            yield
         process.receive()
 
-    @contextlib.contextmanager
-    def cut_off(self, region: int) -> Iterator[None]:
-        self._network.cut_off.add(region)
-        yield
-        self._network.cut_off.remove(region)
+    def cut_off(self, region: int) -> contextlib.AbstractContextManager[None]:
+        return self._network.cut_off(region)
 
     @contextlib.contextmanager
     def database_down(self) -> Iterator[None]:
@@ -189,7 +167,7 @@ class Cluster:
         began = reads()
         while (done := reads()) < began + count:
             time.sleep(0.5)
-            wait_for(lambda: reads() > done, "the processes serve no reads")
+            wait_for(lambda: reads() > done, "the processes to serve reads")
 
     def report(self, phase: str) -> None:
         """Ends a phase: records the figures since the previous report. No process may be frozen."""
@@ -214,7 +192,7 @@ class Cluster:
         self.start(restarting.region, restarting.host, is_stopped=True)
         self.ask_all("write_past", keys // 2)
         wait_for(lambda: all(node["stubs_dropped"] for node in self.ask_all("counters")),
-                 "the nodes do not forget stubs")
+                 "the nodes to forget stubs")
         self.ask_all("start")
 
     def check(self, loads_per_ideal_max: float | None) -> None:
@@ -233,8 +211,8 @@ class Cluster:
         if loads_per_ideal_max and total["loads"] > loads_per_ideal_max * total["ideal_loads"]:
             raise Failed(f"{total['loads']} loads are more than {loads_per_ideal_max} times the ideal of "
                          f"{total['ideal_loads']}")
-        wait_for(lambda: not any(self._audit("outdated")), "a node keeps rows that were erased")
-        wait_for(lambda: min(self._audit("members")) >= len(self.processes), "the nodes do not reunite")
+        wait_for(lambda: not any(self._audit("outdated")), "every node to drop the erased rows")
+        wait_for(lambda: min(self._audit("members")) >= len(self.processes), "the nodes to reunite")
         if not all(self._audit("tls_handshakes")):
             raise Failed("a node has not used TLS")
         # The control: an audit that finds nothing now has proved nothing above.
@@ -246,11 +224,3 @@ class Cluster:
 
     def _audit(self, figure: str) -> list[int]:
         return [process.ask("audit")[figure] for process in self.processes]
-
-
-def wait_for(condition: Callable[[], bool], complaint: str) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise Failed(f"{complaint} (waited {PATIENCE_SECONDS} s)")
-        time.sleep(0.1)

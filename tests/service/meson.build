@@ -3,8 +3,8 @@ service = executable('service', 'routing.cpp', 'service.cpp', dependencies : [ge
   include_directories : root_inc, implicit_include_directories : false)
 
 # Other programs get the routing by LD_PRELOAD.
-shared_module('routing', 'routing.cpp', dependencies : unoptimized, override_options : ['b_sanitize=none', 'unity=off'],
+routing = shared_module('routing', 'routing.cpp', dependencies : unoptimized, override_options : ['b_sanitize=none', 'unity=off'],
   implicit_include_directories : false)
 
-test('service', find_program('run'), args : [meson.project_build_root(), '--short'], depends : service,
-  env : test_env, is_parallel : false, timeout : 600, suite : 'long')
+test('service', find_program('run'), args : [meson.project_build_root(), '--short'], depends : [service, routing],
+  env : test_env, is_parallel : false, timeout : 600, suite : ['long', 'waits'])

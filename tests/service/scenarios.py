@@ -3,7 +3,8 @@ import dataclasses
 import time
 from collections.abc import Callable
 
-from cluster import Cluster, Failed, Setup, Workload, wait_for
+from cluster import Cluster, Setup, Workload, wait_for
+from rig import Failed
 
 FULL = Setup(nodes_per_region=3, workload=Workload(rows=5000, reads_per_s=1000, writes_per_s=5),
              phase_seconds=15)
@@ -239,10 +240,10 @@ def erase_tag(cluster: Cluster) -> None:
     writer, eraser = cluster.processes[0], cluster.processes[-1]
     writer.ask("set_tagged", entries)
     wait_for(lambda: all(node["tagged"] == entries for node in cluster.ask_all("count_tagged")),
-             "the tagged entries do not reach every node")
+             "the tagged entries to reach every node")
     # The burst may have overrun a stream, and the catch-up that follows repeats records.
     wait_for(lambda: most_records_during(cluster, lambda: time.sleep(1)) < entries // 50,
-             "replication does not settle")
+             "replication to settle")
     cluster.report("tagging")
     nodes: list[dict[str, int]] = []
 

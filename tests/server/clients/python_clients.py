@@ -2,14 +2,13 @@
 import sys
 import time
 
+from rig import eventually
+
 MANY = {"b": b"2", "c": b"\x00\xff"}
 
 
-def eventually(read, expected):
-    deadline = time.monotonic() + 60
-    while (got := read()) != expected:
-        assert time.monotonic() < deadline, f"expected {expected!r}, got {got!r}"
-        time.sleep(0.02)
+def expect(read, expected):
+    eventually(lambda: read() == expected, repr(expected))
 
 
 def redis_py(ports):
@@ -17,7 +16,7 @@ def redis_py(ports):
     here, there = (redis.Redis("127.0.0.1", port, client_name="test") for port in ports)
     assert here.set("a", "1") and here.mset(MANY) and here.set("brief", "1", px=200) and here.wait(1, 0) == 1
     assert there.get("a") == b"1" and there.mget(list(MANY)) == list(MANY.values())
-    eventually(lambda: there.get("brief"), None)
+    expect(lambda: there.get("brief"), None)
     for transaction in (True, False):
         pipeline = there.pipeline(transaction).set("n", 1, ex=100).incr("n").get("n").delete("n")
         assert pipeline.execute() == [True, 2, b"2", 1]
@@ -46,16 +45,16 @@ def django_redis(ports):
     here.set("brief", 1, timeout=0.2)
     here.set("a", {"user": 1}, timeout=None)
     here.set_many(MANY)  # A pipeline.
-    eventually(lambda: there.get_many(list(MANY)), MANY)
-    eventually(lambda: there.get("a"), {"user": 1})
-    eventually(lambda: there.get("brief"), None)
+    expect(lambda: there.get_many(list(MANY)), MANY)
+    expect(lambda: there.get("a"), {"user": 1})
+    expect(lambda: there.get("brief"), None)
     assert there.ttl("a") is None and there.touch("a", 1000) and 900 < there.ttl("a") <= 1000
     assert there.add("n", 1) and not there.add("n", 5) and there.incr("n") == 2
     assert there.delete_pattern("n*") == 1
     yield
     assert there.get("a") == {"user": 1}
     here.clear()
-    eventually(lambda: there.get("a"), None)
+    expect(lambda: there.get("a"), None)
 
 
 def flask_caching(ports):
@@ -66,16 +65,16 @@ def flask_caching(ports):
         "CACHE_TYPE": "RedisCache", "CACHE_REDIS_URL": f"redis://127.0.0.1:{port}/0"}) for port in ports)
     assert here.set("brief", 1, timeout=1) and here.set("a", {"user": 1})
     here.set_many(MANY)  # A pipeline.
-    eventually(lambda: there.get_many(*MANY), list(MANY.values()))
-    eventually(lambda: there.get("a"), {"user": 1})
+    expect(lambda: there.get_many(*MANY), list(MANY.values()))
+    expect(lambda: there.get("a"), {"user": 1})
     assert there.add("n", 1) and not there.add("n", 5) and there.delete("n")
     clock = there.memoize(100)(lambda: time.monotonic_ns())
     assert clock() == clock()
-    eventually(lambda: there.get("brief"), None)
+    expect(lambda: there.get("brief"), None)
     yield
     assert there.get("a") == {"user": 1}
     assert there.clear()
-    eventually(lambda: here.get("a"), None)
+    expect(lambda: here.get("a"), None)
 
 
 def main():

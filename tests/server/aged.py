@@ -2,7 +2,7 @@
 
 A young cluster with room to spare never fetches, and so hides most faults of a miss. An aged one has three
 nodes in each region and 80 ms between the regions. Its memory is full, its nodes have forgotten stubs, and
-one node has restarted. Links within a region are direct. cluster.py ages the library's services likewise.
+one node has restarted. Links within a region are direct. tests/service ages its processes likewise.
 
     with AgedServers(build, folder) as cluster:
         client = cluster.regions[0][1].connect()
@@ -13,27 +13,26 @@ one node has restarted. Links within a region are direct. cluster.py ages the li
 It needs the targets server/geolru-server and tests/service/librouting.so, and takes about 15 s to age.
 """
 import contextlib
+import functools
 import itertools
-import pathlib
 import re
-import sys
 import time
 
+from harness import World
 from network import Network, routing_variables
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "server"))
-
-from harness import World, eventually  # noqa: E402
+from rig import eventually
 
 KIB = 1024
 STUB_BYTES_MIN = 11
 VALUE = b"." * 500
 # The past lives in a database of its own, so that it is invisible to KEYS, SCAN and DBSIZE elsewhere.
 PAST_DATABASE = 15
+# Waits for a condition that is expensive to ask for.
+slowly = functools.partial(eventually, every=0.2)
 
 
 class AgedServers:
-    """`regions[r][n]` is a Server of tests/server/harness.py. Each region's `capacities` are in KiB."""
+    """`regions[r][n]` is a Server of harness.py. Each region's `capacities` are in KiB."""
 
     def __init__(self, build, folder, capacities=((512,) * 3, (512,) * 3), flags=(), is_aged=True):
         self.world = World(build, folder)
@@ -142,16 +141,5 @@ class AgedServers:
         for name in names:
             counted[name] += self.counter(name, servers)
 
-    @contextlib.contextmanager
     def cut_off(self, region):
-        """Holds back all bytes between a region and the others."""
-        self.network.cut_off.add(region + 1)
-        try:
-            yield
-        finally:
-            self.network.cut_off.remove(region + 1)
-
-
-def slowly(condition, what):
-    """Like `eventually`, for a condition that is expensive to ask for."""
-    return eventually(lambda: condition() or time.sleep(0.2), what)
+        return self.network.cut_off(region + 1)

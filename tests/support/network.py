@@ -1,15 +1,16 @@
 """The network between regions: a relay on loopback that delays bytes and can cut a region off.
 
-Node N of region R listens at 127.0.R.N. Its connections within the region are direct. routing.cpp sends
-those to other regions to 127.1.R.N, where the relay accepts them.
+Node N of region R listens at 127.0.R.N. Its connections within the region are direct. Those to other
+regions go to 127.1.R.N, where the relay accepts them; tests/service/routing.cpp redirects them.
 """
 import asyncio
 import contextlib
 import pathlib
-import socket
 import threading
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Iterator
 from typing import Any
+
+from rig import reserved_port
 
 ONE_WAY_SECONDS = 0.04
 
@@ -31,9 +32,9 @@ class Network:
 
     def __init__(self) -> None:
         # Holding the port at 127.0.0.1 keeps other runs on this machine from choosing the same one.
-        self._reservation = socket.create_server(("127.0.0.1", 0))
-        self.port: int = self._reservation.getsockname()[1]
-        self.cut_off: set[int] = set()
+        self._reservation = contextlib.ExitStack()
+        self.port: int = self._reservation.enter_context(reserved_port())
+        self._cut_off: set[int] = set()
         self._servers: dict[str, asyncio.AbstractServer] = {}
         self._relays: set[asyncio.Task[None]] = set()
         self._loop = asyncio.new_event_loop()
@@ -53,6 +54,15 @@ class Network:
 
         if host not in self._servers:
             self._run(listen())
+
+    @contextlib.contextmanager
+    def cut_off(self, region: int) -> Iterator[None]:
+        """Holds back all bytes between a region and the others."""
+        self._cut_off.add(region)
+        try:
+            yield
+        finally:
+            self._cut_off.remove(region)
 
     def close(self) -> None:
         async def end() -> None:
@@ -74,7 +84,7 @@ class Network:
 
     async def _wait_until_open(self, regions: set[int]) -> None:
         """A cut holds bytes back without closing anything, as TCP does when all packets are lost."""
-        while regions & self.cut_off:
+        while regions & self._cut_off:
             await asyncio.sleep(0.05)
 
     async def _relay(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, target: str) -> None:
