@@ -11,10 +11,8 @@ import subprocess
 import sys
 
 from lru_cache.lru_cache_distributed import LRUCacheDistributed
-from support import TOP, eventually
-
-sys.path.append(str(TOP / "tests/support"))
-from own_network import take_own_network  # noqa: E402
+from own_network import take_own_network
+from rig import Process, eventually
 
 IP = shutil.which("ip", path=os.environ["PATH"] + ":/usr/sbin:/sbin")
 
@@ -62,13 +60,11 @@ def client():
 def server():
     if not IP or not take_own_network():
         skip("network namespaces need root and the program ip")
-    os.environ["GEOLRU_SECRET"] = "a secret of the tests"
-    with subprocess.Popen([sys.executable, __file__, "client"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          text=True) as other:
+    with Process([sys.executable, __file__, "client"], stdin=subprocess.PIPE,
+                 stdout=subprocess.PIPE) as other:
         assert other.stdout.readline() == "\n"
         veth = [IP, *f"link add server type veth peer name client netns {other.pid}".split()]
         if subprocess.run(veth, check=False).returncode != 0:
-            other.kill()
             skip("this kernel has no veth devices")
         become_host("server", "192.168.1.1")
         local_cache = LRUCacheDistributed(local_address=('', '5555'))
@@ -84,7 +80,9 @@ def server():
         eventually(lambda: local_cache.get('test_key') == 'test_value' and "second" in local_cache)
         print(f"server: {local_cache.get('test_key')}, {local_cache.get('second')}")
         print("server is linked with", ", ".join(eventually(linked_hosts)))
+        other.stop()
 
 
 if __name__ == "__main__":
+    os.environ["GEOLRU_SECRET"] = "a secret of the tests"
     client() if sys.argv[1:] == ["client"] else server()

@@ -4,12 +4,11 @@ import contextlib
 import multiprocessing
 import os
 import pickle
-import signal
 
 import pytest
 
 import geolru
-from support import eventually
+from rig import eventually, freeze
 
 # Timeouts are long, so that a busy machine changes no outcome.
 PATIENT = {"fetch_timeout": 30, "listen": "127.0.0.1:0"}
@@ -233,8 +232,18 @@ def test_a_frozen_decider_is_reported_or_bypassed():
         cache = stack.enter_context(geolru.Cache(capacity_bytes="256KiB", seeds=[frozen.address], **PATIENT))
         eventually(lambda: is_linked(cache, 1) and frozen.do(is_linked, 1))
         eventually(lambda: cache.increment(os.urandom(8)) and frozen.do(decisions_of))
-        os.kill(frozen.process.pid, signal.SIGSTOP)
+        freeze(frozen.process.pid)
         with pytest.raises(geolru.Unreachable) as raised:
             increment_impatiently(cache)
         assert pickle.loads(pickle.dumps(raised.value)).may_have_run == raised.value.may_have_run
         assert len(increment_impatiently(cache, alone_if_unreachable=True)) == 40
+
+
+@pytest.mark.parametrize("tag", ["old", "blocking", "asynchronous"])
+def test_modify_adds_its_tags_to_the_old_ones(cache, tag):
+    cache.set("cart", 1, 5, tags="old")
+    cache.modify("cart", lambda old: old + 1, keep_ttl=True, tags="blocking")
+    assert asyncio.run(cache.amodify("cart", lambda old: old + 1, keep_ttl=True, tags="asynchronous")) == 3
+    assert cache.ttl("cart") <= 5
+    cache.erase_tag(tag)
+    assert "cart" not in cache

@@ -10,7 +10,8 @@ import time
 import pytest
 
 import geolru
-from support import PATIENCE, eventually, in_thread, never
+from rig import PATIENCE, eventually
+from support import in_thread, never
 from test_loads import Gate
 
 
@@ -38,12 +39,6 @@ class Session:
 
     def close(self):
         self.events.append("closed")
-
-
-async def until(condition):
-    async with asyncio.timeout(PATIENCE):
-        while not condition():
-            await asyncio.sleep(0.002)
 
 
 @pytest.mark.parametrize("argument, options, is_here", [
@@ -121,9 +116,9 @@ def test_a_session_is_refreshed_within_its_request(clock, way):
 def test_a_load_is_cancelled_with_the_caller_whose_session_it_uses(clock, way):
     async def main():
         first = asyncio.create_task(request(load, hung))
-        await until(lambda: hung.events)
+        await asyncio.to_thread(eventually, lambda: hung.events)
         second = asyncio.create_task(request(load, Session("second")))
-        await until(lambda: cache.stats().loads_shared)
+        await asyncio.to_thread(eventually, lambda: cache.stats().loads_shared)
         first.cancel()
         return await second, (await asyncio.gather(first, return_exceptions=True))[0]
 
@@ -180,7 +175,7 @@ def test_a_slow_load_that_has_lost_its_caller_is_still_stored():
         await asyncio.wait([caller])
         await asyncio.sleep(0.05)
         opened.set()
-        await until(lambda: cache.get("key") == "late")
+        await asyncio.to_thread(eventually, lambda: cache.get("key") == "late")
 
     cache, began, opened = geolru.Cache(load_wait=0.01), asyncio.Event(), asyncio.Event()
     asyncio.run(main())

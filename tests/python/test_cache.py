@@ -12,7 +12,8 @@ import msgpack
 import pytest
 
 import geolru
-from support import BUILD, TOP, eventually, never, reserved_port
+from rig import eventually, reserved_port
+from support import BUILD, TOP, never
 
 sys.path.append(str(TOP / "demo"))
 import processes  # noqa: E402

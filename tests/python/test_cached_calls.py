@@ -5,7 +5,8 @@ import itertools
 import pytest
 
 import geolru
-from support import PATIENCE, eventually, in_thread, never
+from rig import PATIENCE, eventually
+from support import in_thread, never
 from test_loads import Gate
 
 numbers = itertools.count()

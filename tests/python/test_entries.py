@@ -8,7 +8,8 @@ import threading
 import pytest
 
 import geolru
-from support import PATIENCE, eventually, in_thread, never, output_of, python
+from rig import PATIENCE, eventually
+from support import in_thread, never, output_of, python
 from test_loads import Gate
 
 

@@ -1,14 +1,16 @@
 """The back ends, in the real Django and Flask-Caching."""
+import asyncio
 import contextlib
 import importlib
 import itertools
+import threading
 
 import django
 import django.conf
 import flask
 import flask_caching
 import pytest
-from django.contrib.sessions.backends.base import UpdateError
+from django.contrib.sessions.backends.base import CreateError, UpdateError
 from django.core.cache import caches
 from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpResponse
@@ -18,7 +20,8 @@ from django.views.decorators.cache import cache_page
 
 import geolru
 import geolru.flask
-from support import eventually, in_thread, never
+from rig import eventually
+from support import in_thread, never
 
 renders = itertools.count()
 django.conf.settings.configure(ROOT_URLCONF=__name__, SECRET_KEY="test", ALLOWED_HOSTS=["testserver"])
@@ -60,14 +63,97 @@ def test_only_djangos_own_session_engine_undoes_a_logout(node, monkeypatch, engi
         key, look_up = f":1:{session.cache_key}", own.fetch_many
         eventually(lambda: peer.get(key, {}).get("user") == "Ada" and 50 < peer.ttl(key) <= 100)
 
-        def look_up_before_logout(keys):
-            found = look_up(keys)
+        def look_up_before_logout(keys, reach):
+            found = look_up(keys, reach=reach)
             assert own.wait_applied(peer.erase(key), 60)
             return found
         monkeypatch.setattr(own, "fetch_many", look_up_before_logout)
         with contextlib.nullcontext() if is_undone else pytest.raises(UpdateError):
             session.save()
         assert (key in own) == is_undone
+
+
+@pytest.mark.parametrize("call", ["load", "exists", "save", "create"])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_only_sessions_are_fetched_from_beyond_the_reach_of_the_cache(node, monkeypatch, call, is_async):
+    store = importlib.import_module("geolru.django_sessions").SessionStore
+    if is_async and not hasattr(store, "aload"):
+        pytest.skip("this Django has no asynchronous sessions")
+
+    def run(name, *arguments):
+        result = getattr(session, "a" * is_async + name)(*arguments)
+        return asyncio.run(result) if is_async else result
+
+    peer = node(codec="pickle", region="us")
+    names = {f":1:{store.cache_key_prefix}session{number}": f"session{number}" for number in range(20)}
+    with django_caches(f"far {call} {is_async}", seeds=address_of(peer), region="eu", reach="region",
+                       MAX_ENTRIES=1, fetch_timeout=60, connect_timeout=60), caches["default"].cache as own:
+        assert own.wait_applied(peer.set_many(dict.fromkeys(names, {"user": "Ada"})), 60)
+        key, other, *_ = (each for each in names if each not in own)
+        monkeypatch.setattr(caches["default"], "get", caches["default"].get)  # Tracing tools do this.
+        session = store(names[key])
+        if call == "load":
+            assert run("load") == {"user": "Ada"}
+        elif call == "exists":
+            assert run("exists", names[key])
+        elif call == "save":
+            session.clear()  # The session is then saved without being loaded.
+            run("save")
+            eventually(lambda: peer.get(key) == {})
+        else:
+            with pytest.raises(CreateError):
+                run("save", True)
+        assert caches["default"].get(other.removeprefix(":1:")) is None
+
+
+@pytest.mark.parametrize("engine", ["django.contrib.sessions.backends.cache", "geolru.django_sessions"])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_session_that_is_too_large_is_stored_empty(caplog, engine, is_async):
+    store = importlib.import_module(engine).SessionStore
+    if is_async and not hasattr(store, "asave"):
+        pytest.skip("this Django has no asynchronous sessions")
+    with django_caches(f"large {engine} {is_async}"):
+        session = store()
+        save = (lambda: asyncio.run(session.asave())) if is_async else session.save
+        session["user"] = "Ada"
+        save()
+        session["upload"] = bytes(9 << 20)
+        save()
+        assert store(session.session_key).load() == {}
+        session.cycle_key()
+        del session["upload"]
+        save()
+        assert store(session.session_key).load() == {"user": "Ada"}
+        assert caches["default"].cache.stats().loads_not_stored == 2
+    assert caplog.text.count("not cached") == 1 and session.session_key not in caplog.text
+
+
+def test_djangos_asynchronous_methods_are_atomic_and_need_no_thread(node, monkeypatch):
+    async def calls(cache):
+        assert await cache.aadd("n", 0, 10) and not await cache.aadd("n", 5)
+        assert sorted(await asyncio.gather(*(cache.aincr("n") for _ in range(20)))) == list(range(1, 21))
+        assert peer.get(":1:n") == 20 and peer.ttl(":1:n") <= 10
+        with pytest.raises(ValueError, match="not found"):
+            await cache.aincr("absent")
+        load = itertools.count().__next__
+        assert await asyncio.gather(*(cache.aget_or_set("page", load) for _ in range(20))) == [0] * 20
+        assert await cache.aget_or_set("unstored", load, 0) == 1 and not await cache.ahas_key("unstored")
+        assert await cache.aset_many({"a": 1, "large": bytes(9 << 20)}) == ["large"]
+        await cache.aset("b", 2)
+        assert await cache.aget_many(["a", "b", "large"]) == {"a": 1, "b": 2}
+        assert await cache.atouch("a", 1000) and peer.ttl(":1:a") > 900
+        assert await cache.adelete("a") and not await cache.areplace("a", 1) and ":1:a" not in peer
+        await cache.adelete_many(["b"])
+        assert ":1:b" not in peer and threading.active_count() <= threads
+        await cache.aclear()
+        assert await cache.aget("n") is None
+
+    peer = node(codec="pickle")
+    with django_caches("asynchronous", SEEDS=[address_of(peer)]), caches["default"].cache as own:
+        assert own.wait_ready(60)
+        monkeypatch.setattr(own, "fetch_many", never)
+        threads = threading.active_count()
+        asyncio.run(calls(caches["default"]))
 
 
 def test_django_low_level_api(clock):
@@ -229,3 +315,14 @@ def test_unknown_options_of_flask_are_tolerated(caplog):
     with app.app_context():
         assert cache.set("key", 1) and cache.get("key") == 1
     assert len(caplog.records) == 1 and "did you mean region" in caplog.text
+
+
+def test_django_get_or_set_knows_the_lag_of_a_function_and_none_of_a_constant():
+    with django_caches("lagging", SOURCE_LAG=60), caches["default"].cache:
+        cache = caches["default"]
+        cache.delete_many(["row", "timed", "counter"])
+        assert cache.get_or_set("row", lambda: "old") == "old"
+        assert cache.get_or_set("timed", lambda: geolru.Loaded("old", as_of=0), 0) == "old"
+        assert cache.get_or_set("timed", lambda: geolru.Loaded("old", as_of=0)) == "old"
+        assert cache.get_or_set("counter", 0) == 0
+        assert cache.get_many(["row", "timed", "counter"]) == {"counter": 0}

@@ -9,7 +9,8 @@ import weakref
 import pytest
 
 import geolru
-from support import PATIENCE, eventually, in_thread, never
+from rig import PATIENCE, eventually
+from support import in_thread, never
 
 
 class Gate:
@@ -225,11 +226,11 @@ def test_a_load_does_not_outlive_its_event_loop(cache, delay):
 
 def test_a_loop_that_closes_while_it_is_asked_to_load_does_not_keep_the_key(cache):
     class Loop(asyncio.SelectorEventLoop):
-        def _call_soon(self, *arguments):  # Runs after the check that the loop is open.
+        def _check_closed(self):  # Holds up call_soon_threadsafe after its check that the loop is open.
+            super()._check_closed()
             if threading.current_thread() is not threading.main_thread():
                 asked.set()
                 eventually(lambda: closed)
-            return super()._call_soon(*arguments)
 
     asked, closed, loop = threading.Event(), False, Loop()
     caller = loop.create_task(cache.aget_or_load("key", never))

@@ -4,7 +4,8 @@ import sys
 import pytest
 
 import geolru
-from support import PATIENCE, TOP, eventually, in_thread, output_of, python, reserved_port
+from rig import PATIENCE, eventually, reserved_port
+from support import TOP, in_thread, output_of, python
 
 WAITS = """
     import asyncio, signal, sys, threading, geolru
@@ -115,10 +116,13 @@ def test_a_fork_that_python_is_not_told_of_opens_a_new_node():
     assert output_of(python("""
         import ctypes, os, sys, time, geolru
         sys.setswitchinterval(600)
-        cache = geolru.Cache()
+        lines = []
+        cache = geolru.Cache(log=lambda *line: lines.append(line))
         cache["key"] = "parent"
-        # Such a fork is safe only while no other thread wants the GIL.
-        while [frame.f_code.co_name for frame in sys._current_frames().values()].count("select") < 2:
+        # Such a fork is safe only while no other thread wants the GIL. The log's thread does for the node's
+        # first line.
+        frames = sys._current_frames
+        while not lines or [frame.f_code.co_name for frame in frames().values()].count("select") < 2:
             time.sleep(0.01)
         if ctypes.PyDLL(None).fork() == 0:
             print(cache.get("key"), cache.get_or_load("key", lambda key: "child"), flush=True)

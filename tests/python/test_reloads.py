@@ -10,7 +10,8 @@ import urllib.request
 
 import pytest
 
-from support import HERE, PATIENCE, TOP, eventually, output_of, python, reserved_port, running
+from rig import PATIENCE, Process, eventually, reserved_port
+from support import HERE, TOP, output_of, python
 from test_servers import Server, stack  # noqa: F401
 
 GUNICORN = [sys.executable, "-m", "gunicorn", "-c", "python:geolru.gunicorn", "--workers=2", "--timeout=120"]
@@ -21,8 +22,8 @@ UVICORN_RELOADS = [int(part) for part in importlib.metadata.version("uvicorn").s
 def start(stack, command, cwd, **variables):  # noqa: F811
     port, listen = (stack.enter_context(reserved_port()) for _ in range(2))
     command = [word.format(port=port) for word in command]
-    return port, stack.enter_context(running(command, {"GEOLRU_LISTEN": f"127.0.0.1:{listen}", **variables},
-                                             cwd=cwd))
+    return port, stack.enter_context(Process(command, {"GEOLRU_LISTEN": f"127.0.0.1:{listen}", **variables},
+                                             cwd=cwd, forks=True))
 
 
 def have_ended(pids):
@@ -39,8 +40,16 @@ def test_gunicorn_keeps_the_caches_of_django_without_any_request(stack, flags): 
     master.send_signal(signal.SIGHUP)
     eventually(lambda: have_ended(old))
     assert {answer["sessions"] for answer in server.ask_all("/").values()} == {100}
-    master.terminate()
-    assert master.wait(PATIENCE) == 0
+    master.stop()
+
+
+def test_a_reload_does_not_wait_for_the_graceful_timeout(stack):  # noqa: F811
+    port, master = start(stack, [*GUNICORN, "--bind=127.0.0.1:{port}", "--graceful-timeout=3600",
+                                 "django_app:application"], HERE)
+    old = Server(port, 2).ask_all("/")
+    master.send_signal(signal.SIGHUP)
+    eventually(lambda: have_ended(old))
+    master.stop()
 
 
 @pytest.mark.parametrize("command", [

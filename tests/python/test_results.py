@@ -5,10 +5,11 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import http
+import json
 import pathlib
 import typing
 import uuid
-import warnings
 import zoneinfo
 from collections.abc import Mapping, Sequence
 
@@ -30,6 +31,7 @@ class Status(enum.StrEnum):
 
 
 Colour = enum.Enum("Colour", {"red": (255, 0), "none": None})
+Level = enum.IntEnum("Level", "low high")
 Rights = enum.Flag("Rights", "read write")
 
 
@@ -116,6 +118,9 @@ RESULTS = [
     (typing.Annotated[Point, "note"], Point(1)), (Sequence[Point], [Point(1)]), ("list[Point]", [Point(1)]),
     (Mapping[Status, set[str]], {Status.OPEN: {"a"}}), (dict[str, typing.Any], {"a": [1]}), (None, None),
     (collections.OrderedDict[str, int], collections.OrderedDict(b=1, a=2)), (geolru.Loaded | Point, Point(1)),
+    (int | Level, 1), (datetime.datetime, BERLIN), (datetime.time, datetime.time(3, tzinfo=BERLIN.tzinfo)),
+    (dict[str, typing.Any], {"a": (datetime.date(2030, 1, 2), {1: BERLIN})}), (Sequence[Point], (Point(1),)),
+    (Page[typing.Any], Page([uuid.UUID(int=1)])), (dict[str, int], collections.defaultdict(int, a=1)),
 ]
 
 
@@ -172,38 +177,92 @@ def test_a_plain_result_that_does_not_fit_is_cached_unchanged(cache, declared, v
     assert repr(returning(cache, declared, value)[0]()) == repr(cache["key"]) == repr(value)
 
 
-@pytest.mark.parametrize("declared, cause", [(..., "no return annotation"), ("Unknown", "does not resolve"),
-                                             (list[int], "cannot be rebuilt")])
-def test_a_change_of_type_is_reported_once(cache, declared, cause):
-    function, _ = returning(cache, declared, Point(1))
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
+def test_a_change_of_an_unannotated_result_is_reported_once(cache):
+    function, _ = returning(cache, ..., Point(1))
+    with pytest.warns(geolru.ResultTypeWarning, match="no return annotation") as caught:
         assert function() == function.refresh() == [1, "open"]
-    [warning] = caught
-    assert warning.category is geolru.ResultTypeWarning and cause in str(warning.message)
-    with pytest.raises(TypeError, match=f"this Line.*{cause}"):
-        returning(cache, declared, Line(decimal.Decimal(1)), version=2)[0]()
+    assert len(caught) == 1
 
 
-def test_a_subclass_is_not_cut_down_to_its_declared_base(cache):
-    @dataclasses.dataclass
-    class Oak(Tree):
-        pass
-
-    with pytest.raises(TypeError, match="cannot be rebuilt as .*come back as a Tree that differs"):
-        returning(cache, Tree, Oak([]))[0]()
+class Oak(Tree):
+    pass
 
 
-def test_a_refusal_names_the_part_that_cannot_be_stored(cache):
-    with pytest.raises(TypeError, match="this Page is not cached.*'complex'"):
-        returning(cache, Page[complex], Page([1j]))[0]()
+@pytest.mark.parametrize("declared, value, cause", [
+    (..., {"a": [1j]}, r"no return annotation.*result\['a'\]\[0\]"),
+    ("Unknown", Point(1), "does not resolve"), (list[int], Point(1), "cannot be rebuilt"),
+    (list[Line] | None, [Line(sum([]))], r"result\[0\].price \(of type int, declared as Decimal"),
+    (Tree, Tree([Oak([])]), r"result.children\[0\] \(of type Oak"),
+    (str, "x" * (9 << 20), "at most 8388608")], ids=lambda each: str(each)[:30])
+def test_a_result_that_cannot_be_stored_is_returned_counted_and_reported_once(cache, declared, value, cause):
+    function, calls = returning(cache, declared, value)
+    with pytest.warns(geolru.ResultTypeWarning, match=cause) as caught:
+        assert function() is value and function() is value
+    assert (len(caught), len(calls), cache.stats().loads_not_stored, "key" in cache) == (1, 2, 2, False)
+
+
+@pytest.mark.parametrize("codec", ["msgpack", "json", "pickle", "raw"])
+def test_callers_that_waited_for_an_unstorable_result_load_their_own(codec):
+    async def main():
+        return await asyncio.gather(*(function() for _ in range(5)))
+
+    with geolru.Cache(codec=codec) as cache, pytest.warns(geolru.ResultTypeWarning):
+        @cache.cached(key="key")
+        async def function():
+            await asyncio.sleep(0.01)
+            return lambda: 7
+
+        assert [each() for each in asyncio.run(main())] == [7] * 5
+        assert cache.stats().loads_not_stored >= 1
+
+
+def test_an_unstorable_result_ends_the_older_one(cache):
+    function, _ = returning(cache, Line, Line(0))
+    with pytest.warns(geolru.ResultTypeWarning):
+        for replace in (function.refresh, lambda: function.set(Line(0))):
+            function.set(Line(decimal.Decimal(1)))
+            replace()
+            assert "key" not in cache
+
+
+@pytest.mark.parametrize("codec", ["msgpack", "json"])
+@pytest.mark.parametrize("wrap", [lambda kind, row: (kind, row), lambda kind, row: (list[kind], [row]),
+                                  lambda kind, row: (Page[kind], Page([row]))])
+@pytest.mark.parametrize("fields", ["lon lat", "lat height"])
+def test_an_entry_whose_named_tuple_has_changed_is_a_miss(codec, wrap, fields):
+    with geolru.Cache(codec=codec) as cache:
+        for names in ("lat lon", fields):
+            kind = collections.namedtuple("Place", names)
+            function, calls = returning(cache, *wrap(kind, kind(1, 2)))
+            assert function() == function() and len(calls) == 1
+
+
+def test_an_entry_that_did_not_fit_its_old_type_is_a_miss(cache):
+    returning(cache, dict[str, str], {"items": [1]})[0]()
+    assert returning(cache, Page[int], Page([1]))[0]() == Page([1])
+
+
+@pytest.mark.skipif(not hasattr(pydantic, "RootModel"), reason="needs pydantic 2")
+def test_the_types_of_pydantic_2_are_cached(cache):
+    fields = {"data": (pydantic.JsonValue, {"a": [1]}), "at": (pydantic.AwareDatetime, BERLIN),
+              "token": (pydantic.SecretStr, "t"), "ids": (pydantic.RootModel[list[int]], [1])}
+    model = pydantic.create_model("Model", **{name: (kind, ...) for name, (kind, _) in fields.items()})
+    value = model(**{name: each for name, (_, each) in fields.items()})
+    function, calls = returning(cache, model, value)
+    assert repr(function()) == repr(function()) == repr(value) and len(calls) == 1
+    assert function().token.get_secret_value() == "t"
+
+
+def test_a_set_is_stored_in_one_order(cache):
+    returning(cache, set[str], set("hgfedcba"))[0]()
+    assert cache["key"] == list("abcdefgh")
 
 
 def test_values_that_release_0_2_could_store_keep_their_bytes():
     moment = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
     with geolru.Cache() as cache:
-        returning(cache, tuple[Point, datetime.datetime], (Point(1), moment))[0]()
-        assert cache._node().get_many(("key",)) == [msgpack.packb([[1, "open"], moment], datetime=True)]
+        returning(cache, tuple[Status, datetime.datetime], (Status.OPEN, moment))[0]()
+        assert cache._node().get_many(("key",)) == [msgpack.packb(["open", moment], datetime=True)]
 
 
 def test_every_read_and_load_takes_a_type(cache):
@@ -245,4 +304,122 @@ def test_programs_work_without_cattrs():
         def pair() -> tuple[int, int]: return 1, 2
         with warnings.catch_warnings(record=True) as caught:
             print(pair(), pair(), ["cattrs" in str(each.message) for each in caught])
-    """)) == "[1, 2] [1, 2] [True]"
+    """)) == "(1, 2) (1, 2) []"
+
+
+CET = datetime.timezone(datetime.timedelta(hours=1), "CET")
+GAP = datetime.datetime(2026, 3, 29, 2, 30, tzinfo=BERLIN.tzinfo)
+
+
+@pytest.mark.parametrize("codec", ["msgpack", "json"])
+@pytest.mark.parametrize("wrap", [lambda each: (type(each), each),
+                                  lambda each: (Page[type(each)], Page([each])),
+                                  lambda each: (dict[str, typing.Any], {"at": each})])
+@pytest.mark.parametrize("moment", [
+    GAP, GAP.replace(fold=1), GAP.replace(day=1, fold=1), GAP.replace(tzinfo=None, fold=1),
+    GAP.replace(tzinfo=CET), GAP.replace(tzinfo=datetime.UTC, fold=1), datetime.time(2, fold=1),
+    GAP.replace(tzinfo=datetime.timezone(datetime.timedelta(0), "GMT")), datetime.time(2, tzinfo=CET),
+    datetime.datetime.min.replace(tzinfo=BERLIN.tzinfo)], ids=repr)
+def test_a_time_keeps_its_clock_reading_its_fold_and_the_name_of_its_zone(codec, wrap, moment):
+    declared, value = wrap(moment)
+    with geolru.Cache(codec=codec) as cache:
+        function, calls = returning(cache, declared, value)
+        assert [repr(function()), repr(function()), len(calls)] == [repr(value), repr(value), 1]
+
+
+class Label(str):
+    language = "en"
+
+
+@dataclasses.dataclass
+class Padded:
+    amount: decimal.Decimal
+
+    def __post_init__(self):
+        self.amount *= decimal.Decimal("1.0")
+
+
+GERMAN = Label("Tee")
+GERMAN.language = "de"
+
+
+@pytest.mark.parametrize("value", [GERMAN, Padded(decimal.Decimal(1))], ids=str)
+def test_a_result_that_would_come_back_equal_but_changed_is_not_cached(cache, value):
+    function, calls = returning(cache, type(value), value)
+    with pytest.warns(geolru.ResultTypeWarning):
+        assert function() is value and function() is value
+
+
+def record_of(kind, value):
+    record = dataclasses.make_dataclass("Record", [("field", kind)])
+    return record, record(value)
+
+
+def model_of(kind, value):
+    model = pydantic.create_model("Model", field=(kind, ...))
+    return model, model(field=value)
+
+
+def is_loaded_again(codec, old, new):
+    with geolru.Cache(codec=codec) as cache:
+        for declared, value in (old, new):
+            function, calls = returning(cache, declared, value)
+            assert repr(function()) == repr(function()) == repr(value)
+        return len(calls) == 1
+
+
+@pytest.mark.parametrize("codec", ["msgpack", "json"])
+@pytest.mark.parametrize("base", [enum.Enum, enum.IntEnum, enum.Flag])
+@pytest.mark.parametrize("wrap", [lambda kind, each: (kind, each), lambda kind, each: (list[kind], [each]),
+                                  lambda kind, each: (dict[str, kind], {"a": each}), record_of, model_of])
+def test_an_entry_whose_enum_was_renumbered_is_a_miss(codec, base, wrap):
+    old, new = base("Role", "user admin"), base("Role", "guest user admin")
+    assert is_loaded_again(codec, wrap(old, old.admin), wrap(new, new.admin))
+    with geolru.Cache(codec=codec) as cache:
+        (old_kind, value), (new_kind, _) = wrap(old, old.admin), wrap(new, new.admin)
+        cache.set("key", value, type=old_kind)
+        assert (cache.get("key", type=old_kind), cache.get("key", type=new_kind)) == (value, None)
+
+
+@pytest.mark.parametrize("codec", ["msgpack", "json"])
+@pytest.mark.parametrize("wrap", [record_of, model_of])
+def test_an_entry_whose_enum_is_no_longer_numbered_is_a_miss(codec, wrap):
+    old, new = enum.Enum("Role", "user admin"), enum.Enum("Role", {"guest": 1, "user": 2, "admin": 10})
+    assert is_loaded_again(codec, wrap(old, old.admin), wrap(new, new.admin))
+
+
+@pytest.mark.parametrize("codec, dump", [
+    ("msgpack", msgpack.packb), ("json", lambda plain: json.dumps(plain, separators=(",", ":")).encode())])
+@pytest.mark.parametrize("wrap", [record_of, model_of])
+@pytest.mark.parametrize("field, plain", [("tea", "tea"), (decimal.Decimal("1.50"), "1.50"),
+                                          (Status.OPEN, "open"), (http.HTTPStatus.OK, 200)])
+def test_a_plain_record_is_stored_as_the_bytes_of_its_plain_map(codec, dump, wrap, field, plain):
+    kind, value = wrap(type(field), field)
+    with geolru.Cache(codec=codec, loader=lambda key: value) as cache:
+        returning(cache, kind, value)[0]()
+        cache.get_or_load("loaded", lambda key: value, type=kind)
+        cache.get("read through", type=kind)
+        cache.set("set", value, type=kind)
+        stored = cache._node().get_many(("key", "loaded", "read through", "set"))
+        assert stored == [dump({"field": plain})] * 4
+
+
+@pytest.mark.parametrize("codec", ["msgpack", "json"])
+def test_a_changed_type_reads_the_values_that_fit_it_until_the_version_changes(codec):
+    (old, stored), (new, fresh) = record_of(str, "1"), record_of(decimal.Decimal, decimal.Decimal(2))
+    with geolru.Cache(codec=codec) as cache:
+        returning(cache, old, stored)[0]()
+        assert returning(cache, new, fresh)[0]() == cache.get("key", type=new) == new(decimal.Decimal(1))
+        assert returning(cache, new, fresh, version=2)[0]() == fresh
+
+
+@dataclasses.dataclass(frozen=True)
+class Stop:
+    at: Point
+
+
+def test_equal_sets_of_stamped_records_have_the_same_bytes(cache):
+    stops = [Stop(Point(number)) for number in range(50)]
+    for key, each in (("a", stops), ("b", stops[::-1])):
+        cache.get_or_load(key, lambda key: set(each), type=set[Stop])
+    assert len(set(cache._node().get_many(("a", "b")))) == 1

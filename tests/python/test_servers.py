@@ -10,7 +10,8 @@ import sys
 import pytest
 
 import geolru
-from support import HERE, PATIENCE, eventually, reserved_port, running
+from rig import PATIENCE, Process, eventually, reserved_port
+from support import HERE
 
 UWSGI = shutil.which("uwsgi") or "uwsgi-core"
 
@@ -63,9 +64,9 @@ def stack():
 
 def gunicorn(stack, listen, flags, **variables):
     port = stack.enter_context(reserved_port())
-    stack.enter_context(running(
+    stack.enter_context(Process(
         [sys.executable, "-m", "gunicorn", "--workers=4", "--timeout=120", f"--bind=127.0.0.1:{port}", *flags,
-         "web_app:application"], {"GEOLRU_LISTEN": listen, **variables}, cwd=HERE))
+         "web_app:application"], {"GEOLRU_LISTEN": listen, **variables}, cwd=HERE, forks=True))
     return Server(port, 4)
 
 
@@ -102,11 +103,11 @@ def test_gunicorn_with_four_workers_in_each_of_two_regions(stack):
 @pytest.mark.parametrize("flags, variables", [([], {"USE_AT_IMPORT": "1"}), (["--enable-threads"], {})])
 def test_uwsgi(stack, flags, variables):
     port, listen = (stack.enter_context(reserved_port()) for _ in range(2))
-    master = stack.enter_context(running(
+    master = stack.enter_context(Process(
         [UWSGI, "--plugin=python3", "--master", "--processes=2",
          "--die-on-term", "--need-app", "--disable-logging", "--socket-timeout=120", "--module=web_app",
          f"--http-socket=127.0.0.1:{port}", *flags],
-        {"GEOLRU_LISTEN": f"127.0.0.1:{listen}", **variables}, cwd=HERE))
+        {"GEOLRU_LISTEN": f"127.0.0.1:{listen}", **variables}, cwd=HERE, forks=True))
     server = Server(port, 2)
     server.wait_for(2)
     home = server.ask("/page/home")["page"]
@@ -116,8 +117,7 @@ def test_uwsgi(stack, flags, variables):
     eventually(lambda: server.pages("/peek/home") == {home})
     server.ask("/invalidate/home")
     eventually(lambda: server.pages("/peek/home") == {None})
-    master.terminate()
-    assert master.wait(PATIENCE) == 0
+    master.stop()
 
 
 def test_the_master_of_uwsgi_skips_refreshes_and_a_mule_runs_them(stack, tmp_path):
@@ -140,9 +140,9 @@ def test_the_master_of_uwsgi_skips_refreshes_and_a_mule_runs_them(stack, tmp_pat
         os.symlink(str(seen), "seen")
         time.sleep(600)
     """)
-    stack.enter_context(running(
+    stack.enter_context(Process(
         [UWSGI, "--plugin=python3", "--master", "--enable-threads", "--socket=socket", "--import=app",
-         "--mule=mule.py"], cwd=tmp_path))
+         "--mule=mule.py"], cwd=tmp_path, forks=True))
     eventually((tmp_path / "seen").is_symlink)
     assert os.readlink(tmp_path / "seen") == "[0, 0, 1]"
 
@@ -156,10 +156,10 @@ def test_celery(stack, tmp_path, monkeypatch):
     cache["source"] = "value"
     for target in "ab":  # A worker that already ran could read a message that is half written.
         celery_app.copy.delay("source", target)
-    stack.enter_context(running(
+    stack.enter_context(Process(
         [sys.executable, "-m", "celery", "-A", "celery_app", "worker", "--pool=prefork", "--concurrency=2",
          "--max-tasks-per-child=1", "--without-mingle", "--without-gossip", "--without-heartbeat"],
-        {"GEOLRU_REGION": "workers"}, cwd=HERE))
+        {"GEOLRU_LISTEN": address, "GEOLRU_REGION": "workers"}, cwd=HERE, forks=True))
     (first, first_pid), (second, second_pid) = (eventually(lambda: cache.get(target)) for target in "ab")
     assert first == second == "value" and first_pid != second_pid
     eventually(lambda: all((tmp_path / f"closed-{pid}").exists() for pid in (first_pid, second_pid)))

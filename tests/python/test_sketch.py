@@ -9,7 +9,8 @@ import pytest
 
 from lru_cache.lru_cache import LRUCache
 from lru_cache.lru_cache_distributed import LRUCacheDistributed
-from support import HERE, PATIENCE, eventually, never, reserved_port, running
+from rig import PATIENCE, Process, eventually, reserved_port
+from support import HERE, never
 
 
 def test_the_loader_runs_once_for_each_key_and_its_none_is_cached():
@@ -88,7 +89,7 @@ def test_beyond_loopback_the_secret_is_required():
 
 
 def test_the_sketch_runs_with_its_own_addresses():
-    with running([sys.executable, HERE / "sketch_hosts.py"], stdout=subprocess.PIPE) as hosts:
+    with Process([sys.executable, HERE / "sketch_hosts.py"], forks=True, stdout=subprocess.PIPE) as hosts:
         output = hosts.communicate(timeout=2 * PATIENCE)[0]
     if hosts.returncode == 77:
         pytest.skip(f"test_the_sketch_runs_with_its_own_addresses: {output.strip()}")

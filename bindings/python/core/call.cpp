@@ -81,6 +81,11 @@ class CallState {
     return report_ && report_->outcome == Outcome::timed_out;
   }
 
+  [[nodiscard]] bool is_verification() {
+    const std::lock_guard lock{mutex_};
+    return report_ && report_->is_verification;
+  }
+
   /// Waits for an event. Returns the promise, null for the end, or nullopt on a timeout.
   [[nodiscard]] std::optional<SharedPromise> wait(Ms timeout) {
     std::unique_lock lock{mutex_};
@@ -121,25 +126,25 @@ class CallState {
       return;
     }
     const SharedPromise promise = std::exchange(promise_, nullptr);
-    const bool is_end_new = has_ended() && !std::exchange(is_end_posted_, true);
+    // The listener usually refers to the Python object of this call. The garbage collector cannot see that
+    // cycle, so the listener is released at the end.
+    const bool is_end = has_ended();
+    const SharedMailbox mailbox = is_end ? std::exchange(mailbox_, nullptr) : mailbox_;
+    const Kept listener = is_end ? std::exchange(listener_, {}) : listener_;
     lock.unlock();  // Dropping the promise calls on_report().
+    if (!mailbox) return;
+    const auto post = [&](const SharedPromise& event) {
+      mailbox->offer([listener, event] { return tuple_of(listener.get(), wrap_promise(event)); });
+    };
     if (promise) post(promise);
-    if (is_end_new) post(nullptr);
+    if (is_end) post(nullptr);
   }
 
-  void post(const SharedPromise& promise) const {
-    if (!mailbox_) return;
-    mailbox_->offer(
-        [listener = listener_, promise] { return tuple_of(listener.get(), wrap_promise(promise)); });
-  }
-
-  // Guards the members below. `mailbox_` and `listener_` are constant after the hand-over.
-  std::mutex mutex_;
+  std::mutex mutex_;  // Guards the members below.
   std::condition_variable changed_;
   SharedPromise promise_;
   std::optional<LoadReport> report_;
   bool is_loader_released_ = false;
-  bool is_end_posted_ = false;
   bool is_handed_over_ = false;
   SharedMailbox mailbox_;
   Kept listener_;
@@ -199,6 +204,8 @@ Ref call_hit(Call& call, Arguments) { return to_python(call.hit); }
 
 Ref call_has_timed_out(Call& call, Arguments) { return to_python(call.state->has_timed_out()); }
 
+Ref call_is_verification(Call& call, Arguments) { return to_python(call.state->is_verification()); }
+
 Ref call_result(Call& call, Arguments) { return to_python(call.state->take_outcome()); }
 
 Ref promise_fulfil(SharedPromise& promise, Arguments arguments) {
@@ -206,9 +213,8 @@ Ref promise_fulfil(SharedPromise& promise, Arguments arguments) {
     promise->take().set_value(std::nullopt);
     return Ref::none();
   }
-  Loaded loaded{.value = std::string{bytes_of(arguments[0])},
-                .options = set_options_of(arguments[1]),
-                .store = flag_of(arguments[2])};
+  Loaded loaded = loaded_of(arguments[0], arguments[1]);
+  loaded.store = flag_of(arguments[2]);
   LoadPromise taken = promise->take();
   run_write(loaded.value.size(), [&] { taken.set_value(std::move(loaded)); });
   return Ref::none();
@@ -264,6 +270,7 @@ void define_call(PyObject* module) {
       entry<call_close>("close"),
       entry<call_result>("result"),
       entry<call_has_timed_out>("has_timed_out"),
+      entry<call_is_verification>("is_verification"),
       {},
   };
   static PyMethodDef of_promise[] = {

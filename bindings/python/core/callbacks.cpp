@@ -54,8 +54,7 @@ std::vector<std::pair<std::string, Loaded>> call_batch_loader(PyObject* load,
     std::vector<std::pair<std::string, Loaded>> loaded;
     for (Py_ssize_t i = 0; i < PyTuple_Size(rows.get()); ++i) {
       PyObject* const row = item_of(rows.get(), i);
-      loaded.emplace_back(key_of(item_of(row, 0)),
-                          Loaded{std::string{bytes_of(item_of(row, 1))}, set_options_of(item_of(row, 2))});
+      loaded.emplace_back(key_of(item_of(row, 0)), loaded_of(item_of(row, 1), item_of(row, 2)));
     }
     return loaded;
   } catch (const ErrorIsSet&) {

@@ -77,8 +77,19 @@ SetOptions set_options_of(PyObject* object) {
   options.stale_if_error = optional_duration_of(item_of(object, 3));
   options.empty_ttl = optional_duration_of(item_of(object, 4));
   options.reach = reach_of(item_of(object, 5));
-  for (const std::string_view tag : keys_of(item_of(object, 6))) options.tags.emplace_back(tag);
+  options.source_lag = optional_duration_of(item_of(object, 6));
+  if (PyObject* const share = item_of(object, 7); share != Py_None)
+    options.verify_share = checked(PyFloat_AsDouble(share));
+  for (const std::string_view tag : keys_of(item_of(object, 9))) options.tags.emplace_back(tag);
   return options;
+}
+
+Loaded loaded_of(PyObject* data, PyObject* options) {
+  Loaded loaded{.value = std::string{bytes_of(data)}, .options = set_options_of(options)};
+  if (options == Py_None) return loaded;
+  if (const std::optional<Ms> since_1970 = optional_duration_of(item_of(options, 8)))
+    loaded.as_of = std::chrono::system_clock::time_point{*since_1970};
+  return loaded;
 }
 
 Ref to_bytes(std::string_view bytes) {

@@ -95,6 +95,7 @@ Ref options_summary(Options& options, Arguments) {
       .add("refresh_after", options.refresh_after)
       .add("stale_if_error", options.stale_if_error)
       .add("empty_ttl", options.empty_ttl)
+      .add("verifies", options.verify_share > 0)
       .add("snapshot_dir", to_bytes(options.snapshot_dir))
       .take();
 }

@@ -156,7 +156,9 @@ class Cache(Constructible, Reading, Loading, Atomic):
         return _records.health(self._node().health())
 
     def stats(self) -> _records.Stats:
-        return _records.Stats(self._node().stats())
+        stats = _records.Stats(self._node().stats())
+        stats["loads_not_stored"] += self._own().unshared_loads
+        return stats
 
     def members(self) -> list[_records.Member]:
         """Returns every known node, this one included."""

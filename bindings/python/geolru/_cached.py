@@ -1,4 +1,5 @@
 """The decorator Cache.cached."""
+import collections
 import dataclasses
 import functools
 import inspect
@@ -10,7 +11,7 @@ from ._arguments import Completer
 from ._base import Base
 from ._core import MISSING, Call, call_of, reuse_call, reuse_key
 from ._methods import Bound, Method
-from ._options import EntryOptions, Key
+from ._options import NO_OPTIONS, EntryOptions, Key
 from ._results import Results
 from ._rules import KeyRule, Rules, TagRule
 from ._shelf import Shelf, ShelfCodec
@@ -59,12 +60,15 @@ class _Cached:
         self._key_of = _rules.with_version(self.rules.for_key(self._on_left_out), choices.version)
         self._options_of = self.rules.for_options(choices.options, choices.tags)
         self._typed = cache._make_typed(self._result_type, function)
+        on_unstorable = _warnings.Once(function, _warnings.ResultTypeWarning)
+        if self._typed:
+            self._typed.refusals = on_unstorable
         namespace = _namespace_of(function, choices.key)
         self._shelf = Shelf(cache, namespace)
         self._terms = Terms(
             self._typed, namespace,
             choices.condition, borrowing_rule(choices.refresh, _borrowing.function_borrows),
-            needs_thread=choices.refresh is None and callable(choices.key))
+            needs_thread=choices.refresh is None and callable(choices.key), on_unstorable=on_unstorable)
         names = () if choices.key is not None else (_functions.name_of(function), _keys_0_2.name_of(function))
         self._results = Results(
             cache, self._terms, Completer(self.rules.parameters, self.rules.unused(), self.rules.is_method),
@@ -143,6 +147,9 @@ class _Cached:
     def _sharing(self, is_async: bool) -> Any:
         """Returns the wrapper for `copy=False`. With simple arguments, a hit makes no key."""
         cache, shelf, rows, unused = self._cache, self._shelf, self._shelf.rows, self.rules.unused_places()
+        share = (self._choices.options or NO_OPTIONS).verify_share
+        if cache._options.summary()["verifies"] if share is None else share:
+            rows = collections.OrderedDict()  # The library must see each hit, to choose those that it checks.
         follows_arguments = not callable(self._choices.key) and self.rules.has_constant_defaults()
         prepare = functools.cache(self._prepare)
 
@@ -183,7 +190,7 @@ class _Cached:
             call = self._sharing(is_async)
         wrapper: Any = functools.wraps(self._function)(call)
         wrapper.refresh = refresh
-        for name in ("cache_key", "invalidate", "invalidate_all", "set"):
+        for name in ("ainvalidate", "cache_key", "invalidate", "invalidate_all", "set"):
             setattr(wrapper, name, getattr(self._results, name))
         return wrapper
 

@@ -5,6 +5,8 @@ import threading
 from collections.abc import Callable
 from typing import Any, Protocol
 
+from . import _envelope
+
 
 class Codec(Protocol):
     """What `Cache(codec=...)` accepts beside a name. Any thread may call it."""
@@ -16,6 +18,9 @@ class Codec(Protocol):
         """Raises an exception for bytes that it cannot decode. The cache treats those as a miss."""
 
 
+_STAMP = b"geolru-type:"
+"""In msgpack, the fingerprint of a type follows this text, in an entry that a later one replaces."""
+
 _USE_PICKLE = ('convert it to dicts, lists, strings and numbers, or use codec="pickle" if you trust every '
                "node, or pass a codec object with encode and decode")
 
@@ -26,12 +31,6 @@ def _refusal(codec: str, value: Any, error: Exception, way_out: str) -> TypeErro
 
 def _hashable(key: Any) -> Any:
     return tuple(map(_hashable, key)) if isinstance(key, list) else key
-
-
-# The headers of MessagePack's maps, arrays and strings: the range of the first byte, the bytes of the length
-# that follow, and the first byte of the form with four such bytes.
-_HEADERS = ((0x80, 0x8f, 0, 0xdf), (0xde, 0xde, 2, 0xdf), (0x90, 0x9f, 0, 0xdd), (0xdc, 0xdc, 2, 0xdd),
-            (0xa0, 0xbf, 0, 0xdb), (0xd9, 0xd9, 1, 0xdb), (0xda, 0xda, 2, 0xdb))
 
 
 class Msgpack:
@@ -64,22 +63,23 @@ class Msgpack:
         except TypeError:  # A dict had a tuple as a key, which came back as a list.
             return self._unpack(data, strict_map_key=False, timestamp=3,
                                 object_pairs_hook=lambda pairs: {_hashable(key): each for key, each in pairs})
-
-    @staticmethod
-    def marked(data: bytes) -> bytes:
-        """Writes the length of a map, array or string with needless bytes, which every reader accepts.
-
-        Other values, and those whose length needs four bytes, have no mark.
-        """
-        for first, last, width, widest in _HEADERS:
-            if first <= data[0] <= last:
-                length = int.from_bytes(data[1:1 + width]) if width else data[0] - first
-                return bytes([widest]) + length.to_bytes(4) + data[1 + width:]
-        return data
+        except ValueError:
+            if data[:1] != _envelope.START:
+                raise
+            return _envelope.opened(data, self.decode)
 
     @staticmethod
     def is_marked(data: bytes) -> bool:
+        """Release 0.3 marks a result that does not fit its type with needless bytes in its length."""
         return data[:3] in (b"\xdf\0\0", b"\xdd\0\0", b"\xdb\0\0")
+
+    @staticmethod
+    def has_other_stamp(data: bytes, stamp: bytes) -> bool:
+        return _STAMP in data and stamp not in data
+
+    @staticmethod
+    def stamp(fingerprint: bytes) -> bytes:
+        return _STAMP + fingerprint
 
 
 class Json:
@@ -93,15 +93,23 @@ class Json:
             raise _refusal("json", value, error, _USE_PICKLE) from error
 
     def decode(self, data: bytes, /) -> Any:
+        if data[:1] == _envelope.START:
+            return _envelope.opened(data, self.decode)
         return json.loads(data.decode("utf-8-sig"))
-
-    @staticmethod
-    def marked(data: bytes) -> bytes:
-        return b"\t" + data
 
     @staticmethod
     def is_marked(data: bytes) -> bool:
         return data.startswith(b"\t")
+
+    @staticmethod
+    def has_other_stamp(data: bytes, stamp: bytes) -> bool:
+        end = data[-len(stamp):]
+        return end != stamp and end.isspace()
+
+    @staticmethod
+    def stamp(fingerprint: bytes) -> bytes:
+        """Spells the fingerprint's bits in white space, which may follow any JSON."""
+        return f"{int(fingerprint, 16):032b}".replace("0", " ").replace("1", "\t").encode()
 
 
 class Pickle:

@@ -2,15 +2,29 @@
 import asyncio
 import enum
 import functools
-from collections.abc import Callable, Generator
-from typing import Any, NamedTuple, TypeVar, cast
+from collections.abc import Callable, Generator, Iterable
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from . import _codecs, _core
-from ._options import EntryOptions, Key
+from ._options import EntryOptions, Key, Reach, WriteToken
 from ._replica import MISSING, Replica, resolve
 
+if TYPE_CHECKING:
+    from ._reading import Reading
+
+
+class Fetch:
+    """The step that fetches keys. Its result is `found`."""
+
+    def __init__(self, cache: "Reading", keys: list[str], reach: Reach | None) -> None:
+        self.cache = cache
+        self.keys = keys
+        self.reach = reach
+        self.found: dict[str, Any] = {}
+
+
 R = TypeVar("R")
-Steps = Generator[_core.Pending, None, R]
+Steps = Generator[_core.Pending | Fetch, None, R]
 
 _WRITTEN, _DECLINED, _UNREACHABLE, _UNKNOWN = range(4)
 
@@ -61,7 +75,10 @@ def run(replica: Replica, steps: Steps[R]) -> R:
             pending = next(steps)
         except StopIteration as end:
             return cast(R, end.value)
-        replica.blocking(cast(_core.Call, pending)).wait()
+        if isinstance(pending, Fetch):
+            pending.found = pending.cache.fetch_many(pending.keys, reach=pending.reach)
+        else:
+            replica.blocking(cast(_core.Call, pending)).wait()
 
 
 async def arun(replica: Replica, steps: Steps[R]) -> R:
@@ -70,6 +87,9 @@ async def arun(replica: Replica, steps: Steps[R]) -> R:
             pending = next(steps)
         except StopIteration as end:
             return cast(R, end.value)
+        if isinstance(pending, Fetch):
+            pending.found = await pending.cache.afetch_many(pending.keys, reach=pending.reach)
+            continue
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         replica.listen(cast(_core.Call, pending), functools.partial(resolve, done))
         await done
@@ -86,6 +106,14 @@ def _result(pending: _core.Pending) -> Steps[_Result]:
 
 def confirm(replica: Replica, token: str) -> Steps[bool]:
     return (yield from _result(replica.node.confirm(token))).is_written
+
+
+def erase(replica: Replica, keys: Iterable[Key]) -> Steps[WriteToken]:
+    """Erases one key or more, and waits for the confirmation if `confirm_writes` is set."""
+    tokens = [replica.node.write_unconfirmed(key, None, None) for key in keys]
+    if replica.confirms_writes:
+        yield from confirm(replica, tokens[-1])
+    return tokens[-1]
 
 
 def add(replica: Replica, key: Key, value: Any, terms: CallTerms) -> Steps[bool]:

@@ -6,23 +6,15 @@ that is due for a refresh is a call, too. It has its value at once, and may yiel
 """
 import contextlib
 import contextvars
+import dataclasses
 import traceback
 from typing import Any
 
 from . import _core, _running, _terms
 from ._options import EntryOptions, Key, as_bytes
-from ._process import Process, logger
+from ._process import logger
 from ._replica import MISSING, Replica
 from ._terms import NO_ROW, Compute, Terms
-
-
-def _abandon_loads_of_closed_loops(process: Process) -> None:
-    """The tasks of an event loop that was closed never end, so other callers must load their keys."""
-    for loop in list(process.tasks):
-        if loop.is_closed():
-            for promise, (name, _) in process.tasks.pop(loop, {}).items():
-                process.loads.pop(name, None)
-                promise.abandon()
 
 
 class Load:
@@ -38,19 +30,31 @@ class Load:
         self.options = options
         self.terms = terms
         self.context = contextvars.copy_context()
-        self.hit = call.hit()  # The held value, if the call is a refresh.
+        self.hit = call.hit()  # The held value, if the call is a refresh or a verification.
         self.has_left = False  # The caller no longer waits, so a failure of its loader is only logged.
         self._has_led = False  # The call's own loader has delivered `_data`.
         self._data: bytes | None = None
         self._declined: Any = MISSING  # The result of the call's own loader, if `condition` refused it.
         self._error = ""  # Describes the exception of the call's own loader.
 
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, *exception: object) -> None:
+        """Forgets the call when its caller leaves.
+
+        The call may hold a loader's exception that nobody has taken. The traceback refers to this object, and
+        the garbage collector cannot see that cycle.
+        """
+        self.has_left = True
+        del self.call
+
     def needs_caller(self) -> bool:
         """Returns True if the loader must run in its caller, even for a refresh."""
         return self.terms.needs_thread or self.terms.borrows(self.compute)
 
     def waiting(self) -> _running.Waiting:
-        _abandon_loads_of_closed_loops(self.replica.process)
+        self.replica.process.handovers.take_from_closed_loops()
         has_deadline = self.options is not None and self.options.wait_at_most is not None
         return _running.Waiting(self.name, has_deadline or self.terms.reloads or self.hit is not None)
 
@@ -61,11 +65,22 @@ class Load:
         if self.terms.condition and not self.terms.condition(_terms.bare(result)):
             self._declined = _terms.bare(result)
             # The waiting callers share the result if it can be encoded. Otherwise they load for themselves.
-            with contextlib.suppress(TypeError, ValueError):
-                if row := _terms.encoded(self.replica, result, self.options, self.terms):
+            with contextlib.suppress(TypeError, ValueError, _terms.Unstorable):
+                quiet = dataclasses.replace(self.terms, on_unstorable=lambda reason: None)
+                if row := _terms.encoded(self.replica, result, self.options, quiet):
                     promise.fulfil(row[0], None, False)
             return
-        data, chosen = _terms.encoded(self.replica, result, self.options, self.terms) or (None, None)
+        try:
+            data, chosen = _terms.encoded(self.replica, result, self.options, self.terms) or (None, None)
+        except _terms.Unstorable:
+            self._declined = _terms.bare(result)
+            if self.terms.reloads or self.hit is not None:  # The held result is out of date.
+                self.replica.node.erase(self.key)
+            if _terms.refuses_unshared(self.replica):
+                promise.fulfil(_terms.UNSHARED, None, False)
+            else:
+                self.replica.unshared_loads += 1
+            return
         chosen = _terms.in_namespace(chosen, self.options, self.terms, self.hit is not None)
         self._has_led, self._data = True, data
         promise.fulfil(data, chosen, True)
@@ -76,7 +91,8 @@ class Load:
         if self.has_left:
             logger.warning("The background load of %r failed", self.key, exc_info=error)
         elif self.hit is not None:
-            logger.warning("The refresh of %r failed, so its held value is served", self.key, exc_info=error)
+            what = "verification" if self.call.is_verification() else "refresh"
+            logger.warning(f"The {what} of %r failed, so its held value is served", self.key, exc_info=error)
         else:
             self._error = "".join(traceback.format_exception_only(type(error), error)).strip()
         promise.fail(error)
@@ -84,17 +100,28 @@ class Load:
     def held(self) -> Any:
         return self.replica.decode(self.hit, True, self.terms.typed)
 
+    def _is_still_held(self) -> bool:
+        """Returns True if a refresh has left the held value in place, as when its source was behind."""
+        entry = self.replica.node.peek(self.key)
+        return entry is not None and entry.data() == self.hit
+
     def outcome(self) -> Any:
         """Returns the value, NO_ROW, or MISSING if it cannot be used. Raises the loader's exception."""
+        if self.call.is_verification():
+            return self.held()
         if self._declined is not MISSING:
             return self._declined
-        if self.hit is not None and not self._has_led:
+        if self.hit is not None and (not self._has_led or self._is_still_held()):
             return self.held()
         data = self.call.result() if self.hit is None else self._data
-        if self._error:
+        if self._error and data is None:
+            logger.warning("The verification of the empty result %r failed: %s", self.key, self._error)
+        elif self._error:
             logger.warning("The load of %r failed, so its expired value is served: %s", self.key, self._error)
         if self.call.has_timed_out():
             raise TimeoutError(f"geolru: another caller's load of {self.key!r} took longer than wait_at_most")
+        if data == _terms.UNSHARED and _terms.refuses_unshared(self.replica):
+            return _terms.LOAD_ALONE
         # The value may have come from another node, or from a load that began before `invalidate_all`.
         namespace = self.terms.namespace
         if namespace and not self._has_led and self.replica.node.predates_erase(self.key, namespace):

@@ -5,7 +5,7 @@ from typing import Any, TypeVar, overload
 
 from . import _batches, _borrowing, _cached, _task_loads, _thread_loads
 from ._base import Base, K, Tags, as_keys
-from ._options import Duration, Loaded, Reach, entry_options
+from ._options import Duration, Loaded, Reach, Share, entry_options
 from ._protocols import CachedClassMethod, CachedFunction, CachedMethod, ClassMethod, Decorator, Method, P
 from ._rules import KeyRule, TagRule
 from ._terms import Refresh, Terms, borrowing_rule
@@ -26,20 +26,23 @@ class Loading(Base):
                     tags: Tags = (), refresh_after: Duration | None = None,
                     stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                     wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
-                    refresh: Refresh = None) -> Any: ...
+                    refresh: Refresh = None, source_lag: Duration | None = None,
+                    verify_share: Share | None = None) -> Any: ...
 
     @overload
     def get_or_load(self, key: K, load: Callable[[K], R], ttl: Duration | None = None, *,
                     tags: Tags = (), refresh_after: Duration | None = None,
                     stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                     wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
-                    refresh: Refresh = None) -> R: ...
+                    refresh: Refresh = None, source_lag: Duration | None = None,
+                    verify_share: Share | None = None) -> R: ...
 
     def get_or_load(self, key: K, load: Callable[[K], Any], ttl: Duration | None = None, *,
                     tags: Tags = (), refresh_after: Duration | None = None,
                     stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                     wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
-                    refresh: Refresh = None) -> Any:
+                    refresh: Refresh = None, source_lag: Duration | None = None,
+                    verify_share: Share | None = None) -> Any:
         """Returns the value of `key`. If no node has one, stores and returns `load(key)`.
 
         One caller of the region loads, on its own thread. The others get its value, and those of the same
@@ -61,8 +64,12 @@ class Loading(Base):
             refresh: "background" lets `load` outlive the call. With "caller", the call that finds a refresh
                 due runs it, while all others get the old value. That is the default if `load` is a partial
                 with mutable arguments, or if its closure or receiver has an object with a method `close`.
+            source_lag: How far the source of `load` may lag. It stands in for a missing `Loaded.as_of`.
+            verify_share: This share of the hits also runs `load`, as a refresh would, and erases an entry
+                that differs twice. Pass 0 if equal results can have different bytes.
         """
-        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most, reach)
+        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most, reach,
+                                source_lag, verify_share)
         return _thread_loads.get_or_load(self, key, functools.partial(load, key), options,
                                          self._terms(type, refresh))
 
@@ -72,7 +79,8 @@ class Loading(Base):
                            tags: Tags = (), refresh_after: Duration | None = None,
                            stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                            wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
-                           refresh: Refresh = None) -> Any: ...
+                           refresh: Refresh = None, source_lag: Duration | None = None,
+                           verify_share: Share | None = None) -> Any: ...
 
     @overload
     async def aget_or_load(self, key: K, load: Callable[[K], Awaitable[R]],
@@ -80,20 +88,23 @@ class Loading(Base):
                            tags: Tags = (), refresh_after: Duration | None = None,
                            stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                            wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
-                           refresh: Refresh = None) -> R: ...
+                           refresh: Refresh = None, source_lag: Duration | None = None,
+                           verify_share: Share | None = None) -> R: ...
 
     async def aget_or_load(self, key: K, load: Callable[[K], Awaitable[Any]],
                            ttl: Duration | None = None, *,
                            tags: Tags = (), refresh_after: Duration | None = None,
                            stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                            wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
-                           refresh: Refresh = None) -> Any:
+                           refresh: Refresh = None, source_lag: Duration | None = None,
+                           verify_share: Share | None = None) -> Any:
         """`get_or_load` for asyncio.
 
         `load` runs as a task of its own, which outlives a cancelled caller. If `refresh` is "caller", also by
         default, `load` is cancelled with its caller instead, and a waiting caller runs its own.
         """
-        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most, reach)
+        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, wait_at_most, reach,
+                                source_lag, verify_share)
         return await _task_loads.get_or_load(self, key, functools.partial(load, key), options,
                                              self._terms(type, refresh))
 
@@ -101,14 +112,16 @@ class Loading(Base):
                          ttl: Duration | None = None, *, tags: Tags = (),
                          refresh_after: Duration | None = None, stale_if_error: Duration | None = None,
                          empty_ttl: Duration | None = None, reach: Reach | None = None,
-                         type: Any = None) -> dict[K, Any]:
+                         type: Any = None, source_lag: Duration | None = None,
+                         verify_share: Share | None = None) -> dict[K, Any]:
         """Like `get_or_load`, with one call `load(missed keys)` for up to 1,024 misses.
 
         `load` returns a mapping. The keys that it leaves out are missing from the result, too, and with
         `empty_ttl` so are those that it maps to None. Other nodes may load the same keys meanwhile, and a
         refresh runs in the call that finds it due.
         """
-        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, None, reach)
+        options = entry_options(ttl, tags, refresh_after, stale_if_error, empty_ttl, None, reach, source_lag,
+                                verify_share)
         return _batches.get_or_load_many(self, as_keys(keys), load, options, self._terms(type, "caller"))
 
     @overload
@@ -126,14 +139,16 @@ class Loading(Base):
                empty_ttl: Duration | None = None, wait_at_most: Duration | None = None,
                reach: Reach | None = None, type: Any = None, refresh: Refresh = None,
                ignore: str | Iterable[str] = (), version: int | str | None = None,
-               condition: Callable[[Any], object] | None = None, copy: bool = True) -> Decorator: ...
+               condition: Callable[[Any], object] | None = None, copy: bool = True,
+               source_lag: Duration | None = None, verify_share: Share | None = None) -> Decorator: ...
 
     def cached(self, function: Any = None, /, *, ttl: Duration | None = None, key: KeyRule = None,
                tags: TagRule = (), refresh_after: Duration | None = None,
                stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
                wait_at_most: Duration | None = None, reach: Reach | None = None, type: Any = None,
                refresh: Refresh = None, ignore: str | Iterable[str] = (), version: int | str | None = None,
-               condition: Callable[[Any], object] | None = None, copy: bool = True) -> Any:
+               condition: Callable[[Any], object] | None = None, copy: bool = True,
+               source_lag: Duration | None = None, verify_share: Share | None = None) -> Any:
         """Decorates a function, method or coroutine function, so that its calls go through `get_or_load`.
 
         `key` and `tags` are templates over the parameters, such as "user:{user_id}", or functions that take
@@ -150,8 +165,9 @@ class Loading(Base):
                 arguments are immutable and `key` is no function.
         """
         choices = _cached.Choices(
-            entry_options(ttl, (), refresh_after, stale_if_error, empty_ttl, wait_at_most, reach), key, tags,
-            ignore if isinstance(ignore, str) else tuple(ignore or ()), version, condition, type, refresh,
-            copy)
+            entry_options(ttl, (), refresh_after, stale_if_error, empty_ttl, wait_at_most, reach, source_lag,
+                          verify_share),
+            key, tags, ignore if isinstance(ignore, str) else tuple(ignore or ()), version, condition, type,
+            refresh, copy)
         decorator = functools.partial(_cached.decorate, self, choices)
         return decorator if function is None else decorator(function)

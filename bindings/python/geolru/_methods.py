@@ -32,7 +32,7 @@ class Bound(functools.partial[Any]):
         return getattr(self.func, "set")(value, *self.args, *args, **kwargs)
 
     def __getattr__(self, name: str) -> Any:
-        if name in ("__wrapped__", "cache_key", "invalidate", "refresh"):
+        if name in ("__wrapped__", "ainvalidate", "cache_key", "invalidate", "refresh"):
             return functools.partial(getattr(self.func, name), *self.args)
         if name in ("__name__", "__qualname__", "invalidate_all"):
             return getattr(self.func, name)

@@ -2,6 +2,7 @@
 
 No library is imported here. An object of SQLAlchemy or pydantic exists only if the application imported it.
 """
+import collections.abc
 import contextlib
 import dataclasses
 import sys
@@ -12,6 +13,7 @@ from typing import Any
 _LIBRARIES = sys.stdlib_module_names | {
     "django", "flask", "markupsafe", "multidict", "pydantic", "requests", "starlette", "werkzeug"}
 _BOOKKEEPING = frozenset({"__orig_class__", "__pydantic_initialised__", "_sa_instance_state"})
+COLLECTIONS = (list, tuple, collections.abc.Set, collections.deque)
 
 
 def is_model_class(kind: Any) -> bool:
@@ -22,6 +24,12 @@ def is_model_class(kind: Any) -> bool:
 
 def is_attrs_class(kind: Any) -> bool:
     return hasattr(kind, "__attrs_attrs__")
+
+
+def is_secret_class(kind: Any) -> bool:
+    """Returns True for pydantic's SecretStr and its relatives."""
+    return hasattr(kind, "get_secret_value") and any(
+        base.__module__.startswith("pydantic") for base in getattr(kind, "__mro__", ()))
 
 
 def is_row(value: Any) -> bool:

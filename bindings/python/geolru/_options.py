@@ -1,4 +1,5 @@
 """Converts keyword arguments to the options of the library."""
+import contextlib
 import dataclasses
 import datetime
 import difflib
@@ -17,6 +18,12 @@ Key = str | bytes
 Duration = float | datetime.timedelta | str
 """Seconds, a timedelta, or text such as "10 min" or "600"."""
 
+Moment = float | datetime.datetime
+"""Seconds since 1970, or a datetime with a time zone."""
+
+Share = float | str
+"""A number from 0 to 1, or text such as "0.1%"."""
+
 Reach = Literal["automatic", "region", "everywhere"]
 """Whether a miss waits for other regions: if that has paid recently, never, or always."""
 
@@ -27,6 +34,9 @@ WriteToken = NewType("WriteToken", str)
 LONGEST_MS = 100 * 365 * 86_400_000
 
 TAGS_MAX = 8
+
+# The library's clock ends in the year 2262.
+_LATEST_SECONDS = 9_000_000_000
 
 _TYPES = {name: kind for name, kind, _ in _core.describe_options()}
 _NUMBER = re.compile(r"\s*[-+]?[0-9]+(\.[0-9]+)?\s*")
@@ -60,6 +70,30 @@ def timeout_of(timeout: Duration | None) -> int:
     return LONGEST_MS if timeout is None else milliseconds("timeout", timeout)
 
 
+def _since_1970(moment: Moment) -> int:
+    """Rounds down to milliseconds, because a source must not seem newer than it is."""
+    if isinstance(moment, datetime.datetime):
+        if moment.utcoffset() is None:
+            raise ValueError(f"geolru: as_of is {moment}, which has no time zone; pass an aware datetime, or "
+                             "seconds since 1970")
+        seconds = min(moment.timestamp(), _LATEST_SECONDS)
+    elif isinstance(moment, numbers.Number) and not isinstance(moment, bool):
+        seconds = float(moment)
+    else:
+        raise TypeError(f"geolru: as_of is {moment!r}; pass an aware datetime, or seconds since 1970")
+    if not seconds <= _LATEST_SECONDS:
+        raise ValueError(f"geolru: as_of is {moment!r}; pass seconds since 1970, and no smaller unit")
+    return math.floor(max(seconds, 0) * 1000)
+
+
+def _share(given: Share) -> float:
+    text = str(given).strip()
+    with contextlib.suppress(ValueError):
+        if 0 <= (share := float(text[:-1]) / 100 if text.endswith("%") else float(text)) <= 1:
+            return share
+    raise ValueError(f"geolru: verify_share is {given!r}; pass a number from 0 to 1, or text such as '0.1%'")
+
+
 class EntryOptions(NamedTuple):
     """The library's SetOptions, in milliseconds. The extension module reads the fields by position."""
 
@@ -69,10 +103,13 @@ class EntryOptions(NamedTuple):
     stale_if_error: int | None
     empty_ttl: int | None
     reach: Reach | None
+    source_lag: int | None
+    verify_share: float | None
+    as_of: int | None  # Of a loader's result, since 1970.
     tags: tuple[Key, ...]
 
 
-NO_OPTIONS = EntryOptions(None, None, None, None, None, None, ())
+NO_OPTIONS = EntryOptions(None, None, None, None, None, None, None, None, None, ())
 
 
 def as_bytes(key: Key) -> bytes:
@@ -93,10 +130,13 @@ def as_tags(tags: Key | Iterable[Key] | None) -> tuple[Key, ...]:
 
 def entry_options(ttl: Duration | None, tags: Key | Iterable[Key] = (), refresh_after: Duration | None = None,
                   stale_if_error: Duration | None = None, empty_ttl: Duration | None = None,
-                  wait_at_most: Duration | None = None, reach: Reach | None = None) -> EntryOptions | None:
+                  wait_at_most: Duration | None = None, reach: Reach | None = None,
+                  source_lag: Duration | None = None, verify_share: Share | None = None,
+                  as_of: Moment | None = None) -> EntryOptions | None:
     """Returns None if nothing is set."""
     if (ttl is None and not tags and refresh_after is None and stale_if_error is None and empty_ttl is None
-            and wait_at_most is None and reach is None):
+            and wait_at_most is None and reach is None and source_lag is None and verify_share is None
+            and as_of is None):
         return None
     return EntryOptions(
         None if ttl is None else milliseconds("ttl", ttl),
@@ -105,6 +145,9 @@ def entry_options(ttl: Duration | None, tags: Key | Iterable[Key] = (), refresh_
         None if stale_if_error is None else milliseconds("stale_if_error", stale_if_error),
         None if empty_ttl is None else milliseconds("empty_ttl", empty_ttl),
         checked_reach(reach),
+        None if source_lag is None else milliseconds("source_lag", source_lag),
+        None if verify_share is None else _share(verify_share),
+        None if as_of is None else _since_1970(as_of),
         as_tags(tags) if tags else ())
 
 
@@ -113,6 +156,8 @@ class Loaded:
     """What a loader may return instead of a bare value, to choose options by what it has read.
 
     The durations replace those of the call, and the tags are added to the call's. Callers get `value`.
+    `as_of` is the time up to which the source, such as a database replica, had every commit. The value then
+    never outlives the erase of a later commit.
     """
 
     value: Any
@@ -120,6 +165,7 @@ class Loaded:
     tags: Key | Iterable[Key] = ()
     refresh_after: Duration | None = None
     stale_if_error: Duration | None = None
+    as_of: Moment | None = None
 
 
 class ManualClock:

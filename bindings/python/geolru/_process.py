@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from . import _core
+from ._handovers import Handovers
 
 logger = logging.getLogger("geolru")
 
@@ -26,10 +27,14 @@ class Closable(Protocol):
 
 
 class Courier:
-    """A daemon thread that makes the calls which the library's threads post to a mailbox."""
+    """A daemon thread that makes the calls which the library's threads post to a mailbox.
 
-    def __init__(self, name: str, capacity: int) -> None:
+    The thread also calls `poll` whenever it wakes, which returns the seconds for which it may sleep.
+    """
+
+    def __init__(self, name: str, capacity: int, poll: Callable[[], float | None] = lambda: None) -> None:
         self.mailbox = _core.mailbox(capacity)
+        self._poll = poll
         self._thread = threading.Thread(target=self._run, name=name, daemon=True)
         self._starting = threading.Lock()
         self._delivering = threading.RLock()
@@ -62,7 +67,7 @@ class Courier:
         with selectors.PollSelector() as selector:
             selector.register(self.mailbox.fileno(), selectors.EVENT_READ)
             while not self._is_stopped:
-                selector.select()
+                selector.select(self._poll())
                 if _core.process_local() is not process:
                     # Under gevent, a forked child inherits this thread, which cannot end there cleanly.
                     threading.Event().wait()
@@ -83,10 +88,11 @@ class Process:
     def __init__(self) -> None:
         self.lock = threading.RLock()  # Held while a cache opens its node.
         self.log = Courier("geolru-log", _LOG_LINES_MAX)
+        self.handovers = Handovers()
         # Each call that is under way posts two messages at most, so the callers bound this mailbox.
-        self.calls = Courier("geolru-calls", sys.maxsize)
+        self.calls = Courier("geolru-calls", sys.maxsize, self.handovers.poll)
         self.loads: dict[Any, Any] = {}  # The loaders that are running, for `_running`.
-        self.tasks: dict[Any, dict[Any, Any]] = {}  # Each event loop's loaders, for `_task_loads`.
+        self.waits: set[Any] = set()  # The calls that wait for a load, for `_running`.
         self._background = threading.BoundedSemaphore(_BACKGROUND_LOADS_MAX)
         self._open: weakref.WeakSet[Closable] = weakref.WeakSet()
         self._has_exit_hooks = False

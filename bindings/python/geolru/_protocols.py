@@ -28,6 +28,9 @@ class CachedFunction(Protocol[P, R_co]):
     def invalidate(self, *args: Any, **kwargs: Any) -> WriteToken:
         """Erases the result for these arguments, on every node."""
 
+    async def ainvalidate(self, *args: Any, **kwargs: Any) -> WriteToken:
+        """`invalidate` for asyncio. With `confirm_writes`, it awaits the confirmation instead of blocking."""
+
     def invalidate_all(self) -> WriteToken:
         """Erases all results of the function, on every node. For a method, those of all instances."""
 

@@ -4,6 +4,7 @@ cattrs is made for lenient input: it turns 7 into "7", and "ab" into ["a", "b"].
 instead, and add the types that its version in Debian 12 lacks. Importing this module needs cattrs.
 """
 import collections
+import contextlib
 import dataclasses
 import datetime
 import enum
@@ -12,7 +13,6 @@ import pathlib
 import sys
 import types
 import typing
-import zoneinfo
 from collections import abc
 from collections.abc import Callable
 from typing import Any, get_args, get_origin
@@ -20,7 +20,7 @@ from typing import Any, get_args, get_origin
 import cattrs  # type: ignore
 import cattrs.gen  # type: ignore
 
-from . import _functions, _keys, _objects
+from . import _envelope, _functions, _keys, _objects, _shapes
 from ._flatten import UNSET
 from ._options import Loaded
 
@@ -38,7 +38,12 @@ _COLLECTIONS: dict[Any, Callable[[Any], Any]] = {
 _MAPPINGS: dict[Any, Callable[[Any], Any]] = {
     dict: dict, abc.Mapping: dict, abc.MutableMapping: dict, collections.OrderedDict: collections.OrderedDict,
     collections.Counter: collections.Counter, collections.defaultdict: dict}
-_ARRAYS = (list, tuple)  # The codec decodes the key of a map as a tuple.
+_ARRAYS = (list, tuple, set, frozenset)  # Tags and the keys of maps yield more than lists.
+_MAPS = (dict, collections.OrderedDict, collections.Counter, collections.defaultdict)
+# These types of pydantic only constrain another type, or name plain values.
+_CONSTRAINED: dict[str, Any] = {
+    **dict.fromkeys(("AwareDatetime", "NaiveDatetime", "PastDatetime", "FutureDatetime"), datetime.datetime),
+    "PastDate": datetime.date, "FutureDate": datetime.date, "JsonValue": Any}
 
 
 def _checked(plain: Any, *accepted: type) -> Any:
@@ -71,23 +76,59 @@ def _substituted(hint: Any, given: dict[Any, Any]) -> Any:
     return hint[tuple(given.get(each, each) for each in variables)] if variables else hint
 
 
-def _datetime(plain: Any) -> datetime.datetime:
-    if isinstance(plain, datetime.datetime):
-        return plain
-    text, _, zone = _checked(plain, str).partition("[")
-    if "T" not in text:
-        raise ValueError(f"{text!r} has no time")
-    moment = datetime.datetime.fromisoformat(text)
-    return moment.astimezone(zoneinfo.ZoneInfo(zone[:-1])) if zone else moment
+def _parser(kind: Any) -> Rebuild:
+    parse = _envelope.PARSERS.get(kind) or getattr(kind, "fromisoformat", kind)
+    stored = _ARRAYS if kind is datetime.timedelta else (str,)
+
+    def rebuild(plain: Any) -> Any:
+        if type(plain) in stored:
+            return parse(plain)
+        return _checked(plain, kind)
+    return rebuild
 
 
-def _from_text(plain: Any, kind: Any) -> Any:
-    if kind is datetime.datetime:
-        return _datetime(plain)
-    if kind is datetime.timedelta:
-        days, seconds, microseconds = _checked(plain, *_ARRAYS)
-        return datetime.timedelta(days, seconds, microseconds)
-    return getattr(kind, "fromisoformat", kind)(_checked(plain, str))
+def _is_constrained(kind: Any) -> bool:
+    return getattr(kind, "__name__", "") in _CONSTRAINED and kind.__module__.startswith("pydantic")
+
+
+def _is_reference(kind: Any) -> bool:
+    return isinstance(kind, (str, typing.ForwardRef)) or type(_class_of(kind)).__name__ == "TypeAliasType"
+
+
+def _constructor(model: Any) -> Callable[[set[str], dict[str, Any]], Any]:
+    """Returns a function of the given fields' names and all values. A simple model needs no defaults."""
+    if not hasattr(model, "model_fields"):
+        return lambda given, values: model.construct(given, **values)
+    if model.__pydantic_root_model__:
+        return lambda given, values: model.model_construct(values["root"], given)
+    if model.__pydantic_post_init__ or model.model_config.get("extra") == "allow":
+        return lambda given, values: model.model_construct(given, **values)
+    new = model.__new__
+    set_values, set_given, set_extra, set_private = (
+        next(vars(base)[name] for base in model.__mro__ if name in vars(base)).__set__
+        for name in ("__dict__", "__pydantic_fields_set__", "__pydantic_extra__", "__pydantic_private__"))
+
+    def construct(given: set[str], values: dict[str, Any]) -> Any:
+        made = new(model)
+        set_values(made, values)
+        set_given(made, given)
+        set_extra(made, None)
+        set_private(made, None)
+        return made
+    return construct
+
+
+def _reader(hints: dict[str, Any], parts: list[Rebuild]) -> Callable[[Any], dict[str, Any]]:
+    """Compiles one dict display that rebuilds all fields, in which a plain field costs no call."""
+    names: dict[str, Any] = {}
+    items = []
+    for at, (name, hint) in enumerate(hints.items()):
+        members = get_args(hint) if get_origin(hint) in (typing.Union, types.UnionType) else (hint,)
+        is_plain = all(isinstance(each, type) and each in _PLAIN for each in members)
+        names |= {f"part{at}": parts[at], f"types{at}": frozenset(members) if is_plain else ()}
+        items.append(f"{name!r}: each if type(each := plain[{name!r}]) in types{at} else part{at}(each)"
+                     if is_plain else f"{name!r}: part{at}(plain[{name!r}])")
+    return typing.cast(Rebuild, eval(f"lambda plain: {{{', '.join(items)}}}", names))
 
 
 def _member(plain: Any, kind: Any) -> Any:
@@ -112,12 +153,13 @@ class Rebuilder:
 
     def __init__(self, kind: Any, owner: type | None) -> None:
         self._names: dict[str, Any] = {}  # What the forward references of the records may name.
+        self._made: dict[type, Rebuild] = {}
         self._owner = owner
         self._converter = converter = cattrs.Converter(detailed_validation=False)
         for base in (str, bytes, int, float):
             converter.register_structure_hook(base, self._scalar)
         converter.register_structure_hook(enum.Enum, self._scalar)
-        converter.register_structure_hook(pathlib.Path, _from_text)
+        converter.register_structure_hook(pathlib.Path, self._hook_for_paths)
         # A later rule has precedence.
         for applies, make in self._rules():
             converter.register_structure_hook_factory(applies, functools.partial(self._hook, make))
@@ -127,12 +169,11 @@ class Rebuilder:
         return [
             (lambda kind: _class_of(kind) in _COLLECTIONS, self._collection),
             (lambda kind: _class_of(kind) in _MAPPINGS, self._mapping),
-            (lambda kind: _is_subclass(kind, _keys.SHOWN_AS_TEXT),
-             lambda kind: lambda plain: _from_text(plain, kind)),
+            (lambda kind: _is_subclass(kind, _keys.SHOWN_AS_TEXT), _parser),
             (_has_validator, _validator),
+            (lambda kind: _objects.is_secret_class(_class_of(kind)), self._secret),
             (lambda kind: get_origin(kind) in (typing.Union, types.UnionType), self._union),
-            (lambda kind: _is_subclass(_class_of(kind), tuple) and hasattr(_class_of(kind), "_fields"),
-             self._named_tuple),
+            (lambda kind: _shapes.is_named_tuple(_class_of(kind)), self._named_tuple),
             (lambda kind: hasattr(_class_of(kind), "__required_keys__"), self._typed_dict),
             (lambda kind: dataclasses.is_dataclass(_class_of(kind)), self._dataclass),
             (lambda kind: _objects.is_attrs_class(_class_of(kind)), self._dataclass),
@@ -143,7 +184,7 @@ class Rebuilder:
              lambda kind: self._for(kind.__value__[get_args(kind)] if get_args(kind) else kind.__value__)),
             (lambda kind: get_origin(kind) is typing.Annotated, lambda kind: self._for(get_args(kind)[0])),
             (lambda kind: kind is typing.Self, lambda kind: self._for(self._owner)),
-            (lambda kind: _is_open(kind) or kind in _PLAIN, self._for),
+            (lambda kind: _is_open(kind) or kind in _PLAIN or _is_constrained(kind), self._for),
         ]
 
     @staticmethod
@@ -153,13 +194,38 @@ class Rebuilder:
         return lambda plain, _: made()(plain)
 
     def _for(self, kind: Any) -> Rebuild:
+        if _is_constrained(kind):
+            kind = _CONSTRAINED[kind.__name__]
         if _is_open(kind):
             return _unchanged
         if isinstance(kind, (type, type(None))) and kind in _PLAIN:
             accepted = _PLAIN[kind]
             return lambda plain: plain if type(plain) in accepted else _checked(plain, *accepted)
-        structure = self._converter.structure
-        return lambda plain: structure(plain, kind)
+        if isinstance(kind, type) and kind in self._made:
+            return self._made[kind]
+        rebuild: Rebuild = functools.partial(self._dispatch, kind)
+        if isinstance(kind, type):
+            self._made[kind] = rebuild  # A class that contains itself finds this function.
+        # A rule's own function saves the dispatch. Without a rule, or if the rule fails, cattrs decides.
+        if not _is_reference(kind) and not _is_subclass(kind, (str, bytes, int, float, enum.Enum)):
+            with contextlib.suppress(Exception):
+                rebuild = next(make for applies, make in reversed(self._rules()) if applies(kind))(kind)
+        if isinstance(kind, type):
+            self._made[kind] = rebuild
+        return rebuild
+
+    @staticmethod
+    def _hook_for_paths(plain: Any, kind: Any) -> Any:
+        return _parser(kind)(plain)
+
+    def _dispatch(self, kind: Any, plain: Any) -> Any:
+        return self._converter.structure(plain, kind)
+
+    def _secret(self, kind: Any) -> Rebuild:
+        make = _class_of(kind)
+        named: Any = {"SecretStr": str, "SecretBytes": bytes}.get(make.__name__, Any)
+        content = self._for((*get_args(kind), named)[0])
+        return lambda plain: make(content(plain))
 
     @staticmethod
     def _scalar(plain: Any, kind: Any) -> Any:
@@ -180,12 +246,25 @@ class Rebuilder:
         if not arguments or _is_open(arguments[0]):
             return lambda plain: make(_checked(plain, *_ARRAYS))
         item = self._for(arguments[0])
+        if _class_of(kind) is not make:  # An abstract type keeps the container that a tag names.
+            makers: dict[type, Any] = {list: make, tuple: tuple, set: set, frozenset: frozenset}
+            return lambda plain: makers[type(plain)](map(item, plain))
+        if make is list and isinstance(arguments[0], type) and arguments[0] in _PLAIN:
+            are_plain = frozenset(arguments[:1]).issuperset
+            return lambda plain: (plain if type(plain) is list and are_plain(map(type, plain))
+                                  else list(map(item, _checked(plain, *_ARRAYS))))
         return lambda plain: make(map(item, _checked(plain, *_ARRAYS)))
 
     def _mapping(self, kind: Any) -> Rebuild:
         make = _MAPPINGS[_class_of(kind)]
         key, value = map(self._for, (*get_args(kind), Any, Any)[:2])
-        return lambda plain: make({key(name): value(each) for name, each in _checked(plain, dict).items()})
+
+        def rebuild(plain: Any) -> Any:
+            items = {key(name): value(each) for name, each in _checked(plain, *_MAPS).items()}
+            if type(plain) is collections.defaultdict:
+                return collections.defaultdict(plain.default_factory, items)
+            return make(items) if type(plain) is dict else type(plain)(items)
+        return rebuild
 
     def _union(self, kind: Any) -> Rebuild:
         """Tries the members in their order, but plain ones last, since those accept most."""
@@ -262,25 +341,25 @@ class Rebuilder:
     def _model(self, model: Any) -> Rebuild:
         """The stored fields have been validated. Validating them again could change them."""
         self._learn_names(model)
+        hints, construct = _shapes.hints_of(model), _constructor(model)
         if hasattr(model, "model_fields"):
-            hints = {name: field.annotation for name, field in model.model_fields.items()}
-            construct, config = model.model_construct, model.model_config
-            extra, has_enum_values = config.get("extra"), config.get("use_enum_values")
+            extra, has_enum_values = map(model.model_config.get, ("extra", "use_enum_values"))
         else:
-            hints = {name: typing.Optional[field.outer_type_] if field.allow_none else field.outer_type_
-                     for name, field in model.__fields__.items()}
-            construct, config = model.construct, model.__config__
-            extra, has_enum_values = config.extra, config.use_enum_values
-        parts = {name: self._for(hint) for name, hint in hints.items()}
+            extra, has_enum_values = model.__config__.extra, model.__config__.use_enum_values
+        read, names = _reader(hints, [self._for(hint) for hint in hints.values()]), set(hints)
 
         def rebuild(plain: Any) -> Any:
-            stored = dict(_checked(plain, dict))
-            unset = stored.pop(UNSET, ())
-            values = {name: part(stored.pop(name)) for name, part in parts.items()}
-            if stored and extra != "allow":
-                raise KeyError(list(stored))
+            values = read(plain if type(plain) is dict else _checked(plain, dict))
+            if len(plain) == len(values) and not has_enum_values:
+                return construct(names.copy(), values)
+            unset = plain.get(UNSET, ())
             if has_enum_values:
                 values = {name: each.value if isinstance(each, enum.Enum) and name not in unset else each
                           for name, each in values.items()}
-            return construct({*values, *stored} - set(unset), **values, **stored)
+            if len(plain) - (UNSET in plain) == len(values):
+                return construct(names.difference(unset), values)
+            if extra != "allow":
+                raise KeyError(plain.keys() - names)
+            values |= {name: each for name, each in plain.items() if name not in names and name != UNSET}
+            return construct(values.keys() - unset, values)
         return rebuild

@@ -74,8 +74,10 @@ class Replica:
         self.mailbox = self.process.calls.mailbox
         summary = options.summary()
         self.serves_stale: bool = summary["stale_if_error"] > 0
+        self.confirms_writes: bool = summary["confirm_writes"] and summary["replicated"]
         self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
         self.refresh_after = milliseconds("refresh_after", summary["refresh_after"] or 0) or None
+        self.unshared_loads = 0  # Abandoned loads whose result could not be stored.
         self.stores_none = not isinstance(codec, Raw)
 
         self._is_green = not inspect.isbuiltin(threading.get_ident)  # gevent has patched the threads.
@@ -152,8 +154,11 @@ class Replica:
 
     def listen(self, call: _core.Call, listener: Callable[[_core.Promise | None], object]) -> None:
         """Has the running event loop pass the events of `call` to `listener`."""
+        self.listen_in_courier(call, functools.partial(call_in_loop, asyncio.get_running_loop(), listener))
+
+    def listen_in_courier(self, call: _core.Call, listener: Callable[[_core.Promise | None], object]) -> None:
         self.process.calls.start()
-        call.listen(self.mailbox, functools.partial(call_in_loop, asyncio.get_running_loop(), listener))
+        call.listen(self.mailbox, listener)
 
 
 def resolve(future: asyncio.Future[None], _: object = None) -> None:
@@ -165,5 +170,3 @@ def call_in_loop(loop: asyncio.AbstractEventLoop, listener: Callable[[_core.Prom
                  promise: _core.Promise | None) -> None:
     with contextlib.suppress(RuntimeError):  # The loop is closed.
         loop.call_soon_threadsafe(listener, promise)
-    if promise and loop.is_closed():  # A loop that is closing accepts the call, and never makes it.
-        promise.abandon()

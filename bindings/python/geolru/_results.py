@@ -3,7 +3,7 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from . import _core, _namespaces, _terms
+from . import _core, _decisions, _namespaces, _terms
 from ._arguments import Arguments, Completer
 from ._options import NO_OPTIONS, EntryOptions, Key, Loaded, WriteToken
 from ._terms import Terms
@@ -49,13 +49,20 @@ class Results:
     def cache_key(self, /, *args: Any, **kwargs: Any) -> Key:
         return next(self._calls(args, kwargs))[0]
 
-    def invalidate(self, /, *args: Any, **kwargs: Any) -> WriteToken:
-        """Erases every call that the arguments may mean, since a load is cheaper than an old value."""
+    def _keys_to_erase(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[Key, ...]:
+        """Covers every call that the arguments may mean, since a load is cheaper than an old value."""
         keys = [each for key, call in self._calls(args, kwargs)
                 for each in (*self._keys_of_0_2(key, call), key)]
         for key in keys:
             self._on_replaced(key)
-        return self._cache._node().erase_many(tuple(dict.fromkeys(keys)))
+        return tuple(dict.fromkeys(keys))
+
+    def invalidate(self, /, *args: Any, **kwargs: Any) -> WriteToken:
+        return self._cache._node().erase_many(self._keys_to_erase(args, kwargs))
+
+    async def ainvalidate(self, /, *args: Any, **kwargs: Any) -> WriteToken:
+        replica = self._cache._own()
+        return await _decisions.arun(replica, _decisions.erase(replica, self._keys_to_erase(args, kwargs)))
 
     def invalidate_all(self) -> WriteToken:
         assert self._terms.namespace
@@ -67,7 +74,10 @@ class Results:
         replica, options = self._cache._own(), self._options_of(*call[0], **call[1]) or NO_OPTIONS
         # With options of its own, a None is stored as a value, for `empty_ttl`.
         result = Loaded(None, stale_if_error=0) if value is None else value
-        row = _terms.encoded(replica, result, options, self._terms)
+        try:
+            row = _terms.encoded(replica, result, options, self._terms)
+        except _terms.Unstorable:
+            row = None
         self.erase_key_of_0_2(key, call)
         self._on_replaced(key)
         if row is None:

@@ -3,9 +3,11 @@
 The context managers are classes, because those of contextlib assign to the exceptions that pass through them,
 which a frozen exception forbids.
 """
+import asyncio
 import contextlib
 import contextvars
 import threading
+import weakref
 
 from ._replica import Replica
 
@@ -15,14 +17,27 @@ Name = tuple[Replica, bytes]
 _enclosing: contextvars.ContextVar[tuple["Loading", ...]] = contextvars.ContextVar("geolru", default=())
 
 
-class Loading:
+class _Caller:
+    """The thread and the event loop, if any, in which this object was made."""
+
+    def __init__(self) -> None:
+        self.thread = threading.get_ident()
+        loop = asyncio._get_running_loop()
+        self._loop = weakref.ref(loop) if loop else None
+
+    def can_proceed(self) -> bool:
+        """Returns False while the caller's event loop is stopped."""
+        return self._loop is None or (loop := self._loop()) is not None and loop.is_running()
+
+
+class Loading(_Caller):
     """Records in `Process.loads` that this thread loads these keys.
 
     `is_awaited` tells whether the enclosing loaders wait for that.
     """
 
     def __init__(self, replica: Replica, keys: list[bytes], is_awaited: bool) -> None:
-        self.thread = threading.get_ident()
+        super().__init__()
         self.waits_for: list[Name] = []
         self._loads = replica.process.loads
         self._names = [(replica, key) for key in keys]
@@ -40,33 +55,41 @@ class Loading:
             _enclosing.reset(self._token)
 
 
-class Waiting:
-    """Records that the enclosing loaders wait for a key. Raises if that would never end."""
+class Waiting(_Caller):
+    """Records that this caller and the enclosing loaders wait for a key. Raises if that would never end."""
 
     def __init__(self, name: Name, is_limited: bool) -> None:
-        self._name = name
+        super().__init__()
+        self.name = name
         self._loaders = () if is_limited else _enclosing.get()
 
     def __enter__(self) -> None:
+        self.name[0].process.waits.add(self)
         for loader in self._loaders:
-            loader.waits_for.append(self._name)
+            loader.waits_for.append(self.name)
         if self._loaders and self._is_circular():
             self.__exit__()
-            key = self._name[1].decode(errors="backslashreplace")
+            key = self.name[1].decode(errors="backslashreplace")
             raise RuntimeError(f"geolru: the loader of {key!r} loads its own key again, directly or through "
                                "other loaders, and would wait for ever; let it read its source")
 
     def __exit__(self, *exception: object) -> None:
+        self.name[0].process.waits.discard(self)
         for loader in self._loaders:
-            loader.waits_for.remove(self._name)
+            loader.waits_for.remove(self.name)
 
     def _is_circular(self) -> bool:
-        names, seen = [self._name], set()
+        names, seen = [self.name], set()
         while names:
-            loader = self._name[0].process.loads.get(names.pop())
+            loader = self.name[0].process.loads.get(names.pop())
             if loader in self._loaders:
                 return True
             if loader and loader not in seen:
                 seen.add(loader)
                 names += loader.waits_for
         return False
+
+
+def is_waited_for(name: Name) -> bool:
+    """Returns True if a caller that could load the key itself waits for it."""
+    return any(each.name == name and each.can_proceed() for each in name[0].process.waits.copy())

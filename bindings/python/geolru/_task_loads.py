@@ -8,13 +8,15 @@ import collections
 import contextlib
 import functools
 import inspect
+import time
 import weakref
+from collections.abc import Callable
 from typing import Any
 
-from . import _core, _terms
+from . import _core, _decisions, _running, _terms
 from ._load import Load
 from ._options import EntryOptions, Key
-from ._replica import MISSING, resolve
+from ._replica import MISSING, Replica, call_in_loop, resolve
 from ._running import Name
 from ._terms import NO_ROW, Compute, Terms
 
@@ -22,56 +24,132 @@ awaited: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, collections.Counte
 awaited = weakref.WeakKeyDictionary()
 """For each event loop, how many of its calls wait for each key."""
 
+_YOUNG_LOOP_SECONDS = 1.0
+
+# How long a stopped event loop may hold up other callers. The time doubles whenever a call loses its load, so
+# that a loop which runs only now and then finishes a load in the end.
+_PAUSE_SECONDS = 0.25
+
+
+class _Loops:
+    """The event loops in which the refreshes of one function were due.
+
+    A background task ends with its loop, and some programs make a loop for each request. Once one of these
+    loops has stopped, refreshes therefore run in the caller, until the caller's loop has proved to last.
+    """
+
+    def __init__(self) -> None:
+        self._first_seen: dict[weakref.ref[asyncio.AbstractEventLoop], float] = {}
+        self._has_one_stopped = False
+
+    def on_stopped(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._first_seen.pop(weakref.ref(loop), None)
+        self._has_one_stopped = True
+
+    def may_end_soon(self, loop: asyncio.AbstractEventLoop) -> bool:
+        for reference in self._first_seen.copy():
+            if (other := reference()) is None or not other.is_running():
+                self._first_seen.pop(reference, None)
+                self._has_one_stopped = True
+        now = time.monotonic()
+        age = now - self._first_seen.setdefault(weakref.ref(loop), now)
+        return self._has_one_stopped and age < _YOUNG_LOOP_SECONDS
+
+
+_loops: weakref.WeakKeyDictionary[Replica, dict[str | None, _Loops]] = weakref.WeakKeyDictionary()
+
 
 async def _result_of(compute: Compute) -> Any:
     result = compute()
     return await result if inspect.isawaitable(result) else result
 
 
+def _discard(task: asyncio.Task[None]) -> None:
+    """Cancels a task of a loop that does not run. A task that can never begin is dropped without warnings."""
+    try:
+        task.get_loop().call_soon_threadsafe(task.cancel)
+    except RuntimeError:  # The loop is closed.
+        coroutine: Any = task.get_coro()
+        if inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+            coroutine.close()
+            task._log_destroy_pending = False  # type: ignore
+
+
 class _TaskLoad(Load):
     was_cancelled = False  # The call's own loader ended without a result or an Exception.
+    was_taken_back = False  # The event loop stopped, and the promise was abandoned from outside.
+    pause_max = _PAUSE_SECONDS
     _has_ended = False
-    _promise: _core.Promise | None = None
+    _handed: _core.Promise | None = None  # The promise, from when the courier passes it to the event loop.
+    _promise: _core.Promise | None = None  # The promise, once the event loop has accepted it for the caller.
+    _task: asyncio.Task[None] | None = None
+    _loops: _Loops | None = None  # Set if the call refreshes in the background.
     _is_due_here = False  # The caller is to run the loader of `_promise`.
     _limit: asyncio.Timeout | None = None  # Set while the caller runs the loader.
 
-    def _hold(self, promise: _core.Promise, task: asyncio.Task[Any] | None) -> None:
-        """An event loop holds its tasks only weakly."""
-        self.replica.process.tasks.setdefault(self._loop, {})[promise] = self.name, task
+    def _listen(self, listener: Callable[[_core.Promise | None], None]) -> None:
+        self.replica.listen_in_courier(self.call, functools.partial(self._hand_over, listener))
 
-    def _release(self, promise: _core.Promise) -> None:
-        tasks = self.replica.process.tasks
-        if tasks.get(self._loop, {}).pop(promise, None) and not tasks[self._loop]:
-            del tasks[self._loop]
-        promise.abandon()
+    def _hand_over(self, listener: Callable[[_core.Promise | None], None],
+                   promise: _core.Promise | None) -> None:
+        if promise:
+            self._handed = promise
+            self.replica.process.handovers.add(self._loop, self)
+        call_in_loop(self._loop, listener, promise)
+        if promise and self._loop.is_closed():
+            self.take_back()
+
+    def _release(self) -> None:
+        self.replica.process.handovers.remove(self._loop, self)
+        self._task = None
+        if self._handed:
+            self._handed.abandon()
+
+    def is_in_the_way(self, stopped_for: float) -> bool:
+        """A refresh always is, because the hits that would refresh in its place do not wait."""
+        return stopped_for >= self.pause_max and (
+            self.hit is not None or self.terms.reloads or _running.is_waited_for(self.name))
+
+    def take_back(self) -> None:
+        self.was_taken_back = True
+        if self._loops:
+            self._loops.on_stopped(self._loop)
+        loads = self.replica.process.loads
+        if (running := loads.get(self.name)) and not running.can_proceed():
+            loads.pop(self.name, None)
+        if task := self._task:
+            _discard(task)
+        self._release()
 
     async def _run(self, promise: _core.Promise, is_awaited: bool) -> None:
         try:
             with self.loading(is_awaited):
-                self.fulfil(promise, await _result_of(self.compute))
+                result = await _result_of(self.compute)
+                if not self.was_taken_back:
+                    self.fulfil(promise, result)
         except Exception as error:
-            self.fail(promise, error)
+            if not self.was_taken_back:
+                with contextlib.suppress(RuntimeError):  # The load was taken back just now.
+                    self.fail(promise, error)
 
     def _start(self, is_awaited: bool, promise: _core.Promise | None) -> None:
-        if promise:
-            task = self._loop.create_task(self._run(promise, is_awaited), context=self.context.copy())
-            self._hold(promise, task)
-            task.add_done_callback(functools.partial(self._on_task_done, promise))
+        if promise and not self.was_taken_back:
+            self._task = self._loop.create_task(self._run(promise, is_awaited), context=self.context.copy())
+            self._task.add_done_callback(self._on_task_done)
 
-    def _on_task_done(self, promise: _core.Promise, task: asyncio.Task[None]) -> None:
-        self.was_cancelled = task.cancelled() or task.exception() is not None
-        self._release(promise)
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        self.was_cancelled = (task.cancelled() or task.exception() is not None) and not self.was_taken_back
+        self._release()
 
     async def _run_here(self, promise: _core.Promise) -> None:
         """Cancels the loader if the call ends first, with an expired value after `wait_at_most`."""
-        self._hold(promise, None)
         try:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(None) as self._limit:
                     await self._run(promise, True)
         finally:
             self._limit = None
-            self._release(promise)
+            self._release()
 
     def _on_event(self, promise: _core.Promise | None) -> None:
         if promise is None:
@@ -84,7 +162,7 @@ class _TaskLoad(Load):
                 self._limit.reschedule(0)
             resolve(self._woken)
         elif self.has_left or self._woken.cancelled():  # The caller's event loop may be about to close.
-            promise.abandon()
+            self._release()
         elif self.hit is not None or self.terms.borrows(self.compute):
             self._promise, self._is_due_here = promise, True
             resolve(self._woken)
@@ -95,25 +173,32 @@ class _TaskLoad(Load):
     async def _await_end(self) -> None:
         self._woken: asyncio.Future[None] = self._loop.create_future()
         awaited.setdefault(self._loop, collections.Counter())[self.name] += 1
-        self.replica.listen(self.call, self._on_event)
+        self._listen(self._on_event)
         try:
             await self._woken
-            if self._promise and self._is_due_here and not self._has_ended:
+            if self._promise and self._is_due_here and not self._has_ended and not self.was_taken_back:
                 self._woken = self._loop.create_future()
                 await self._run_here(self._promise)
                 await self._woken
         finally:
             self.has_left = True
             if self._promise:
-                (self._promise.abandon if self._is_due_here else self._promise.note_caller_left)()
+                (self._release if self._is_due_here else self._promise.note_caller_left)()
+
+    def _refreshes_in_background(self) -> bool:
+        if self.hit is None or self.needs_caller():
+            return False
+        loops = _loops.setdefault(self.replica, collections.defaultdict(_Loops))[self.terms.namespace]
+        self._loops = None if loops.may_end_soon(self._loop) else loops
+        return self._loops is not None
 
     async def finish(self) -> Any:
         self._loop = asyncio.get_running_loop()
-        if self.hit is not None and not self.needs_caller():
-            self.has_left = True
-            self.replica.listen(self.call, functools.partial(self._start, False))
+        if self._refreshes_in_background():
+            with self:
+                self._listen(functools.partial(self._start, False))
             return self.held()
-        with contextlib.closing(self.call), self.waiting():
+        with self, contextlib.closing(self.call), self.waiting():
             await self._await_end()
             return self.outcome()
 
@@ -123,20 +208,23 @@ async def get_or_load(cache: _core.Reader, key: Key, compute: Compute, options: 
     replica = cache._own()
     if replica.is_joining:
         await replica.ajoin((key,))
-    has_erased = False
+    has_erased, pause_max = False, _PAUSE_SECONDS
     while True:
         value = cache._begin_load(key, options, terms.decoder, terms.namespace, terms.reloads)
         if type(value) is _core.Call:
             load = _TaskLoad(replica, value, key, compute, options, terms)
+            load.pause_max = pause_max
             try:
                 value = await load.finish()
             except _core.Abandoned:
                 if load.was_cancelled:  # Another attempt would only repeat that.
                     raise asyncio.CancelledError from None
+                if load.was_taken_back:
+                    pause_max *= 2
                 continue
-        if value is MISSING and has_erased:
+        if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
             value = _terms.unstored(replica, await _result_of(compute), options, terms)
         if value is not MISSING:
             return None if value is NO_ROW else value
         has_erased = True
-        replica.node.erase(key)
+        await _decisions.arun(replica, _decisions.erase(replica, [key]))

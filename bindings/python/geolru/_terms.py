@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import Any, Literal
 
 from . import _borrowing
+from ._codecs import Json, Msgpack, Pickle
 from ._options import NO_OPTIONS, TAGS_MAX, EntryOptions, Key, Loaded, as_bytes, entry_options
 from ._replica import MISSING, Replica
 from ._shelf import ShelfCodec
@@ -17,6 +18,18 @@ Row = tuple[bytes, EntryOptions | None]
 NO_ROW: Any = object()
 """What a loader of the package returns if the source has no value, not even None."""
 
+LOAD_ALONE: Any = object()
+"""The outcome for a caller that has waited for a result which could not be shared."""
+
+UNSHARED = b"\xc1geolru: this result could not be stored"
+"""What the waiting callers get in place of such a result. Msgpack, JSON and pickle cannot decode it."""
+
+_VALUE_BYTES_MAX = 8 << 20
+
+
+class Unstorable(Exception):
+    """The result of a cached function cannot be stored, and its caller gets it as it is."""
+
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Terms:
@@ -27,6 +40,8 @@ class Terms:
     borrows: Callable[[Compute], bool] = _borrowing.borrows_nothing
     needs_thread: bool = False  # The key may depend on the state of the caller's thread.
     reloads: bool = False  # The call loads even if there is a value.
+    # Is told why a result cannot be stored. Without it, such a result fails the call.
+    on_unstorable: Callable[[str], object] | None = None
 
     @property
     def decoder(self) -> Callable[[bytes], Any] | None:
@@ -52,7 +67,8 @@ def encoded(replica: Replica, result: Any, options: EntryOptions | None, terms: 
     """Returns the bytes of a loader's result and the options that it chose, or None if it has no value."""
     value, chosen = bare(result), None
     if isinstance(result, Loaded):
-        chosen = entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error)
+        chosen = entry_options(result.ttl, result.tags, result.refresh_after, result.stale_if_error,
+                               as_of=result.as_of)
     if value is NO_ROW or value is None and not replica.stores_none:
         return None
     empty_ttl = options.empty_ttl if options and options.empty_ttl is not None else replica.empty_ttl
@@ -62,7 +78,23 @@ def encoded(replica: Replica, result: Any, options: EntryOptions | None, terms: 
         # A load without a value cannot choose options, so this None is stored as a value.
         if chosen.ttl is None:
             chosen = chosen._replace(ttl=empty_ttl)
-    return (terms.typed or replica.codec).encode(value), chosen
+    if terms.on_unstorable is None:
+        return (terms.typed or replica.codec).encode(value), chosen
+    try:
+        data = (terms.typed or replica.codec).encode(value)
+    except Exception as error:
+        reason = str(error).removeprefix("geolru: ")
+    else:
+        if len(data) <= _VALUE_BYTES_MAX:
+            return data, chosen
+        reason = f"the result has {len(data)} bytes, and a value has at most {_VALUE_BYTES_MAX}"
+    terms.on_unstorable(f"{reason}. Such results are returned uncached")
+    raise Unstorable
+
+
+def refuses_unshared(replica: Replica) -> bool:
+    """Returns False if a caller on another node could take `UNSHARED` for a value."""
+    return isinstance(replica.codec, (Msgpack, Json, Pickle))
 
 
 def in_namespace(chosen: EntryOptions | None, options: EntryOptions | None, terms: Terms,
@@ -80,6 +112,9 @@ def unstored(replica: Replica, result: Any, options: EntryOptions | None, terms:
     """Returns what a load would have made of a loader's result, for a call that bypasses the cache."""
     if terms.condition and not terms.condition(bare(result)):
         return bare(result)
-    row = encoded(replica, result, options, terms)
+    try:
+        row = encoded(replica, result, options, terms)
+    except Unstorable:
+        return bare(result)
     value = replica.decode(row[0], False, terms.typed) if row else NO_ROW
     return bare(result) if value is MISSING else value

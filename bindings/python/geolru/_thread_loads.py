@@ -42,7 +42,7 @@ class _ThreadLoad(Load):
         if self.hit is not None or self.terms.reloads:
             return False
         running = self.replica.process.loads.get(self.name)
-        if running and running.thread == threading.get_ident():
+        if running and running.thread == threading.get_ident() and running.can_proceed():
             return True
         loop = asyncio._get_running_loop()
         return loop is not None and self.name in _task_loads.awaited.get(loop, ())
@@ -57,10 +57,11 @@ class _ThreadLoad(Load):
     def finish(self) -> Any:
         if self.hit is not None and not self.needs_caller():
             self.has_left = True
-            if self.replica.has_threads:  # Otherwise the refresh is dropped with the call.
-                self.call.listen(self.replica.mailbox, self._refresh)
+            with self:
+                if self.replica.has_threads:  # Otherwise the refresh is dropped with the call.
+                    self.call.listen(self.replica.mailbox, self._refresh)
             return self.held()
-        with contextlib.closing(self.replica.blocking(self.call)) as events, self.waiting():
+        with self, contextlib.closing(self.replica.blocking(self.call)) as events, self.waiting():
             if self._would_block_the_loader():
                 events.close()
                 return _terms.unstored(self.replica, self.compute(), self.options, self.terms)
@@ -96,7 +97,8 @@ def complete(cache: _core.Reader, key: Key, compute: Compute, options: EntryOpti
             except _core.Abandoned:
                 value = begin()
                 continue
-        if value is MISSING and has_erased:  # A program with another codec keeps writing the key.
+        # A second MISSING means that a program with another codec keeps writing the key.
+        if value is _terms.LOAD_ALONE or value is MISSING and has_erased:
             value = _terms.unstored(replica, compute(), options, terms)
         if value is not MISSING:
             return no_row if value is NO_ROW else value

@@ -1,15 +1,22 @@
 """A codec for results of one declared type.
 
-A result is stored as plain values, and only if rebuilding those gives the same result again. Any other result
-does not fit its annotation. It is stored as if there were none, with a mark that stops readers from
-rebuilding it. Stored bytes without the mark that do not fit are left from another program, and are a miss.
+A result is stored in the first form from which it comes back the same: as the codec writes it, as flattened
+plain values, or in an envelope. An envelope names the declared type, and is a miss for readers of any other.
+Named tuples and numbered enums need one, because their plain form has no names. If such a result has a
+dataclass or model, a stamp carries the fingerprint instead. Readers that do not know stamps skip it.
+
+Other types get no stamp. Their plain form is the one of release 0.3, byte for byte, because programs in other
+languages read it and `verify_share` compares it.
 """
+import contextlib
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
+from . import _envelope, _shapes
 from ._codecs import Json, Msgpack
-from ._flatten import flatten, is_same
+from ._envelope import REBUILT, TAGGED
+from ._flatten import Flattener, is_same
 from ._warnings import Once
 
 
@@ -23,24 +30,40 @@ class Typed:
 
     def __init__(self, codec: Msgpack | Json, find_type: Callable[[], Any], warn: Once) -> None:
         self.owner: type | None = None  # The class of a method.
+        # The decorator's warning. With it, a declared result that would come back changed is refused.
+        self.refusals: Once | None = None
         self._codec = codec
         self._find_type = find_type
         self._warn = warn
         self._obstacle = "it has no return annotation; add one, or pass type="
-        self._unmarked: set[type] = set()  # The types of results that did not fit, and could not be marked.
 
     @functools.cached_property
-    def _rebuild(self) -> Callable[[Any], Any] | None:
+    def _kind(self) -> Any:
+        """Is `object` if the annotation does not resolve."""
         try:
             kind = self._find_type()
         except Exception as error:
             self._obstacle = f"its return annotation does not resolve ({error}); correct it, or pass type="
+            return object
+        if kind is not Any:
+            self._obstacle = (f"it cannot be rebuilt as {kind}; check the annotation or type=, or choose a "
+                              "codec")
+        return kind
+
+    @functools.cached_property
+    def _shape(self) -> _shapes.Shape:
+        return _shapes.Shape(self._kind, self.owner)
+
+    @functools.cached_property
+    def _stamp(self) -> bytes:
+        return self._codec.stamp(self._shape.fingerprint)
+
+    @functools.cached_property
+    def _rebuild(self) -> Callable[[Any], Any] | None:
+        if self._kind is Any or self._kind is object:
             return None
-        if kind is Any:
-            return None
-        self._obstacle = f"it cannot be rebuilt as {kind}; check the annotation or type=, or choose a codec"
         try:
-            return _rebuilder(kind, self.owner)
+            return _rebuilder(self._kind, self.owner)
         except ImportError:
             self._obstacle = "rebuilding its type needs the package cattrs; install it"
             return None
@@ -48,64 +71,109 @@ class Typed:
     @property
     def decoder(self) -> Callable[[bytes], Any] | None:
         """Returns None if the cache's own codec decodes the results."""
-        return self.decode if self._rebuild else None
+        return None if self._kind is Any else self.decode
 
     def decode(self, data: bytes, /) -> Any:
-        plain = self._codec.decode(data)
-        if self._rebuild is None or self._codec.is_marked(data):
-            return plain
-        try:
-            return self._rebuild(plain)
-        except Exception:
-            if type(plain) in self._unmarked:
-                return plain
-            raise
+        if self._kind is Any:
+            return self._codec.decode(data)
+        rebuild, shape = self._rebuild, self._shape
+        if data[:1] == _envelope.START:
+            if data[2:_envelope.HEADER_BYTES] != shape.fingerprint or data[1] & REBUILT and not rebuild:
+                raise TypeError("the entry has another type")
+            content = _envelope.opened(data, self._codec.decode)
+            return rebuild(content) if rebuild and data[1] & REBUILT else content
+        if rebuild is None:
+            return self._codec.decode(data)
+        if self._codec.is_marked(data):
+            raise TypeError("the entry did not fit its writer's type, which is unknown")
+        # An enum of integers may have been numbered when the entry was written.
+        checks_stamp = shape.has_named_tuples or shape.has_integer_enums
+        if checks_stamp and self._codec.has_other_stamp(data, self._stamp):
+            raise TypeError("the entry has another type")
+        value = rebuild(self._codec.decode(data))
+        if shape.has_named_tuples and _shapes.has_bare_named_tuple(value):
+            raise TypeError("the entry's named tuples may have other fields")
+        return value
 
-    def _comes_back(self, value: Any, data: bytes) -> bool:
-        try:
-            rebuild = self._rebuild
-            return rebuild is not None and is_same(value, rebuild(self._codec.decode(data)))
-        except Exception:
+    def _flat_form(self, value: Any) -> bytes:
+        is_json = isinstance(self._codec, Json)
+        stamp = self._stamp if self._shape.has_named_tuples or self._shape.has_numbered_enums else b""
+        flattener = Flattener(stamp=None if is_json else stamp.decode())
+        flat = self._codec.encode(flattener.flatten(value))
+        if flattener.needs_envelope or flattener.has_numbered_member and not flattener.has_record:
+            return _envelope.sealed(REBUILT, self._shape.fingerprint, flat)
+        return flat + stamp if is_json and flattener.has_record else flat
+
+    def _has_numbered_member(self, value: Any) -> bool:
+        if not self._shape.has_numbered_enums:
             return False
+        (flattener := Flattener()).flatten(value)
+        return flattener.has_numbered_member
+
+    def _forms(self, value: Any) -> Iterator[bytes]:
+        """Yields the forms that the codec can write, the preferred one first."""
+        encode, fingerprint = self._codec.encode, self._shape.fingerprint
+        native = None
+        with contextlib.suppress(TypeError):
+            native = encode(value)
+        if native is not None:
+            needs_envelope = self._has_numbered_member(value)
+            yield _envelope.sealed(REBUILT, fingerprint, native) if needs_envelope else native
+            yield _envelope.sealed(0, fingerprint, native)
+        elif self._rebuild:
+            with contextlib.suppress(Exception):
+                yield self._flat_form(value)
+        if self._shape.has_named_tuples:
+            with contextlib.suppress(Exception):
+                yield _envelope.sealed(REBUILT, fingerprint, native or encode(Flattener().flatten(value)))
+        with contextlib.suppress(Exception):
+            tagged = encode(Flattener(tags=True).flatten(value))
+            yield _envelope.sealed(TAGGED, fingerprint, tagged)
+            yield _envelope.sealed(TAGGED | REBUILT, fingerprint, tagged)
+
+    def _form(self, value: Any, exactly: bool = True) -> bytes | None:
+        for data in self._forms(value):
+            with contextlib.suppress(Exception):
+                if is_same(value, self.decode(data), exactly):
+                    return data
+        return None
 
     def encode(self, value: Any, /) -> bytes:
-        try:
-            data = self._codec.encode(value)  # These are the bytes that release 0.2 writes and reads.
-        except TypeError as refusal:
-            return self._encode_refused(value, refusal)
-        if self._comes_back(value, data):
-            return data
-        if not self._warn.is_done and not is_same(value, plain := self._codec.decode(data)):
-            self._note_change(value, plain)
-        if self._rebuild is None:
-            return data
-        marked = self._codec.marked(data)
-        if not self._codec.is_marked(marked):
-            self._unmarked.add(type(self._codec.decode(data)))
-        return marked
-
-    def _encode_refused(self, value: Any, refusal: TypeError) -> bytes:
-        if self._rebuild is None:
-            raise TypeError(f"{refusal}. Its type is not used, because {self._obstacle}") from refusal
-        try:
-            data = self._codec.encode(flatten(value))
-            back = self._rebuild(self._codec.decode(data))
-            if is_same(value, back):
+        if self._kind is not Any:
+            if data := self._form(value):
                 return data
-            is_similar = is_same(value, back, exactly=False)
-        except Exception as error:
-            cause = error.__cause__ or error
-            raise self._misfit(value, f"{type(cause).__name__}: {cause}") from error
-        if not is_similar:
-            raise self._misfit(value, f"it would come back as a {type(back).__name__} that differs from it. "
-                               "Causes include a subclass, classes of a union with the same fields, a "
-                               "changed private attribute, and a __post_init__ that changes a field")
-        self._note_change(value, back)
+            if self.refusals:
+                raise self._refusal(value)
+        data = None if self._kind is Any else self._form(value, exactly=False)
+        if data is None:
+            try:
+                data = self._codec.encode(value)
+            except TypeError as error:
+                raise self._refusal(value) from error
+            if self._kind is not Any:
+                data = _envelope.sealed(0, self._shape.fingerprint, data)
+        if not self._warn.is_done and not is_same(value, back := self.decode(data)):
+            self._note_change(value, back)
         return data
 
-    def _misfit(self, value: Any, cause: str) -> TypeError:
+    def _refusal(self, value: Any) -> TypeError:
+        checks: dict[int, tuple[Any, Callable[[Any], Any]]] = {}
+
+        def fits(part: Any, kind: Any) -> bool:
+            try:
+                if self._kind is Any:
+                    return bool(self._codec.encode(part))
+                if id(kind) not in checks:
+                    checks[id(kind)] = kind, _rebuilder(kind, self.owner)
+                plain = self._codec.decode(self._codec.encode(Flattener(tags=True).flatten(part)))
+                return is_same(part, checks[id(kind)][1](_envelope.untagged(plain)))
+            except Exception:
+                return False
+
+        # The search costs more than the check, and a decorated function reports only its first refusal.
+        where = "it" if self.refusals and self.refusals.is_done else _shapes.misfit(value, self._kind, fits)
         return TypeError(f"geolru: this {type(value).__name__} is not cached, because {self._obstacle}. The "
-                         f"check of the result found: {cause}")
+                         f"check found that {where} would not come back as it is")
 
     def _note_change(self, value: Any, back: Any) -> None:
         name = type(value).__name__

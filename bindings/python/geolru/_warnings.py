@@ -9,7 +9,7 @@ class AmbiguousKeyWarning(UserWarning):
 
 
 class ResultTypeWarning(UserWarning):
-    """The callers of a cached function get another type than the function returned."""
+    """A result of a cached function is not cached, or its callers get another type than it returned."""
 
 
 class Once:

@@ -9,6 +9,8 @@ OPTIONS are the arguments of geolru.Cache.from_env, in either case. With `"from_
 variables are ignored. LOCATION is a name and no address. It tells apart caches that have the same
 options, as for LocMemCache, also within one cluster.
 """
+import asyncio
+import copy
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -21,12 +23,30 @@ from django.utils.module_loading import import_string  # type: ignore
 
 from . import _backend, _namespaces
 from ._cache import Cache
+from ._decisions import Steps
+from ._options import Reach
 from ._process import logger
 from ._replica import MISSING
+from ._terms import bare
 
 _ADDRESS = re.compile(r"://|^unix:|\.sock$|^localhost$|^\d+(\.\d+){3}$|^(\[.*\]|[\w.-]*):\d{2,5}(/\d+)?$")
 
 _caches: dict[str, Cache] = {}
+
+session_prefixes = {"django.contrib.sessions.cache"}
+"""The keys of sessions that are stored only in the cache begin with one of these."""
+
+
+def _is_session(key: Any) -> bool:
+    """The engine `cached_db` has a longer prefix, and must miss in order to read its database."""
+    return (isinstance(key, str) and key.startswith(tuple(session_prefixes))
+            and not key.startswith("django.contrib.sessions.cached_db"))
+
+
+def _counted(key: Any, result: Any) -> Any:
+    if result is MISSING:
+        raise ValueError(f"Key '{key}' not found")
+    return result
 
 
 def _names_in(location: Any) -> list[str]:
@@ -93,6 +113,16 @@ class GeolruCache(BaseCache):  # type: ignore
             for other in _configured().values())
         self._entries = _backend.Backend(self.cache, _namespaces.tag_of("django", self._location), has_rivals)
 
+    def _with_reach(self, reach: Reach) -> "GeolruCache":
+        """Returns a back end for the same entries, whose fetches have this reach instead of the cache's."""
+        twin = copy.copy(self)
+        twin._entries = self._entries.with_reach(reach)
+        for name in vars(self):
+            # Tracing tools replace an instance's methods with wrappers, which would call the original.
+            if callable(getattr(type(self), name, None)):
+                delattr(twin, name)
+        return twin
+
     def _key(self, key: Any, version: int | None) -> str:
         made: str = self.make_key(key, version=version)
         self.validate_key(made)
@@ -114,48 +144,102 @@ class GeolruCache(BaseCache):  # type: ignore
         given = {self._key(key, version): key for key in keys}
         return {given[made]: value for made, value in self._entries.get_many(list(given)).items()}
 
+    async def aget_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
+        given = {self._key(key, version): key for key in keys}
+        return {given[made]: value for made, value in (await self._entries.aget_many(list(given))).items()}
+
     def get_or_set(self, key: Any, default: Any, timeout: Any = DEFAULT_TIMEOUT,
                    version: int | None = None) -> Any:
-        """One caller of the region evaluates `default`, and the others wait for its value."""
+        """One caller of the region evaluates `default`, and the others wait for its value.
+
+        A function may return a `geolru.Loaded`, to say how far its source lags.
+        """
         ttl = self._ttl(timeout)
         if ttl <= 0:
-            return super().get_or_set(key, default, timeout, version)
+            load = (lambda: bare(default())) if callable(default) else default
+            return super().get_or_set(key, load, timeout, version)
         return self._entries.get_or_set(self._key(key, version), default, ttl)
+
+    async def aget_or_set(self, key: Any, default: Any, timeout: Any = DEFAULT_TIMEOUT,
+                          version: int | None = None) -> Any:
+        return await self._entries.aget_or_set(self._key(key, version), default, self._ttl(timeout))
 
     def has_key(self, key: Any, version: int | None = None) -> bool:
         return self.get(key, MISSING, version) is not MISSING
 
+    async def ahas_key(self, key: Any, version: int | None = None) -> bool:
+        return await self.aget(key, MISSING, version) is not MISSING
+
     def set(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> None:
         self.set_many({key: value}, timeout, version)
 
-    def set_many(self, data: Mapping[Any, Any], timeout: Any = DEFAULT_TIMEOUT,
-                 version: int | None = None) -> list[Any]:
+    async def aset(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
+                   version: int | None = None) -> None:
+        await self.aset_many({key: value}, timeout, version)
+
+    def _set_many(self, data: Mapping[Any, Any], timeout: Any, version: int | None) -> Steps[list[Any]]:
         entries = {self._key(key, version): value for key, value in data.items()}
-        refused = self._entries.store(entries, self._ttl(timeout))
+        refused = yield from self._entries.store(entries, self._ttl(timeout), all(map(_is_session, data)))
         return [key for key in data if refused and self._key(key, version) in refused]
 
+    def set_many(self, data: Mapping[Any, Any], timeout: Any = DEFAULT_TIMEOUT,
+                 version: int | None = None) -> list[Any]:
+        return self._entries.run(self._set_many(data, timeout, version))
+
+    async def aset_many(self, data: Mapping[Any, Any], timeout: Any = DEFAULT_TIMEOUT,
+                        version: int | None = None) -> list[Any]:
+        return await self._entries.arun(self._set_many(data, timeout, version))
+
+    def _add(self, key: Any, value: Any, timeout: Any, version: int | None) -> Steps[bool]:
+        return self._entries.add(self._key(key, version), value, self._ttl(timeout), _is_session(key))
+
     def add(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
-        return self._entries.add(self._key(key, version), value, self._ttl(timeout))
+        return self._entries.run(self._add(key, value, timeout, version))
+
+    async def aadd(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
+                   version: int | None = None) -> bool:
+        return await self._entries.arun(self._add(key, value, timeout, version))
+
+    def _replace(self, key: Any, value: Any, timeout: Any, version: int | None) -> Steps[bool]:
+        return self._entries.replace(self._key(key, version), value, self._ttl(timeout), _is_session(key))
 
     def replace(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
                 version: int | None = None) -> bool:
         """Like `set`, but only if the key has a value. Never undoes a concurrent `delete`."""
-        return self._entries.replace(self._key(key, version), value, self._ttl(timeout))
+        return self._entries.run(self._replace(key, value, timeout, version))
+
+    async def areplace(self, key: Any, value: Any, timeout: Any = DEFAULT_TIMEOUT,
+                       version: int | None = None) -> bool:
+        return await self._entries.arun(self._replace(key, value, timeout, version))
 
     def touch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
-        return self._entries.touch(self._key(key, version), self._ttl(timeout))
+        return self._entries.run(self._entries.touch(self._key(key, version), self._ttl(timeout)))
+
+    async def atouch(self, key: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> bool:
+        return await self._entries.arun(self._entries.touch(self._key(key, version), self._ttl(timeout)))
 
     def incr(self, key: Any, delta: int = 1, version: int | None = None) -> Any:
-        result = self._entries.increment(self._key(key, version), delta)
-        if result is MISSING:
-            raise ValueError(f"Key '{key}' not found")
-        return result
+        return _counted(key, self._entries.run(self._entries.increment(self._key(key, version), delta)))
+
+    async def aincr(self, key: Any, delta: int = 1, version: int | None = None) -> Any:
+        steps = self._entries.increment(self._key(key, version), delta)
+        return _counted(key, await self._entries.arun(steps))
 
     def delete(self, key: Any, version: int | None = None) -> bool:
-        return self._entries.delete_many([self._key(key, version)])
+        return self._entries.run(self._entries.delete_many([self._key(key, version)]))
+
+    async def adelete(self, key: Any, version: int | None = None) -> bool:
+        return await self._entries.arun(self._entries.delete_many([self._key(key, version)]))
 
     def delete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
-        self._entries.delete_many([self._key(key, version) for key in keys])
+        self._entries.run(self._entries.delete_many([self._key(key, version) for key in keys]))
+
+    async def adelete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
+        await self._entries.arun(self._entries.delete_many([self._key(key, version) for key in keys]))
+
+    async def aclear(self) -> None:
+        """Runs on a thread, because `clear` scans this node's entries."""
+        await asyncio.to_thread(self.clear)
 
     def clear(self) -> None:
         """Removes the entries of this LOCATION, whatever their prefix and version."""

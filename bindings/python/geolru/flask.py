@@ -71,24 +71,24 @@ class GeolruCache(BaseCache):  # type: ignore
 
     def set_many(self, mapping: Mapping[str, Any], timeout: Timeout = None) -> list[str]:
         entries = {self._key(key): value for key, value in mapping.items()}
-        refused = self._entries.store(entries, self._ttl(timeout))
+        refused = self._entries.run(self._entries.store(entries, self._ttl(timeout)))
         return [key for key in mapping if self._key(key) not in refused]
 
     def add(self, key: str, value: Any, timeout: Timeout = None) -> bool:
-        return self._entries.add(self._key(key), value, self._ttl(timeout))
+        return self._entries.run(self._entries.add(self._key(key), value, self._ttl(timeout)))
 
     def inc(self, key: str, delta: int = 1) -> Any:
-        return self._entries.increment(self._key(key), delta, 0, self._ttl(None))
+        return self._entries.run(self._entries.increment(self._key(key), delta, 0, self._ttl(None)))
 
     def dec(self, key: str, delta: int = 1) -> Any:
         return self.inc(key, -delta)
 
     def delete(self, key: str) -> bool:
-        return self._entries.delete_many([self._key(key)])
+        return self._entries.run(self._entries.delete_many([self._key(key)]))
 
     def delete_many(self, *keys: str) -> list[str]:
         """Erases all keys. The inherited method would stop at the first one that this node lacks."""
-        self._entries.delete_many([self._key(key) for key in keys])
+        self._entries.run(self._entries.delete_many([self._key(key) for key in keys]))
         return list(keys)
 
     def clear(self) -> bool:

@@ -30,6 +30,21 @@ def _manage_workers(server: Any, manage: Callable[[], object]) -> None:
     workers = sorted(server.WORKERS.values(), key=lambda worker: int(worker.age), reverse=True)
     if len(workers) <= server.num_workers or not any(map(_is_booting, workers[:server.num_workers])):
         manage()
+    elif vars(server).pop("geolru_is_reloading", False):
+        # gunicorn 25 ends a reload by waiting this long for the old workers, which nobody has told to stop.
+        server.geolru_graceful_timeout = server.cfg.graceful_timeout
+        server.cfg.set("graceful_timeout", 0)
+
+
+def _reload(server: Any, reload: Callable[[], object]) -> None:
+    """Runs in place of the master's method, and returns to the main loop while the new workers warm up."""
+    server.geolru_is_reloading = True
+    try:
+        reload()
+    finally:
+        server.geolru_is_reloading = False
+        if "geolru_graceful_timeout" in vars(server):
+            server.cfg.set("graceful_timeout", vars(server).pop("geolru_graceful_timeout"))
 
 
 def pre_fork(server: Any, worker: Any) -> None:
@@ -38,6 +53,7 @@ def pre_fork(server: Any, worker: Any) -> None:
     worker.geolru_forked_at = time.monotonic()
     if "manage_workers" not in vars(server):
         server.manage_workers = functools.partial(_manage_workers, server, server.manage_workers)
+        server.reload = functools.partial(_reload, server, server.reload)
 
 
 def post_worker_init(worker: Any) -> None:
