@@ -1,6 +1,7 @@
 """The command lines and commands of the releases still work, and their JSON still has every key and type.
 
 Each line of the text files here runs with both versions. Today's answer may have more keys, but not fewer.
+The case of a release also runs the lines of all earlier releases, so these need no build of their own.
 """
 import functools
 import json
@@ -10,20 +11,15 @@ import subprocess
 from certificates import Authority
 from harness import case, eventually, expect, joined
 from processes import Node
-from release import RELEASES, TOP, V0_1, V0_2
+from release import RELEASES, TOP, V0_1, built, lines_up_to
 
 
-def for_each_release(claim):
-    """Registers a function of the world and a release as one case for each release."""
+def for_each_release(claim, releases=built):
+    """Registers a function of the world and a release as one case for each release, by default if built."""
     def register(function):
-        for release in RELEASES:
+        for release in releases:
             case(claim.format(release.version))(functools.partial(function, release=release))
     return register
-
-
-def lines_up_to(release, name):
-    """Returns the kept lines of a release, followed by those of the earlier releases."""
-    return [line for each in RELEASES[RELEASES.index(release)::-1] for line in each.lines_of(name)]
 
 
 def places_for(world):
@@ -135,23 +131,37 @@ def _(world, release):
     expect(released == today, f"once:\n{released}\nnow:\n{today}")
 
 
-@case("command lines: geolru-sim takes the releases' flags, and reports the same keys")
-def _(world):
+def write_trace(world):
     requests = (f"key{i % 7} 100 60 {i * 100}\n" for i in range(41))
     (world.log_dir / "trace.txt").write_text("".join(requests), "utf-8")
+
+
+@case("command lines: geolru-sim takes the releases' flags, and reports their kept keys and regions")
+def _(world):
+    write_trace(world)
     keys = set()
-    for line in V0_1.lines_of("sim_flags.txt"):
-        released, today = run_both(world, V0_1, "geolru-sim", words_of(line, world))
+    for line in lines_up_to(RELEASES[-1], "sim_flags.txt"):
+        today = run(world.build, "geolru-sim", words_of(line, world))
+        status = 2 if "--shrink" in line else 0  # The seed of that line has no failure to shrink.
+        expect(today.stdout and today.returncode == status, f"{line}: {today.stdout}{today.stderr}")
+        if "--json" in line:
+            keys |= shape(json.loads(today.stdout))
+        elif line == "--list-regions":
+            lost = set(lines_up_to(RELEASES[-1], "sim_regions.txt")) - set(today.stdout.split())
+            expect(not lost, f"it no longer lists {sorted(lost)}")
+    lost = set(lines_up_to(RELEASES[-1], "sim_keys.txt")) - keys
+    expect(not lost, f"the JSON no longer has {sorted(lost)}")
+
+
+@for_each_release("command lines: geolru-sim reports the keys and regions of {}", set(built) & {V0_1})
+def _(world, release):
+    write_trace(world)
+    for line in release.lines_of("sim_flags.txt"):
+        released, today = run_both(world, release, "geolru-sim", words_of(line, world))
         if "--json" in line:
             expect_shape(line, json.loads(released), json.loads(today))
-            keys |= shape(json.loads(today))
         elif line == "--list-regions":
             expect(set(released.split()) <= set(today.split()), f"regions are missing in: {today}")
-    lost = set(V0_2.lines_of("sim_keys.txt")) - keys
-    expect(not lost, f"the JSON no longer has {sorted(lost)}")
-    for line in V0_2.lines_of("sim_flags.txt"):
-        today = run(world.build, "geolru-sim", words_of(line, world))
-        expect(today.returncode == 0, f"{line}: {today.stdout}{today.stderr}")
 
 
 @case("command lines: geolru-sim --with knows the releases' names")
@@ -160,15 +170,17 @@ def _(world):
         """A value that is no number ends the run at once, with another message than an unknown name."""
         return run(build, "geolru-sim", ["--seed", "3", "--with", f"{name}=x"]).stderr
 
-    names = refusal(V0_1.build, "unknown").partition("there are ")[2].split()
-    expect(names, "the release lists no names")
-    names += V0_2.lines_of("sim_names.txt")
+    names = lines_up_to(RELEASES[-1], "sim_names.txt")
+    if V0_1.is_built:
+        listed = refusal(V0_1.build, "unknown").partition("there are ")[2].split()
+        expect(listed, "the release lists no names")
+        names += listed
     unknown = refusal(world.build, "unknown")
     lost = [name for name in names if refusal(world.build, name) == unknown.replace("unknown", name)]
     expect(not lost, f"it no longer knows {lost}")
 
 
-@for_each_release("command lines: demo/run has the flags of {}")
+@for_each_release("command lines: demo/run has the flags of {}", RELEASES)
 def _(world, release):
     released, today = (flags_in(run(top, "run", ["--help"]).stdout) for top in (release.source, TOP))
     expect(released and released <= today, f"it lacks {released - today}")

@@ -5,7 +5,7 @@ from certificates import Authority
 from command_lines import for_each_release
 from harness import case, eventually, expect, holds, joined, lacks, let_clocks_pass
 from processes import Node, ask_each
-from release import RELEASES, V0_1, V0_2
+from release import V0_1, built
 
 PATIENCE = 30
 NEW = None  # Stands for today's build where a release is expected.
@@ -123,16 +123,16 @@ def add_upgrade(before, after):
         expect_no_rejections(nodes)
 
 
-for first, second in (pair for each in RELEASES for pair in ((each, NEW), (NEW, each))):
+for first, second in (pair for each in built for pair in ((each, NEW), (NEW, each))):
     add_upgrade(first, second)
     for way, place in itertools.product(SECURITY, ("one region", "another region")):
         add_pair(first, second, way, place)
 
 
-@case("cluster: two regions with nodes of all versions relay each other's writes")
+@case("cluster: two regions with nodes of all built versions relay each other's writes")
 def _(world):
     nodes = []
-    for region, version in itertools.product(("eu", "us"), (V0_1, NEW, V0_2)):
+    for region, version in itertools.product(("eu", "us"), (built[0], NEW, *built[1:])):
         nodes.append(start(world, version, region, seeds=nodes))
     replicate_both_ways(nodes)
 
@@ -171,11 +171,12 @@ def _(world, release):
     expect_no_rejections(nodes)
 
 
-@case("cluster: 0.1 gets only the stubs of tagged values, by streams, catch-ups, fetches and loads")
-def _(world):
+@for_each_release("cluster: {} gets only stubs of tagged values, by streams, catch-ups, fetches and loads",
+                  set(built) & {V0_1})
+def _(world, release):
     new = start(world, NEW, "eu")
     new.ask("set-tagged caught-up tagged group")
-    old = start(world, V0_1, "eu", seeds=[new])
+    old = start(world, release, "eu", seeds=[new])
     eventually(lambda: joined([new, old]), "the nodes find each other", PATIENCE)
     old.ask("set streamed plain")
     everywhere([new], lambda node: holds(node, "streamed", "plain"), "the value to overwrite")
@@ -223,5 +224,7 @@ def add_hand_over(drains, takes):
         expect_no_rejections([leaving, staying])
 
 
-add_hand_over(V0_2, NEW)
-add_hand_over(NEW, V0_2)
+for each in built:
+    if each is not V0_1:
+        add_hand_over(each, NEW)
+        add_hand_over(NEW, each)

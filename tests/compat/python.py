@@ -1,21 +1,27 @@
-"""Programs for the Python package of version 0.2 still run, make the same keys, and find their values."""
+"""Programs for the Python package of a release still run, make the same keys, and find their values."""
 import inspect
 import json
 import os
-import shutil
+import pathlib
 import subprocess
 
-from harness import case, expect
-from release import V0_2
+from command_lines import for_each_release
+from harness import expect
+from release import PYTHON, RELEASES
 
-# Debian's packages belong to Debian's Python, which need not be the first on the PATH.
-PYTHON = os.environ.get("PYTHON") or shutil.which("python3", path=f"/usr/bin:{os.environ['PATH']}")
+WITH_PYTHON = RELEASES[1:]
+# The public names of each module. None stands for its `__all__`.
+MODULES = {"0.2": {"geolru": None, "geolru.django": ["GeolruCache"], "geolru.flask": ["GeolruCache"],
+                   "lru_cache.lru_cache": ["LRUCache"],
+                   "lru_cache.lru_cache_distributed": ["LRUCacheDistributed"]}}
+MODULES["0.3"] = MODULES["0.2"] | {"geolru.asgi": ["lifespan"], "geolru.django_sessions": ["SessionStore"],
+                                   "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"]}
 
 
-def run_python(build, code, *arguments):
-    """Runs `code` with the package of a build, and returns its output."""
+def run_python(release, build, code, *arguments):
+    """Runs `code` with the package of a build and the kept modules of a release, and returns its output."""
     variables = {name: value for name, value in os.environ.items() if not name.startswith("GEOLRU_")}
-    variables |= {"PYTHONPATH": f"{build.resolve()}/bindings/python:{V0_2.kept}",
+    variables |= {"PYTHONPATH": f"{build.resolve()}/bindings/python:{release.kept}",
                   "PYTHONDONTWRITEBYTECODE": "1"}
     done = subprocess.run([PYTHON, "-P", "-c", code, *arguments], env=variables, capture_output=True,
                           text=True, timeout=300, check=False)
@@ -23,24 +29,47 @@ def run_python(build, code, *arguments):
     return done.stdout
 
 
-@case("python: 0.2/calls.py runs with today's package, and `cached` makes the same keys")
-def _(world):
-    released, today = (json.loads(run_python(build, "import calls; calls.main()"))
-                       for build in (V0_2.build, world.build))
+@for_each_release("python: {}/calls.py runs with today's package, and `cached` makes the same keys",
+                  WITH_PYTHON)
+def _(world, release):
+    released, today = (json.loads(run_python(release, build, "import calls; calls.main()"))
+                       for build in (release.reference, world.build))
     changed = [f"{old} is now {new}" for old, new in zip(released, today, strict=True) if old != new]
     expect(released and not changed, "; ".join(changed))
 
 
-@case("python: today's package reads the values that 0.2 stored, with each codec and through Django")
-def _(world):
-    run_python(V0_2.build, "import stored; stored.main()", world.log_dir, "write")
-    run_python(world.build, "import stored; stored.main()", world.log_dir, "read")
+def pass_values(world, release, writer, reader):
+    run_python(release, writer, "import stored; stored.main()", world.log_dir, "write")
+    run_python(release, reader, "import stored; stored.main()", world.log_dir, "read")
 
 
-def print_interface():
+@for_each_release("python: today's package reads the values that {}/stored.py has stored", WITH_PYTHON)
+def _(world, release):
+    pass_values(world, release, release.reference, world.build)
+
+
+@for_each_release("python: the package of {} reads the values that today's has stored",
+                  [each for each in RELEASES[2:] if each.is_built])
+def _(world, release):
+    pass_values(world, release, world.build, release.build)
+
+
+@for_each_release("python: a result whose stored form differs from that of {} is a miss in both directions",
+                  [each for each in RELEASES[2:] if each.is_built])
+def _(world, release):
+    code = pathlib.Path(__file__).with_name("changed_forms.py").read_text()
+    for name, builds in (("up", (release.build, world.build)), ("down", (world.build, release.build))):
+        for build, action in zip(builds, ("write", "read")):
+            run_python(release, build, code, f"{world.log_dir}/{name}", action, name)
+
+
+def print_interface(modules):
     """Prints each public name, with each way to pass its parameters. It runs in another interpreter."""
     import importlib
     import inspect
+
+    import django.conf
+    django.conf.settings.configure()
 
     def describe(name, thing):
         print(name)
@@ -54,9 +83,7 @@ def print_interface():
                 print(f"{name}({each.name}={'' if each.default is each.empty else '...'})")
                 print(f"{name}({each.name}=)")
 
-    for module, names in (("geolru", None), ("geolru.django", ["GeolruCache"]),
-                          ("geolru.flask", ["GeolruCache"]), ("lru_cache.lru_cache", ["LRUCache"]),
-                          ("lru_cache.lru_cache_distributed", ["LRUCacheDistributed"])):
+    for module, names in modules.items():
         imported = importlib.import_module(module)
         for name in names or imported.__all__:
             thing = getattr(imported, name)
@@ -66,9 +93,11 @@ def print_interface():
                     describe(f"{module}.{name}.{member}", getattr(thing, member, None))
 
 
-@case("python: every public name and parameter of 0.2 is still there")
-def _(world):
-    code = f"{inspect.getsource(print_interface)}\nprint_interface()"
-    released, today = (set(run_python(build, code).splitlines()) for build in (V0_2.build, world.build))
+@for_each_release("python: every public name and parameter of {} is still there",
+                  [each for each in WITH_PYTHON if each.is_built])
+def _(world, release):
+    code = f"{inspect.getsource(print_interface)}\nprint_interface({MODULES[release.version]})"
+    released, today = (set(run_python(release, build, code).splitlines())
+                       for build in (release.build, world.build))
     expect("geolru.Cache.set(ttl=...)" in released, "the release's parameters were not found")
     expect(released <= today, f"it lacks {sorted(released - today)}")

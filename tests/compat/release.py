@@ -1,13 +1,28 @@
-"""Builds the releases that today's code must stay compatible with, from the history of the repository."""
+"""Checks out and builds the releases that today's code must stay compatible with, from the git history."""
+import contextlib
 import dataclasses
 import fcntl
+import functools
+import hashlib
+import os
 import pathlib
+import shutil
 import subprocess
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 TOP = HERE.parents[1]
 GIT = ["git", "-C", TOP, "-c", "safe.directory=*"]
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "geolru/releases"
+CXX, CC = os.environ.get("CXX", "c++").split(), os.environ.get("CC", "cc").split()
+# Debian's packages belong to Debian's Python, which need not be the first on the PATH.
+PYTHON = os.environ.get("PYTHON") or shutil.which("python3", path=f"/usr/bin:{os.environ['PATH']}")
+
+
+@functools.cache
+def tool_versions():
+    return [subprocess.check_output([*tool, "--version"], text=True).splitlines()[0]
+            for tool in (CXX, [PYTHON])]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -18,8 +33,15 @@ class Release:
     targets: tuple[str, ...]
 
     @property
+    def options(self):
+        return ["-Doptimization=0", "-Ddebug=false", "-Dunity=on", "-Dunity_size=100",
+                "-Ddefault_library=shared", *(f"-D{feature}=enabled" for feature in self.features)]
+
+    @property
     def folder(self):
-        return TOP / "build-compat" / self.commit[:7]
+        """The name covers the inputs of the build, so all clones of one user can share the folder."""
+        digest = hashlib.sha256("\n".join([*self.options, *tool_versions()]).encode()).hexdigest()
+        return CACHE / f"{self.commit[:12]}-{digest[:12]}"
 
     @property
     def source(self):
@@ -30,6 +52,19 @@ class Release:
         return self.folder / "build"
 
     @property
+    def is_built(self):
+        """Whether this run builds the release. The source of every release is always there."""
+        return self in built
+
+    @property
+    def reference(self):
+        """The build that shows how the release behaves: its own, or else that of the latest release.
+
+        The latest release can stand in because it has passed these checks against all earlier releases.
+        """
+        return self.build if self.is_built else RELEASES[-1].build
+
+    @property
     def kept(self):
         return HERE / self.version
 
@@ -38,42 +73,79 @@ class Release:
         lines = (self.kept / name).read_text("utf-8").splitlines()
         return [line for line in lines if not line.startswith("#")]
 
+    def examples(self):
+        """Returns the file name and git's hash of each example in C++ and C. It needs no checkout."""
+        listing = self._git("ls-tree", f"{self.commit}:demo/examples").decode()
+        files = [line.split()[2:] for line in listing.splitlines()]
+        return [(name, digest) for digest, name in files if name.endswith((".cpp", ".c"))]
+
     def prepare(self):
-        """Builds the targets, unoptimized. Does nothing the second time."""
+        """Checks the source out, and builds the targets if this run needs them. Resumes interrupted work."""
+        with self._locked():
+            if not self.source.exists():
+                self._check_out()
+            if self.is_built:
+                self._build()
+
+    @contextlib.contextmanager
+    def _locked(self):
         self.folder.mkdir(parents=True, exist_ok=True)
         with open(self.folder / "lock", "w", encoding="utf-8") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            if not (self.build / "build.ninja").exists():
-                self._check_out()
-                print(f"Building version {self.version} in {self.folder.relative_to(TOP)}/", flush=True)
-                self._quietly("meson", "setup", self.build, self.source, "-Doptimization=0", "-Ddebug=false",
-                              "-Dunity=on", "-Dunity_size=100", "-Ddefault_library=shared",
-                              *(f"-D{feature}=enabled" for feature in self.features))
-            self._quietly("ninja", "-C", self.build, *self.targets)
+            yield
+
+    def _build(self):
+        if not (self.build / "build.ninja").exists():
+            print(f"Building version {self.version} in {self.folder}/", flush=True)
+            shutil.rmtree(self.build, ignore_errors=True)
+            self._quietly("meson", "setup", self.build, self.source, *self.options)
+        jobs = os.environ.get("GEOLRU_TEST_JOBS") or str(len(os.sched_getaffinity(0)))
+        self._quietly("ninja", "-C", self.build, "-j", jobs, *self.targets)
 
     def _quietly(self, *command, **how):
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False, **how)
         if done.returncode != 0:
             sys.exit(f"{done.stdout.decode()}\nVersion {self.version} does not build: {command[0]} failed.")
 
-    def _check_out(self):
-        archive = subprocess.run([*GIT, "archive", self.commit], capture_output=True, check=False)
-        if archive.returncode != 0:
-            sys.exit(f"{archive.stderr.decode()}The compatibility tests build commit {self.commit[:7]}, "
+    def _git(self, *words):
+        done = subprocess.run([*GIT, *words], capture_output=True, check=False)
+        if done.returncode != 0:
+            sys.exit(f"{done.stderr.decode()}The compatibility tests need commit {self.commit[:7]}, "
                      "which is not in this repository's history. In a shallow clone, run: "
                      "git fetch --unshallow")
-        self.source.mkdir(exist_ok=True)
-        self._quietly("tar", "-x", "-C", self.source, input=archive.stdout)
+        return done.stdout
+
+    def _check_out(self):
+        unfinished = self.folder / "source.part"
+        unfinished.mkdir(exist_ok=True)
+        self._quietly("tar", "-x", "-C", unfinished, input=self._git("archive", self.commit))
+        unfinished.rename(self.source)
 
 
 # Protocols 4 and 5.
 V0_1 = Release("0.1", "6bf7eaae8bcd3e9291089fae5f4ce98baa74c595", ("demo",),
                ("demo/geolru-node", "demo/geolru-sim", "lib/libgeolru.so.0.1.0"))
-# Protocols 4 to 6, and snapshot format 1. To save build time its geolru-sim is left out, and
-# the flags, keys and names that it added are kept in text files instead.
+# Protocols 4 to 6, and snapshot format 1. To save build time geolru-sim is left out from this release on, and
+# the flags, keys and names that a release added to it are kept in text files instead.
 V0_2 = Release("0.2", "7f54f448284a512debbdd499b4d6238d967dd609", ("demo", "server", "python"),
                ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.2.0"))
-RELEASES = (V0_1, V0_2)
+# Protocols 5 to 7, and snapshot format 2.
+V0_3 = Release("0.3", "bae661da3da441d09f0469e9a323b796b4bd5957", ("demo", "server", "python"),
+               ("demo/geolru-node", "server/geolru-server", "python", "lib/libgeolru.so.0.3.0"))
+RELEASES = (V0_1, V0_2, V0_3)
+
+# The releases that this run builds. `run` chooses them before it imports the cases.
+built = [RELEASES[-1]]
+
+
+def builds_all():
+    return len(built) == len(RELEASES)
+
+
+def lines_up_to(release, name):
+    """Returns the kept lines of a release, followed by those of the earlier releases that have the file."""
+    releases = RELEASES[RELEASES.index(release)::-1]
+    return [line for each in releases if (each.kept / name).exists() for line in each.lines_of(name)]
 
 
 def prepare_all():

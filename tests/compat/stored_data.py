@@ -1,11 +1,13 @@
-"""Today's nodes open the snapshots that nodes of version 0.2 wrote, and find every entry in them."""
+"""Today's nodes open the snapshots that nodes of the releases wrote, and find every entry in them."""
 import time
 
-from harness import case, eventually, expect, holds, joined, lacks
+from command_lines import for_each_release
+from harness import eventually, expect, holds, joined, lacks
 from mixed_clusters import NEW, PATIENCE, count, everywhere, expect_no_rejections, start
-from release import V0_2
+from release import V0_1, V0_3, built
 
 ENTRIES = 306  # The values that `write_every_kind` leaves.
+WITH_SNAPSHOTS = [each for each in built if each is not V0_1]
 
 
 def write_every_kind(node):
@@ -38,23 +40,28 @@ def saving(world, name):
     return ["--snapshot-dir", world.log_dir / f"snapshot-{name}"]
 
 
+def expect_format(folder, version):
+    found = int.from_bytes((folder / "snapshot").read_bytes()[8:12], "little")
+    expect(found == version, f"the snapshot has format {found}, so the case does not test format {version}")
+
+
 def leave(node):
     expect(node.leave(PATIENCE) == 0, f"{node.name} did not end well")
 
 
-def start_old_cluster(world, regions):
+def start_old_cluster(world, release, regions):
     nodes = []
     for number, region in enumerate(regions):
-        nodes.append(start(world, V0_2, region, saving(world, number), nodes))
+        nodes.append(start(world, release, region, saving(world, number), nodes))
     eventually(lambda: joined(nodes), "the nodes find each other", PATIENCE)
     write_every_kind(nodes[0])
     everywhere(nodes, lambda node: holds(node, "last", "value") and count(node, 1, "large-"), "the entries")
     return nodes
 
 
-@case("snapshot: a local cache opens the snapshot of 0.2")
-def _(world):
-    old = start(world, V0_2, "eu", saving(world, "local"), listen="")
+@for_each_release("snapshot: a local cache opens the snapshot of {}", WITH_SNAPSHOTS)
+def _(world, release):
+    old = start(world, release, "eu", saving(world, "local"), listen="")
     write_every_kind(old)
     leave(old)
     new = start(world, NEW, "eu", saving(world, "local"), listen="")
@@ -62,10 +69,10 @@ def _(world):
     expect_tags(new)
 
 
-@case("snapshot: a cluster of 0.2 stops, and returns whole as a cluster of today's nodes")
-def _(world):
+@for_each_release("snapshot: a cluster of {} stops, and returns whole with today's nodes", WITH_SNAPSHOTS)
+def _(world, release):
     regions = ("eu", "eu", "us")
-    for node in start_old_cluster(world, regions):
+    for node in start_old_cluster(world, release, regions):
         leave(node)
     nodes = []
     for number, region in enumerate(regions):
@@ -76,9 +83,10 @@ def _(world):
     expect_no_rejections(nodes)
 
 
-@case("snapshot: a node of 0.2 confirms the snapshot of an upgraded node, without a key erased meanwhile")
-def _(world):
-    stays, upgraded = start_old_cluster(world, ("eu", "us"))
+@for_each_release("snapshot: a node of {} confirms an upgraded node's, without a key erased meanwhile",
+                  WITH_SNAPSHOTS)
+def _(world, release):
+    stays, upgraded = start_old_cluster(world, release, ("eu", "us"))
     upgraded.ask("set outdated value")
     eventually(lambda: holds(stays, "outdated", "value"), "the key to erase", PATIENCE)
     leave(upgraded)
@@ -88,3 +96,24 @@ def _(world):
     eventually(lambda: holds(new, "last", "value"), "the snapshot is confirmed", PATIENCE)
     expect(new.ask("stats")["entries_restored"] == ENTRIES + 1 and lacks(new, "outdated"), new.log_end())
     expect_no_rejections([stays, new])
+
+
+@for_each_release("snapshot: format 2, of a node of {} that closed unconfirmed, waits for its peer", [V0_3])
+def _(world, release):
+    first, second = start_old_cluster(world, release, ("eu", "us"))
+    first.ask("set outdated value")
+    eventually(lambda: holds(second, "outdated", "value"), "the key to erase", PATIENCE)
+    leave(first)
+    second.ask("erase outdated")
+    leave(second)
+    leave(start(world, release, "eu", saving(world, 0)))
+    expect_format(saving(world, 0)[1], 2)
+
+    first = start(world, NEW, "eu", saving(world, 0))
+    expect(first.ask("stats")["entries_restored"] == ENTRIES + 1, first.log_end())
+    expect(lacks(first, "outdated"), "the unconfirmed snapshot is served")
+    second = start(world, NEW, "us", saving(world, 1), [first])
+    eventually(lambda: holds(first, "last", "value"), "the snapshot is confirmed", PATIENCE)
+    expect(count(first, 300, "small-") == 300 and lacks(first, "outdated"), first.log_end())
+    expect_tags(first)
+    expect_no_rejections([first, second])

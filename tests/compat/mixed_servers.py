@@ -1,0 +1,161 @@
+"""Servers of a release and of today's build share their data, atomic calls and snapshots."""
+import concurrent.futures
+import contextlib
+
+from command_lines import for_each_release
+from harness import eventually, expect
+from release import RELEASES
+from server import BUILT_WITH_SERVER, both_versions, servers
+from stored_data import expect_format
+
+WITH_ATOMIC_CALLS = [each for each in RELEASES[2:] if each.is_built]
+# With the long timeout, a busy machine does not make a server skip its neighbour.
+IN_REGION = ["--region", "eu", "--listen", "127.0.0.1:0", "--fetch-timeout", "30s", "--decide-alone", "false",
+             "--http", "any"]
+KEYS = 32  # Enough that each of two servers is the decider of some.
+WRITES = [["SET", "persistent", 1], ["SET", "counter", 41, "EX", 1000], ["INCR", "counter"],
+          ["SET", "lock", "mine", "NX"], ["SET", "session", "ada"], ["EXPIRE", "session", 500],
+          ["SET", "token", 1], ["GETDEL", "token"], ["GEOLRU.SET", "tagged", 1, "TAGS", "red"]]
+
+
+def write_in(client, database):
+    replies = client.pipeline([["SELECT", database], *WRITES])
+    expect(not any(isinstance(reply, servers.Error) for reply in replies), f"the writes gave {replies}")
+
+
+def expect_writes(client, database):
+    client("SELECT", database)
+    wanted = {"persistent": b"1", "counter": b"42", "lock": b"mine", "session": b"ada", "token": None,
+              "tagged": b"1"}
+    eventually(lambda: client("MGET", *wanted) == list(wanted.values()), f"database {database} fills", 30)
+    ttls = client.pipeline([["TTL", key] for key in ("persistent", "counter", "session")])
+    expect(ttls[0] == -1 and 900 < ttls[1] <= 1001 and 400 < ttls[2] <= 501, f"the TTLs are {ttls}")
+    replies = client.pipeline([["INCR", "counter"], ["SET", "lock", "other", "NX"], ["GETDEL", "session"],
+                               ["GEOLRU.ERASETAG", "red"], ["GET", "tagged"]])
+    expect(replies == [43, None, b"ada", "OK", None], f"the keys of database {database} gave {replies}")
+
+
+def add_mixed_pair(region):
+    @for_each_release(f"server: one of {{}} and today's share databases, TTLs, tags and counters in {region}",
+                      BUILT_WITH_SERVER)
+    def _(world, release):
+        with both_versions(world, release) as (released, today):
+            old = released.start("--region", "one region", "--listen", "127.0.0.1:0")
+            new = today.start("--region", region, "--listen", "127.0.0.1:0", "--seed", old.node_address())
+            for server in (old, new):
+                server.wait_for_links(1)
+            for writer, reader, database in ((old, new, 0), (new, old, 3), (old, new, 4)):
+                first, second = writer.connect(), reader.connect()
+                write_in(first, database)
+                expect_writes(second, database)
+                eventually(lambda: first("MGET", "counter", "session", "tagged") == [b"43", None, None],
+                           "the changes return", 30)
+                second("FLUSHDB")
+                eventually(lambda: first("DBSIZE") == 0, "the flush", 30)
+
+
+for each in ("one region", "another region"):
+    add_mixed_pair(each)
+
+
+@for_each_release("server: it opens the snapshot of {}, with its databases, TTLs and tags", BUILT_WITH_SERVER)
+def _(world, release):
+    flags = ["--snapshot-dir", world.log_dir / "snapshot"]
+    with both_versions(world, release) as (released, today):
+        old = released.start(*flags)
+        write_in(old.connect(), 3)
+        old.stop()
+        expect_writes(today.start(*flags).connect(), 3)
+
+
+@for_each_release("server: it opens a snapshot of format 2, with the hashes of {}", WITH_ATOMIC_CALLS)
+def _(world, release):
+    folder = world.log_dir / "snapshot"
+    with both_versions(world, release) as (released, today):
+        old = released.start("--snapshot-dir", folder)
+        client = old.connect()
+        write_in(client, 3)
+        client.pipeline([["HSET", "hash", "name", b"\xff\0", "visits", 41, "", ""], ["EXPIRE", "hash", 1000]])
+        old.stop()
+        expect_format(folder, 2)
+        client = today.start("--snapshot-dir", folder).connect(3)
+        expect_writes(client, 3)
+        replies = client.pipeline([["TYPE", "hash"], ["HINCRBY", "hash", "visits", 1], ["HGETALL", "hash"]])
+        expect(replies == ["hash", 42, {"name": b"\xff\0", "visits": b"42", "": b""}], f"it gave {replies}")
+        expect(500 < client("TTL", "hash") <= 1001, "the hash has lost its TTL")
+
+
+def join(starter, others):
+    """Starts a server in the region of `others`, and returns it once all are linked and warm."""
+    server = starter.start(*IN_REGION, *(word for each in others for word in ("--seed", each.node_address())))
+    for each in (*others, server):
+        each.wait_for_links(len(others))
+        with contextlib.closing(each.connect(3)) as client:
+            eventually(lambda: client("GEOLRU.HEALTH")["warm"], "the warm-up", 60)
+    return server
+
+
+def race(clients, *command):
+    """Sends a command for each of the keys through all clients at once. Returns the replies by key."""
+    def send(client):
+        return [client(*(str(word).format(key) for word in command)) for key in range(KEYS)]
+
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as threads:
+        return list(zip(*threads.map(send, clients)))
+
+
+@for_each_release("server: atomic calls are atomic in a region with one of {} and today's", WITH_ATOMIC_CALLS)
+def _(world, release):
+    script = "local n = (redis.call('GET', KEYS[1]) or 0) + 1; redis.call('SET', KEYS[1], n); return n"
+    with both_versions(world, release) as (released, today):
+        old = join(released, [])
+        new = join(today, [old])
+        clients = [server.connect() for server in (old, new, old, new)]
+        for wanted, *command in (([1, 2, 3, 4], "INCR", "counter-{}"),
+                                 ([1, 2, 3, 4], "HINCRBY", "hash-{}", "field", 1),
+                                 ([1, 2, 3, 4], "APPEND", "text-{}", "x"),
+                                 ([1, 2, 3, 4], "EVAL", script, 1, "script-{}"),
+                                 ([0, 0, 0, 1], "SETNX", "lock-{}", "mine"),
+                                 ([0, 0, 0, 1], "EXPIRE", "lock-{}", 1000, "NX"),
+                                 ([None, None, None, b"mine"], "GETDEL", "lock-{}")):
+            for replies in race(clients, *command):
+                expect(sorted(replies, key=str) == wanted, f"{command[0]} gave {replies}")
+        # A window may end between two counts, which then begin again.
+        eventually(lambda: all(sorted(replies) == list(range(min(replies), min(replies) + 4))
+                               for replies in race(clients, "GEOLRU.COUNT", "rate-{}", 1, 3_600_000)),
+                   "both versions count in the same cells", 30)
+        for server in (old, new):
+            expect(server.metric("decisions_total") > 0, f"{server.program} decided nothing")
+            expect(server.metric("atomic_calls_unanswered_total") == 0, f"{server.program} got no answer")
+
+
+@for_each_release("server: one of {} and today's confirm each other's writes", WITH_ATOMIC_CALLS)
+def _(world, release):
+    with both_versions(world, release) as (released, today):
+        old = join(released, [])
+        new = join(today, [old])
+        for writer, reader in ((old, new), (new, old)):
+            first, second = writer.connect(), reader.connect()
+            for number in range(50):
+                first("SET", "key", number)
+                expect(second("GET", "key") == b"%d" % number, f"{reader.program} serves an old value")
+            with reader.frozen():
+                first.send(servers.encode("DEL", "key"))
+                eventually(lambda: writer.connect()("GET", "key") is None, "the erase", 30)
+                expect(not first.has_reply(), f"{writer.program} did not wait for its neighbour")
+            expect(first.read() == 1 and second("GET", "key") is None, "the erased key is served")
+            expect(writer.metric("confirmations_skipped_total") == 0, f"{writer.program} skipped a neighbour")
+
+
+@for_each_release("server: counters and hashes survive an upgrade from {} and a rollback", WITH_ATOMIC_CALLS)
+def _(world, release):
+    with both_versions(world, release) as (released, today):
+        region = [join(released, [])]
+        for step, starter in enumerate((released, today, today, released, released), 1):
+            region.append(join(starter, region))
+            if len(region) > 2:
+                region.pop(0).stop()
+            for command in (("INCR", "counter-{}"), ("HINCRBY", "hash-{}", "field", 1)):
+                for replies in race([server.connect() for server in region], *command):
+                    expect(sorted(replies, key=str) == sorted([2 * step - 1, 2 * step], key=str),
+                           f"in step {step}, {command[0]} gave {replies}")
