@@ -20,9 +20,12 @@ jobs:
         steps:
           - conventions lint clang-tidy site
           - gcc models swarm
-          - server page compat install
+          - server postgres page compat install
           - asan
           - tsan
+        include:
+          - debian: bookworm
+            steps: python-newest
     runs-on: ubuntu-latest
     container: debian:${{ matrix.debian }}
     timeout-minutes: 30
@@ -33,6 +36,13 @@ jobs:
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
+      - if: matrix.steps == 'python-newest'
+        run: apt-get install -y --no-install-recommends bzip2
+      - if: matrix.steps == 'python-newest'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: tests/run ${{ matrix.steps }}
 
   nightly:
@@ -43,7 +53,7 @@ jobs:
       matrix:
         steps:
           - separate asan-long tsan-e2e arm64
-          - server-long packages
+          - server-long packages compat-all
           - swarm-long
           - fuzz
           - mutants
@@ -54,5 +64,7 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - run: tests/run ${{ matrix.steps }}
