@@ -20,11 +20,14 @@ function check($holds) {
 $redis = new RedisManager(new Container, 'phpredis', ['default' => ['host' => '127.0.0.1', 'port' => (int) $argv[2]]]);
 $cache = new Repository(new RedisStore($redis, 'app'));
 $attempts = range(1, 60);
+// If another process has created the counter, a `hit` that counts 1 writes that 1 again by a plain SETEX. That undoes
+// concurrent hits with Redis too, so the counter begins at 1 here.
+if ($argv[1] === 'laravel limiter') $cache->add('user', 1, 3600);
 say('ready');
 if ($argv[1] === 'laravel limiter') {
     // `attempt` reads the count before it adds to it, so it admits too many concurrent requests with Redis too.
     $limiter = new RateLimiter($cache);
-    say(count(array_filter($attempts, fn () => $limiter->hit('user', 3600) <= 100)));
+    say(count(array_filter($attempts, fn () => $limiter->hit('user', 3600) - 1 <= 100)));
     check($limiter->tooManyAttempts('user', 100) && $limiter->availableIn('user') > 3000);
     $name = 'alone' . getmypid();
     check(count(array_filter($attempts, fn () => $limiter->attempt($name, 3, fn () => true))) === 3);
