@@ -7,7 +7,7 @@ namespace geolru::gossip {
 
 void CatchUpClient::on_begin(Now now, Link& link, const Digest& digest) {
   region_source_.on_neighbour_sends(now, link);
-  has_met_source_ = has_met_source_ || !link.roles.is_joining();
+  requests_[link].is_of_joiner = link.roles.is_joining();
   if (!digest.resumes) {
     requests_[link].current = CatchUp{.resync = resync_.runs_with(link),
                                       .relayed = link.relays(),
@@ -75,6 +75,7 @@ void CatchUpClient::complete_catch_up(Now now, Link& link, bool is_relayed) {
   }
   claim_source(now, link, Ms{0});
   if (std::exchange(requests_[link].is_for_region, false)) region_source_.on_complete();
+  has_met_source_ = has_met_source_ || !requests_[link].is_of_joiner;
   ever_caught_up_ = true;
   is_due_ = true;
 }
@@ -189,12 +190,12 @@ void CatchUpClient::begin_resync(Now now, Link& link, Hlc behind) {
 void CatchUpClient::drop_some_unconfirmed(Now now) {
   const std::optional<Resync::Ended> ended = resync_.drop_some(now);
   if (!ended) return;
-  ever_caught_up_ = true;
+  ever_caught_up_ = has_met_source_ = true;
   Link* link = links_.find(ended->with);
   if (link != nullptr) {
     // If this node is still behind the same peer, the next resync would probably fail in the same way.
-    back_off(now, *link);
-    ++requests_[*link].resyncs;
+    CatchUpRequest& state = requests_[*link];
+    state.no_resync_before = now.steady + timing::request_retry.after(state.resyncs++);
   }
   if (link != nullptr && link->relays()) sender_.begin_relaying(*link);
   replica_.advance_watermarks(now, ended->promised.watermarks);
@@ -237,7 +238,7 @@ bool CatchUpClient::is_resync_due(Now now, const Link& link) {
   const bool is_empty = !ever_caught_up_ || (store_.hides_replicas() && !has_met_source_);
   const bool has_waited = (is_empty && !is_restored_) || waited >= patience_with(now, link);
   return has_waited && link.streams.in() != Link::In::live && !link.progress.is_quarantined() &&
-         now.steady >= state.not_before;
+         now.steady >= std::max(state.not_before, state.no_resync_before);
 }
 
 /// Returns true if this peer's catch-up would be large, and would carry writes that other peers also have.

@@ -88,6 +88,8 @@ class CatchUpClient : Component {
   struct CatchUpRequest {
     std::uint32_t count = 0;               // Number of requests sent.
     SteadyMs not_before{};                 // Earliest time of the next request.
+    bool is_of_joiner = false;             // The peer was joining when it began the current catch-up.
+    SteadyMs no_resync_before{};           // Earliest time of a new resync.
     SteadyMs stopped_at{};                 // When the peer last stopped a stream.
     std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
     bool has_asked_other = false;          // Another peer has been asked for those writes.
@@ -131,7 +133,7 @@ class CatchUpClient : Component {
   Resync resync_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
-  bool has_met_source_ = false;  // A catch-up has begun from a peer that was not joining itself.
+  bool has_met_source_ = false;  // A catch-up has ended from a peer that was not joining itself.
   bool is_restored_ = options_.restart.restored.has_value();  // The store has values to lose from the start.
   Source source_;
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.
