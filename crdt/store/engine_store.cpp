@@ -30,7 +30,14 @@ std::size_t bytes_of(const Incoming& in) {
 /// writer's stream may still carry the values. If keys are shared, the region may get no other copy.
 bool lacks_value(Shard& shard, const Known& known, WallMs now) {
   return shard.evictor().shares_keys() && shard.may_revive(known, now) &&
-         known.absence() == Absence::never_came;
+         (known.absence() == Absence::never_came || known.absence() == Absence::doubtful);
+}
+
+/// Returns true if the node serves an entry, and no resync doubts it. No forgotten write beats that entry, so
+/// none beats a higher version either. An amendment needs this proof, because it competes as of a time for
+/// which every peer that lags a little is unsafe.
+bool rules_out_forgotten(const Block* served, const GcFloor& gc_floor) {
+  return served != nullptr && !gc_floor.is_pending_for(served->as_of());
 }
 
 /// Ends a change that `commit` runs, without a write and with this result.
@@ -81,7 +88,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
   if (in.has_value || in.large_bytes != 0) no_space = why_no_space(key, bytes_of(in));
   // The value is copied before the lock is taken. The copy is seldom wasted.
   BlockRef block;
-  if (in.has_value && !no_space && meta.expires() > now && meta.as_of > rules.unsafe_up_to)
+  if (in.has_value && !no_space && meta.expires() > now && meta.stamp.hlc > rules.unsafe_up_to)
     block = BlockRef{Block::make(*arena_, in.key, in.value, meta.as_of != meta.stamp.hlc, in.attributes)};
   if (is_tag_erase(meta)) erased_tags_.prepare(tag_of(meta.hash));
   Applied applied = Applied::unchanged;
@@ -90,6 +97,9 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
     shard.loads.record_came(meta.hash, meta.version());
     if (is_outdated(rules)) return refuse(applied, Applied::outdated);
     const Known known = shard.find(key);
+    const bool is_doubtful = meta.as_of <= rules.unsafe_up_to &&
+                             !(block && rules_out_forgotten(shard.served(known, key, now), gc_floor_));
+    if (is_doubtful) block = {};
     const std::weak_ordering order =
         known ? compare(as_incoming(shard.meta_of(key, known), known.block()), in) : std::weak_ordering::less;
     const bool wins = order < 0 || (order == 0 && block && lacks_value(shard, known, now));
@@ -101,7 +111,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
     if (wins) {
       if (!shard.origins().can_add(meta.stamp.origin)) return refuse(applied, Applied::refused);
       if (meta.version() <= shard.cleared()) block = {};
-      Absence absence = meta.as_of <= rules.unsafe_up_to ? Absence::doubtful : Absence::never_came;
+      Absence absence = is_doubtful ? Absence::doubtful : Absence::never_came;
       if (block && shard.is_tag_erased(*block, meta.as_of)) {
         block = {};
         absence = Absence::tag_erased;

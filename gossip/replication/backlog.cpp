@@ -128,13 +128,14 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
     const Hlc watermark = watermarks_.of(origin);
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     for (std::size_t i = 0; i < links.size(); ++i) {
-      const auto& [peer, link] = links[i];
-      // A peer needs no stubs for its own writes. Nor does it need stubs for writes from before it started,
-      // because it never held the values that those writes replaced, unless it has them from a snapshot. But
-      // it adopts its source's watermarks, which lag, and would resync if writes above those were forgotten.
+      const Link* const link = links[i].second;
+      // A peer needs no stubs for writes from before it started, because it never held the values that those
+      // writes replaced, unless it has them from a snapshot. But it adopts its source's watermarks, which lag,
+      // and would resync if writes above those were forgotten. Even a peer's own writes wait for its report on
+      // this link: they may have come by a faster path, and forgetting them would make the link unsafe.
       const Hlc began =
           digests_.may_be_restored(*link) ? Hlc{} : Hlc::at(link->peer().began - acknowledgement_margin);
-      const Hlc implied = peer == origin ? watermark : std::min(watermark, began);
+      const Hlc implied = std::min(watermark, began);
       const Hlc theirs = std::max(link->progress.watermarks().find(origin), implied);
       stamp = std::min(stamp, theirs);
       if (theirs < std::min(watermark, needed)) needs_report[i] = true;

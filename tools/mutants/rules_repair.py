@@ -17,7 +17,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("unsafe: nor ended, if a stub was dropped under it", "gossip/replication/sender_scans.cpp",
      "if (!resyncing && !unsafe_up_to(missed, link.progress.watermarks()).is_zero()) {", "if (false) {"),
     ("receiver rule: a doubtful value becomes a stub", "crdt/store/engine_store.cpp",
-     " && meta.as_of > rules.unsafe_up_to)\n", ")\n"),
+     "    if (is_doubtful) block = {};\n", ""),
     ("receiver rule: with the GC horizons of this very moment", "crdt/store/engine_store.cpp",
      "meta.version());\n    if (is_outdated(rules)) return refuse(applied, Applied::outdated);\n",
      "meta.version());\n"),
