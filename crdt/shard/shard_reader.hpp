@@ -32,6 +32,6 @@ bool continue_visit(Shard& shard, Scan& scan, Scan::Visit& visit, ScanStep& step
 void end_visit(const Shard& shard, Scan& scan, Scan::Visit& visit);
 
 /// Advances a walk in order of use by a few groups of the index. Returns the number of slots examined.
-std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::vector<Outgoing>& out);
+std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::vector<Walked>& out);
 
 }  // namespace geolru::crdt

@@ -51,16 +51,16 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
   visit.age_max.back() = EvictionPolicy::tick_mask;
   // A key in use was last used within a tenth of the span of uses. That span is an estimate, so the newest
-  // quarter of the entries always counts.
-  const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 8;
-  visit.bands_in_use = UseOrder::bands / 4;
+  // bands always count: the keys in use may fill a quarter of the shard, and newer keys another tenth.
+  const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 6;
+  visit.bands_in_use = 3 * UseOrder::bands / 8;
   while (visit.bands_in_use < UseOrder::bands && visit.age_max[visit.bands_in_use - 1] < in_use_age_max)
     ++visit.bands_in_use;
 }
 
 }  // namespace
 
-std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::vector<Outgoing>& out) {
+std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::vector<Walked>& out) {
   shard.evictor().copies().put_off_review();
   if (visit.passes_begun == visit.passes_ended) begin_pass_by_use(shard, visit);
   const std::size_t first = shard.index().home_of(visit.next);
@@ -68,11 +68,16 @@ std::size_t walk_by_use(Shard& shard, UseOrder::Visit& visit, WallMs now, std::v
   const PlaceRange range{visit.next, shard.index().begin_of(end)};
   shard.index().visit_range(range, [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
-    if (!is_in_pass(visit, visit.passes_ended, shard.evictor().time_of(block.use()))) return;
+    const std::uint32_t used_at = shard.evictor().time_of(block.use());
+    if (!is_in_pass(visit, visit.passes_ended, used_at)) return;
     const KeyHash hash = shard.options().hash_of(block);
     if (!range.holds(shard.options().placement.place_of(hash))) return;
     const Meta meta = shard.meta_of(block, hash);
-    if (shard.serves(meta, &block, now)) out.push_back({meta, BlockRef::share(&block)});
+    if (!shard.serves(meta, &block, now)) return;
+    out.push_back({.meta = meta,
+                   .block = BlockRef::share(&block),
+                   .band = is_at_or_after(used_at, visit.began) ? 0 : visit.passes_ended,
+                   .provenance = block.provenance()});
   });
   visit.next = range.end;
   if (range.end == Place{}) ++visit.passes_ended;

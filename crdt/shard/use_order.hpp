@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <vector>
 
+#include "crdt/memory/block.hpp"
+#include "crdt/register.hpp"
 #include "crdt/table/placement.hpp"
 
 namespace geolru::crdt {
@@ -30,15 +32,23 @@ struct UseOrder {
     unsigned passes_begun = 0, passes_ended = 0;  ///< These differ while a pass is under way.
   };
 
-  unsigned band = 0;  ///< The band of the values that the last call appended. Band 0 is the most recent.
+  unsigned band = 0;               ///< The band of the current pass. Band 0 is the most recent.
   std::vector<Visit> visits = {};  ///< Indexed by shard.
   std::size_t turn = 0;            ///< The shard that is visited next. The shards take turns.
   std::size_t shards_done = 0;     ///< Number of shards in which the pass for `band` has ended.
 
-  /// Returns false if the values of `band` were last used too long ago to be in use; see docs/guarantees.md.
-  [[nodiscard]] bool may_be_in_use() const {
-    return std::ranges::any_of(visits, [&](const Visit& visit) { return band < visit.bands_in_use; });
+  /// Returns false if the values of a band were last used too long ago to be in use; see docs/guarantees.md.
+  [[nodiscard]] bool may_be_in_use(unsigned which) const {
+    return std::ranges::any_of(visits, [&](const Visit& visit) { return which < visit.bands_in_use; });
   }
+};
+
+/// A value that a walk has met.
+struct Walked {
+  Meta meta;
+  BlockRef block;
+  unsigned band = 0;        ///< The band of the pass, or 0 if the value was used during the walk.
+  Provenance provenance{};  ///< That of the block, which may be read only under the shard's lock.
 };
 
 }  // namespace geolru::crdt

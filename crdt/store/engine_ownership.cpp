@@ -10,7 +10,7 @@ void EngineStore::share_keys(const std::shared_ptr<const Owners>& owners) {
   each_shard([&](Shard& shard) { shard.evictor().set_owners(owners); });
 }
 
-bool EngineStore::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Outgoing>& out) {
+bool EngineStore::walk_by_use(UseOrder& order, std::size_t slots, WallMs wall, std::vector<Walked>& out) {
   const WallMs now = clock_.now(wall);
   order.visits.resize(shards_.size());
   if (order.shards_done == shards_.size()) {
@@ -71,11 +71,11 @@ bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots) {
   });
 }
 
-void EngineStore::disown(KeyHash hash) {
+void EngineStore::disown(KeyHash hash, bool is_in_use) {
   const LockedKey locked{*this, lookup_key(hash)};
   Block* const block = locked.known.block();
   if (block == nullptr) return;
-  block->note_use({.tick = block->use().tick, .read = false});
+  if (!is_in_use) block->note_use({.tick = block->use().tick, .read = false});
   locked.shard.evictor().copies().correct(*block);
   locked.shard.evictor().copies().put_off_review();
 }

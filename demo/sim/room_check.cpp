@@ -119,13 +119,12 @@ class RoomCheck {
   void check(const std::string& after) {
     pass(1s);
     for (std::size_t region = 0; region < world_.regions().size(); ++region) {
-      std::size_t lost = 0;
-      for (const Key& key : keys_) lost += is_held_in(region, key) ? 0 : 1;
+      for (const Key& key : keys_) {
+        if (!is_held_in(region, key))
+          cluster_.checker().fail("Room", region,
+                                  "its region lost " + key.name + " without need, after " + after);
+      }
       keys_checked_ += keys_.size();
-      if (lost == 0) continue;
-      cluster_.checker().fail("Room", region,
-                              "its region lost " + std::to_string(lost) + " of " +
-                                  std::to_string(keys_.size()) + " keys without need, after " + after);
     }
   }
 

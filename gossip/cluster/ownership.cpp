@@ -71,6 +71,7 @@ void Ownership::update(Now now) {
     store_.share_keys(owners_);
     members_ = std::move(members);
     ++revision_;
+    changed_at_ = now.steady;
   }
   owners_with_draining_.reset();
   if (owners_ && has_draining_neighbour())
@@ -82,6 +83,15 @@ void Ownership::update(Now now) {
 bool Ownership::has_draining_neighbour() const {
   return std::ranges::any_of(links_.established(),
                              [](const auto& entry) { return entry.second->roles.is_draining(); });
+}
+
+bool Ownership::are_keys_moving(Now now) const {
+  return now.steady - changed_at_ < timing::suspect_after || neighbours_moving_keys() != 0;
+}
+
+std::size_t Ownership::neighbours_moving_keys() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      links_.established(), [](const auto& entry) { return entry.second->roles.is_moving_keys(); }));
 }
 
 std::uint64_t Ownership::fingerprint() const {
@@ -106,7 +116,7 @@ bool Ownership::may_have_space(Origin member) const {
 std::vector<const Link*> Ownership::owners_by_rank(crdt::KeyHash hash) const {
   std::vector<const Link*> owners;
   // Callers also want one peer that is not an owner. Take two extra members, as one of them may be this node.
-  for (const Origin origin : owners_->ranked(hash, owners_->copies() + 2)) {
+  for (const Origin origin : owners_->ranked(hash, owners_->copies() + 2 + neighbours_moving_keys())) {
     const Link* link = links_.with(origin);
     if (link != nullptr || origin == store_.self()) owners.push_back(link);
   }

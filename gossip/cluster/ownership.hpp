@@ -31,6 +31,9 @@ class Ownership : Component {
   }
   [[nodiscard]] bool is_draining() const { return is_draining_; }
   [[nodiscard]] bool has_draining_neighbour() const;
+  /// Returns true during a hand-over, and while the nodes may still disagree about the owners. A key's former
+  /// owner then needs its new values too, because only that node knows whether the key is in use.
+  [[nodiscard]] bool are_keys_moving(Now now) const;
 
   /// Returns the members that own keys, sorted by origin. They are listed even if each owns every key, except
   /// with `copies` set to 0.
@@ -60,10 +63,12 @@ class Ownership : Component {
  private:
   [[nodiscard]] std::vector<crdt::Owners::Member> live_members(Now now, bool with_draining) const;
   [[nodiscard]] bool may_have_space(Origin member) const;
+  [[nodiscard]] std::size_t neighbours_moving_keys() const;
 
   const Membership& membership_;
   std::vector<crdt::Owners::Member> members_;
   std::uint64_t revision_ = 0;
+  SteadyMs changed_at_{};
   std::shared_ptr<const crdt::Owners> owners_;
   std::optional<crdt::Owners> owners_with_draining_;  // Set while a live member drains.
   bool is_draining_ = false;

@@ -29,10 +29,12 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   };
   if (owners) {
     add(ownership_.draining_owner(hash));
-    const std::size_t enough = order.size() + owners->copies() + 1;
+    std::size_t enough = order.size() + owners->copies() + 1;
     for (const Link* owner : ownership_.owners_by_rank(hash)) {
       if (order.size() == enough) break;
       add(owner);
+      // An owner that is still taking its share may lack the key, and several may have joined at once.
+      if (owner != nullptr && owner->roles.is_moving_keys()) ++enough;
     }
   }
   add(links_.with(version.origin));

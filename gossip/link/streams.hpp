@@ -63,6 +63,8 @@ class LinkRoles {
   [[nodiscard]] bool is_joining() const { return candidacy_.is_joining; }
   /// Returns true if the peer is a neighbour that is warm, and so has all confirmed writes.
   [[nodiscard]] bool is_warm() const { return candidacy_.rank == Rank::full; }
+  /// Returns true if the peer is a neighbour that is taking or giving up its share of the keys.
+  [[nodiscard]] bool is_moving_keys() const { return candidacy_.rank == Rank::spare || is_draining(); }
 
  private:
   Role role_ = Role::none, peer_role_ = Role::none;

@@ -37,8 +37,10 @@ void HandoverReceiver::pump_if_due(Now now) {
     }
     send_answer(*link);
   }
-  if (may_ask && takes_share() && !cluster_.ownership.has_draining_neighbour() && !awaits_share(now))
+  if (may_ask && takes_share() && !cluster_.ownership.has_draining_neighbour() && !awaits_share(now)) {
     held_ = {.owners = cluster_.ownership.fingerprint(), .up_to = store_.clock().last()};
+    has_had_share_ = true;
+  }
 }
 
 /// An entry is on probation if this node did not own its key when it arrived, or if it came from another
@@ -80,9 +82,13 @@ bool HandoverReceiver::wants(Now now, const crdt::Meta& offered, bool is_given_u
   if (cluster_.ownership.is_draining()) return false;
   const auto held = store_.peek(offered.hash);
   if (held && held->meta.version() >= offered.version()) {
-    // A catch-up or a snapshot does not tell which of its values are in use.
-    if (held->block) store_.own(offered.hash, band);
-    if (store_.wanted(offered.hash, now.wall) != offered.version()) return false;
+    // A catch-up or a snapshot does not tell which of its values are in use. So a new owner adopts the sender's
+    // order of use, but a lasting owner keeps its own, because the sender may have just started.
+    const bool is_new_owner = is_given_up || !has_had_share_;
+    const bool adopts_band = is_new_owner && held->meta.version() == offered.version();
+    if (held->block) store_.own(offered.hash, adopts_band ? band : std::nullopt);
+    // If the key was written since the offer, the sender probably has that value too.
+    if (!store_.wanted(offered.hash, now.wall)) return false;
   }
   // An additional copy must not displace an entry of which the region may have no other.
   return is_given_up || store_.has_spare_room(offered.hash);

@@ -17,12 +17,22 @@ constexpr std::size_t offer_backlog_max = limits::records_frame_bytes_target;
 constexpr Ms busy_link_pause{5};
 /// Pause between two steps of a walk. A draining node makes none, because its time is limited.
 constexpr Ms walk_pause{1};
+/// A draining node begins its walk after this time, even if a neighbour has not shown that it knows of the drain.
+constexpr Ms drain_notice_wait{50};
 /// With more affected members than this, ranking all members for every key is cheaper than testing each.
 constexpr std::size_t affected_members_max = 4;
 
 template <typename Range, typename Value>
 bool includes_value(const Range& range, const Value& value) {
   return std::ranges::find(range, value) != range.end();
+}
+
+/// A node that starts is the owner of every key until it meets its neighbours, or until they return from their
+/// snapshots. What it has copied or restored by then must not displace their entries.
+bool is_copy_from_start(const crdt::Walked& value, const crdt::Owners& owners) {
+  using enum crdt::Provenance;
+  const bool is_copied = value.provenance == caught_up || value.provenance == resynced;
+  return value.provenance == restored || (is_copied && owners.members().size() == 1);
 }
 
 }  // namespace
@@ -33,6 +43,7 @@ HandoverSender::HandoverSender(Context& context, const Replica& replica, Ownersh
 void HandoverSender::drain(Now now) {
   if (ownership_.is_draining()) return;
   ownership_.drain(now);
+  drain_began_at_ = now.steady;
   timers_.now(Timer::handover);
 }
 
@@ -110,6 +121,9 @@ bool HandoverSender::announce_drain() {
     recipient.knows_of_drain = outbox_.can_send(*link, Priority::control);
     if (recipient.knows_of_drain) outbox_.send(*link, Handover{.kind = HandoverKind::draining});
     has_told_all = has_told_all && recipient.knows_of_drain;
+    if (!recipient.knows_of_drain || recipient.offered) continue;
+    outbox_.send(*link, Handover{.kind = HandoverKind::offer});  // See awaits_notice().
+    recipient.offered.emplace();
   }
   return has_told_all;
 }
@@ -154,17 +168,28 @@ void HandoverSender::begin_walk() {
   must_restart_ = false;
 }
 
+/// Until the neighbours know of a drain, they leave new values of its keys to this node, and a walk would miss
+/// those that are under way. So an empty offer follows the notice, and the walk waits for the answers.
+bool HandoverSender::awaits_notice(Now now) const {
+  return ownership_.is_draining() && now.steady < drain_began_at_ + drain_notice_wait &&
+         std::ranges::any_of(links_.established(), [&](const auto& entry) {
+           const Recipient& recipient = recipients_[*entry.second];
+           return recipient.offered && recipient.offered->empty();
+         });
+}
+
 void HandoverSender::advance_walk(Now now) {
   if (walk_->is_complete) return;
+  if (awaits_notice(now)) return timers_.schedule_by(Timer::handover, drain_began_at_ + drain_notice_wait);
   // The walk keeps pace with the slowest recipient, whose next answer resumes it.
   if (std::ranges::any_of(links_.established(), [&](const auto& entry) {
         return recipients_[*entry.second].queued.size() >= offer_values_max;
       }))
     return;
   if (now.steady >= next_step_at_) {
-    std::vector<crdt::Outgoing> values;
+    std::vector<crdt::Walked> values;
     walk_->is_complete = store_.walk_by_use(walk_->order, limits::slots_per_turn_max, now.wall, values);
-    for (const crdt::Outgoing& value : values) distribute(value);
+    for (const crdt::Walked& value : values) distribute(value);
     next_step_at_ = ownership_.is_draining() ? now.steady : now.steady + walk_pause;
   }
   if (!walk_->is_complete) timers_.schedule_by(Timer::handover, next_step_at_);
@@ -172,18 +197,20 @@ void HandoverSender::advance_walk(Now now) {
 
 /// Queues a value for each of its owners that may lack it. A draining node may have the last copy of any
 /// value that it owns or reads, so it gives all those up, also to the members that owned them before.
-void HandoverSender::distribute(const crdt::Outgoing& value) {
+void HandoverSender::distribute(const crdt::Walked& value) {
+  const bool may_be_in_use = walk_->order.may_be_in_use(value.band);
   const crdt::KeyHash hash = value.meta.hash;
   const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
   // A node that saves its store brings its idle values back, so they must not displace those of its neighbours.
-  const bool comes_back = ownership_.is_draining() && options_.saves_store && !walk_->order.may_be_in_use();
+  const bool comes_back = ownership_.is_draining() && options_.saves_store && !may_be_in_use;
   const bool may_be_last = ownership_.is_draining() && value.block->use().read && !comes_back;
   if (!may_be_last && !walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
   const std::vector<Origin> before = walk_->before.ranked(hash, options_.copies);
-  const bool was_own = includes_value(before, store_.self());
+  const bool was_own = includes_value(before, store_.self()) && !is_copy_from_start(value, walk_->before);
   const Item item{.meta = value.meta,
                   .bytes = value.block->footprint(),
-                  .band = static_cast<std::uint8_t>(walk_->order.band),
+                  .band = static_cast<std::uint8_t>(value.band),
+                  .may_be_in_use = may_be_in_use,
                   .is_given_up = may_be_last || (!comes_back && was_own && !walk_->after.owns(hash))};
   for (const Origin owner : walk_->after.ranked(hash, options_.copies)) {
     const Link* const link = links_.with(owner);
@@ -196,7 +223,8 @@ void HandoverSender::distribute(const crdt::Outgoing& value) {
       release(item);
       continue;
     }
-    recipient.queued.push_back(item);
+    // An offer has one band, so the values that were used during the walk are kept together.
+    value.band < walk_->order.band ? recipient.queued.push_front(item) : recipient.queued.push_back(item);
     recipient.expects_last = true;
   }
 }
@@ -204,7 +232,7 @@ void HandoverSender::distribute(const crdt::Outgoing& value) {
 /// Called when a new owner has the value, or has declined it. Lets eviction take this node's copy first.
 void HandoverSender::release(const Item& item) {
   // A draining node needs no room, and goes on serving its entries until it stops.
-  if (item.is_given_up && !ownership_.is_draining()) store_.disown(item.meta.hash);
+  if (item.is_given_up && !ownership_.is_draining()) store_.disown(item.meta.hash, item.may_be_in_use);
 }
 
 void HandoverSender::send_offer(Now now, Link& link) {
@@ -240,20 +268,21 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
   const std::vector<Item> items = *std::exchange(recipient.offered, std::nullopt);
   is_due_ = true;
   Handover message{.kind = HandoverKind::values};
-  const bool has_space = outbox_.can_send(link, Priority::data);
   for (std::size_t i = 0; i < items.size(); ++i) {
     const Item& item = items[i];
     const bool is_wanted = i < wanted.size() && wanted[i];
-    if (is_wanted && !has_space) {
+    if (is_wanted && !outbox_.can_send(link, Priority::data)) {
       if (walk_ && is_recipient(link)) recipient.queued.push_back(item);  // It is offered again.
       recipient.expects_last = true;
       continue;
     }
     // The value is looked up again, because the key may have been written or erased since the offer.
     auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
-    if (held && held->meta.version() == item.meta.version() && store_.serves(*held, now.wall)) {
-      if (item.band != message.band) send_values(link, message);
-      message.band = item.band;
+    if (held && store_.serves(*held, now.wall)) {
+      const std::uint8_t band = held->meta.version() == item.meta.version() ? item.band : 0;
+      // Newer values may be larger than those that were offered.
+      if (band != message.band || held->block->footprint() > item.bytes) send_values(link, message);
+      message.band = band;
       message.records.push_back(*std::move(held));
       message.marks.push_back(item.is_given_up);
     }

@@ -48,6 +48,7 @@ class HandoverSender : Component {
     crdt::Meta meta;
     std::size_t bytes = 0;
     std::uint8_t band = 0;
+    bool may_be_in_use = false;
     bool is_given_up = false;  // This node was an owner of the key, and no longer is.
   };
   struct Recipient {
@@ -77,8 +78,9 @@ class HandoverSender : Component {
   [[nodiscard]] bool has_all_asked() const;
   [[nodiscard]] bool announce_drain();
   void begin_walk();
+  [[nodiscard]] bool awaits_notice(Now now) const;
   void advance_walk(Now now);
-  void distribute(const crdt::Outgoing& value);
+  void distribute(const crdt::Walked& value);
   void release(const Item& item);
   void send_offer(Now now, Link& link);
   void send_values(Link& link, Handover& message);
@@ -89,7 +91,7 @@ class HandoverSender : Component {
   Members settled_;             // The owners for which the last complete hand-over was made.
   std::uint64_t revision_ = 0;  // The revision of the owners when the last walk began.
   std::optional<Walk> walk_;
-  SteadyMs next_step_at_{};
+  SteadyMs next_step_at_{}, drain_began_at_{};
   std::uint64_t walks_ = 0;
   bool is_due_ = false;
   // A neighbour has asked for its share, or lost a link, since the last walk began.

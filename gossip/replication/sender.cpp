@@ -235,7 +235,7 @@ bool Sender::drain_pass(Now now, Link& link) {
     Batch* batch = is_unshared ? nullptr : find_batch(link, changes, next);
     std::optional<Batch> own;
     if (batch == nullptr) {
-      own = drain_batch(link, changes);
+      own = drain_batch(now, link, changes);
       batch = &*own;
       if (pumps_all_ && !is_unshared && batches_.size() < limits::shared_batches_max)
         batch = &batches_.emplace_back(*std::move(own));
@@ -260,7 +260,7 @@ Batch* Sender::find_batch(const Link& link, crdt::Changes which, std::size_t& ne
   return nullptr;
 }
 
-Batch Sender::drain_batch(Link& link, crdt::Changes which) {
+Batch Sender::drain_batch(Now now, Link& link, crdt::Changes which) {
   Batch batch{.which = which, .from = streams_[link].cursor, .to = streams_[link].cursor};
   std::vector<crdt::Outgoing>& records = batch.records;
   std::size_t bytes = limits::records_frame_bytes_target;
@@ -273,7 +273,7 @@ Batch Sender::drain_batch(Link& link, crdt::Changes which) {
   }
   if (batch.drained == crdt::Drained::lost) records.clear();
   for (const crdt::Outgoing& record : records) batch.newest = std::max(batch.newest, record.meta.stamp.hlc);
-  if (link.is_near() && ownership_.owners() && ownership_.is_full())
+  if (link.is_near() && ownership_.owners() && ownership_.is_full() && !ownership_.are_keys_moving(now))
     batch.leave_out_loads(*ownership_.owners());
   return batch;
 }

@@ -109,7 +109,7 @@ class Sender : Component {
   void pump_live(Now now, Link& link);
   [[nodiscard]] bool begin_pass(Link& link);
   [[nodiscard]] bool drain_pass(Now now, Link& link);
-  [[nodiscard]] Batch drain_batch(Link& link, crdt::Changes which);
+  [[nodiscard]] Batch drain_batch(Now now, Link& link, crdt::Changes which);
   [[nodiscard]] Batch* find_batch(const Link& link, crdt::Changes which, std::size_t& next);
   void send_batch(Now now, Link& link, Batch& batch);
   [[nodiscard]] const Frame& frame_of(const Link& link, Frame& frame, std::vector<crdt::Outgoing>& records);

@@ -49,7 +49,8 @@ void Sender::pump_early(Now now, Link& link) {
       stream.yields_to_scan = link.streams.out() == Link::Out::scanning;
       return;
     }
-    Batch batch = drain_batch(link, link.is_near() ? crdt::Changes::own_and_relayed : crdt::Changes::own);
+    Batch batch =
+        drain_batch(now, link, link.is_near() ? crdt::Changes::own_and_relayed : crdt::Changes::own);
     if (batch.drained == crdt::Drained::lost) return skip_changes(link);
     stream.cursor = batch.to;
     if (admitted)

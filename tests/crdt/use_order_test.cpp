@@ -22,9 +22,9 @@ std::map<int, std::vector<unsigned>> bands_of_keys(Store& store, const std::func
   std::map<int, std::vector<unsigned>> bands;
   UseOrder order;
   for (bool is_done = false; !is_done; between()) {
-    std::vector<Outgoing> some;
+    std::vector<Walked> some;
     is_done = store.walk_by_use(order, 1, walk_time, some);
-    for (const Outgoing& each : some) bands[std::stoi(std::string{each.block->key()})].push_back(order.band);
+    for (const Walked& each : some) bands[std::stoi(std::string{each.block->key()})].push_back(each.band);
   }
   return bands;
 }
@@ -60,6 +60,8 @@ TEST_CASE("a walk by use misses no value that is read meanwhile, while the index
     ++step;
   });
   CHECK(std::distance(bands.begin(), bands.lower_bound(2'000)) == 2'000);
+  CHECK(std::all_of(bands.lower_bound(2'000), bands.end(),
+                    [](const auto& key) { return key.second.back() == 0; }));
 }
 
 TEST_CASE("a full store has spare room only while it holds entries that it does not own") {

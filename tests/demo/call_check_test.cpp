@@ -24,3 +24,21 @@ TEST_CASE("calls: a full region keeps its keys in use through a join and a rolli
     CHECK(geolru::sim::check_use(seed, nullptr).uses > 500);
   }
 }
+
+TEST_CASE("calls: keys in use survive the races of a hand-over", "[sim]") {
+  const auto [seed, race] = GENERATE(table<std::uint64_t, std::string>({
+      {1794, "a write is on its way to a node that begins to drain"},
+      {414, "a key is written during the walk"},
+      {580, "a fetch asks the new owner too early, and the old one too late"},
+      {802, "a joiner offers all that it has just copied"},
+      {747, "a key in use is in the third band of a node with a snapshot"},
+      {2457, "a joiner that is still behind relays an amendment"},
+      {33, "a writer's watermark arrives by a faster path than its own link"},
+      {3589, "a new ingress doubts an early amendment"},
+      {4184, "two joiners rank above the node that has the key"},
+      {1816, "a stream stops right after a joiner's resync"},
+      {2198, "a duplicate link ends a joiner's resync"},
+  }));
+  INFO("seed " << seed << ": " << race);
+  CHECK_NOTHROW(geolru::sim::check_use(seed, nullptr));
+}

@@ -270,7 +270,7 @@ TEST_CASE("handover: the most recently used values go first, large ones too") {
   CHECK(region.wires.get(heir, large).size() == 600'000);
 }
 
-TEST_CASE("handover: a key that is erased or overwritten after its offer is not handed over") {
+TEST_CASE("handover: a value that is erased or overwritten after its offer is not handed over") {
   Wires wires;
   Wires::Node& node = wires.add({.engine = {.copies = 1}});
   for (const char* key : {"erased", "overwritten", "kept"}) wires.set(node, key, "old");
@@ -280,16 +280,22 @@ TEST_CASE("handover: a key that is erased or overwritten after its offer is not 
   CHECK_FALSE(node.engine->is_drained());
   wires.say(heir, Handover{.kind = HandoverKind::ask});
   wires.run(10ms);
+  // The walk waits until the heir has answered an empty offer, and so knows of the drain.
   REQUIRE(handovers(heir, HandoverKind::offer).size() == 1);
+  wires.say(heir, Handover{.kind = HandoverKind::want});
+  wires.run(10ms);
+  REQUIRE(handovers(heir, HandoverKind::offer).size() == 2);
   wires.erase(node, "erased");
   wires.set(node, "overwritten", "new");
   for (int i = 0; i < 4; ++i)
     wires.say(heir, Handover{.kind = HandoverKind::want, .marks = {true, true, true}});
   CHECK(node.engine->is_drained());
-  const auto values = handovers(heir, HandoverKind::values);
-  REQUIRE(values.size() == 1);
-  REQUIRE(values[0].records.size() == 1);
-  CHECK(values[0].records[0].key == "kept");
+  std::map<std::string_view, std::string_view> handed;
+  const auto messages = handovers(heir, HandoverKind::values);
+  for (const auto& values : messages) {
+    for (const auto& record : values.records) CHECK(handed.emplace(record.key, record.value).second);
+  }
+  CHECK(handed == decltype(handed){{"kept", "old"}, {"overwritten", "new"}});
 }
 
 TEST_CASE("handover: a value is refused if a forgotten write may have replaced it") {

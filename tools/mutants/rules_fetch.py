@@ -172,7 +172,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("owners: but to those owners they do go", "gossip/replication/sender.cpp",
      "    if (!own.empty()) return send_records(now, link, own, {});\n", ""),
     ("owners: while there is room, every node holds everything", "gossip/replication/sender.cpp",
-     "ownership_.owners() && ownership_.is_full())", "ownership_.owners())"),
+     "ownership_.owners() && ownership_.is_full()", "ownership_.owners()"),
     ("owners: and who has more room than this node", "gossip/cluster/ownership.cpp",
      " || peer->weight > capacity_of(store_.options());", ";"),
     ("owners: writes go to all", "gossip/replication/batch.cpp",

@@ -8,8 +8,8 @@ RECEIVER = "gossip/replication/handover_receiver.cpp"
 OWNERSHIP = "gossip/cluster/ownership.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
-    ("hand-over: only the offered version is sent", SENDER,
-     " && held->meta.version() == item.meta.version()", ""),
+    ("hand-over: a joiner does not give up what it has just copied", SENDER,
+     "(is_copied && owners.members().size() == 1)", "(is_copied && owners.members().empty())"),
     ("hand-over: a member that is gone starts a walk", SENDER,
      "(!needy.empty() || !gone.empty())", "!needy.empty()"),
     ("hand-over: a node without neighbours does not walk", SENDER,
