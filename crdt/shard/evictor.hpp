@@ -59,6 +59,12 @@ class Evictor {
   /// Marks an entry as read, and puts it about `part` / `whole` of the way from the newest to the oldest entry.
   /// A more recent read on this node still counts.
   void place(const Block& block, unsigned part, unsigned whole) const;
+  /// Makes an unread entry about the oldest.
+  void demote(const Block& block) const {
+    const auto age = static_cast<std::uint32_t>(span_of_uses() / tick_step_ * tick_step_);
+    if (is_lru_)
+      block.note_use({.tick = (block.use().tick - age) & EvictionPolicy::tick_mask, .read = false});
+  }
   /// Estimates for how many ticks an entry stays after its last use, once the shard is full.
   [[nodiscard]] std::size_t span_of_uses() const;
   /// Takes back the tick of a value that was handed over. It is no new use, and must not age the other entries.

@@ -60,13 +60,16 @@ void EngineStore::own_handed(KeyHash hash, unsigned band) {
   own(hash, band);
 }
 
-bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots) {
-  if (!shares_keys()) return true;
-  return scan_some(at, slots, [](Shard& shard, const std::vector<Slot>& some) {
+bool EngineStore::protect_owned(ScanPoint& at, std::size_t slots, bool will_be_offered) {
+  if (!shares_keys() && !will_be_offered) return true;
+  return scan_some(at, slots, [&](Shard& shard, const std::vector<Slot>& some) {
+    Evictor& evictor = shard.evictor();
     for (const Slot& slot : some) {
-      if (!slot.cell || !shard.evictor().owns(slot.meta.hash)) continue;
-      shard.evictor().copies().mark(*slot.cell.block(), false);
-      if (!slot.cell.block()->use().read) Evictor::protect(*slot.cell.block());
+      if (!slot.cell || (evictor.shares_keys() && !evictor.owns(slot.meta.hash))) continue;
+      Block& block = *slot.cell.block();
+      if (!block.use().read)
+        will_be_offered&& block.is_copy() ? evictor.demote(block) : Evictor::protect(block);
+      evictor.copies().mark(block, false);
     }
   });
 }

@@ -15,7 +15,7 @@ void HandoverReceiver::pump_if_due(Now now) {
   if (protected_revision_ != cluster_.ownership.revision()) {
     protected_revision_ = cluster_.ownership.revision();
     protected_up_to_ = {};
-    if (store_.shares_keys()) timers_.now(Timer::protection);
+    if (store_.shares_keys() || cluster_.ownership.has_draining_neighbour()) timers_.now(Timer::protection);
   }
   // Offers are judged by the versions that a catch-up brings. A resync drops the values that one peer lacks,
   // so this node asks again afterwards: the other neighbours may still hold those values.
@@ -46,7 +46,9 @@ void HandoverReceiver::pump_if_due(Now now) {
 /// An entry is on probation if this node did not own its key when it arrived, or if it came from another
 /// region. So after each change of the owners, one pass protects the entries that this node now owns.
 void HandoverReceiver::protect_some(Now now) {
-  if (!store_.protect_owned(protected_up_to_, limits::slots_per_turn_max)) return;
+  if (!store_.protect_owned(protected_up_to_, limits::slots_per_turn_max,
+                            cluster_.ownership.has_draining_neighbour()))
+    return;
   timers_.stop(Timer::protection);
   is_due_ = true;
   pump_if_due(now);
@@ -84,7 +86,7 @@ bool HandoverReceiver::wants(Now now, const crdt::Meta& offered, bool is_given_u
   if (held && held->meta.version() >= offered.version()) {
     // A catch-up or a snapshot does not tell which of its values are in use. So a new owner adopts the sender's
     // order of use, but a lasting owner keeps its own, because the sender may have just started.
-    const bool is_new_owner = is_given_up || !has_had_share_;
+    const bool is_new_owner = is_given_up || !has_had_share_ || (held->block && !held->block->use().read);
     const bool adopts_band = is_new_owner && held->meta.version() == offered.version();
     if (held->block) store_.own(offered.hash, adopts_band ? band : std::nullopt);
     // If the key was written since the offer, the sender probably has that value too.

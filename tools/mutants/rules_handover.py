@@ -21,7 +21,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("hand-over: an additional copy needs spare room", "crdt/shard/evictor.cpp",
      "return shares_keys() && unread >= spare_min;", "return true;"),
     ("hand-over: the entries that a node owns are not spare room", RECEIVER,
-     "if (store_.shares_keys()) timers_.now(Timer::protection);", ""),
+     "timers_.now(Timer::protection);", "{}"),
     ("hand-over: a held share is not offered", RECEIVER, ", .held = held_}", "}"),
     ("hand-over: a held share counts only among the same owners", SENDER,
      "if (held.owners == owners) return", "if (true) return"),
