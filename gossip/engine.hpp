@@ -72,8 +72,11 @@ class Engine {
   /// Sends heartbeats now and requests acknowledgements from all peers, for a caller that waits for them.
   void expedite(Now now);
   /// Fetches missed keys from peers. Each request that has a caller gets one FetchEnded output within
-  /// `fetch_timeout`, even if its key is unknown.
+  /// `fetch_timeout`, even if its key is unknown, unless is_chasing() holds.
   void fetch(Now now, std::span<const FetchRequest> requests);
+  /// Returns true while a large value is fetched that is overwritten faster than it travels. It will not be
+  /// stored for a later reader, so the fetch goes on while its chunks arrive.
+  [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const;
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
   /// With `reports_taken`, an earlier Claimed output tells if the caller would wait for another node's

@@ -35,6 +35,8 @@ void Fetcher::serve(Now now, Waiter waiter) {
   Fetching* const fetching = find_or_add(now, request.hash);
   if (fetching == nullptr || fetching->waiters.size() >= limits::fetches_max)
     return release(now, waiter, false);
+  if (!waiter.is_chasing) waiter.known = store_.peek(request.hash).value_or(crdt::Outgoing{}).meta.version();
+  fetching->is_overtaken = fetching->is_overtaken || waiter.is_chasing;
   fetching->question.kind = request.kind;
   policy_.count(request.kind);
   waiter.radius = policy_.radius_of(request, fetching->question, sources_.has_large_region());
@@ -95,29 +97,30 @@ bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
   const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
   // A full store may forget a stub during the fetch.
   if (wanted == crdt::Version{}) fetching.version = {};
-  // It may also keep only the stub of a new write. Neighbours are near enough to be asked again.
-  const auto is_near = [](const Fetching::Attempt& attempt) {
-    return attempt.source.distance == within_region;
-  };
-  if (wanted > fetching.version && std::ranges::all_of(fetching.attempts, is_near) &&
-      fetching.restarts++ < restarts_max) {
+  if (wanted <= fetching.version) return wanted == fetching.version;
+  // The store has only the stub of a new write, because it is full or the value is large. So the peers are asked
+  // again, except for another region whose answer is still under way.
+  fetching.is_overtaken = true;
+  if (transfers_.pinned(hash) == nullptr && fetching.restarts++ < restarts_max) {
     fetching.version = *wanted;
     fetching.order = sources_.rank(now, hash, *wanted, false);
     fetching.next = 0;
-    fetching.attempts.clear();
+    std::erase_if(fetching.attempts, [](const Fetching::Attempt& attempt) {
+      return attempt.answered || attempt.source.distance == within_region;
+    });
   }
-  return wanted == fetching.version;
+  return true;
 }
 
 void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
-  // End the fetch if the store no longer wants this version, as after a newer write of the key.
   if (!is_still_wanted(now, hash, fetching)) return end(now, hash, false);
   const Transfers::Turn turn = transfers_.note_miss(hash);
-  if (turn == Transfers::Turn::now) {
+  // The next write would end a transfer that is not pinned, so a reader of a busy key asks for a pin.
+  if (transfers_.pinned(hash) != nullptr || (turn == Transfers::Turn::now && !fetching.is_overtaken)) {
     fetching.hedge_at = fetching.give_up_at;
   } else if (Link* const link = next_source(now, hash, fetching)) {
     fetching.hedge_at = std::min(now.steady + hedge_delay(*link), fetching.give_up_at);
-    sources_.ask(now, *link, {hash, fetching.version});
+    sources_.ask(now, *link, {hash, fetching.version}, fetching.is_overtaken);
   } else {
     fetching.hedge_at = fetching.give_up_at;
     if (!fetching.is_awaited() && turn == Transfers::Turn::none) return end_exhausted(now, hash, fetching);
@@ -155,12 +158,46 @@ void Fetcher::release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetchi
   const Ms nearest = nearest_source(hash, fetching);
   if (nearest == within_region) return;
   std::erase_if(fetching.waiters, [&](const Waiter& waiter) {
-    if (waiter.radius < nearest) release(now, waiter, false);
+    if (waiter.radius < nearest) release(now, waiter, false, &fetching);
     return waiter.radius < nearest;
   });
   answer_requesters(now, fetching);
 }
 
+bool Fetcher::is_chasing(Now now, crdt::KeyHash hash) const {
+  const auto found = fetching_.find(hash);
+  if (found == fetching_.end()) return false;
+  const Transfer* const transfer = transfers_.pinned(hash);
+  return std::ranges::any_of(found->second.waiters, &Waiter::is_chasing) ||
+         (transfer != nullptr &&
+          (found->second.is_overtaken || store_.wanted(hash, now.wall) != transfer->version));
+}
+
+/// An overtaken value goes to the readers that knew of no newer one when they began. The other readers get a
+/// second transfer, which begins after them.
+void Fetcher::on_transferred(Now now, const Transfers::Ended& transfer) {
+  std::vector<Waiter> readers;
+  if (const auto found = fetching_.find(transfer.hash);
+      found != fetching_.end() && transfer.overtaken.block) {
+    std::ranges::copy_if(found->second.waiters, std::back_inserter(readers), &Waiter::only_reads);
+    std::erase_if(found->second.waiters, std::mem_fn(&Waiter::only_reads));
+  }
+  end(now, transfer.hash, transfer.is_here);
+  for (Waiter& reader : readers) {
+    if (reader.known <= transfer.overtaken.meta.version()) {
+      output(reader.request,
+             {.hash = transfer.hash, .found = true, .record = transfer.overtaken, .is_overtaken = true});
+    } else if (std::exchange(reader.is_chasing, true)) {
+      release(now, reader, false);
+    } else {
+      reader.give_up_at = now.steady + options_.fetch_timeout;
+      serve(now, reader);
+    }
+  }
+  sources_.send_requests();
+}
+
+/// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
 void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   const auto ended = fetching_.extract(hash);
   if (ended.empty()) return;
@@ -173,24 +210,55 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   };
   if (fetching.was_found_afar || std::ranges::any_of(fetching.attempts, has_failed))
     policy_.on_fetch_ended(fetching.question, fetching.was_found_afar);
-  for (const Waiter& waiter : fetching.waiters) release(now, waiter, found);
+  for (const Waiter& waiter : fetching.waiters) release(now, waiter, found, &fetching);
   answer_requesters(now, fetching);
+}
+
+/// Returns true if the key is known to have a value, and a peer that is heard has not denied holding it.
+/// `fetching` is null if the caller has had no fetch.
+bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
+  const crdt::KeyHash hash = waiter.request.hash;
+  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
+  if (!wanted || options_.fetch_timeout == Ms::zero()) return false;
+  if (fetching == nullptr) return *wanted != crdt::Version{};
+  const auto is_heard = [&](const Link* link) {
+    return link != nullptr && now.steady - link->activity.heard_at() < timing::suspect_after;
+  };
+  if (*wanted > fetching->version || fetching->is_announced || is_heard(transfers_.source_of(hash)))
+    return true;
+  if (*wanted == crdt::Version{} && !fetching->question.has_stub()) return false;
+  return std::ranges::any_of(fetching->order, [&](const Source& source) {
+    const Link* const link = links_.find(source.link);
+    if (source.distance > waiter.radius || !is_heard(link)) return false;
+    if (const Fetching::Attempt* const attempt = fetching->find(source.link)) return !attempt->answered;
+    return fetching->attempts.size() < limits::fetch_asks_max && leases_.last_owner(hash) != source.link &&
+           sources_.is_trusted(*link, *wanted);
+  });
 }
 
 /// Ends a caller's wait, unless the node is still joining and so cannot know that the key is absent. Even a
 /// fetch that found nothing may end with a value in the store, from a write or from another fetch.
-void Fetcher::release(Now now, const Waiter& waiter, bool found) {
+void Fetcher::release(Now now, const Waiter& waiter, bool found, Fetching* fetching) {
   const FetchRequest& request = waiter.request;
   if (request.purpose == FetchRequest::Purpose::background) return;
   crdt::Outgoing record = store_.peek(request.hash).value_or(crdt::Outgoing{});
   if (store_.hides_replicas() && !request.is_for_call) record.block = {};
   const bool may_wait = now.steady < waiter.give_up_at && early_.size() < limits::fetches_max;
   if (may_wait && is_joining_(now) && !store_.serves(record, now.wall)) return wait_for_joining(now, waiter);
-  output(request, found, std::move(record));
+  const bool rewrites = request.purpose == FetchRequest::Purpose::rewrite;
+  const bool is_unavailable = rewrites && !record.block && may_be_held(now, waiter, fetching);
+  if (rewrites && !request.is_for_call) {
+    if (lost_.size() >= limits::fetches_max) lost_.clear();
+    lost_.erase(request.hash);
+    if (fetching != nullptr && !record.block && !is_unavailable) lost_[request.hash] = fetching->version;
+  }
+  output(
+      request,
+      {.hash = request.hash, .found = found, .record = std::move(record), .is_unavailable = is_unavailable});
 }
 
-void Fetcher::output(const FetchRequest& request, bool found, crdt::Outgoing record) {
-  FetchEnded ended{.hash = request.hash, .found = found, .record = std::move(record), .id = request.id};
+void Fetcher::output(const FetchRequest& request, FetchEnded ended) {
+  ended.id = request.id;
   if (request.is_for_call) return ended_for_calls_.push_back(std::move(ended));
   outbox_.add(std::move(ended));
 }
@@ -201,6 +269,9 @@ void Fetcher::on_tick(Now now) {
   timers_.stop(Timer::fetches);
   for (auto it = fetching_.begin(); it != fetching_.end();) {
     auto& [hash, fetching] = *it++;  // Advances first, because the fetch may be erased below.
+    if (const Transfer* const transfer = transfers_.pinned(hash);
+        transfer != nullptr && is_chasing(now, hash))
+      fetching.give_up_at = std::max(fetching.give_up_at, transfer->progress_at + options_.fetch_timeout);
     if (now.steady >= fetching.give_up_at) {
       for (const Fetching::Attempt& attempt : fetching.attempts) {
         if (!attempt.answered) sources_.on_timeout(attempt.source.link);
@@ -281,14 +352,21 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   crdt::Version& wanted = fetching.version;
   if (store_.wanted(hash, now.wall) == crdt::Version{}) wanted = {};  // The stub has been forgotten.
   bool is_stored = false;
-  if (version > wanted && (ownership_.owners() || wanted == crdt::Version{})) {
+  if (version > wanted && (ownership_.owners() || wanted == crdt::Version{} || fetching.is_overtaken)) {
     is_stored = replica_.take_news(now, link, record);
     if (record.large_bytes != 0 && store_.awaits(hash, version, now.wall)) wanted = version;
   } else if (version == wanted && record.has_value) {
     is_stored = replica_.revive(now, link, record, {.is_missed = true});
   }
-  if (record.large_bytes != 0 && wanted == version)
-    transfers_.await_value(now, link, record, {.is_missed = true});
+  if (record.large_bytes != 0) {
+    const auto would_take = [&](const Waiter& waiter) {
+      return waiter.only_reads() && waiter.known <= version;
+    };
+    const bool is_pinned = link.peer().version >= protocol_version_of_large_calls &&
+                           std::ranges::any_of(fetching.waiters, would_take);
+    transfers_.await_value(now, link, record, {.is_missed = true, .is_pinned = is_pinned});
+    fetching.is_announced = fetching.is_announced || version >= wanted;
+  }
   if (is_stored) return end(now, hash, true);
   request_next(now, hash, fetching);
 }

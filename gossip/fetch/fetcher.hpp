@@ -46,8 +46,15 @@ class Fetcher : Component {
   /// Returns the results for the requests with `is_for_call` that have ended since the last call.
   [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
-  /// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
-  void end(Now now, crdt::KeyHash hash, bool found);
+  /// Called when the last chunk of a large value has arrived.
+  void on_transferred(Now now, const Transfers::Ended& transfer);
+  /// See Engine::is_chasing().
+  [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const;
+  /// Returns the version that the key's last fetch for a rewrite has shown to be lost, if it has.
+  [[nodiscard]] std::optional<crdt::Version> lost_version(crdt::KeyHash hash) const {
+    const auto found = lost_.find(hash);
+    return found != lost_.end() ? std::optional{found->second} : std::nullopt;
+  }
   [[nodiscard]] std::string_view check() const;
   void on_tick(Now now);
   /// Called at Timer::joining. Resumes or ends the fetches that wait for this node to join.
@@ -67,6 +74,10 @@ class Fetcher : Component {
     FetchRequest request;
     SteadyMs give_up_at{};
     Ms radius{};
+    crdt::Version known = {};  // The key's version when the call began. No older value may be returned.
+    bool is_chasing = false;   // An overtaken value has arrived that was too old for this caller.
+
+    [[nodiscard]] bool only_reads() const { return request.purpose == FetchRequest::Purpose::fetch; }
   };
 
   struct Fetching {
@@ -85,6 +96,8 @@ class Fetcher : Component {
     Ms radius = Ms::min();
     LinkId holder{};              // A neighbour that is known to have had the value, and is asked first.
     unsigned restarts = 0;        // How often a newer write has made the fetch begin again.
+    bool is_overtaken = false;    // The key was written since the fetch began.
+    bool is_announced = false;    // A peer has answered that it holds the value, which is large.
     bool may_probe = false;       // A caller has left the radius to ReachPolicy.
     bool was_found_afar = false;  // A distant region had the value, whether or not it was still needed.
     std::vector<Source> order;    // The peers to request the value from, best first.
@@ -145,8 +158,10 @@ class Fetcher : Component {
   void end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching);
   [[nodiscard]] Ms nearest_source(crdt::KeyHash hash, Fetching& fetching) const;
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
-  void release(Now now, const Waiter& waiter, bool found);
-  void output(const FetchRequest& request, bool found, crdt::Outgoing record);
+  void end(Now now, crdt::KeyHash hash, bool found);
+  [[nodiscard]] bool may_be_held(Now now, const Waiter& waiter, Fetching* fetching);
+  void release(Now now, const Waiter& waiter, bool found, Fetching* fetching = nullptr);
+  void output(const FetchRequest& request, FetchEnded ended);
   [[nodiscard]] Fetching* mark_answered(const Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
   void take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching);
 
@@ -176,7 +191,8 @@ class Fetcher : Component {
   std::uint64_t last_early_ = 0;
   PerLink<std::vector<Vouching>> vouching_{links_};  // Oldest first. At most limits::fetches_max.
   std::vector<FetchEnded> ended_for_calls_;
-  std::map<LinkId, Waiting> waiting_;  // Invariant: no queue is empty.
+  std::map<crdt::KeyHash, crdt::Version> lost_;  // See lost_version(). It is emptied at limits::fetches_max.
+  std::map<LinkId, Waiting> waiting_;            // Invariant: no queue is empty.
 };
 
 }  // namespace geolru::gossip

@@ -50,6 +50,7 @@ void Fetcher::answer(Now now, Link& link, PeerRequest& request) {
         held = fetch.whole ? record_for_audit(now, wanted) : value_for(now, wanted, fetch.or_newer);
       if (held) {
         if (held->block && !crdt::is_large(*held->block)) bytes += held->block->content().size();
+        if (held->block && crdt::is_large(*held->block)) transfers_.pin(now, link, *held);
         frame.records.push_back(*std::move(held));
       } else if (!may_forward || !fetch_for_peer(now, link, wanted)) {
         frame.missing.push_back(wanted.hash);

@@ -58,7 +58,7 @@ bool Fetcher::on_vouched(Now now, Link& link, crdt::KeyHash hash, const crdt::In
   const crdt::Outgoing held = store_.peek(hash).value_or(crdt::Outgoing{});
   if (early == early_.end() || held.meta.version() < record->meta.version() || !store_.serves(held, now.wall))
     return true;
-  output(early->second.waiter.request, true, held);
+  output(early->second.waiter.request, {.hash = hash, .found = true, .record = held});
   early_.erase(early);
   return true;
 }

@@ -33,8 +33,10 @@ struct Question {
 
   [[nodiscard]] bool has_stub() const { return version != crdt::Version{} || has_trace; }
   /// Returns true if the record has a value that existed at the miss. A caller often writes the key right
-  /// after its miss, and that write can reach the other region before the question does.
+  /// after its miss, and that write can reach the other region before the question does. A large value with a
+  /// stub always counts, because it is often missed for the very reason that it keeps changing.
   [[nodiscard]] bool is_answered_by(const crdt::Incoming& record) const {
+    if (record.large_bytes != 0 && has_stub()) return true;
     const bool has_value = record.has_value || record.large_bytes != 0;
     return has_value && (record.meta.version() == version || record.meta.stamp.hlc.ms() < asked_at);
   }

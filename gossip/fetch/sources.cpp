@@ -98,32 +98,35 @@ const std::string& Sources::large_region() {
 
 Link* Sources::usable(Now now, LinkId source, crdt::Version version) {
   Link* const link = links_.find(source);
-  if (link == nullptr || link->progress.is_quarantined()) return nullptr;
+  if (link == nullptr || !is_trusted(*link, version)) return nullptr;
   // A send window is often full for only a moment, with the answers to the peer's own fetches. So requests
   // may exceed it a little, until one of them times out.
   const std::size_t allowance = has_timed_out_[*link] ? 0 : limits::link_request_bytes;
   if (link->window.unsent() >= limits::link_window_bytes + allowance) return nullptr;
   // A peer that is merely late is still asked, because it may have the only copy.
   if (link->activity.is_unresponsive(now.steady, options_.fetch_timeout)) return nullptr;
-  // Skip a peer that may have missed an overwrite which this node no longer remembers. This node could not
-  // tell whether that peer's value is stale, and would reject it.
-  if (version.as_of <= replica_.unsafe_for(*link) && version != crdt::Version{}) return nullptr;
   return link;
 }
 
-void Sources::ask(Now now, Link& link, const KeyVersion& wanted) {
+/// A peer may have missed an overwrite which this node no longer remembers. This node could not tell whether
+/// that peer's value is stale.
+bool Sources::is_trusted(const Link& link, crdt::Version version) {
+  if (link.progress.is_quarantined()) return false;
+  return version == crdt::Version{} || version.as_of > replica_.unsafe_for(link);
+}
+
+void Sources::ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer) {
   link.activity.on_value_requested(now.steady);
-  unsent_[link.id].push_back(wanted);
+  Fetch& fetch = unsent_[link.id];
+  fetch.wanted.push_back(wanted);
+  if (or_newer || ownership_.owners() != nullptr || wanted.version == crdt::Version{}) fetch.or_newer = true;
   ++stats_.fetch_asks_out;
   if (!link.is_near()) ++stats_.remote_fetches;
 }
 
 void Sources::send_requests() {
-  for (auto& [id, wanted] : std::exchange(unsent_, {})) {
-    const bool or_newer = ownership_.owners() != nullptr ||
-                          std::ranges::find(wanted, crdt::Version{}, &KeyVersion::version) != wanted.end();
-    if (Link* link = links_.find(id))
-      outbox_.send(*link, Fetch{.wanted = std::move(wanted), .or_newer = or_newer});
+  for (auto& [id, fetch] : std::exchange(unsent_, {})) {
+    if (Link* link = links_.find(id)) outbox_.send(*link, std::move(fetch));
   }
 }
 

@@ -30,11 +30,13 @@ class Sources : Component {
   [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace);
   /// Returns the link to a source, or null if that peer cannot give this version now.
   [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
+  /// Returns false if this node would reject the peer's value of this version.
+  [[nodiscard]] bool is_trusted(const Link& link, crdt::Version version);
   /// Returns true if another region has at least four times the capacity of this one.
   [[nodiscard]] bool has_large_region() { return !large_region().empty(); }
 
   /// Queues a request. The requests for one peer are sent together, by send_requests().
-  void ask(Now now, Link& link, const KeyVersion& wanted);
+  void ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer = false);
   void send_requests();
   void on_answer(const Link& link) { has_timed_out_[link] = false; }
   void on_timeout(LinkId source);
@@ -47,7 +49,7 @@ class Sources : Component {
   Replica& replica_;
   const Ownership& ownership_;
   const Membership& membership_;
-  std::map<LinkId, std::vector<KeyVersion>> unsent_;
+  std::map<LinkId, Fetch> unsent_;
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
   std::string large_region_;             // Empty if there is none.
   std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.

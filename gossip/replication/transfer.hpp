@@ -14,7 +14,16 @@ namespace geolru::gossip {
 
 /// An incoming large value. Its record arrived first, so the store holds a stub with the same version.
 struct Transfer {
+  crdt::Meta meta;
   crdt::Version version;
+  bool is_pinned = false;  // The peer keeps this version, so the transfer goes on if the key is overwritten.
+  /// The latest announcement of a newer value, which waits for the end of a pinned transfer.
+  struct Successor {
+    LinkId link{};
+    crdt::Incoming record;
+    bool is_relayed = false;
+  };
+  std::optional<Successor> successor;
   std::size_t value_bytes = 0;  // The size that the record announced.
   LinkId announcer{};           // The link to a peer that has the value; zero if no such peer is known.
   LinkId source{};              // The link on which chunks are being requested; zero while waiting.
@@ -70,6 +79,8 @@ struct ChunkQueue {
   std::vector<RequestedChunk> requested;  ///< Unanswered requests of this node, oldest first.
   ChunkWindow window;
   std::vector<ChunkRequest> to_answer;  ///< Unanswered requests of the peer, oldest first.
+  std::optional<crdt::KeyHash> served;  ///< The key of the last chunk that the peer was sent.
+  SteadyMs served_at{};
 };
 
 }  // namespace geolru::gossip

@@ -15,22 +15,44 @@ constexpr std::size_t backlog_bytes_max = 2 * limits::chunk_bytes_max;
 void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited) {
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
-  const bool is_awaited =
-      awaited.is_missed ? store_.wanted(hash, now.wall) == version : store_.awaits(hash, version, now.wall);
+  const bool is_awaited = awaited.is_missed ? is_wanted(now, hash, version, awaited.is_pinned)
+                                            : store_.awaits(hash, version, now.wall);
   if (!is_awaited || !store_.may_fit(0, record.large_bytes)) return;
   if (version.as_of <= replica_.unsafe_for(link)) return;
   const auto found = transfers_.find(hash);
   if (found == transfers_.end() && transfers_.size() >= limits::transfers_waiting_max) return;
-  if (found != transfers_.end() && found->second.version != version) drop(found);
+  std::optional<Transfer::Successor> displaced;
+  if (found != transfers_.end() && found->second.version != version) {
+    Transfer& other = found->second;
+    if (other.is_pinned) {
+      if (version > (other.successor ? other.successor->record.meta.version() : other.version))
+        other.successor = {link.id, record, awaited.is_relayed};
+      return;
+    }
+    if (other.version > version)
+      displaced = {other.announcer,
+                   {.meta = other.meta, .large_bytes = static_cast<std::uint32_t>(other.value_bytes)},
+                   other.is_relayed};
+    drop(found);
+  }
   const auto [it, is_new] = transfers_.try_emplace(hash);
   Transfer& transfer = it->second;
   if (is_new) {
+    transfer.meta = record.meta;
     transfer.version = version;
+    transfer.successor = displaced;
     transfer.value_bytes = record.large_bytes;
     transfer.progress_at = now.steady;
   }
   transfer.is_relayed = transfer.is_relayed || awaited.is_relayed;
   std::erase(transfer.lacking, link.id);
+  if (awaited.is_pinned && !transfer.is_pinned) {
+    // Only this peer is sure to keep the value.
+    if (transfer.source != link.id) leave_source(transfer);
+    if (!transfer.is_running()) transfer.announcer = LinkId{};
+    transfer.is_pinned = true;
+    transfer.progress_at = now.steady;
+  }
   if (transfer.is_running()) return;
   // Keep the first peer that announced the value, unless a neighbour can replace a peer in another region.
   const Link* const before = links_.find(transfer.announcer);
@@ -66,7 +88,19 @@ void Transfers::enqueue(std::deque<crdt::KeyHash>& queue, Map::iterator it) {
 
 bool Transfers::is_obsolete(Now now, Map::iterator it) const {
   return now.steady - it->second.progress_at >= timing::lost_transfer_max ||
-         store_.wanted(it->first, now.wall) != it->second.version;
+         !is_wanted(now, it->first, it->second.version, it->second.is_pinned);
+}
+
+bool Transfers::is_wanted(Now now, crdt::KeyHash hash, crdt::Version version, bool is_pinned) const {
+  const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
+  return is_pinned ? wanted >= version : wanted == version;
+}
+
+void Transfers::await_successors(Now now) {
+  for (const Transfer::Successor& each : std::exchange(successors_, {})) {
+    if (Link* const link = links_.find(each.link))
+      await_value(now, *link, each.record, {.is_relayed = each.is_relayed});
+  }
 }
 
 /// Starts downloading the next value from this peer, unless a download from it is already running. The value
@@ -173,14 +207,14 @@ std::optional<Transfers::Ended> Transfers::on_chunk(Now now, Link& link, const R
   if (it != transfers_.end() && it->second.source == link.id && it->second.version == chunk.wanted.version &&
       it->second.content.size() == chunk.offset) {
     Transfer& transfer = it->second;
-    if (store_.wanted(it->first, now.wall) != transfer.version) {
+    if (!is_wanted(now, it->first, transfer.version, transfer.is_pinned)) {
       drop(it);  // A newer write has replaced the stub.
     } else if (chunk.bytes.empty() || chunk.value_bytes != transfer.value_bytes) {
       give_up_source(link, it);
     } else if (append(link, transfer, chunk)) {
       transfer.progress_at = now.steady;
       const bool is_last = transfer.content.size() == transfer.content_bytes();
-      if (const auto ended = is_last ? complete(now, link, it, chunk.attributes) : std::nullopt) return ended;
+      if (auto ended = is_last ? complete(now, link, it, chunk.attributes) : std::nullopt) return ended;
     }
   }
   resume(now, link);
@@ -207,6 +241,7 @@ bool Transfers::append(Link& link, Transfer& transfer, const ReceivedChunk& chun
 }
 
 void Transfers::resume(Now now, Link& link) {
+  await_successors(now);
   if (queues_[link].running) request_chunks(now, link, transfers_.find(*queues_[link].running));
   if (!std::exchange(has_freed_space_, false)) return start(now, link);
   // Offer the freed space to all links in round-robin order, starting after this link.
@@ -247,7 +282,11 @@ std::optional<Transfers::Ended> Transfers::complete(Now now, Link& link, Map::it
   const bool is_revived =
       replica_.revive(now, link, record, {.is_missed = transfer.is_missed, .relays = transfer.is_relayed});
   if (is_revived) ++stats_.large_values_in;
-  const Ended ended{.hash = hash, .is_here = is_revived, .is_relayed = transfer.is_relayed};
+  Ended ended{.hash = hash, .is_here = is_revived, .is_relayed = transfer.is_relayed};
+  if (!is_revived && transfer.is_pinned && transfer.version.as_of > replica_.unsafe_for(link)) {
+    record.meta = transfer.meta;
+    ended.overtaken = {transfer.meta, crdt::copy_entry(record)};
+  }
   drop(it);
   return ended;
 }
@@ -259,6 +298,8 @@ void Transfers::give_up_source(const Link& link, Map::iterator it) {
 }
 
 void Transfers::lose_source(Map::iterator it) {
+  if (it->second.successor) return drop(it);
+  it->second.is_pinned = false;
   leave_source(it->second);
   it->second.announcer = LinkId{};
   enqueue(sourceless_, it);
@@ -266,11 +307,13 @@ void Transfers::lose_source(Map::iterator it) {
 
 void Transfers::drop(Map::iterator it) {
   leave_source(it->second);
+  if (it->second.successor) successors_.push_back(*it->second.successor);
   on_over_(it->first);
   transfers_.erase(it);
 }
 
 void Transfers::forget(const Link& gone) {
+  pins_.forget(gone.id);
   for (auto it = transfers_.begin(); it != transfers_.end();) {
     const auto next = std::next(it);
     std::erase(it->second.lacking, gone.id);
@@ -280,6 +323,8 @@ void Transfers::forget(const Link& gone) {
 }
 
 void Transfers::on_tick(Now now) {
+  pins_.expire(now.steady);
+  await_successors(now);
   if (transfers_.empty()) return;
   for (Link& link : links_) {
     ChunkQueue& queue = queues_[link];
@@ -308,14 +353,18 @@ void Transfers::send_chunks(Now now, Link& link) {
          outbox_.can_send(link, Priority::data)) {
     const ChunkRequest request = queues_[link].to_answer.front();
     queues_[link].to_answer.erase(queues_[link].to_answer.begin());
-    outbox_.send(link, chunk_of(now, request));
+    outbox_.send(link, chunk_of(now, link, request));
+    queues_[link].served = request.wanted.hash;
+    queues_[link].served_at = now.steady;
     ++stats_.chunks_out;
   }
 }
 
-Chunk Transfers::chunk_of(Now now, const ChunkRequest& request) {
+Chunk Transfers::chunk_of(Now now, const Link& link, const ChunkRequest& request) {
   Chunk chunk{.wanted = request.wanted, .offset = request.offset};
   auto held = replica_.show(request.wanted.hash);
+  if (auto pinned = pins_.use(now.steady, link.id, request); pinned && held && !held->meta.deleted)
+    held = std::move(pinned);
   if (!held || held->meta.version() != request.wanted.version || !store_.serves(*held, now.wall))
     return chunk;
   if (!crdt::is_large(*held->block) || request.offset >= held->block->content().size()) return chunk;

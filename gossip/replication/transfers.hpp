@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "gossip/link/context.hpp"
+#include "gossip/replication/pins.hpp"
 #include "gossip/replication/replica.hpp"
 #include "gossip/replication/transfer.hpp"
 
@@ -15,7 +16,8 @@ namespace geolru::gossip {
 
 /// A stream or a fetch delivers the record of a large value without the value. The receiver stores a stub,
 /// pulls the chunks, and then gives the stub its value. A key has at most one transfer, for the version of its
-/// stub, and a link runs at most one at a time.
+/// stub, and a link runs at most one at a time. A value that is overwritten faster than it travels would never
+/// arrive, so a peer pins the version that a reader has fetched, and that transfer outlives its stub.
 class Transfers : Component {
  public:
   /// `on_over` is called with the key of each transfer that has completed or been abandoned.
@@ -25,6 +27,8 @@ class Transfers : Component {
   struct Awaited {
     bool is_missed = false;   ///< A local reader is waiting for the value.
     bool is_relayed = false;  ///< The value is to be relayed to the neighbours once it is complete.
+    bool is_pinned =
+        false;  ///< The peer has pinned the value, and a reader would take it even if it is overtaken.
   };
   /// Called when a peer sends a record without its large value. Queues a transfer if the value is wanted.
   void await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited);
@@ -41,10 +45,17 @@ class Transfers : Component {
   }
   [[nodiscard]] bool contains(crdt::KeyHash hash) const { return transfers_.contains(hash); }
 
+  /// Returns the key's transfer if it is pinned, or null.
+  [[nodiscard]] const Transfer* pinned(crdt::KeyHash hash) const {
+    const auto it = transfers_.find(hash);
+    return it != transfers_.end() && it->second.is_pinned ? &it->second : nullptr;
+  }
+
   struct Ended {
     crdt::KeyHash hash{};
     bool is_here = false;
     bool is_relayed = false;
+    crdt::Outgoing overtaken = {};  ///< The value of a pinned transfer that was not stored.
   };
   /// Returns the outcome if the chunk completes a value. The caller must handle it, and then call resume().
   [[nodiscard]] std::optional<Ended> on_chunk(Now now, Link& link, const ReceivedChunk& chunk);
@@ -57,7 +68,11 @@ class Transfers : Component {
   void on_tick(Now now);
   /// Called when a link closes. Its transfers keep their chunks, and continue from other peers.
   void forget(const Link& gone);
-  void clear() { transfers_.clear(); }
+  void clear() {
+    transfers_.clear();
+    successors_.clear();
+    pins_ = {};
+  }
 
   /// Returns true while chunks move on the link in either direction, or are about to.
   [[nodiscard]] bool is_busy(Now now, const Link& link) const {
@@ -66,6 +81,15 @@ class Transfers : Component {
   [[nodiscard]] bool has_requests(const Link& link) const { return !queues_[link].to_answer.empty(); }
   void on_chunk_request(Now now, Link& link, const ChunkRequest& request);
   void send_chunks(Now now, Link& link);
+  /// Called when the answer to a peer's fetch names a large value.
+  void pin(Now now, const Link& link, const crdt::Outgoing& value) {
+    if (link.peer().version >= protocol_version_of_large_calls)
+      pins_.add(now.steady, link.id, value, store_.options().capacity_bytes / limits::transfers_share);
+  }
+  /// Returns when the peer was last sent a chunk, if that was one of this key.
+  [[nodiscard]] std::optional<SteadyMs> served_at(const Link& link, crdt::KeyHash hash) const {
+    return queues_[link].served == hash ? std::optional{queues_[link].served_at} : std::nullopt;
+  }
 
  private:
   using Map = std::map<crdt::KeyHash, Transfer>;
@@ -83,8 +107,10 @@ class Transfers : Component {
   void give_up_source(const Link& link, Map::iterator it);
   void lose_source(Map::iterator it);
   void drop(Map::iterator it);
+  [[nodiscard]] bool is_wanted(Now now, crdt::KeyHash hash, crdt::Version version, bool is_pinned) const;
+  void await_successors(Now now);
 
-  [[nodiscard]] Chunk chunk_of(Now now, const ChunkRequest& request);
+  [[nodiscard]] Chunk chunk_of(Now now, const Link& link, const ChunkRequest& request);
   [[nodiscard]] std::uint64_t content_hash_of(const KeyVersion& wanted, const crdt::Block& block);
 
   Replica& replica_;
@@ -93,6 +119,9 @@ class Transfers : Component {
   std::deque<crdt::KeyHash> sourceless_;  // The transfers for which no peer is known to hold the value.
   bool lacks_space_ = false;              // A transfer could not start because too many are in progress.
   bool has_freed_space_ = false;          // A transfer has stopped while another was waiting for space.
+  std::vector<Transfer::Successor> successors_;  // Those of the transfers that have just been dropped.
+  Pins pins_;
+
   struct ContentHash {
     KeyVersion wanted;
     std::uint64_t hash = 0;

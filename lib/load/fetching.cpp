@@ -32,7 +32,11 @@ void Fetching::begin_round(std::span<const Miss> misses) {
 Poll Fetching::poll() {
   while (!requests_.empty()) {
     const bool has_time = gossip::steady_now() < deadline_;
-    if (has_time && requests_.front().wait.is_pending()) return deadline_;
+    if (const Request& first = requests_.front(); first.wait.is_pending()) {
+      if (has_time) return deadline_;
+      if (then_ == Then::returns && !first.miss.options.rewrites && peers_.is_chasing(first.miss.key))
+        return deadline_after(peers_.limits().fetch_timeout);
+    }
     take_result(requests_.front());
     requests_.pop_front();
     if (requests_.empty() && has_time) begin_round(std::exchange(not_asked_, {}));
@@ -42,14 +46,16 @@ Poll Fetching::poll() {
 }
 
 /// In a full cache, the values of one large fetch evict each other. So a fetched value counts even if it is no
-/// longer stored, unless this node knows of a later write.
+/// longer stored, unless this node knows of a later write. The engine has judged an overtaken value.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
   if (peers_.held().take(miss)) return;
-  const std::optional<crdt::Outgoing> fetched = request.wait.take_answer();
-  if (!fetched || !fetched->block) return;
-  const crdt::Block& entry = *fetched->block;
-  if (entry.has_key(miss.key) && miss.accepts(entry) && peers_.held().may_return(*fetched)) miss.fill(entry);
+  const std::optional<gossip::FetchEnded> ended = request.wait.take_answer();
+  if (!ended || !ended->record.block) return;
+  const crdt::Block& entry = *ended->record.block;
+  if (!entry.has_key(miss.key) || !miss.accepts(entry)) return;
+  const HeldValues held = peers_.held();
+  if (ended->is_overtaken ? held.is_fresh(ended->record) : held.may_return(ended->record)) miss.fill(entry);
 }
 
 }  // namespace geolru

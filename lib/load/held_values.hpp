@@ -35,12 +35,12 @@ class HeldValues {
     return is_latest(*fetched.block) || (!store_.peek(fetched.meta.hash) && is_fresh(fetched));
   }
 
- private:
   [[nodiscard]] bool is_fresh(const crdt::Outgoing& record) const {
     const crdt::WallMs wall = clock_.now();
     return store_.serves(record, wall) && record.block->fresh_until() > store_.clock().now(wall);
   }
 
+ private:
   crdt::CallerStore& store_;
   const gossip::NodeClock& clock_;
 };

@@ -29,6 +29,14 @@ gossip::FetchRequest Peers::request_for(const Miss& miss, bool loads) {
           .kind = gossip::kind_of_key(miss.key)};
 }
 
+bool Peers::is_chasing(std::string_view key) {
+  bool is_chasing = false;
+  loop_.with_engine([&](gossip::Engine& engine, gossip::Now now) {
+    is_chasing = engine.is_chasing(now, store_.hash(key));
+  });
+  return is_chasing;
+}
+
 void Peers::fetch_in_background(std::string_view key) {
   if (!has_any()) return;
   const crdt::KeyHash hash = store_.hash(key);

@@ -20,8 +20,7 @@ namespace geolru {
 
 class Peers {
  public:
-  using FetchWaits =
-      Waits<gossip::FetchId, crdt::Outgoing>;  // The answer has no block if no value was found.
+  using FetchWaits = Waits<gossip::FetchId, gossip::FetchEnded>;
   using ClaimWaits = Waits<gossip::ClaimId, gossip::Claimed>;
 
   struct Limits {
@@ -50,6 +49,8 @@ class Peers {
     return loop_.fetch(requests);
   }
   [[nodiscard]] FetchWaits& fetch_waits() { return fetches_; }
+  /// See Engine::is_chasing().
+  [[nodiscard]] bool is_chasing(std::string_view key);
   /// Asks other nodes for a value, for the benefit of later reads. Does not wait.
   void fetch_in_background(std::string_view key);
 
@@ -66,7 +67,7 @@ class Peers {
   [[nodiscard]] std::uint64_t waited_us() const { return waited_us_; }
 
   /// Called on the loop thread.
-  void on_fetch_ended(const gossip::FetchEnded& ended) { fetches_.answer(ended.id, ended.record); }
+  void on_fetch_ended(const gossip::FetchEnded& ended) { fetches_.answer(ended.id, ended); }
   void on_claimed(const gossip::Claimed& claimed) { claims_.answer(claimed.id, claimed); }
   /// Called when the loop has ended. Ends all waits for other nodes; later loads are local.
   void close();
