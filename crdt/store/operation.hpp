@@ -42,6 +42,8 @@ struct Operation {
   /// A version whose value no node could supply, so that its stub counts as an absent key. Any version also
   /// lets a key without a stub count as absent.
   std::optional<Version> lost = std::nullopt;
+  /// The exact time at which `ttl` is meant to end, which then takes its place.
+  std::optional<WallMs> expires = std::nullopt;
 };
 
 /// The terms of an operation that belong to the node which executes it.
@@ -49,7 +51,8 @@ struct Execution {
   /// A copy of the key's value. It is used if the store holds only the stub of the same write.
   const Block* copy = nullptr;
   std::size_t value_bytes_max = limits::value_bytes_max;  ///< A larger entry is left alone.
-  bool lacks_nothing = false;                             ///< A key without a value here is absent.
+  Stamp held_by_caller = {};   ///< The entry of this write may exceed `value_bytes_max`.
+  bool lacks_nothing = false;  ///< A key without a value here is absent.
   /// Makes `expire` optional: it writes nothing if it adds less than this, or if a resync would then drop the
   /// value.
   std::optional<Ms> slack = std::nullopt;
@@ -59,7 +62,7 @@ struct Executed {
   enum class Outcome : std::uint8_t {
     written,
     kept,       ///< The condition held, and nothing had to be written.
-    declined,   ///< The key is present or absent against the condition, or its value cannot be incremented.
+    declined,   ///< The key is present or absent against the condition, or cannot be incremented or taken.
     conflict,   ///< The entry is not the one that was seen.
     lacks,      ///< Another node may hold the key's value.
     too_large,  ///< The entry exceeds `Execution::value_bytes_max`.

@@ -22,6 +22,9 @@ std::optional<Executed::Outcome> rule_out(const Operation& operation, const Bloc
   const bool needs_entry = operation.condition == Condition::present || operation.action == Action::expire;
   if (entry != nullptr ? operation.condition == Condition::absent : needs_entry)
     return Executed::Outcome::declined;
+  const bool is_take = operation.action == Action::erase && operation.condition == Condition::present;
+  if (entry != nullptr && entry->is_hash() && (is_take || operation.action == Action::increment))
+    return Executed::Outcome::declined;
   if (operation.action == Action::keep) return Executed::Outcome::kept;
   return std::nullopt;
 }
@@ -96,7 +99,9 @@ Executed StoreCore::execute(const Operation& operation, const Execution& how, Wa
 
     const bool is_lost = operation.lost && (!seen.meta || seen.meta->version() == *operation.lost);
     if (seen.is_elsewhere && !is_lost && !how.lacks_nothing) return {Executed::Outcome::lacks, seen.meta};
-    if (seen.entry && seen.entry->value().size() > how.value_bytes_max) return {Executed::Outcome::too_large};
+    if (seen.entry && seen.entry->value().size() > how.value_bytes_max &&
+        seen.meta->stamp != how.held_by_caller)
+      return {Executed::Outcome::too_large, seen.meta, seen.entry};
     if (const auto outcome = rule_out(operation, seen.entry.get())) return {*outcome, seen.meta, seen.entry};
     if (auto executed = try_write(operation, how, key, seen, wall)) return *std::move(executed);
   }
@@ -106,15 +111,18 @@ Executed StoreCore::execute(const Operation& operation, const Execution& how, Wa
 Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const bool is_set = operation.action == Action::set;
+  const Ms ttl = operation.expires
+                     ? std::max(std::min(*operation.expires - now, options_.max_ttl - Ms{1}), Ms{1})
+                     : operation.ttl;
   if (operation.action == Action::erase || !seen.entry || (is_set && !operation.keeps_expiry)) {
     const EntryPlan plan = operation.action == Action::erase
                                ? EntryPlan{{}, Ms::zero(), options_.max_ttl, options_.max_ttl}
-                               : EntryPlan{operation.entry, Ms::zero(), operation.ttl, options_.max_ttl};
+                               : EntryPlan{operation.entry, Ms::zero(), ttl, options_.max_ttl};
     return {std::nullopt, plan, now + plan.ttl()};
   }
   const bool keeps_expiry = operation.keeps_expiry && operation.action != Action::expire;
   const AmendmentWish wish{.changes_value = operation.action != Action::expire,
-                           .ttl = keeps_expiry ? std::nullopt : std::optional{operation.ttl},
+                           .ttl = keeps_expiry ? std::nullopt : std::optional{ttl},
                            .renewal = operation.renewal,
                            .is_ordinary = is_set || !options_.replicated,
                            .is_hash = operation.entry.is_hash,

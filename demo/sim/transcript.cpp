@@ -247,8 +247,8 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedDecideRequest>(&received))
     return "asks to decide " + std::string{m->operation.key} + ':' + describe(m->records);
   if (const auto* m = std::get_if<gossip::ReceivedDecideAnswer>(&received)) {
-    constexpr std::array rulings{"written", "kept",      "declined", "conflict",
-                                 "lacks",   "too large", "moved",    "queued"};
+    constexpr std::array rulings{"written",   "kept",  "declined", "conflict", "lacks",
+                                 "too large", "moved", "queued",   "more"};
     return std::string{"rules "} + rulings[static_cast<std::size_t>(m->ruling)] + ':' + describe(m->records);
   }
   if (const auto* m = std::get_if<gossip::Confirmation>(&received))

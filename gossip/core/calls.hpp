@@ -24,7 +24,7 @@ class OwnedOperation {
     return operation;
   }
   [[nodiscard]] std::size_t bytes() const { return key_.size() + value_.size(); }
-  void set_lost(crdt::Version lost) { operation_.lost = lost; }
+  void set_lost(std::optional<crdt::Version> lost) { operation_.lost = lost; }
 
  private:
   crdt::Operation operation_;

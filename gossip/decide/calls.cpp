@@ -11,6 +11,15 @@ namespace {
 constexpr Backoff call_retry{Ms{1}, Ms{16}};
 /// A request carries a larger value of the caller only after the decider has said that it lacks it.
 constexpr std::size_t carried_bytes_max = 1'024;
+/// Only the time of a call's first fetches comes on top of its timeout, because each new write can cause another.
+constexpr unsigned free_fetches_max = 3;
+
+/// Returns the large value that an answer omits: the one that the call has sent, or else the one that it held.
+std::string_view omitted_value(const crdt::Operation& operation, const crdt::BlockRef& copy, Ruling ruling) {
+  if (ruling == Ruling::written && operation.action != crdt::Operation::Action::expire)
+    return operation.value;
+  return copy && ruling != Ruling::too_large ? copy->value() : std::string_view{};
+}
 
 }  // namespace
 
@@ -25,7 +34,8 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
             .copy = request.copy,
             .give_up_at = now.steady + request.terms.timeout};
   if (request.terms.has_fetched && !request.copy)
-    call.operation.set_lost(store_.wanted(call.hash, now.wall).value_or(crdt::Version{}));
+    call.operation.set_lost(store_.wanted(call.hash, now.wall) ? fetcher_.lost_version(call.hash)
+                                                               : crdt::Version{});
   beginning_ = request.id;
   immediate_.reset();
   ask(now, calls_.emplace(request.id, std::move(call)).first);
@@ -38,6 +48,7 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
 void Calls::ask(Now now, Table::iterator entry) {
   auto& [id, call] = *entry;
   call.is_withdrawn = false;
+  call.uploaded = 0;
   if (call.terms.is_alone || election_.decides(call.hash)) {
     call.phase = Call::Phase::asking;
     call.asked = {};
@@ -56,11 +67,24 @@ void Calls::send(Now now, Table::iterator entry, Link& link) {
   auto& [id, call] = *entry;
   DecideRequest request{.id = id, .operation = call.operation.view(), .confirms = call.terms.confirms};
   std::optional<crdt::Outgoing> record = own_record(now, call);
-  if (record && record->block && !call.carries_value && record->block->value().size() > carried_bytes_max)
+  const bool holds_large = record && record->block && crdt::is_large(*record->block);
+  const bool sends_large = request.operation.value.size() > limits::whole_value_bytes_max;
+  if (holds_large && speaks_large_calls(link)) {
+    call.copy = record->block;
+  } else if (record && record->block && !call.carries_value &&
+             record->block->value().size() > carried_bytes_max) {
     record = {.meta = record->meta, .block = {}, .is_held = true};
-  if (request.operation.value.size() > limits::whole_value_bytes_max ||
-      (record && record->block && crdt::is_large(*record->block)))
-    return give_up(now, entry, Decision::Outcome::unreachable);
+  }
+  if (!speaks_large_calls(link)) {
+    if (sends_large || (holds_large && call.carries_value))
+      return give_up(now, entry, Decision::Outcome::unreachable);
+    request.operation.expires.reset();
+  }
+  if (sends_large) {
+    request.large_bytes = static_cast<std::uint32_t>(request.operation.value.size());
+    request.offset = call.uploaded;
+    request.operation.value = request.operation.value.substr(call.uploaded, limits::whole_value_bytes_max);
+  }
   if (record) request.records.push_back(*std::move(record));
   sender_.pump(now, link);  // This node's earlier clears and tag erases must precede the request.
   if (!has_room_for_calls(link)) return pause(now, call);
@@ -96,12 +120,24 @@ void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received)
   if (entry == calls_.end() || entry->second.phase != Call::Phase::asking || entry->second.asked != link.id)
     return;
   Answer answer{.id = received.id, .ruling = received.ruling, .is_confirming = received.is_confirming};
-  for (const crdt::Incoming& record : received.records) {
-    if (record.meta.hash != entry->second.hash) return;
+  Call& call = entry->second;
+  const crdt::Operation operation = call.operation.view();
+  for (crdt::Incoming record : received.records) {
+    if (record.meta.hash != call.hash) return;
+    const std::string_view omitted = omitted_value(operation, call.copy, answer.ruling);
+    if (record.large_bytes != 0 && record.large_bytes == omitted.size())
+      record = {.meta = record.meta,
+                .has_value = true,
+                .key = operation.key,
+                .value = omitted,
+                .attributes = received.attributes};
     merge_record(now, store_, replica_, link, record);
     answer.executed.meta = record.meta;
     if (record.has_value) answer.executed.entry = crdt::copy_entry(record);
   }
+  if (answer.ruling == Ruling::written && operation.action == crdt::Operation::Action::erase && call.copy &&
+      crdt::is_large(*call.copy))
+    answer.executed.taken = call.copy;
   if (received.taken) answer.executed.taken = crdt::BlockRef{crdt::Block::make({}, *received.taken)};
   if (answer.is_confirming) confirmations_.await_writer(now, answer.id, link);
   take(now, entry, std::move(answer));
@@ -120,12 +156,8 @@ void Calls::take_results(Now now) {
     for (const FetchEnded& ended : fetches) {
       if (ended.id == FetchId{}) decider_.on_fetched(now, ended);
       const auto entry = calls_.find(static_cast<CallId>(ended.id));
-      if (entry == calls_.end() || entry->second.phase != Call::Phase::fetching) continue;
-      Call& call = entry->second;
-      call.copy = ended.record.block;
-      call.give_up_at += now.steady - call.since;
-      timers_.schedule_by(Timer::calls, call.give_up_at);
-      ask(now, entry);
+      if (entry != calls_.end() && entry->second.phase == Call::Phase::fetching)
+        on_fetched(now, entry, ended);
     }
   }
 }
@@ -143,7 +175,14 @@ void Calls::take(Now now, Table::iterator entry, Answer answer) {
     case Ruling::lacks:
       return supply(now, entry, executed.meta ? executed.meta->version() : crdt::Version{});
     case Ruling::too_large:
+      // With its record, the decider has reserved the key until this node has that value.
+      if (executed.meta && options_.fetch_timeout != Ms::zero()) return fetch(now, entry, std::nullopt);
       return give_up(now, entry, Decision::Outcome::unreachable);
+    case Ruling::more:
+      call.uploaded += limits::whole_value_bytes_max;
+      if (call.uploaded >= call.operation.view().value.size()) return pause(now, call);
+      call.give_up_at = std::max(call.give_up_at, now.steady + call.terms.timeout);
+      return send(now, entry, *links_.find(call.asked));
     case Ruling::written:
       decision.outcome = Decision::Outcome::written;
       if (executed.meta) decision.stamp = executed.meta->stamp;
@@ -163,20 +202,37 @@ void Calls::take(Now now, Table::iterator entry, Answer answer) {
   call.decision = std::move(decision);
 }
 
-/// Asks again with the value that the decider lacks, after fetching it if necessary. If the request has no
-/// usable value then, the decider takes the lacked version for lost.
+/// Asks again with the value that the decider lacks, after fetching it if necessary.
 void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
-  auto& [id, call] = *entry;
-  // Each new write of the key can make the decider lack another version.
-  if (now.steady > call.give_up_at && !call.terms.is_alone)
-    return give_up(now, entry, Decision::Outcome::unreachable);
-  call.operation.set_lost(lacked);
+  Call& call = entry->second;
   call.carries_value = true;
   const std::optional<crdt::Outgoing> own = own_record(now, call);
-  if (own && own->block) {
-    call.copy = own->block;
-    return ask(now, entry);
-  }
+  if (!own || !own->block || now.steady > call.give_up_at) return fetch(now, entry, lacked);
+  call.copy = own->block;
+  // A neighbour pulls a large value by itself, once a request has named it.
+  call.awaits_value = crdt::is_large(*own->block) && call.asked != LinkId{};
+  if (call.awaits_value) return pause(now, call);
+  call.operation.set_lost(lacked);  // The decider may distrust the value.
+  ask(now, entry);
+}
+
+void Calls::on_fetched(Now now, Table::iterator entry, const FetchEnded& ended) {
+  Call& call = entry->second;
+  call.copy = ended.record.block;
+  const bool is_pulled = call.copy && crdt::is_large(*call.copy);
+  call.operation.set_lost(ended.is_unavailable || is_pulled ? std::nullopt : call.lacked);
+  call.awaits_value = ended.is_unavailable || ++call.fetches > free_fetches_max;
+  if (call.awaits_value) return pause(now, call);
+  call.give_up_at += now.steady - call.since;
+  timers_.schedule_by(Timer::calls, call.give_up_at);
+  ask(now, entry);
+}
+
+void Calls::fetch(Now now, Table::iterator entry, std::optional<crdt::Version> lacked) {
+  auto& [id, call] = *entry;
+  call.awaits_value = true;
+  if (now.steady > call.give_up_at) return give_up(now, entry, Decision::Outcome::unreachable);
+  call.lacked = lacked;
   call.phase = Call::Phase::fetching;
   call.since = now.steady;
   const FetchRequest request{.hash = call.hash,
@@ -240,8 +296,10 @@ void Calls::review(Now now, bool has_changed) {
 void Calls::give_up(Now now, Table::iterator entry, Decision::Outcome outcome) {
   Call& call = entry->second;
   ++stats_.atomic_calls_unanswered;
-  if (!call.terms.alone_if_unreachable) return finish(entry, {.outcome = outcome});
+  // Without the value, a decision of this node would destroy it.
+  if (!call.terms.alone_if_unreachable || call.awaits_value) return finish(entry, {.outcome = outcome});
   call.terms.is_alone = true;
+  call.give_up_at = now.steady + call.terms.timeout;
   ask(now, entry);
 }
 

@@ -3,6 +3,7 @@
 //
 // A call has at most one request under way. It is asked again only after an answer which says that nothing was
 // done, so it takes effect at most once. Only `alone_if_unreachable` may repeat an unanswered call.
+// A value counts as lost only once every peer that is heard has denied holding it.
 #pragma once
 
 #include <map>
@@ -57,7 +58,11 @@ class Calls : Component {
     Phase phase = Phase::pausing;
     SteadyMs since{};  // While fetching: when the fetch began. While pausing: when the pause ends.
     LinkId asked{};    // While asking. Zero for this node.
-    unsigned pauses = 0;
+    unsigned pauses = 0, fetches = 0;
+    std::uint32_t uploaded = 0;  // The decider has this many bytes of the operation's large value.
+    std::optional<crdt::Version> lacked =
+        std::nullopt;            // The running fetch may show this version to be lost.
+    bool awaits_value = false;   // The decider answers, but it or this node has yet to get the key's value.
     bool carries_value = false;  // The decider lacks the value, so requests carry it whatever its size.
     bool is_withdrawn = false;   // See on_withdrawn().
     Decision decision = {};      // While confirming.
@@ -70,6 +75,8 @@ class Calls : Component {
   void pause(Now now, Call& call);
   void take(Now now, Table::iterator call, Answer answer);
   void supply(Now now, Table::iterator call, crdt::Version lacked);
+  void fetch(Now now, Table::iterator call, std::optional<crdt::Version> lacked);
+  void on_fetched(Now now, Table::iterator call, const FetchEnded& ended);
   void give_up(Now now, Table::iterator call, Decision::Outcome outcome);
   void finish(Table::iterator call, Decision decision);
 

@@ -7,6 +7,10 @@ namespace {
 
 /// How long a key stays reserved for a caller that does not come back.
 constexpr Ms reservation_time{50};
+/// The caller gets another millisecond for each this many bytes of the value, which it must copy and change.
+constexpr std::size_t bytes_per_reserved_ms = 4 * 1024;
+/// No further upload of a large value begins while those under way take this many bytes.
+constexpr std::size_t uploads_bytes_max = 4 * limits::value_bytes_max;
 /// Maximum bytes of all queued requests, each of which counts `queued_overhead` beyond its key and value.
 constexpr std::size_t queued_bytes_max = 16 * 1024 * 1024;
 constexpr std::size_t queued_overhead = 1024;
@@ -30,7 +34,10 @@ bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link&
 }
 
 void Decider::on_request(Now now, Link& link, const ReceivedDecideRequest& received) {
-  Request request{.asker = {link.id, received.id}, .confirms = received.confirms};
+  Request request{.asker = {link.id, received.id},
+                  .confirms = received.confirms,
+                  .large_bytes = received.large_bytes,
+                  .offset = received.offset};
   if (received.deadline != SteadyMs{}) request.deadline = received.deadline;
   const crdt::KeyHash hash = store_.hash(received.operation.key);
   if (!election_.decides(hash)) return answer(request.asker, {.ruling = Ruling::moved});
@@ -41,6 +48,13 @@ void Decider::on_request(Now now, Link& link, const ReceivedDecideRequest& recei
     const std::optional<crdt::Outgoing> held = store_.peek(hash);
     if (record.is_held && (!held || crdt::compare({.meta = held->meta}, record) < 0))
       return answer(request.asker, {.ruling = Ruling::lacks});
+    if (record.large_bytes != 0) {
+      if (!store_.may_fit(received.operation.key.size(), record.large_bytes))
+        return answer(request.asker, {.ruling = Ruling::too_large});
+      request.held = record.meta.stamp;
+      transfers_.await_value(now, link, record, {.is_missed = true});
+      transfers_.note_miss(hash);
+    }
     // A full store may have evicted the value again.
     if (record.has_value && held && !held->block && record.meta.as_of > replica_.unsafe_for(link))
       request.copy = crdt::copy_entry(record);
@@ -56,11 +70,17 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
   const bool is_reserved = reservation != reservations_.end();
   if (is_reserved && reservation->second.holder != request.asker)
     return enqueue(now, reservation->second, request, operation);
-  const bool has_lost = execute(now, request, operation) == Ruling::conflict;
-  // A holder can still lose to ordinary writes. It then goes to the back of the queue with its next attempt.
-  if (is_reserved && (!has_lost || !reservation->second.queue.empty())) return pass_on(now, reservation);
-  if (has_lost && (is_reserved || reservations_.size() < limits::atomic_calls_max))
-    reserve(now, reservations_[hash], request.asker);
+  Step step = execute(now, request, operation,
+                      is_reserved ? std::exchange(reservation->second.upload, {}) : std::string{});
+  if (is_reserved) {
+    // A holder can still lose to ordinary writes. It then goes to the back of the queue with its next attempt.
+    const bool has_advanced = step.ruling == Ruling::more || (step.ruling == Ruling::conflict &&
+                                                              reservation->second.last == Ruling::too_large);
+    if (!step.patience || (!has_advanced && !reservation->second.queue.empty()))
+      return pass_on(now, reservation);
+  }
+  if (step.patience && (is_reserved || reservations_.size() < limits::atomic_calls_max))
+    reserve(now, reservations_[hash], request.asker, std::move(step));
 }
 
 /// A caller may have no link to the node that holds a value. So before a value that was here counts as lost,
@@ -74,10 +94,11 @@ bool Decider::begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
   if (!wanted || !(*wanted == crdt::Version{} ? store_.has_trace(hash) : wanted == operation.lost))
     return false;
   Reservation& reservation = reservations_[hash];
-  reservation.until = now.steady + options_.fetch_timeout;
+  reservation.until = now.steady + options_.fetch_timeout + reservation_time;
   timers_.schedule_by(Timer::reservations, now.steady + reservation_time);
   enqueue(now, reservation, request, operation);
-  const FetchRequest fetch{.hash = hash, .reach = Reach::region, .is_for_call = true};
+  const FetchRequest fetch{
+      .hash = hash, .reach = Reach::region, .purpose = FetchRequest::Purpose::rewrite, .is_for_call = true};
   fetcher_.fetch(now, {&fetch, 1});
   return true;
 }
@@ -88,23 +109,55 @@ void Decider::on_fetched(Now now, const FetchEnded& ended) {
   // A full store may evict the value again.
   std::deque<Queued>& queue = reservation->second.queue;
   if (!queue.empty()) queue.front().request.copy = ended.record.block;
+  for (Queued& queued : queue) {
+    if (ended.is_unavailable) queued.operation.set_lost(std::nullopt);
+  }
   pass_on(now, reservation);
 }
 
-/// Does nothing if the answer could not be sent. The caller then times out.
-Ruling Decider::execute(Now now, const Request& request, const crdt::Operation& operation) {
-  if (now.steady >= request.deadline) {
+/// Returns false if the earlier parts of a large value are gone with their reservation, or if there is no room.
+bool Decider::accepts_part(const Request& request, const std::string& upload) const {
+  if (request.offset != 0) return request.offset == upload.size();
+  std::size_t bytes = 0;
+  for (const auto& [hash, reservation] : reservations_) bytes += reservation.upload.capacity();
+  return bytes < uploads_bytes_max;
+}
+
+/// `upload` has the earlier parts of a large value. Does nothing if the answer could not be sent. The caller then
+/// times out.
+Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation operation,
+                               std::string upload) {
+  if (now.steady >= request.deadline || (request.large_bytes != 0 && !accepts_part(request, upload))) {
     answer(request.asker, {.ruling = Ruling::moved});
-    return Ruling::moved;
+    return {};
   }
-  crdt::Execution how{.copy = request.copy.get()};
+  crdt::Execution how{.copy = request.copy.get(), .held_by_caller = request.held};
+  const Link* const link = links_.find(request.asker.link);
   if (!request.asker.is_local()) {
-    const Link* const link = links_.find(request.asker.link);
-    if (link == nullptr || !has_room_for_calls(*link)) return Ruling::moved;
+    if (link == nullptr || !has_room_for_calls(*link)) return {};
     how.value_bytes_max = limits::whole_value_bytes_max;
   }
-  Answer result{.executed = store_.execute(operation, how, now.wall)};
-  const Ruling ruling = result.ruling = static_cast<Ruling>(result.executed.outcome);
+  if (request.large_bytes != 0) {
+    upload.resize(request.offset);
+    upload.reserve(request.large_bytes);
+    operation.value = upload.append(operation.value);
+  }
+  // The first part tests the condition, so that no value is sent in vain.
+  const bool is_partial = upload.size() < request.large_bytes;
+  if (is_partial) operation.action = crdt::Operation::Action::keep;
+  Answer result{.executed = {.outcome = crdt::Executed::Outcome::kept}};
+  if (!is_partial || request.offset == 0) result.executed = store_.execute(operation, how, now.wall);
+  result.ruling = static_cast<Ruling>(result.executed.outcome);
+  if (is_partial && result.ruling == Ruling::kept) result = {.ruling = Ruling::more};
+  if (result.ruling == Ruling::too_large && (link == nullptr || !speaks_large_calls(*link)))
+    result.executed = {};
+  const Ruling ruling = result.ruling;
+  const crdt::BlockRef& entry = result.executed.entry;
+  Step step{ruling};
+  if (ruling == Ruling::conflict || ruling == Ruling::more || (ruling == Ruling::too_large && entry))
+    step.patience =
+        reservation_time + Ms{(entry ? entry->value().size() : request.large_bytes) / bytes_per_reserved_ms};
+  if (ruling == Ruling::more) step.upload = std::move(upload);
   if (ruling == Ruling::written) {
     const Stamp stamp = result.executed.meta->stamp;
     election_.on_decided(stamp.hlc);
@@ -113,7 +166,7 @@ Ruling Decider::execute(Now now, const Request& request, const crdt::Operation& 
   }
   if (ruling <= Ruling::declined) ++stats_.decisions;
   answer(request.asker, std::move(result));
-  return ruling;
+  return step;
 }
 
 /// Tells a caller that its request is queued. The caller then waits longer, if the notice arrives in time.
@@ -127,8 +180,8 @@ void Decider::notify_queued(Now now, Request& request) {
 
 void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
                       const crdt::Operation& operation) {
-  Queued queued{{.asker = request.asker, .confirms = request.confirms, .deadline = request.deadline},
-                OwnedOperation{operation}};
+  Queued queued{request, OwnedOperation{operation}};
+  queued.request.copy = {};
   const std::size_t bytes = queued.operation.bytes() + queued_overhead;
   if (queued_bytes_ + bytes > queued_bytes_max) return answer(request.asker, {.ruling = Ruling::moved});
   reservation.queue.push_back(std::move(queued));
@@ -136,10 +189,13 @@ void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
   notify_queued(now, reservation.queue.back().request);
 }
 
-void Decider::reserve(Now now, Reservation& reservation, const Asker& holder) {
+void Decider::reserve(Now now, Reservation& reservation, const Asker& holder, Step step) {
   reservation.holder = holder;
-  reservation.until = now.steady + reservation_time;
-  timers_.schedule_by(Timer::reservations, reservation.until);
+  reservation.last = step.ruling;
+  reservation.patience = *step.patience;
+  reservation.upload = std::move(step.upload);
+  reservation.until = now.steady + reservation.patience;
+  timers_.schedule_by(Timer::reservations, now.steady + reservation_time);
 }
 
 /// Executes the queued requests in order, until one has a conflict and becomes the holder. Otherwise ends the
@@ -152,8 +208,8 @@ void Decider::pass_on(Now now, Reservations::iterator reservation) {
     queued_bytes_ -= next.operation.bytes() + queued_overhead;
     if (!still_decides) {
       answer(next.request.asker, {.ruling = Ruling::moved});
-    } else if (execute(now, next.request, next.operation.view()) == Ruling::conflict) {
-      return reserve(now, reservation->second, next.request.asker);
+    } else if (Step step = execute(now, next.request, next.operation.view()); step.patience) {
+      return reserve(now, reservation->second, next.request.asker, std::move(step));
     }
   }
   reservations_.erase(reservation);
@@ -162,8 +218,13 @@ void Decider::pass_on(Now now, Reservations::iterator reservation) {
 void Decider::on_tick(Now now) {
   for (auto each = reservations_.begin(); each != reservations_.end();) {
     const auto reservation = each++;
-    if (now.steady >= reservation->second.until || !election_.decides(reservation->first))
-      pass_on(now, reservation);
+    auto& [hash, held] = *reservation;
+    const Link* const holder = links_.find(held.holder.link);
+    if (const auto served_at = holder != nullptr && held.last == Ruling::too_large
+                                   ? transfers_.served_at(*holder, hash)
+                                   : std::nullopt)
+      held.until = std::max(held.until, *served_at + held.patience);
+    if (now.steady >= held.until || !election_.decides(hash)) pass_on(now, reservation);
   }
   const bool is_notice_due = now.steady - noticed_at_ >= queue_notice_interval - reservation_time;
   if (is_notice_due) noticed_at_ = now.steady;
@@ -185,7 +246,9 @@ void Decider::answer(const Asker& asker, Answer answer) {
   // The stub of an entry that is merely stale here would keep its value from the caller's store.
   if (executed.meta && (executed.entry || executed.meta->deleted || answer.ruling == Ruling::lacks))
     message.records.push_back({*executed.meta, executed.entry});
-  if (executed.taken) message.taken = executed.taken->value();
+  if (executed.entry && crdt::is_large(*executed.entry))
+    message.attributes = executed.entry->attributes().bytes();
+  if (executed.taken && !crdt::is_large(*executed.taken)) message.taken = executed.taken->value();
   outbox_.send(*link, message);
 }
 

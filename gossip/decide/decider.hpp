@@ -4,6 +4,9 @@
 // A caller that loses a compare-and-swap gets the key reserved for its next attempt. Other requests for that
 // key wait in the order of their arrival, so a slow or distant caller cannot starve. Requests wait in the
 // same way while the decider fetches a value that their caller could not find.
+//
+// No message carries a large value whole. A neighbour must first fetch a large entry, and it sends a large new
+// value in parts. The key stays reserved for that neighbour while either transfer progresses.
 #pragma once
 
 #include <deque>
@@ -34,10 +37,11 @@ bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link&
 
 class Decider : Component {
  public:
-  Decider(Context& context, Replica& replica, Fetcher& fetcher, Election& election,
+  Decider(Context& context, Replica& replica, Transfers& transfers, Fetcher& fetcher, Election& election,
           Confirmations& confirmations)
       : Component{context},
         replica_{replica},
+        transfers_{transfers},
         fetcher_{fetcher},
         election_{election},
         confirmations_{confirmations} {}
@@ -45,8 +49,10 @@ class Decider : Component {
   struct Request {
     Asker asker;
     bool confirms = false;
-    crdt::BlockRef copy = {};             ///< See crdt::Execution::copy.
-    SteadyMs deadline = SteadyMs::max();  ///< From then on, the caller may have given up.
+    crdt::BlockRef copy = {};                   ///< See crdt::Execution::copy.
+    SteadyMs deadline = SteadyMs::max();        ///< From then on, the caller may have given up.
+    Stamp held = {};                            ///< The write whose large value the caller holds.
+    std::uint32_t large_bytes = 0, offset = 0;  ///< See DecideRequest.
   };
   /// Executes, queues or refuses an operation. Each answer to a local asker goes to take_answers().
   void submit(Now now, const Request& request, const crdt::Operation& operation);
@@ -74,19 +80,30 @@ class Decider : Component {
     Asker holder;  // Zero while the value is being fetched.
     SteadyMs until{};
     std::deque<Queued> queue;
+    Ruling last = Ruling::moved;  // The holder's last answer.
+    Ms patience{};                // The time that the holder has for its next step.
+    std::string upload;           // The parts of the holder's large value that have arrived.
+  };
+  /// What an execution means for the key's reservation.
+  struct Step {
+    Ruling ruling = Ruling::moved;
+    std::optional<Ms> patience = std::nullopt;  // Set if the caller is expected back.
+    std::string upload = {};
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;
 
-  Ruling execute(Now now, const Request& request, const crdt::Operation& operation);
+  Step execute(Now now, const Request& request, crdt::Operation operation, std::string upload = {});
+  [[nodiscard]] bool accepts_part(const Request& request, const std::string& upload) const;
   [[nodiscard]] bool begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
                                  const crdt::Operation& operation);
   void notify_queued(Now now, Request& request);
   void enqueue(Now now, Reservation& reservation, const Request& request, const crdt::Operation& operation);
-  void reserve(Now now, Reservation& reservation, const Asker& holder);
+  void reserve(Now now, Reservation& reservation, const Asker& holder, Step step);
   void pass_on(Now now, Reservations::iterator reservation);
   void answer(const Asker& asker, Answer answer);
 
   Replica& replica_;
+  Transfers& transfers_;
   Fetcher& fetcher_;
   Election& election_;
   Confirmations& confirmations_;

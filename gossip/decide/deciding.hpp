@@ -23,7 +23,7 @@ class Deciding : Component {
         election_{context, cluster},
         admission_{context, cluster, replication.catch_up_client, sessions, election_},
         confirmations_{context, election_, admission_},
-        decider_{context, replication.replica, fetcher, election_, confirmations_},
+        decider_{context, replication.replica, replication.transfers, fetcher, election_, confirmations_},
         calls_{context,  replication.replica, replication.sender, fetcher, election_,
                decider_, confirmations_} {}
 

@@ -24,6 +24,10 @@ namespace geolru::gossip {
   return link.is_near() && link.peer().version >= protocol_version_of_deciders;
 }
 
+[[nodiscard]] inline bool speaks_large_calls(const Link& link) {
+  return link.peer().version >= protocol_version_of_large_calls;
+}
+
 /// Returns true if a request or an answer may be sent. Each has a caller that waits, and a send window is often
 /// full for only a moment, so they may exceed it a little.
 [[nodiscard]] inline bool has_room_for_calls(const Link& link) {

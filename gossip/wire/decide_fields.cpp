@@ -34,7 +34,6 @@ std::vector<crdt::Incoming> single_record(schema::Records::Reader from, const De
   std::optional<std::string_view> no_trailer;  // These messages are never packed.
   std::vector<crdt::Incoming> records = decoding::decode_records(from, rules, no_trailer).records;
   decoding::require(records.size() <= 1, "too many records");
-  decoding::require(records.empty() || records.front().large_bytes == 0, "a large value in an atomic call");
   return records;
 }
 
@@ -46,7 +45,8 @@ std::size_t words_beside_records(const DecideRequest& request) {
 }
 
 std::size_t words_beside_records(const DecideAnswer& answer) {
-  return capnp::sizeInWords<schema::DecideAnswer>() + words(answer.taken ? answer.taken->size() : 0);
+  return capnp::sizeInWords<schema::DecideAnswer>() + words(answer.taken ? answer.taken->size() : 0) +
+         words(answer.attributes.size());
 }
 
 void fill_fields(const Candidacy& from, schema::Candidacy::Builder to) {
@@ -75,6 +75,9 @@ void fill_fields(const DecideRequest& from, schema::DecideRequest::Builder to) {
   to.setSeen(operation.seen);
   to.setAmount(operation.amount);
   to.setDeadline(static_cast<std::uint64_t>(from.deadline.time_since_epoch().count()));
+  to.setExpires(static_cast<std::uint64_t>(operation.expires.value_or(WallMs{}).time_since_epoch().count()));
+  to.setLargeBytes(from.large_bytes);
+  to.setOffset(from.offset);
   to.setHasLost(operation.lost.has_value());
   to.setLostAsOf(operation.lost.value_or(crdt::Version{}).as_of.raw);
   to.setLostOrigin(static_cast<std::uint64_t>(operation.lost.value_or(crdt::Version{}).origin));
@@ -102,9 +105,19 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
   if (from.getHasLost())
     operation.lost = crdt::Version{Hlc{from.getLostAsOf()}, Origin{from.getLostOrigin()}};
 
-  ReceivedDecideRequest to{CallId{from.getId()}, operation, from.getConfirms(),
+  decoding::require(from.getExpires() >> 48 == 0, "an expiry beyond all stamps");
+  if (from.getExpires() != 0) operation.expires = WallMs{Ms{static_cast<Ms::rep>(from.getExpires())}};
+  ReceivedDecideRequest to{CallId{from.getId()},
+                           operation,
+                           from.getConfirms(),
                            single_record(from.getRecords(), rules),
-                           SteadyMs{Ms{static_cast<Ms::rep>(from.getDeadline())}}};
+                           SteadyMs{Ms{static_cast<Ms::rep>(from.getDeadline())}},
+                           from.getLargeBytes(),
+                           from.getOffset()};
+  decoding::require(to.large_bytes == 0 ? to.offset == 0
+                                        : decoding::is_large(to.large_bytes) && !operation.value.empty() &&
+                                              to.offset + operation.value.size() <= to.large_bytes,
+                    "a part out of bounds");
   decoding::require(
       to.records.empty() || to.records.front().meta.hash == crdt::hash_key(operation.key, rules.hash_seed),
       "a record of something else");
@@ -115,15 +128,18 @@ void fill_fields(const DecideAnswer& from, schema::DecideAnswer::Builder to) {
   to.setId(static_cast<std::uint64_t>(from.id));
   to.setRuling(static_cast<std::uint8_t>(from.ruling));
   to.setIsConfirming(from.is_confirming);
+  if (!from.attributes.empty()) to.setAttributes(data_of(from.attributes));
   if (from.taken)
     std::ranges::copy(data_of(*from.taken), to.initTaken(static_cast<unsigned>(from.taken->size())).begin());
 }
 
 ReceivedDecideAnswer read_fields(schema::DecideAnswer::Reader from, const DecodeRules& rules) {
   ReceivedDecideAnswer to{.id = CallId{from.getId()},
-                          .ruling = enumerator_up_to(Ruling::queued, from.getRuling()),
+                          .ruling = enumerator_up_to(Ruling::more, from.getRuling()),
                           .is_confirming = from.getIsConfirming(),
                           .records = single_record(from.getRecords(), rules)};
+  to.attributes = decoding::chars(from.getAttributes());
+  decoding::require(crdt::are_valid_attributes(to.attributes, limits::value_bytes_max), "invalid attributes");
   if (from.hasTaken()) to.taken = bytes_up_to(limits::whole_value_bytes_max, from.getTaken());
   return to;
 }

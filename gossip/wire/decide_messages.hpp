@@ -43,6 +43,8 @@ struct BasicDecideRequest {
   std::vector<Record> records = {};
   /// When the caller may give up, on the steady clock of the receiver. Zero if the sender cannot tell.
   crdt::SteadyMs deadline = {};
+  /// If not zero, the size of a large value, of which the operation has the part at `offset`.
+  std::uint32_t large_bytes = 0, offset = 0;
 };
 using DecideRequest = BasicDecideRequest<crdt::Outgoing>;
 using ReceivedDecideRequest = BasicDecideRequest<crdt::Incoming>;
@@ -57,6 +59,7 @@ enum class Ruling : std::uint8_t {
   too_large,
   moved,   ///< The sender does not decide the key now, or the request is too late. Nothing was done.
   queued,  ///< The key is reserved for another call. The request waits, and a further answer follows.
+  more,    ///< The decider has a part of a large value, and keeps the key reserved for the next part.
 };
 
 template <typename Record>
@@ -66,7 +69,9 @@ struct BasicDecideAnswer {
   bool is_confirming = false;  ///< A Confirmation with the same id follows.
   /// At most one: the decider's record of the key. It has a value exactly if the key is present.
   std::vector<Record> records = {};
-  std::optional<std::string_view> taken = std::nullopt;  ///< The value that an erase removed.
+  std::optional<std::string_view> taken =
+      std::nullopt;                  ///< The value that an erase removed, unless it is large.
+  std::string_view attributes = {};  ///< Those of a large value, which the caller already has.
 };
 using DecideAnswer = BasicDecideAnswer<crdt::Outgoing>;
 using ReceivedDecideAnswer = BasicDecideAnswer<crdt::Incoming>;

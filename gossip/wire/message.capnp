@@ -419,16 +419,22 @@ struct DecideRequest {
   lostOrigin @12 :UInt64;
   value @13 :Data;      # At most 256 KiB.
   attributes @14 :Data; # Of a new entry.
-  records @15 :Records; # At most one: the sender's record of the key. Its value is not large.
-  deadline @16 :UInt64; # Since protocol 8. In milliseconds of the receiver's pings; 0 if there is none.
+  records @15 :Records; # At most one: the sender's record of the key. Before protocol 8, its value is not large.
+
+  # Since protocol 8.
+  deadline @16 :UInt64;   # In milliseconds of the receiver's pings; 0 if there is none.
+  expires @17 :UInt64;    # The wall time in milliseconds at which the TTL is meant to end, or 0.
+  largeBytes @18 :UInt32; # The size of a large value, of which `value` is the part at `offset`; otherwise 0.
+  offset @19 :UInt32;
 }
 
 struct DecideAnswer {
   id @0 :UInt64;
   ruling @1 :UInt8;
   isConfirming @2 :Bool;  # A Confirmation with the same id follows.
-  records @3 :Records;    # At most one: the sender's record of the key. Its value is not large.
-  taken @4 :Data;         # The value that an erase removed, of at most 256 KiB. Null if there was none.
+  records @3 :Records;    # At most one: the sender's record of the key. Before protocol 8, its value is not large.
+  taken @4 :Data;         # The value that an erase removed. Null if there was none, or if it is large.
+  attributes @5 :Data;    # Since protocol 8. Those of a large value in `records`.
 }
 
 struct Confirmation {

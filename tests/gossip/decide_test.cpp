@@ -114,6 +114,38 @@ TEST_CASE("decide: a value that the decider and the caller have evicted is fetch
   CHECK(value_of(region.call(GENERATE(true, false) ? region.first : region.third, plus_one("k"))) == "42");
 }
 
+TEST_CASE("decide: a value is absent only once its holder has been silent for 3 s", "[decide]") {
+  Deciders region;
+  region.wires.set(region.second, "k", "41");
+  region.wires.run(5ms);
+  for (Node* node : {&region.first, &region.third}) {
+    for (crdt::ScanPoint at; !node->store->drop_unconfirmed(node->store->clock().last(), {}, at, 1'000);) {
+    }
+    region.wires.stall(region.second, *node);
+  }
+  Node& caller = GENERATE(true, false) ? region.first : region.third;
+  const bool may_be_alone = GENERATE(true, false);
+  CHECK(region.call(caller, plus_one("k"), {.alone_if_unreachable = may_be_alone}).outcome ==
+        Outcome::unreachable);
+  CHECK(value_of(region.call(caller, plus_one("k"), {.timeout = patience_for_takeover})) == "1");
+}
+
+TEST_CASE("decide: a neighbour sends a large value in parts, and fetches one before it acts on it",
+          "[decide]") {
+  Deciders region;
+  std::string large(600'000, 'v');
+  large[300'000] = large.back() = '!';
+  const Decision added = region.call(
+      region.third,
+      {.key = "k", .condition = Condition::absent, .action = Action::set, .value = large, .ttl = hour});
+  CHECK(added.stamp.origin == region.first.store->self());
+  CHECK((value_of(added) == large));
+  const Decision taken =
+      region.call(region.second, {.key = "k", .condition = Condition::present, .action = Action::erase});
+  CHECK(taken.stamp.origin == region.first.store->self());
+  CHECK((taken.taken && taken.taken->value() == large));
+}
+
 TEST_CASE("decide: the decider fetches a value whose holder the caller cannot reach", "[decide]") {
   Deciders region;
   region.wires.set(region.second, "k", "41");

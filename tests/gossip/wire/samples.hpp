@@ -242,6 +242,10 @@ inline std::vector<Message> all() {
       ReadReport{{crdt::KeyHash{1}, crdt::KeyHash{0xfedcba9876543210}}},
       Candidacy{.is_joining = true},
       DecideRequest{.operation = {.key = "late"}, .deadline = SteadyMs{Ms{123'456}}},
+      DecideRequest{.operation = {.key = "large", .value = "part", .expires = WallMs{Ms{654'321}}},
+                    .large_bytes = 300'000,
+                    .offset = 299'996},
+      DecideAnswer{.ruling = Ruling::more},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -320,11 +324,13 @@ inline Message resend(const Received& received) {
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedHandover>) {
           return Handover{message.kind, message.band, message.marks, resend(message.records), message.held};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideRequest>) {
-          return DecideRequest{message.id, message.operation, message.confirms, resend(message.records),
-                               message.deadline};
+          return DecideRequest{
+              message.id,       message.operation,   message.confirms, resend(message.records),
+              message.deadline, message.large_bytes, message.offset};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideAnswer>) {
-          return DecideAnswer{message.id, message.ruling, message.is_confirming, resend(message.records),
-                              message.taken};
+          return DecideAnswer{
+              message.id,    message.ruling,    message.is_confirming, resend(message.records),
+              message.taken, message.attributes};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedClaim>) {
           return Claim{.hash = message.hash,
                        .kind = message.kind,
@@ -489,13 +495,15 @@ class Text {
     line(static_cast<int>(o.condition), static_cast<int>(o.action), o.seen, o.amount, o.keeps_expiry);
     const crdt::EntryPlan plan{o.entry, Ms{0}, o.ttl, crdt::limits::ttl_max};
     line(static_cast<int>(o.renewal), plan.ttl().count(), plan.attributes());
-    line(m.deadline.time_since_epoch().count());
+    line(m.deadline.time_since_epoch().count(), m.large_bytes, m.offset);
+    if (o.expires) line("expires", o.expires->time_since_epoch().count());
     if (o.lost) line("lost", o.lost->as_of.raw, n(o.lost->origin));
     add(m.records);
   }
   void add(const DecideAnswer& m) {
     line("decideAnswer", static_cast<std::uint64_t>(m.id), static_cast<int>(m.ruling), m.is_confirming);
     if (m.taken) line("taken", *m.taken);
+    line(m.attributes);
     add(m.records);
   }
   void add(const Confirmation& m) {
