@@ -117,6 +117,8 @@ struct GEOLRU_HIDDEN Cache::Impl {
   [[nodiscard]] static Decided to_decided(const gossip::Decision& decision);
   [[nodiscard]] Swapped to_swapped(gossip::Decision decision);
   void ask_async(const gossip::CallRequest& request, DecidedCallback done);
+  void modify_async(std::string_view key, ValueChange change, DecidedCallback done,
+                    const AtomicOptions& options);
 
   void keep_up();
   /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies

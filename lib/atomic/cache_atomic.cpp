@@ -68,6 +68,9 @@ gossip::CallRequest swap_request(AtomicCalls& calls, std::string_view key,
     AtomicCalls::check_added_tags(entry, request.operation.entry.tags);
   // An absent key has no expiry to change, and `declined` must mean a conflict.
   if (!seen && change.kind == EntryChange::Kind::expire) request.operation.action = Action::keep;
+  if (change.expires)
+    request.operation.expires =
+        crdt::WallMs{std::max(std::chrono::floor<crdt::Ms>(change.expires->time_since_epoch()), crdt::Ms{1})};
   if (change.turn != 0) request.id = gossip::CallId{change.turn};
   request.copy = crdt::BlockRef::share(entry);
   return request;
@@ -166,6 +169,7 @@ Decided Cache::add(std::string_view key, std::string_view value, const AtomicOpt
 }
 
 Decided Cache::take(std::string_view key, const AtomicOptions& options) {
+  if (options.can_read) return modify_with(key, nullptr, options);
   AtomicCalls& calls = impl().atomic_calls;
   return Impl::to_decided(run_blocking<Asking>(calls, take_request(calls, key, options)));
 }
@@ -183,7 +187,7 @@ Decided Cache::expire(std::string_view key, std::chrono::milliseconds ttl, const
 Decided Cache::modify_with(std::string_view key, ValueChange change, const AtomicOptions& options) {
   AtomicCalls& calls = impl().atomic_calls;
   const auto [decision, error] =
-      run_blocking<Modifying>(calls, modify_request(calls, key, options), std::move(change));
+      run_blocking<Modifying>(calls, modify_request(calls, key, options), std::move(change), options);
   if (error) std::rethrow_exception(error);
   return Impl::to_decided(decision);
 }
@@ -196,7 +200,7 @@ Swapped Cache::swap(std::string_view key, const std::optional<FetchedEntry>& see
 
 std::optional<std::int64_t> Cache::count(std::string_view name, std::int64_t amount,
                                          std::chrono::milliseconds window, const AtomicOptions& options) {
-  return run_blocking<Counting>(impl().atomic_calls, name, amount, window, options);
+  return run_blocking<Counting>(impl().atomic_calls, name, amount, window, options).sum;
 }
 
 void Cache::add_async(std::string_view key, std::string_view value, DecidedCallback done,
@@ -205,6 +209,7 @@ void Cache::add_async(std::string_view key, std::string_view value, DecidedCallb
 }
 
 void Cache::take_async(std::string_view key, DecidedCallback done, const AtomicOptions& options) {
+  if (options.can_read) return impl().modify_async(key, nullptr, std::move(done), options);
   impl().ask_async(take_request(impl().atomic_calls, key, options), std::move(done));
 }
 
@@ -220,15 +225,19 @@ void Cache::expire_async(std::string_view key, std::chrono::milliseconds ttl, De
 
 void Cache::modify_async(std::string_view key, ValueChange change, DecidedCallback done,
                          const AtomicOptions& options) {
-  Impl& cache = impl();
   if (!change) throw std::invalid_argument{"geolru: modify_async was given an empty function"};
+  impl().modify_async(key, std::move(change), std::move(done), options);
+}
+
+void Cache::Impl::modify_async(std::string_view key, ValueChange change, DecidedCallback done,
+                               const AtomicOptions& options) {
   auto finish = [then = std::move(done)](const Modifying::Result& result) {
     Decided decided = Impl::to_decided(result.decision);
     if ((decided.error = result.error)) decided.outcome = Decided::Outcome::declined;
     deliver(then, std::move(decided));
   };
-  run_async<Modifying>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
-                       modify_request(cache.atomic_calls, key, options), std::move(change));
+  run_async<Modifying>(async.callbacks(), atomic_calls, std::move(finish),
+                       modify_request(atomic_calls, key, options), std::move(change), options);
 }
 
 void Cache::swap_async(std::string_view key, const std::optional<FetchedEntry>& seen,
@@ -243,8 +252,18 @@ void Cache::swap_async(std::string_view key, const std::optional<FetchedEntry>& 
 
 void Cache::count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
                         CountCallback done, const AtomicOptions& options) {
+  count_checked_async(
+      name, amount, window,
+      [then = std::move(done)](std::optional<std::int64_t> sum, bool) { deliver(then, sum); }, options);
+}
+
+void Cache::count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
+                                Callback<std::optional<std::int64_t>, bool> done,
+                                const AtomicOptions& options) {
   Impl& cache = impl();
-  auto finish = [then = std::move(done)](std::optional<std::int64_t> sum) { deliver(then, sum); };
+  auto finish = [then = std::move(done)](Counting::Result result) {
+    deliver(then, result.sum, result.overflows);
+  };
   run_async<Counting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish), name, amount, window,
                       options);
 }

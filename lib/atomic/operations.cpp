@@ -59,8 +59,13 @@ void Asking::decide_here() {
 
 // -- Modifying ---------------------------------------------------------------------------------------
 
-Modifying::Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change)
-    : calls_{calls}, key_{request.operation.key}, request_{request}, change_{std::move(change)} {
+Modifying::Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change,
+                     const AtomicOptions& options)
+    : calls_{calls},
+      key_{request.operation.key},
+      request_{request},
+      change_{std::move(change)},
+      can_read_{options.can_read} {
   request_.operation.key = key_;
   request_.operation.condition = crdt::Operation::Condition::unchanged;
   request_.copy = calls.cache().store.get_unused(key_, calls.cache().clock.now());
@@ -84,9 +89,13 @@ Poll Modifying::poll(Waker& waker) {
 void Modifying::attempt() {
   const crdt::Block* const seen = request_.copy.get();
   std::optional<std::string> value;
+  bool takes = false;
   error_ = nullptr;
   try {
-    value = change_(seen != nullptr && !seen->is_hash() ? std::optional{seen->value()} : std::nullopt);
+    const bool is_readable = seen == nullptr || !can_read_ || (!seen->is_hash() && can_read_(seen->value()));
+    takes = is_readable && !change_ && seen != nullptr;
+    if (is_readable && change_)
+      value = change_(seen != nullptr && !seen->is_hash() ? std::optional{seen->value()} : std::nullopt);
     if (value) calls_.check_value(value->size(), request_.terms);
     if (value) AtomicCalls::check_added_tags(seen, request_.operation.entry.tags);
   } catch (...) {
@@ -97,7 +106,8 @@ void Modifying::attempt() {
   if (calls_.home().is_inherited()) refuse_inherited();
   crdt::Operation& operation = request_.operation;
   operation.seen = crdt::identify_entry(seen);
-  operation.action = value ? crdt::Operation::Action::amend : crdt::Operation::Action::keep;
+  using Action = crdt::Operation::Action;
+  operation.action = takes ? Action::erase : value ? Action::amend : Action::keep;
   operation.value = value ? std::string_view{*value} : std::string_view{};
   asking_.emplace(calls_, request_);
 }
@@ -172,6 +182,7 @@ void Counting::read_others(Waker& waker) {
 
 void Counting::add_up() {
   const gossip::Decision own = own_->result();
+  result_.overflows = own.outcome == Outcome::declined;
   if (own.outcome != Outcome::written && own.outcome != Outcome::kept) return;
   std::int64_t sum = own.entry ? crdt::parse_decimal(own.entry->value()).value_or(0) : 0;
   for (std::size_t i = 0; i < other_keys_.size(); ++i) {
@@ -179,9 +190,10 @@ void Counting::add_up() {
     if (!other_values_[i]) calls_.cache().peers.fetch_in_background(other_keys_[i]);
     const std::int64_t cell =
         other_values_[i] ? crdt::parse_decimal(other_values_[i]->view()).value_or(0) : 0;
-    if (__builtin_add_overflow(sum, cell, &sum)) return;
+    result_.overflows = __builtin_add_overflow(sum, cell, &sum);
+    if (result_.overflows) return;
   }
-  sum_ = sum;
+  result_.sum = sum;
 }
 
 // -- Confirming --------------------------------------------------------------------------------------

@@ -45,8 +45,9 @@ class Modifying {
     std::exception_ptr error = nullptr;
   };
 
-  /// `request` has the key and the terms of the write.
-  Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change);
+  /// `request` has the key and the terms of the write. Without `change`, the call takes the value.
+  Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change,
+            const AtomicOptions& options);
 
   [[nodiscard]] Poll poll(Waker& waker);
   [[nodiscard]] Result result() { return {asking_ ? asking_->result() : std::move(last_), error_}; }
@@ -58,6 +59,7 @@ class Modifying {
   const std::string key_;
   gossip::CallRequest request_;  // Its `copy` is the entry from which the next value is computed.
   ValueChange change_;
+  std::function<bool(std::string_view)> can_read_;
   std::optional<Asking> asking_;
   gossip::Decision last_;
   std::exception_ptr error_;
@@ -66,14 +68,17 @@ class Modifying {
 /// Adds to this region's cell of a counter, and reads the cells of the other regions meanwhile.
 class Counting {
  public:
-  using Result = std::optional<std::int64_t>;
+  struct Result {
+    std::optional<std::int64_t> sum;
+    bool overflows = false;
+  };
 
   /// Throws std::invalid_argument for a bad window or bad options, and std::length_error for a long name.
   Counting(AtomicCalls& calls, std::string_view name, std::int64_t amount, crdt::Ms window,
            const AtomicOptions& options);
 
   [[nodiscard]] Poll poll(Waker& waker);
-  [[nodiscard]] Result result() const { return sum_; }
+  [[nodiscard]] Result result() const { return result_; }
 
  private:
   void read_others(Waker& waker);
@@ -86,7 +91,7 @@ class Counting {
   std::vector<std::optional<Value>> other_values_;
   std::optional<Fetching> fetching_;
   bool has_begun_ = false;
-  Result sum_;
+  Result result_;
 };
 
 /// Returns whether a key is that of a counter's cell, which listings leave out.

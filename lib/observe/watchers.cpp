@@ -5,6 +5,7 @@
 
 #include "gossip/transport/notice.hpp"
 #include "gossip/transport/signals.hpp"
+#include "lib/atomic/operations.hpp"
 
 namespace geolru {
 namespace {
@@ -217,6 +218,7 @@ void Watchers::stop_all() noexcept {
 }
 
 void Watchers::on_change(const crdt::Change& change) noexcept {
+  if (is_counter_cell(change.key.value_or(""))) return;
   const crdt::Lock list{list_mutex_};
   for (Watcher* watcher : listening_) watcher->post(change);
 }

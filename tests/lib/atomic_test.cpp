@@ -294,5 +294,39 @@ TEST_CASE("atomic: modify adds its tags to those of the entry, and drops none si
   }
 }
 
+TEST_CASE("atomic: take and increment decline what they cannot read", "[lib][atomic]") {
+  Nodes nodes{{"eu", "eu"}, true};
+  const auto [value, is_hash] =
+      GENERATE(table<std::string, bool>({{"41", false}, {"41", true}, {"8 bytes.", true}}));
+  for (const auto& node : nodes.all) {
+    TypedCache<std::int64_t> numbers{*node, "n:"};
+    node->set("n:key", value, {.is_hash = is_hash});
+    CHECK(numbers.increment("key", 1).outcome == Outcome::declined);
+    CHECK(numbers.take("key").outcome == Outcome::declined);
+    if (is_hash) CHECK(node->take("n:key").outcome == Outcome::declined);
+    if (is_hash) CHECK(node->increment("n:key", 1).outcome == Outcome::declined);
+    CHECK(node->peek("n:key").value_or(FetchedEntry{}).value.view() == value);
+    node->set("n:key", "-1000000");
+    CHECK(numbers.increment("key", 1).outcome == Outcome::declined);
+    numbers.set("key", 41);
+    CHECK(numbers.increment("key", 1).value == 42);
+    CHECK(numbers.take("key").value == 42);
+    CHECK_FALSE(numbers.take("key"));
+  }
+}
+
+TEST_CASE("atomic: a watch does not show the cells of a counter", "[lib][atomic]") {
+  Cache cache;
+  std::atomic<int> events{0}, until_last{0};
+  const Subscription watch = cache.watch({}, [&](const Event& event) {
+    ++events;
+    if (event.key == "last") until_last = events.load();
+  });
+  REQUIRE(cache.count("rate", 1, std::chrono::hours{1}) == 1);
+  cache.set("last", "value");
+  REQUIRE(eventually([&] { return until_last != 0; }));
+  CHECK(until_last == 1);
+}
+
 }  // namespace atomic_test
 }  // namespace geolru::test

@@ -247,3 +247,14 @@ def test_modify_adds_its_tags_to_the_old_ones(cache, tag):
     assert cache.ttl("cart") <= 5
     cache.erase_tag(tag)
     assert "cart" not in cache
+
+
+def test_take_and_increment_leave_a_value_alone_that_does_not_decode():
+    class Picky:
+        encode, decode = staticmethod(lambda value: str(value).encode()), staticmethod(int)
+
+    with geolru.Cache(codec=Picky()) as cache:
+        cache.set("key", "no number")
+        assert cache.take("key", "default") == "default"
+        with pytest.raises(ValueError, match="cannot decode"):
+            cache.increment("key")

@@ -103,7 +103,9 @@ Ref wrap_entry(std::optional<FetchedEntry> entry) {
   return entry ? Box<FetchedEntry>::wrap(std::make_unique<FetchedEntry>(*std::move(entry))) : Ref::none();
 }
 
-Ref entry_data(FetchedEntry& entry, Arguments) { return to_python(entry.value); }
+Ref entry_data(FetchedEntry& entry, Arguments) {
+  return entry.is_hash ? Ref::none() : to_python(entry.value);
+}
 
 Ref pending_has_ended(SharedPending& pending, Arguments) { return to_python(pending->wait(Ms::zero())); }
 
@@ -164,13 +166,6 @@ Ref node_add(Node& node, Arguments arguments) {
   });
 }
 
-Ref node_take(Node& node, Arguments arguments) {
-  return begin_pending(0, [&](const SharedPending& pending) {
-    node.cache().take_async(key_of(arguments[0]), finish_decided(pending),
-                            atomic_options_of(node, arguments[1]));
-  });
-}
-
 Ref node_increment(Node& node, Arguments arguments) {
   return begin_pending(0, [&](const SharedPending& pending) {
     node.cache().increment_async(key_of(arguments[0]), amount_of(arguments[1]), finish_decided(pending),
@@ -187,15 +182,17 @@ Ref node_expire(Node& node, Arguments arguments) {
 
 Ref node_peek(Node& node, Arguments arguments) { return wrap_entry(node.cache().peek(key_of(arguments[0]))); }
 
-/// Arguments: the key; the entry that was seen, or None; the new value, or None to keep the entry; whether to
-/// keep the TTL; the turn; and the terms.
+/// Arguments: the key; the entry that was seen, or None; the new value, None to keep the entry, or False to
+/// erase it; whether to keep the TTL; the turn; and the terms.
 Ref node_swap(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   std::optional<FetchedEntry> seen;
   if (arguments[1] != Py_None) seen = Box<FetchedEntry>::unwrap(arguments[1]);
   EntryChange change{.keeps_ttl = flag_of(arguments[3]),
                      .turn = static_cast<std::uint64_t>(amount_of(arguments[4]))};
-  if (arguments[2] != Py_None) {
+  if (arguments[2] == Py_False) {
+    change.kind = EntryChange::Kind::erase;
+  } else if (arguments[2] != Py_None) {
     change.kind = EntryChange::Kind::amend;
     change.value = bytes_of(arguments[2]);
   }

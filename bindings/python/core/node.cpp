@@ -151,7 +151,6 @@ void define_node(PyObject* module) {
       entry<node_confirm>("confirm"),
       entry<node_touch>("touch"),
       entry<node_add>("add"),
-      entry<node_take>("take"),
       entry<node_increment>("increment"),
       entry<node_expire>("expire"),
       entry<node_peek>("peek"),

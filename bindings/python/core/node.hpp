@@ -59,7 +59,6 @@ Ref node_write_unconfirmed(Node& node, Arguments arguments);
 Ref node_confirm(Node& node, Arguments arguments);
 Ref node_touch(Node& node, Arguments arguments);
 Ref node_add(Node& node, Arguments arguments);
-Ref node_take(Node& node, Arguments arguments);
 Ref node_increment(Node& node, Arguments arguments);
 Ref node_expire(Node& node, Arguments arguments);
 Ref node_peek(Node& node, Arguments arguments);

@@ -3,7 +3,7 @@ import asyncio
 import enum
 import functools
 from collections.abc import Callable, Generator, Iterable
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
 
 from . import _codecs, _core
 from ._options import EntryOptions, Key, Reach, WriteToken
@@ -43,7 +43,7 @@ class Unreachable(TimeoutError):
     def __init__(self, may_have_run: bool = True) -> None:
         super().__init__("geolru: the key's decider did not answer, so the call may have taken effect"
                          if may_have_run else "geolru: no decider took the call in time, or the key's value "
-                         "has more than 256 KiB; nothing changed")
+                         "did not arrive; nothing changed")
         self.may_have_run = may_have_run
         """False if the call certainly took no effect."""
 
@@ -125,8 +125,15 @@ def add(replica: Replica, key: Key, value: Any, terms: CallTerms) -> Steps[bool]
 
 
 def take(replica: Replica, key: Key, default: Any, terms: CallTerms) -> Steps[Any]:
-    value = replica.decode((yield from _result(replica.node.take(key, terms))).data, False)
-    return default if value is MISSING else value
+    """Leaves a value alone that does not decode."""
+    seen, turn = replica.node.peek(key), 0
+    while True:
+        value = replica.decode(seen.data(), False) if seen else MISSING
+        change: Literal[False] | None = None if value is MISSING else False
+        result = yield from _result(replica.node.swap(key, seen, change, True, turn, terms))
+        if result.is_written:
+            return default if value is MISSING else value
+        seen, turn = result.entry, result.number
 
 
 def expire(replica: Replica, key: Key, ttl: int, terms: CallTerms) -> Steps[bool]:
@@ -138,7 +145,7 @@ def count(replica: Replica, name: Key, amount: int, window: int, terms: CallTerm
 
 
 def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl: bool,
-           terms: CallTerms) -> Steps[tuple[bool, Any]]:
+           terms: CallTerms, must_decode: bool = False) -> Steps[tuple[bool, Any]]:
     """Returns whether the key was written, and its value. `function` gets MISSING for an absent key.
 
     An exception of `function` counts only once the decider has said that its argument was current.
@@ -148,6 +155,8 @@ def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl:
         old = new = replica.decode(seen.data(), False) if seen else MISSING
         data, error = None, None
         try:
+            if must_decode and seen and old is MISSING:
+                raise ValueError(f"geolru: {key!r} holds a value that this cache's codec cannot decode")
             if (new := function(old)) is not KEEP:
                 data = replica.codec.encode(new)
         except Exception as raised:
@@ -182,4 +191,4 @@ def increment(replica: Replica, key: Key, amount: int, terms: CallTerms) -> Step
             return int(result.data or b"")
         if isinstance(replica.codec, _codecs.Raw):
             raise ValueError(f"geolru: {key!r} holds no decimal 64-bit integer, or the sum overflows")
-    return cast(int, (yield from modify(replica, key, plus, True, terms))[1])
+    return cast(int, (yield from modify(replica, key, plus, True, terms, must_decode=True))[1])

@@ -40,9 +40,9 @@ struct AtomicOptions {
   /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero.
   std::optional<std::chrono::milliseconds> timeout = std::nullopt;
 
-  /// If no decider answers in time, or the value has more than 256 KiB, this node decides by itself. The call
-  /// then always has a result, but is atomic on this node only, and may take effect twice if only the answer
-  /// was lost.
+  /// If no decider answers in time, this node decides by itself. The call is then atomic on this node only, and
+  /// may take effect twice if only the answer was lost. It is still `unreachable` if the key's value is known to
+  /// exist, but does not arrive. This option also allows new values of more than 256 KiB.
   bool alone_if_unreachable = false;
 
   /// See `TouchOptions::renews`.
@@ -56,13 +56,16 @@ struct AtomicOptions {
   /// This node decides at once, so the call is atomic on this node only.
   bool alone = false;
 
-  /// The caller has just fetched the key with `FetchOptions::rewrites`. If this node has no value, the call
-  /// does not look for the same version again.
+  /// The caller has just fetched the key with `FetchOptions::rewrites`. If that has shown the value to be
+  /// lost, the call does not look for it again.
   bool has_fetched = false;
 
   /// Whether a call that writes waits until every live neighbour has applied the write. Unset:
   /// `Options::confirm_writes`.
   std::optional<bool> confirm = std::nullopt;
+
+  /// For bindings. If set, `take` and `modify` decline a hash, and a value for which this returns false.
+  std::function<bool(std::string_view)> can_read = nullptr;
 };
 
 /// The result of an atomic call.
@@ -70,7 +73,7 @@ struct Decided {
   enum class Outcome : std::uint8_t {
     written,      ///< The call took effect.
     declined,     ///< The key's state ruled the call out, and nothing changed.
-    unreachable,  ///< No decider took the call, and nothing changed.
+    unreachable,  ///< No decider took the call, or the key's value did not arrive. Nothing changed.
     unknown,      ///< The decider did not answer. The call may have taken effect, or may still do so.
   };
   Outcome outcome = Outcome::unreachable;
@@ -99,6 +102,8 @@ struct EntryChange {
   bool keeps_ttl = true;
   /// When a swap is repeated after a conflict: the `Swapped::turn` of that conflict.
   std::uint64_t turn = 0;
+  /// The exact time at which the TTL of `AtomicOptions::set` is meant to end. A decider of version 0.3 ignores it.
+  std::optional<std::chrono::system_clock::time_point> expires = std::nullopt;
 };
 
 /// The result of `Cache::swap`.
@@ -107,7 +112,7 @@ struct Swapped {
   Decided::Outcome outcome = Decided::Outcome::unreachable;
   std::optional<FetchedEntry> entry = std::nullopt;  ///< The key's entry after the call, if it has one.
   WriteToken token = {};                             ///< Names the write, if there was one.
-  /// After a conflict, the decider holds other calls on the key back for up to 50 ms, until a swap with this
+  /// After a conflict, the decider holds other calls on the key back for about 50 ms, until a swap with this
   /// `EntryChange::turn` arrives. So no caller starves.
   std::uint64_t turn = 0;
 };

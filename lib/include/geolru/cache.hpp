@@ -452,11 +452,12 @@ class GEOLRU_API Cache {
   ///     join, drain and close. A call sees this node's earlier writes, and later reads here see its result.
   ///   - **They are no lock for correctness.** Regions and the sides of a partition decide independently, a
   ///     crash can lose a decider's last results, and a key that all nodes have evicted is absent.
-  ///   - In a cache with peers, values have at most 256 KiB unless `AtomicOptions::alone_if_unreachable` is
-  ///     set. A larger argument throws std::length_error, and a larger entry may make a call `unreachable`.
+  ///   - A call waits for a value that another node holds, and is `unreachable` if that takes too long.
+  ///   - In a cache with peers, a new value of more than 256 KiB throws std::length_error, unless
+  ///     `AtomicOptions::alone_if_unreachable` is set.
   ///   - The asynchronous forms follow the rules of `fetch_async`, with 2,048 calls at a time.
   Decided add(std::string_view key, std::string_view value, const AtomicOptions& options = {});
-  /// Erases `key` and returns its value. If the key is absent, the outcome is `declined` and nothing is erased.
+  /// Erases `key` and returns its value. If the key is absent or a hash, the call is `declined`, and erases nothing.
   Decided take(std::string_view key, const AtomicOptions& options = {});
   /// Adds `amount` to the value of `key`, which is decimal text, and returns the sum as such text. An absent key
   /// counts as 0 and is created with `options.set`; an existing one keeps its expiry and tags. The outcome is
@@ -505,6 +506,10 @@ class GEOLRU_API Cache {
                   SwappedCallback done, const AtomicOptions& options = {});
   void count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
                    CountCallback done, const AtomicOptions& options = {});
+  /// Like `count_async`. The second argument of `done` is true if there is no sum because it overflows.
+  void count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
+                           Callback<std::optional<std::int64_t>, bool> done,
+                           const AtomicOptions& options = {});
 
   // -- The cluster -------------------------------------------------------------------------------------
 

@@ -46,7 +46,9 @@ class TypedAtomicCalls {
   TypedDecided<T> add(std::string_view key, const T& value, const AtomicOptions& options = {}) {
     return typed(bytes().add(prefixed(key), detail::encode_to_string(value), options));
   }
-  TypedDecided<T> take(std::string_view key, const AtomicOptions& options = {}) {
+  /// Declines a value that does not decode.
+  TypedDecided<T> take(std::string_view key, AtomicOptions options = {}) {
+    options.can_read = decodes;
     return typed(bytes().take(prefixed(key), options));
   }
   TypedDecided<T> expire(std::string_view key, std::chrono::milliseconds ttl,
@@ -59,10 +61,12 @@ class TypedAtomicCalls {
   TypedDecided<T> modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     return typed(bytes().modify(prefixed(key), on_bytes(std::ref(change)), options));
   }
-  /// The value is in the encoding of `T`, and not decimal text, so this is a `modify`.
+  /// The value is in the encoding of `T`, and not decimal text, so this is a `modify`. It declines a value that does
+  /// not decode. If `T` has at least four bytes, it also declines bytes that spell a decimal number.
   TypedDecided<T> increment(std::string_view key, T amount,
                             AtomicOptions options = {}) requires std::integral<T> {
     options.set.keep_ttl = true;
+    options.can_read = is_own_counter;
     return modify(key, adding(amount), options);
   }
   /// The counter's name, and so its tag, has the prefix.
@@ -76,7 +80,8 @@ class TypedAtomicCalls {
   void add_async(std::string_view key, const T& value, Done done, const AtomicOptions& options = {}) {
     bytes().add_async(prefixed(key), detail::encode_to_string(value), report_to(std::move(done)), options);
   }
-  void take_async(std::string_view key, Done done, const AtomicOptions& options = {}) {
+  void take_async(std::string_view key, Done done, AtomicOptions options = {}) {
+    options.can_read = decodes;
     bytes().take_async(prefixed(key), report_to(std::move(done)), options);
   }
   void expire_async(std::string_view key, std::chrono::milliseconds ttl, Done done,
@@ -90,6 +95,7 @@ class TypedAtomicCalls {
   void increment_async(std::string_view key, T amount, Done done,
                        AtomicOptions options = {}) requires std::integral<T> {
     options.set.keep_ttl = true;
+    options.can_read = is_own_counter;
     modify_async(key, adding(amount), std::move(done), options);
   }
   void count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
@@ -126,6 +132,13 @@ class TypedAtomicCalls {
       if (!next) return std::nullopt;
       return detail::encode_to_string(*next);
     };
+  }
+  static bool decodes(std::string_view value) { return detail::decode_or_nothing<T>(value).has_value(); }
+  /// A smaller type soon counts to bytes that look like text: 48 is "0".
+  static bool is_own_counter(std::string_view value) {
+    const bool is_text =
+        value.find_first_not_of("0123456789", value.starts_with('-') ? 1 : 0) == std::string_view::npos;
+    return decodes(value) && !(is_text && sizeof(T) >= 4);
   }
   static auto adding(T amount) {
     return [amount](std::optional<T> held) -> std::optional<T> {
