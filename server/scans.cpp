@@ -7,14 +7,14 @@
 namespace geolru::server {
 namespace {
 
-/// Cursors from 1 to this number are names. Few positions are so low, and those get a name too.
+/// Some clients keep a cursor in 32 bits.
 constexpr std::uint64_t scan_name_max = (std::uint64_t{1} << 31) - 1;
 constexpr std::size_t suspended_scans_max = 8192;
 
 }  // namespace
 
 ScanState Scans::resume(std::uint64_t cursor) {
-  if (cursor == 0 || cursor > scan_name_max) return {.local = Cursor{cursor}, .peers = {}};
+  if (cursor == 0) return {};
   const std::lock_guard lock{mutex_};
   const auto found = states_.find(cursor);
   if (found == states_.end())
@@ -26,7 +26,6 @@ ScanState Scans::resume(std::uint64_t cursor) {
 
 std::uint64_t Scans::suspend(ScanState state, std::uint64_t previous) {
   if (state.is_done()) return 0;
-  if (!state.local.is_partial() && state.local.position() > scan_name_max) return state.local.position();
   const std::lock_guard lock{mutex_};
   last_name_ = last_name_ % scan_name_max + 1;
   if (states_.size() == suspended_scans_max) {

@@ -18,8 +18,8 @@ struct ScanState {
   [[nodiscard]] bool is_done() const { return asks_peers() ? peers.done() : local.done(); }
 };
 
-/// Turns the state of a scan into a number below 2^53, and back. While a node holds everything, that number is
-/// its own cursor's position. Otherwise it names a state in a table, which forgets the oldest when it is full.
+/// Names the states of scans by numbers, in a table that forgets the oldest when it is full. Each node orders its
+/// keys differently, so a bare position would make another server skip keys.
 class Scans {
  public:
   /// `seed` picks the first name, so that a cursor of another server or an earlier run is unlikely to be one.
