@@ -22,6 +22,9 @@ namespace geolru::server {
 /// applies the draft if the key still has that entry, and only then does the client get the reply. Otherwise
 /// the decider returns its entry and reserves the key briefly, and the command runs again. An increment needs
 /// no such repetition, because the decider adds by itself.
+///
+/// Once the decider has agreed, the command never runs again. Its further keys are then written, whether or not
+/// the client is still served.
 class Decision {
  public:
   Decision(Node& node, Waits& waits, Fetches& fetches, Client& client)
@@ -29,7 +32,7 @@ class Decision {
 
   struct Proposal {
     std::string key;
-    DraftsByKey drafts;  ///< Those of other keys are committed on this node once the decider agrees.
+    DraftsByKey drafts;  ///< Those of other keys are committed once the decider agrees.
     std::string reply;
     bool is_increment = false;
     /// No request follows, so the decider confirms the write itself, which saves a round trip.
@@ -37,7 +40,9 @@ class Decision {
   };
   /// The answer may come during the call, or else the session waits for it.
   void propose(Proposal proposal);
-  [[nodiscard]] bool is_proposed() const { return proposal_ != nullptr; }
+  [[nodiscard]] bool is_proposed() const { return pending_ != nullptr; }
+  /// Whether a decider has yet to answer. The session must last until then.
+  [[nodiscard]] bool is_under_way() const { return pending_ && pending_->unanswered != 0; }
 
   /// Called once the answer is there. Writes the reply, or returns false if the command must run again. Throws
   /// CommandError if there was no decision.
@@ -48,6 +53,11 @@ class Decision {
 
  private:
   [[nodiscard]] bool confirms_at_once(const Proposal& proposal) const;
+  void on_answer(Swapped answer);
+  void write_further(const std::string& key, const std::optional<FetchedEntry>& seen, std::uint64_t turn);
+  void on_further_answer(const std::string& key, const Swapped& answer);
+  template <typename Step>
+  void take_answer(Step step);
 
   Node& node_;
   Waits& waits_;
@@ -58,16 +68,15 @@ class Decision {
     Proposal proposal;
     Swapped answer = {};
     std::optional<Value> sum = std::nullopt;  ///< For an increment: the value that it wrote or declined.
-    bool is_open = false;                     ///< Counted in `Node::open_decisions`.
-
-    /// Called when the answer arrives. Resumes the sessions that have waited for it.
-    void close(Node& node);
+    std::size_t unanswered = 1;               ///< The number of calls of deciders that are under way.
+    bool is_shared = false;                   ///< The proposal shares the lock of its key.
+    std::exception_ptr error = nullptr;       ///< Tells why a further key was not written.
   };
   struct Reservation {
     std::string key;
     std::uint64_t turn = 0;
   };
-  std::shared_ptr<Pending> proposal_;
+  std::unique_ptr<Pending> pending_;
   std::optional<Reservation> reservation_;
   unsigned conflicts_ = 0;  // Of the current request.
 };

@@ -39,12 +39,23 @@ std::optional<Expiry> Draft::expiry() const {
   if (!exists()) return std::nullopt;
   if (lifetime_.kind == Lifetime::Kind::kept) return rules_.expiry_of(*seen_);
   const Ms ttl = rules_.ttl_of(lifetime_);
-  return Expiry{.at = unix_time() + ttl, .left = ttl, .is_persistent = ttl >= rules_.max_ttl};
+  return Expiry{.at = lifetime_.ends_at && ttl == lifetime_.ttl ? *lifetime_.ends_at : unix_time() + ttl,
+                .left = ttl,
+                .is_persistent = ttl >= rules_.max_ttl};
+}
+
+/// Only an amendment can keep the tags and change the expiry, as SET KEEPTTL and EXPIRE do together.
+Draft::Change Draft::change() const {
+  const bool keeps_only_tags = !has_new_tags_ && lifetime_.kind != Lifetime::Kind::kept;
+  return change_ == Change::replaced && keeps_only_tags && !seen_->tags.empty() ? Change::amended : change_;
+}
+
+bool Draft::depends_on_seen() const {
+  return change_ != Change::none && change_ != Change::erased && !has_new_tags_;
 }
 
 bool Draft::has_unnamed_tags(bool has_database_tag) const {
-  const bool has_new_tags = change_ == Change::replaced && lifetime_.kind != Lifetime::Kind::kept;
-  return seen_ && !has_new_tags && seen_->tags.size() > std::size_t{has_database_tag};
+  return seen_ && !has_new_tags_ && seen_->tags.size() > std::size_t{has_database_tag};
 }
 
 void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags) {
@@ -54,6 +65,7 @@ void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector
   if (!is_kept || !exists()) {
     lifetime_ = is_kept ? Lifetime{} : lifetime;
     tags_ = std::move(tags);
+    has_new_tags_ = true;
   }
   change_ = Change::replaced;
   type_ = type;

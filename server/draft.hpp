@@ -29,6 +29,8 @@ struct Lifetime {
   };
   Kind kind = Kind::standard;
   Ms ttl{};
+  std::optional<Ms> ends_at =
+      std::nullopt;  ///< The end of `ttl` since the Unix epoch, if the client has named it.
 
   friend bool operator==(const Lifetime&, const Lifetime&) = default;
   [[nodiscard]] bool is_over() const { return kind == Kind::limited && ttl <= Ms::zero(); }
@@ -95,7 +97,9 @@ class Draft {
 
   // -- For the commit ------------------------------------------------------------------------------------
 
-  [[nodiscard]] Change change() const { return change_; }
+  [[nodiscard]] Change change() const;
+  /// Whether the change keeps something of `seen()`, so that it is no plain write.
+  [[nodiscard]] bool depends_on_seen() const;
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
   /// The amount of the last `add`.
   [[nodiscard]] std::int64_t added() const { return added_; }
@@ -111,6 +115,7 @@ class Draft {
   std::string value_;  // Unless the change is `none` or `lifetime`.
   Lifetime lifetime_{Lifetime::Kind::kept};
   std::vector<std::string> tags_;
+  bool has_new_tags_ = false;  // `tags_` replaces the tags of `seen_`.
   std::int64_t added_ = 0;
 };
 

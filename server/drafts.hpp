@@ -24,6 +24,13 @@ class Drafts {
   }
 
   [[nodiscard]] DraftsByKey& all() { return drafts_; }
+  /// Called after each command of a script, with each of its keys.
+  void note_use(std::string_view key) {
+    const auto found = first_written_ ? drafts_.end() : drafts_.find(key);
+    if (found != drafts_.end() && found->second.change() != Draft::Change::none)
+      first_written_ = found->first;
+  }
+  [[nodiscard]] std::optional<std::string_view> first_written() const { return first_written_; }
 
   /// The keys that were read although they had not been gathered, and that another node may hold. If there are
   /// any, the drafts are worthless, and the command must run again after a fetch.
@@ -37,6 +44,7 @@ class Drafts {
   ExpiryRules rules_;
   std::size_t bytes_ = 0;
   DraftsByKey drafts_;
+  std::optional<std::string_view> first_written_;
   std::vector<std::string> unfetched_;
 };
 

@@ -28,7 +28,8 @@ FetchOptions fetch_options_for(Need need) {
 
 bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   if (std::exchange(has_waited_, false) && need == Need::rewrite) catch_up_results();
-  if (need == Need::nothing || std::exchange(has_asked_, true)) return true;
+  const bool needs_proof = need == Need::rewrite && (keys.size() > 1 || !further_keys_.empty());
+  if (need == Need::nothing || std::exchange(has_asked_, true)) return !needs_proof || prove_absences();
   std::vector<Results::iterator> wanted;
   const auto gather_key = [&](std::string_view key) {
     if (!settle(key, need)) wanted.push_back(prepare(key, need));
@@ -37,10 +38,34 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   std::ranges::for_each(keys, gather_key);
   std::ranges::for_each(further_keys_, gather_key);
   ask(std::move(wanted), For::current_request);
-  if (!waits_.is_waiting()) return true;
+  if (!waits_.is_waiting()) return !needs_proof || prove_absences();
   look_ahead(rest);
   on_waiting();
   return false;
+}
+
+/// A fetch also misses a value that is merely late, and a decider checks only one key of a request. So an atomic
+/// call that changes nothing reads each missed key: it waits while a node that is heard may hold the value.
+bool Fetches::prove_absences() {
+  for (Results::value_type& each : results_) {
+    const std::string& key = each.first;
+    Result& result = each.second;
+    if (result.request != request_ || result.entry || std::exchange(result.proven_for, request_) == request_)
+      continue;
+    if (key.size() > key_bytes_max || node_.cache.presence(key) == KeyPresence::absent) continue;
+    AtomicOptions options = node_.keyspace.atomic_options();
+    options.alone = true;
+    waits_.start<Swapped>(
+        [&](auto done) { node_.cache.swap_async(key, std::nullopt, {}, std::move(done), options); },
+        [this, &result](Swapped found) {
+          result.entry = std::move(found.entry);
+          is_unavailable_ = is_unavailable_ || found.outcome == Decided::Outcome::unreachable;
+        });
+  }
+  has_waited_ = waits_.is_waiting();
+  if (is_unavailable_ && !has_waited_)
+    throw CommandError{"TRYAGAIN another node holds a value that has not arrived; nothing was changed"};
+  return !has_waited_;
 }
 
 /// Lets the current request see what other clients wrote while it waited.
@@ -60,9 +85,12 @@ void Fetches::gather_also(const std::vector<std::string>& keys) {
 }
 
 void Fetches::correct(std::string_view key, std::optional<FetchedEntry> entry) {
+  catch_up_results();
+  further_rounds_ = 0;  // With another value, a script may need other keys.
+  further_keys_.clear();
   Result& result = results_[std::string{key}];
   result.entry = std::move(entry);
-  result.request = request_;
+  result.request = result.proven_for = request_;
 }
 
 bool Fetches::knows(std::string_view key) {
@@ -171,7 +199,7 @@ void Fetches::drop_strings(std::size_t count) {
 
 void Fetches::on_served(std::size_t input_bytes, bool is_executing_transaction) {
   ++request_;
-  has_asked_ = false;
+  has_asked_ = is_unavailable_ = false;
   further_rounds_ = 0;
   further_keys_ = std::vector<std::string>{};
   covered_bytes_ -= std::min(covered_bytes_, input_bytes);

@@ -34,7 +34,7 @@ class Fetches {
   Fetches(Node& node, Waits& waits) : node_{node}, waits_{waits} {}
 
   /// Makes `entry` answer for the keys of the current request. Returns false if the session must wait, and
-  /// then call this again.
+  /// then call this again. Throws TRYAGAIN if a value that is to be rewritten exists, but does not arrive.
   [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
   /// Makes the next `gather` fetch these keys too, which the current request has turned out to need. Throws
   /// CommandError if the request does this too often.
@@ -70,6 +70,7 @@ class Fetches {
     KeyPresence presence = KeyPresence::unknown;  ///< When the fetch ended without an entry.
     std::uint64_t request = 0;                    ///< The last request that gathered the key.
     bool is_unused = false;                       ///< No request has used the fetch's hit or miss yet.
+    std::uint64_t proven_for = 0;  ///< The last request for which `prove_absences` has examined the key.
   };
   using Results = std::map<std::string, Result, std::less<>>;
   enum class For : std::uint8_t { current_request, later_requests };
@@ -77,6 +78,7 @@ class Fetches {
   [[nodiscard]] Strings unread_strings() const { return Strings{strings_}.subspan(strings_read_); }
   [[nodiscard]] bool settle(std::string_view key, Need need);
   void catch_up_results();
+  [[nodiscard]] bool prove_absences();
   [[nodiscard]] Results::iterator prepare(std::string_view key, Need need);
   void ask(std::vector<Results::iterator> wanted, For whom);
   void take(const std::vector<Results::iterator>& wanted, std::vector<std::optional<FetchedEntry>> entries,
@@ -91,6 +93,7 @@ class Fetches {
   std::uint64_t request_ = 1;  // Numbers the current request.
   std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
   unsigned further_rounds_ = 0;
+  bool is_unavailable_ = false;  // A value of the current request exists, but has not arrived.
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
   Values strings_;

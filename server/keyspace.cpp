@@ -38,24 +38,22 @@ void Keyspace::check_keys(const DraftsByKey& drafts) {
     if (draft.change() != Draft::Change::none) check_size("key", key.size(), key_bytes_max);
 }
 
-void Keyspace::commit(Client& writer, const DraftsByKey& drafts) {
-  for (const auto& [key, draft] : drafts) commit(writer, key, draft);
-}
-
 void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) {
   if (draft.change() == Draft::Change::none) return;
   if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
   auto [change, options] = swap_for(key, draft);
-  if (change.kind == EntryChange::Kind::set && !change.keeps_ttl)
-    return note_write(writer, cache_.set(key, change.value, options.set), key);
-  // A conflict means that another node's write has just arrived, which then counts as the later one.
+  note_write(writer, cache_.set(key, change.value, options.set), key);
+  // The TTL of a set counts from its stamp, so it may miss an exact time by a millisecond or so.
+  const std::optional<FetchedEntry> written = change.expires ? cache_.peek(key) : std::nullopt;
+  if (!written || written->expires == *change.expires || written->value.view() != change.value) return;
   options.alone = true;
-  if (const Swapped swapped = cache_.swap(key, draft.seen(), change, options); swapped.token != WriteToken{})
-    note_write(writer, swapped.token, key);
+  options.set.reach = Reach::region;
+  options.timeout = Ms{1};
+  note_token(writer, cache_.swap(key, written, change, options).token);
 }
 
 std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft) const {
-  constexpr std::size_t decided_bytes_max = std::size_t{256} << 10;
+  constexpr std::size_t small_bytes_max = std::size_t{256} << 10;
   EntryChange change{.kind = kind_of(draft.change()),
                      .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept};
   if (change.kind == EntryChange::Kind::amend || change.kind == EntryChange::Kind::set)
@@ -63,8 +61,11 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   AtomicOptions options = atomic_options_;
   options.set = options_for(database_of(key), draft.lifetime(), draft.tags());
   options.set.is_hash = draft.type() == Type::hash;
-  options.alone =
-      std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > decided_bytes_max;
+  if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == options.set.ttl)
+    change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
+  // A decider of version 0.3 takes no large value.
+  if (std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
+    options.alone_if_unreachable = true;
   return {change, std::move(options)};
 }
 

@@ -28,8 +28,8 @@ class Keyspace {
 
   /// Throws CommandError if a changed key is too long. Called before any of the changes is written.
   static void check_keys(const DraftsByKey& drafts);
-  /// Writes the changes of a command on this node alone, without asking deciders.
-  void commit(Client& writer, const DraftsByKey& drafts);
+  /// Writes a draft that does not depend on the entry that it saw, without asking a decider.
+  void commit(Client& writer, std::string_view key, const Draft& draft);
 
   /// Returns the arguments of `Cache::swap_async` that commit a draft. They refer to the draft.
   [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key,
@@ -47,7 +47,6 @@ class Keyspace {
   void flush(Client& writer, unsigned database);
 
  private:
-  void commit(Client& writer, std::string_view key, const Draft& draft);
   [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
                                        std::vector<std::string> tags) const;
   void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;

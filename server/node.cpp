@@ -30,6 +30,10 @@ void Node::check_loading() {
   for (const auto& [id, session] : sessions) session->resume();
 }
 
+void Node::resume(ClientId id) const {
+  if (Session* const session = find_session(id)) session->resume();
+}
+
 Session* Node::find_session(ClientId id) const {
   const auto found = sessions.find(id);
   return found == sessions.end() ? nullptr : found->second;

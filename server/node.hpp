@@ -13,9 +13,9 @@
 
 #include <geolru/cache.hpp>
 
+#include "server/key_locks.hpp"
 #include "server/keyspace.hpp"
 #include "server/mailbox.hpp"
-#include "server/open_decisions.hpp"
 #include "server/resp/parser.hpp"
 #include "server/scans.hpp"
 #include "server/script/interpreter.hpp"
@@ -73,6 +73,8 @@ struct Node {
   /// Returns null if the client has gone.
   [[nodiscard]] Session* find_session(ClientId id) const;
 
+  /// Lets a client go on that was held back, unless it has gone.
+  void resume(ClientId id) const;
   [[nodiscard]] bool is_loading() const { return metrics.loading.get() != 0; }
   /// Ends the loading once the cache has joined, and wakes the sessions that were held.
   void check_loading();
@@ -88,7 +90,7 @@ struct Node {
   std::mt19937_64 random{std::random_device{}()};  ///< For RANDOMKEY and HRANDFIELD.
   std::optional<Interpreter> interpreter;          ///< Starts with the first script.
   Scans scans{random()};
-  OpenDecisions open_decisions;
+  KeyLocks locks{[this](ClientId id) { resume(id); }};
   Mailbox mailbox;
   Cache cache;
   Tracking tracking;

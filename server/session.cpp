@@ -30,6 +30,7 @@ std::string why_refused(const Command* command, Arguments arguments, const Clien
 std::optional<std::string_view> decided_key(Call& call) {
   const DraftsByKey& drafts = call.drafts.all();
   if (drafts.empty() || call.command.need_of(call.arguments) != Need::rewrite) return std::nullopt;
+  if (const auto first = call.drafts.first_written()) return first;
   if (call.command.has(Command::takes_first_key)) return call.keys[0];
   if (call.command.has(Command::adds_other_key)) {
     const auto added = std::ranges::find_if(drafts, [&](const auto& each) {
@@ -56,6 +57,7 @@ Session::Session(Node& node, Transport& transport, ClientId id)
 }
 
 Session::~Session() {
+  node_.locks.release(client.id);
   stop_tracking();
   if (const auto job = node_.jobs.find(client.id); job != node_.jobs.end()) job->second.request_stop();
   node_.sessions.erase(client.id);
@@ -81,11 +83,15 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     // value.
     if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read())
       out.append(std::exchange(invalidations_, {}).view());
+    const bool owned_keys = owns_keys();
     const std::size_t size = is_waiting() ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
     if (size == 0) break;
     is_queued ? executing_.consume(size) : input_.remove_prefix(size);
     if (is_queued && executing_.empty()) client.overrides_caching = false;
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
+    if (!owned_keys) continue;
+    is_held_ = true;  // The clients that have waited for those keys go first.
+    node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
   }
   hold_until_confirmed(out);
   const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
@@ -122,7 +128,7 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
   node_.workspace.keys.clear();
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
   if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed &&
-      !node_.is_loading()) {
+      !node_.is_loading() && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
     if (is_plain_get(request) && fetches_.can_read_strings()) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
   }
@@ -196,6 +202,8 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
   const Pipeline rest = pipeline_behind(request.size);
   for (const std::size_t size_before = out.size();; out.truncate(size_before)) {
     if (decision_.is_proposed() && decision_.conclude(out)) return true;
+    const auto is_locked = [&](std::string_view key) { return holds_back(key, KeyLocks::Access::plain); };
+    if (node_.locks.has_owners() && std::ranges::any_of(keys, is_locked)) return false;
     Drafts drafts{fetches_, node_.keyspace.rules()};
     Call call{node_, *this, client, command, request.arguments, keys, drafts, out, {out, client.protocol}};
     if (command.has(Command::reads_strings) && fetches_.can_read_strings()) {
@@ -205,18 +213,20 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       return false;
     }
     command.handler(call);
-    if (!drafts.unfetched().empty()) {
-      fetches_.gather_also(drafts.unfetched());
-      continue;
-    }
-    Keyspace::check_keys(drafts.all());
     const std::optional<std::string_view> key = decided_key(call);
     if (holds_back(drafts.all(), key.has_value())) {
       out.truncate(size_before);
       return false;
     }
+    if (!drafts.unfetched().empty()) {
+      // Otherwise other clients could change the keys from which a script has derived the missing ones.
+      for (const auto& [each, draft] : drafts.all()) node_.locks.own(client.id, each);
+      fetches_.gather_also(drafts.unfetched());
+      continue;
+    }
+    Keyspace::check_keys(drafts.all());
     if (!key) {
-      node_.keyspace.commit(client, drafts.all());
+      for (const auto& [each, draft] : drafts.all()) node_.keyspace.commit(client, each, draft);
       return true;
     }
     decision_.propose({.key = std::string{*key},
@@ -233,13 +243,22 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
 
 /// Returns true if the command must wait for other clients' decisions, and then run again.
 bool Session::holds_back(const DraftsByKey& drafts, bool is_proposal) {
-  if (!is_proposal && drafts.size() == 1) return false;  // A plain write of one key needs no order.
-  is_held_ = std::ranges::any_of(drafts, [&](const auto& each) {
-    return each.second.change() != Draft::Change::none &&
-           node_.open_decisions.holds_back(client.id, each.first, is_proposal);
+  using Access = KeyLocks::Access;
+  const Access to_write = drafts.size() > 1 ? Access::exclusive
+                          : is_proposal     ? Access::proposal
+                                            : Access::plain;
+  return std::ranges::any_of(drafts, [&](const auto& each) {
+    return holds_back(each.first, each.second.change() != Draft::Change::none ? to_write : Access::plain);
   });
-  if (is_held_) fetches_.on_waiting();
-  return is_held_;
+}
+
+bool Session::holds_back(std::string_view key, KeyLocks::Access access) {
+  if (node_.locks.allows(client.id, key, access)) return false;
+  node_.locks.enqueue(client.id, key);
+  node_.locks.release(client.id);
+  fetches_.on_waiting();
+  is_held_ = true;
+  return true;
 }
 
 void Session::reject(const Command* command, const std::string& error, Reply& reply) {

@@ -57,7 +57,15 @@ class Session {
   /// The size of queued commands and of invalidations that `serve` has not passed on yet.
   [[nodiscard]] std::size_t held_bytes() const;
 
-  /// Called when the node has joined its cluster, or when the decisions on a key have ended.
+  /// The size of the replies that `serve` has not passed on yet.
+  [[nodiscard]] std::size_t reply_bytes() const { return unconfirmed_replies_.size() + late_reply_.size(); }
+  /// Other clients may be waiting for this session's keys, so it must be served even if its client does not read.
+  [[nodiscard]] bool owns_keys() const { return node_.locks.is_owner(client.id); }
+  /// A transaction or a commit has begun, and must run to its end even if the client has left.
+  [[nodiscard]] bool is_unfinished() const {
+    return (is_executing_transaction() && !has_ended_) || decision_.is_under_way();
+  }
+  /// Called when the node has joined its cluster, or when the lock of a key is free.
   void resume();
 
   // -- For commands --------------------------------------------------------------------------------------
@@ -101,6 +109,7 @@ class Session {
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
   [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
+  [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);
   void hold_until_confirmed(Buffer& out);
   void reject(const Command* command, const std::string& error, Reply& reply);
   void collect_keys(const Command& command, std::span<const std::string_view> arguments);

@@ -16,22 +16,20 @@ class Waits {
   [[nodiscard]] bool is_waiting() const { return pending_ != 0; }
 
   /// Calls `begin(done)`, which must pass `done` to the cache. `take(Result)` then runs on the loop: before
-  /// this call returns if the cache answers at once. If the client has left, `salvage(Result)` runs instead.
-  template <typename Result, typename Begin, typename Take, typename Salvage = void (*)(const Result&)>
-  void start(
-      Begin begin, Take take, Salvage salvage = [](const Result&) {}) {
+  /// this call returns if the cache answers at once. It does not run if the session has ended.
+  template <typename Result, typename Begin, typename Take>
+  void start(Begin begin, Take take) {
     bool is_answered = false;
-    auto done = [this, &node = node_, id = id_, take = std::move(take), salvage = std::move(salvage),
-                 &is_answered](Result result) {
+    auto done = [this, &node = node_, id = id_, take = std::move(take), &is_answered](Result result) {
       if (std::this_thread::get_id() == node.loop_thread && node.starting_call == &is_answered) {
         is_answered = true;
         return take(std::move(result));
       }
-      node.mailbox.post([this, &node, id, take, salvage, late = std::move(result)]() mutable {
-        if (node.find_session(id) == nullptr) return salvage(late);
+      node.mailbox.post([this, &node, id, take, late = std::move(result)]() mutable {
+        if (node.find_session(id) == nullptr) return;
         --pending_;
-        transport_.wake();
         take(std::move(late));
+        transport_.wake();  // The clients for which `take` has released keys are served first.
       });
     };
     const Starting starting{node_, &is_answered};

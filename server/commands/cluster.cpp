@@ -3,6 +3,7 @@
 #include <array>
 #include <set>
 
+#include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 #include "server/databases.hpp"
 
@@ -138,13 +139,18 @@ void count_in_window(Call& call) {
                        std::to_string(call.node.settings.cache.max_ttl.count()) + " ms (max_ttl)"};
   AtomicOptions options = call.node.keyspace.atomic_options();
   options.has_fetched = false;
-  call.session.reply_later<std::optional<std::int64_t>>(
+  using Counted = std::pair<std::optional<std::int64_t>, bool>;
+  call.session.reply_later<Counted>(
       [&](auto done) {
-        call.node.cache.count_async(call.arguments[1], amount, window, std::move(done), options);
+        auto report = [then = std::move(done)](std::optional<std::int64_t> sum, bool overflows) {
+          then({sum, overflows});
+        };
+        call.node.cache.count_checked_async(call.arguments[1], amount, window, std::move(report), options);
       },
-      [](std::optional<std::int64_t> sum, Reply& reply) {
+      [](Counted counted, Reply& reply) {
+        const auto [sum, overflows] = counted;
         sum ? reply.integer(*sum)
-            : reply.error("TRYAGAIN the counter's decider did not answer, or the sum overflows");
+            : reply.error(overflows ? sum_overflows : "TRYAGAIN the counter's decider did not answer");
       });
 }
 

@@ -85,7 +85,8 @@ void expire(Call& call) {
     throw CommandError{"ERR invalid expire time in '" + std::string{call.command.name} + "' command"};
   const std::optional<Expiry> old = call.draft().expiry();
   const bool is_allowed = old && conditions.allow(*old, Ms{at});
-  if (is_allowed) call.draft().set_lifetime({Lifetime::Kind::limited, std::max(Ms{at}, now) - now});
+  const std::optional<Ms> ends_at = From == Base::epoch ? std::optional{Ms{at}} : std::nullopt;
+  if (is_allowed) call.draft().set_lifetime({Lifetime::Kind::limited, std::max(Ms{at}, now) - now, ends_at});
   call.reply.integer(is_allowed);
 }
 
@@ -104,8 +105,8 @@ void copy_first_key(Call& call, Draft& to) {
   if (from.has_unnamed_tags(call.client.database != 0))
     throw CommandError{"ERR the key has tags, which another key cannot take over; use GEOLRU.SET"};
   const Expiry expiry = *from.expiry();
-  const Lifetime lifetime{expiry.is_persistent ? Lifetime::Kind::persistent : Lifetime::Kind::limited,
-                          expiry.left};
+  const Lifetime lifetime = expiry.is_persistent ? Lifetime{Lifetime::Kind::persistent}
+                                                 : Lifetime{Lifetime::Kind::limited, expiry.left, expiry.at};
   to.replace(from.type(), std::string{*from.value(from.type())}, lifetime, from.tags());
 }
 

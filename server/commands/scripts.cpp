@@ -35,6 +35,7 @@ class ScriptCommands {
                 out,          {out, Protocol::resp2}};
       call.is_scripted = true;
       command.handler(call);
+      for (const std::string_view key : keys) script_.drafts.note_use(key);
     } catch (const CommandError& problem) {
       out.truncate(0);
       Reply{out, Protocol::resp2}.error(problem.what());

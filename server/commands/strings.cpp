@@ -72,7 +72,8 @@ Lifetime lifetime_of(const Call& call, const StringOptions& options) {
   if (number <= 0 || number > ms_max / options.time->unit_ms)
     throw CommandError{"ERR invalid expire time in '" + std::string{call.command.name} + "' command"};
   const Ms time{number * options.time->unit_ms};
-  return {Lifetime::Kind::limited, options.time->is_absolute ? time - now : time};
+  if (options.time->is_absolute) return {Lifetime::Kind::limited, time - now, time};
+  return {Lifetime::Kind::limited, time};
 }
 
 void reply_value(Call& call, std::optional<std::string_view> value) {

@@ -47,9 +47,9 @@ void Connection::guarded(Step step) {
 }
 
 void Connection::count_buffers() {
-  const bool is_open = uv_is_closing(&socket_.handle) == 0;
-  const std::size_t bytes =
-      is_open ? input_.size() + unsent_bytes() + (session_ ? session_->held_bytes() : 0) : 0;
+  const Session* const session = session_ ? session_.get() : unfinished_.get();
+  const std::size_t bytes = input_.size() + unsent_bytes() +
+                            (session != nullptr ? session->held_bytes() + session->reply_bytes() : 0);
   if (bytes != counted_bytes_) server_.on_buffers_changed(std::exchange(counted_bytes_, bytes), bytes);
 }
 
@@ -70,7 +70,7 @@ void Connection::accept(uv_stream_t& listener, const TlsContext* tls) {
       tls_ = std::make_unique<TlsStream>(*tls, output_);
       restart_deadline();
     }
-    session_.emplace(server_.node(), static_cast<Transport&>(*this), id_);
+    session_ = std::make_unique<Session>(server_.node(), static_cast<Transport&>(*this), id_);
     set_reading(true);
   });
 }
@@ -100,7 +100,23 @@ void Connection::wake() {
 
 void Connection::on_woken() {
   is_woken_ = false;
+  if (unfinished_) return serve_unfinished();
   guarded([&] { serve({}); });
+}
+
+/// May destroy this connection.
+void Connection::serve_unfinished() {
+  try {
+    for (Buffer discarded; unfinished_ && unfinished_->is_unfinished() && !unfinished_->is_waiting();
+         discarded.truncate(0))
+      static_cast<void>(unfinished_->serve({}, discarded));
+    if (unfinished_ && !unfinished_->is_unfinished()) unfinished_.reset();
+  } catch (const std::exception& problem) {
+    server_.warn("cannot finish the transaction of client " + std::to_string(id_) + ": " + problem.what());
+    unfinished_.reset();
+  }
+  count_buffers();
+  if (is_closed_ && !unfinished_) server_.on_closed(id_);
 }
 
 void Connection::on_read(ssize_t size, const char* bytes) {
@@ -149,7 +165,7 @@ void Connection::serve(std::string_view fresh) {
   }
   if (session_->has_ended() || (is_idle && !takes_requests_)) return end_session();
   const std::size_t input_max = std::min(input_bytes_while_waiting, node.settings.max_buffer_bytes / 4);
-  set_reading(!session_->is_waiting() || input_.size() < input_max);
+  set_reading(!is_postponed_ && (!session_->is_waiting() || input_.size() < input_max));
 }
 
 /// Returns true if all complete requests have been answered.
@@ -161,7 +177,9 @@ bool Connection::serve_requests(std::string_view fresh) {
           : std::min(unsent_bytes_to_pause, server_.node().settings.max_buffer_bytes / 4);
   Buffer& replies = server_.replies();
   bool has_more = true;
-  while (has_more && unsent_bytes() < unsent_max && uv_is_closing(&socket_.handle) == 0) {
+  is_postponed_ = server_.postpones(id_);
+  while (has_more && ((!is_postponed_ && unsent_bytes() < unsent_max) || session_->owns_keys()) &&
+         uv_is_closing(&socket_.handle) == 0) {
     replies.truncate(0);
     if (input_.empty()) {
       fresh.remove_prefix(session_->serve(fresh, replies));
@@ -222,6 +240,10 @@ void Connection::finish() {
 }
 
 void Connection::end_session() {
+  if (session_ && session_->is_unfinished()) {
+    unfinished_ = std::move(session_);
+    wake();
+  }
   session_.reset();
   input_ = {};
   takes_requests_ = false;
@@ -287,10 +309,12 @@ void Connection::set_reading(bool wanted) {
 void Connection::close() {
   if (uv_is_closing(&socket_.handle) != 0) return;
   uv_close(&socket_.handle, [](uv_handle_t* handle) {
-    const Connection& self = connection_of(handle->data);
-    self.server_.on_closed(self.id_);
+    Connection& self = connection_of(handle->data);
+    self.is_closed_ = true;
+    if (self.session_) self.unfinished_ = std::move(self.session_);
+    for (Buffer* const buffer : {&self.input_, &self.output_, &self.writing_}) *buffer = {};
+    self.serve_unfinished();
   });
-  count_buffers();
 }
 
 void Connection::warn(const std::string& why) {

@@ -52,14 +52,17 @@ class Connection final : private Transport {
   /// Reads no more requests, and closes once those already read are answered.
   void finish();
 
-  /// Closes at once. The server destroys the connection later, when libuv has let go of it.
+  /// Closes at once. The server destroys the connection later, when libuv has let go of it and the
+  /// session has finished what it began.
   void close();
 
   /// Closes at once, because the client holds too much memory.
   void drop(const std::string& why);
 
-  /// The size of the waiting requests and unread replies. It is 0 once the connection closes.
-  [[nodiscard]] std::size_t counted_bytes() const { return counted_bytes_; }
+  /// The size of the waiting requests and unread replies, or 0 once the connection closes.
+  [[nodiscard]] std::size_t droppable_bytes() const {
+    return uv_is_closing(&socket_.handle) == 0 ? counted_bytes_ : 0;
+  }
 
  private:
   [[nodiscard]] Info info() const override;
@@ -76,6 +79,7 @@ class Connection final : private Transport {
   void flush();
   [[nodiscard]] std::size_t try_write(std::string_view bytes);
   void end_session();
+  void serve_unfinished();
   void shut_down_if_sent();
   void set_reading(bool wanted);
   void restart_deadline();
@@ -90,7 +94,8 @@ class Connection final : private Transport {
   Stream socket_{};
   uv_write_t write_{};
   std::unique_ptr<TlsStream> tls_;
-  std::optional<Session> session_;  // Empty while the connection closes.
+  std::unique_ptr<Session> session_;     // Null while the connection closes.
+  std::unique_ptr<Session> unfinished_;  // A session without a client, whose replies are discarded.
 
   Buffer input_;    // Requests that are incomplete or wait for their turn.
   Buffer output_;   // Bytes that wait for `writing_`.
@@ -101,6 +106,8 @@ class Connection final : private Transport {
   bool takes_requests_ = true;
   bool has_peer_finished_ = false;
   bool is_shut_down_ = false;
+  bool is_closed_ = false;
+  bool is_postponed_ = false;
   std::optional<Ms> deadline_;  // Of the TLS handshake, or of the next progress while the connection ends.
   std::optional<Ms> unauthenticated_since_;
   std::size_t queued_at_last_tick_ = 0;

@@ -96,6 +96,7 @@ Server::~Server() {
   uv_walk(&loop_, close_handle, nullptr);
   while (uv_run(&loop_, UV_RUN_DEFAULT) != 0) {
   }
+  connections_.clear();
   uv_loop_close(&loop_);
 }
 
@@ -147,12 +148,26 @@ void Server::on_buffers_changed(std::size_t old_bytes, std::size_t new_bytes) {
   Metric& total = node_.metrics.buffer_bytes;
   total.set(total.get() - old_bytes + new_bytes);
   const std::size_t bytes_max = node_.settings.max_total_buffer_bytes;
-  while (new_bytes > old_bytes && total.get() > bytes_max) {
-    const auto size_of = [](const auto& each) { return each.second.counted_bytes(); };
-    std::ranges::max_element(connections_, {}, size_of)
-        ->second.drop("all clients' buffers exceed max_total_buffer_bytes (" + std::to_string(bytes_max) +
-                      "), and its own are the largest");
+  if (total.get() <= bytes_max) {
+    for (const ClientId id : std::exchange(postponed_, {})) wake(id);
+    return;
   }
+  if (new_bytes <= old_bytes) return;
+  const auto size_of = [](const auto& each) { return each.second.droppable_bytes(); };
+  std::size_t droppable = 0;
+  for (const auto& each : connections_) droppable += size_of(each);
+  while (droppable > bytes_max) {
+    Connection& largest = std::ranges::max_element(connections_, {}, size_of)->second;
+    droppable -= largest.droppable_bytes();
+    largest.drop("all clients' buffers exceed max_total_buffer_bytes (" + std::to_string(bytes_max) +
+                 "), and its own are the largest");
+  }
+}
+
+bool Server::postpones(ClientId id) {
+  if (node_.metrics.buffer_bytes.get() <= node_.settings.max_total_buffer_bytes) return false;
+  postponed_.insert(id);
+  return true;
 }
 
 void Server::serve_woken() {
@@ -167,7 +182,10 @@ void Server::on_tick() {
   update_clock();
   probes_.note_loop_is_alive();
   for (auto& [id, connection] : connections_) connection.on_tick();
-  if (is_stopping() && node_.now > *stop_deadline_) uv_stop(&loop_);
+  if (is_stopping() && node_.now > *stop_deadline_) {
+    for (auto& [id, connection] : connections_)
+      connection.close();  // Their transactions still run to the end.
+  }
   // One large request or reply must not keep the shared buffers large.
   replies_ = {};
   node_.workspace = {};

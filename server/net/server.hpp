@@ -7,6 +7,7 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -65,6 +66,8 @@ class Server {
 
   /// Drops the clients with the largest buffers while all together exceed `max_total_buffer_bytes`.
   void on_buffers_changed(std::size_t old_bytes, std::size_t new_bytes);
+  /// Returns true while the buffers exceed `max_total_buffer_bytes`. The connection is woken when that has ended.
+  [[nodiscard]] bool postpones(ClientId id);
   /// Whether connections should produce replies only as fast as their clients read them.
   [[nodiscard]] bool is_short_of_buffers() const {
     return node_.metrics.buffer_bytes.get() > node_.settings.max_total_buffer_bytes / 4;
@@ -102,6 +105,7 @@ class Server {
 
   std::unordered_map<ClientId, Connection> connections_;
   std::vector<ClientId> woken_;
+  std::set<ClientId> postponed_;
   ClientId last_id_ = 0;
   std::optional<Ms> stop_deadline_;
 

@@ -1,5 +1,6 @@
 """Limits, and clients that misbehave."""
 import contextlib
+import pathlib
 import socket
 import struct
 
@@ -137,3 +138,19 @@ def test_a_client_has_a_short_time_to_send_the_password(world):
     stranger = server.connect()
     assert "auth_timeout" in stranger.read() and stranger.is_closed()
     assert known("PING") == "PONG"
+
+
+def test_a_burst_of_large_replies_stays_near_the_limit_of_all_buffers(world):
+    server = world.start("--max-buffer-bytes", "8MiB", "--max-total-buffer-bytes", "32MiB")
+    status = pathlib.Path(f"/proc/{server.process.pid}/status")
+    if world.build.name.endswith("san"):
+        pytest.skip("a sanitizer keeps freed memory")
+    client, *readers = (server.connect() for _ in range(81))
+    assert [each("PING") for each in readers] == ["PONG"] * 80
+    client("SET", "large", bytes(7 << 20))
+    with server.frozen():  # The requests arrive in one turn of the event loop.
+        for reader in readers:
+            reader.send(encode("GET", "large"))
+    eventually(lambda: all(each.has_reply() for each in readers))
+    assert client("PING") == "PONG"
+    assert int(status.read_text().split("VmHWM:")[1].split()[0]) < 150 << 10
