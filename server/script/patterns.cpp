@@ -1,9 +1,16 @@
 #include "server/script/patterns.hpp"
 
+#include <lua.hpp>
+
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <optional>
+#include <string_view>
 #include <vector>
+
+#include "server/script/budget.hpp"
+#include "server/script/values.hpp"
 
 namespace geolru::server {
 namespace {
@@ -18,8 +25,6 @@ bool is_in_class(unsigned char c, unsigned char letter) {
       return answer(std::iscntrl(c));
     case 'd':
       return answer(std::isdigit(c));
-    case 'g':
-      return answer(std::isgraph(c));
     case 'l':
       return answer(std::islower(c));
     case 'p':
@@ -58,18 +63,52 @@ bool is_in_set(unsigned char c, std::string_view set) {
   return is_negated;
 }
 
-/// Matches one pattern at a position of the subject. Positions in the pattern are called items.
+/// Matches one pattern at a position of the subject. Positions in the pattern are called items. A malformed
+/// pattern or an exceeded limit raises a Lua error.
 class Matcher {
  public:
-  struct Malformed {};
   using End = std::optional<std::size_t>;
 
-  Matcher(std::string_view subject, std::string_view pattern, const std::function<void()>& check_time)
-      : subject_{subject}, pattern_{pattern}, check_time_{check_time} {}
+  /// As in Lua 5.1, a zero byte ends the pattern.
+  Matcher(lua_State* lua, std::string_view subject, std::string_view pattern)
+      : lua_{lua}, subject_{subject}, pattern_{pattern.substr(0, pattern.find('\0'))} {
+    Budget::of(lua).check(lua);
+  }
+
+  [[nodiscard]] bool is_plain() const {
+    return pattern_.find_first_of("^$*+?.([%-") == std::string_view::npos;
+  }
+  [[nodiscard]] bool has_captures() const { return !captures_.empty(); }
+
+  /// Removes a leading ^ from the pattern, and returns whether there was one.
+  bool take_anchor() {
+    const bool is_anchored = pattern_.starts_with('^');
+    pattern_.remove_prefix(is_anchored);
+    return is_anchored;
+  }
 
   End match_at(std::size_t at) {
     captures_.clear();
-    return match(at, 0, 0);
+    whole_ = {at, match(at, 0, 0)};
+    return whole_.end;
+  }
+
+  /// Pushes a capture of the last match. Number 0 is the whole match, and so is 1 if there are no captures.
+  void push_capture(std::size_t number) {
+    require(number <= 1 || number <= captures_.size(), "invalid capture index");
+    const Capture& capture = number != 0 && has_captures() ? captures_[number - 1] : whole_;
+    require(capture.end.has_value(), "unfinished capture");
+    spend(1 + *capture.end - capture.begin);
+    luaL_checkstack(lua_, 1, nullptr);
+    if (capture.is_position) return lua_pushinteger(lua_, static_cast<lua_Integer>(capture.begin) + 1);
+    lua_pushlstring(lua_, subject_.data() + capture.begin, *capture.end - capture.begin);
+  }
+
+  /// Pushes all captures, or else the whole match. Returns the number of values.
+  int push_captures() {
+    const std::size_t count = std::max<std::size_t>(captures_.size(), 1);
+    for (std::size_t number = 1; number <= count; ++number) push_capture(number);
+    return static_cast<int>(count);
   }
 
   bool has_text_at(std::size_t at, std::string_view text) {
@@ -91,12 +130,15 @@ class Matcher {
     steps_ += steps;
     if (steps_ < steps_between_checks) return;
     steps_ = 0;
-    check_time_();
+    Budget::of(lua_).check(lua_);
+  }
+
+  void require(bool condition, const char* error) const {
+    if (!condition) luaL_error(lua_, "%s", error);
   }
 
   [[nodiscard]] char pattern_at(std::size_t item) const {
-    if (item >= pattern_.size()) throw Malformed{};
-    return pattern_[item];
+    return item < pattern_.size() ? pattern_[item] : '\0';
   }
 
   /// Returns the character, class or set at `item`.
@@ -105,10 +147,11 @@ class Matcher {
     std::size_t end = behind(item);
     if (pattern_[item] == '[') {
       end = behind(end + (pattern_at(end) == '^'));  // The first member may be a bracket.
-      while (pattern_at(end) != ']') end = behind(end);
+      for (; pattern_at(end) != ']'; end = behind(end))
+        require(end < pattern_.size(), "malformed pattern (missing ']')");
       ++end;
     }
-    if (end > pattern_.size()) throw Malformed{};
+    require(end <= pattern_.size(), "malformed pattern (ends with '%')");
     spend(end - item);
     return pattern_.substr(item, end - item);
   }
@@ -126,8 +169,8 @@ class Matcher {
   }
 
   End match(std::size_t at, std::size_t item, int depth) {
-    constexpr int depth_max = 220;  // Lua gives up at 200.
-    if (depth > depth_max) throw Malformed{};
+    constexpr int depth_max = 200;
+    require(depth <= depth_max, "pattern too complex");
     for (spend(1); item < pattern_.size();) {
       const char c = pattern_[item];
       if (c == '(') return open_capture(at, item, depth);
@@ -141,7 +184,7 @@ class Matcher {
       }
       const std::string_view a_class = class_at(item);
       item += a_class.size();
-      const char count = item < pattern_.size() ? pattern_[item] : '\0';
+      const char count = pattern_at(item);
       const bool may_be_absent = count == '*' || count == '-' || count == '?';
       if (!accepts_at(a_class, at)) {
         if (!may_be_absent) return std::nullopt;
@@ -175,10 +218,11 @@ class Matcher {
     item += 2;
     if (kind == 'b') {
       item += 2;
+      require(item <= pattern_.size(), "unbalanced pattern");
       return match_balanced(at, pattern_at(item - 2), pattern_at(item - 1));
     }
     if (kind == 'f') {
-      if (pattern_at(item) != '[') throw Malformed{};
+      require(pattern_at(item) == '[', "missing '[' after '%f' in pattern");
       const std::string_view set = class_at(item);
       item += set.size();
       const bool is_frontier = !accepts(set, at == 0 ? '\0' : subject_[at - 1]) &&
@@ -186,7 +230,7 @@ class Matcher {
       return is_frontier ? End{at} : std::nullopt;
     }
     const auto index = static_cast<std::size_t>(kind - '1');
-    if (index >= captures_.size() || !captures_[index].end) throw Malformed{};
+    require(index < captures_.size() && captures_[index].end, "invalid capture index");
     const Capture capture = captures_[index];
     const std::string_view text = subject_.substr(capture.begin, *capture.end - capture.begin);
     return !capture.is_position && has_text_at(at, text) ? End{at + text.size()} : std::nullopt;
@@ -216,44 +260,139 @@ class Matcher {
   End close_capture(std::size_t at, std::size_t item, int depth) {
     std::size_t count = captures_.size();
     while (count != 0 && captures_[count - 1].end) --count;
-    if (count == 0) throw Malformed{};
+    require(count != 0, "invalid pattern capture");
     captures_[count - 1].end = at;
     const End end = match(at, item + 1, depth + 1);
     if (!end) captures_[count - 1].end.reset();
     return end;
   }
 
+  lua_State* const lua_;
   const std::string_view subject_;
-  const std::string_view pattern_;
-  const std::function<void()>& check_time_;
+  std::string_view pattern_;
+  Capture whole_;
   std::vector<Capture> captures_;
   std::size_t steps_ = 0;
 };
 
+/// Implements string.find, or else string.match.
+template <bool IsFind>
+int search(lua_State* lua) {
+  const std::string_view subject = checked_text(lua, 1);
+  const std::string_view pattern = checked_text(lua, 2);
+  truncate_arguments(lua, 3, 3);
+  const auto size = static_cast<lua_Integer>(subject.size());
+  const lua_Integer given = luaL_optinteger(lua, 3, 1);
+  const auto first =
+      static_cast<std::size_t>(std::clamp<lua_Integer>(given < 0 ? size + given : given - 1, 0, size));
+  Matcher matcher{lua, subject, pattern};
+  const bool is_plain = IsFind && (lua_toboolean(lua, 4) != 0 || matcher.is_plain());
+  const std::size_t last = !is_plain && matcher.take_anchor() ? first : subject.size();
+  for (std::size_t at = first; at <= last; ++at) {
+    if (is_plain && !matcher.has_text_at(at, pattern)) continue;
+    const Matcher::End end = is_plain ? at + pattern.size() : matcher.match_at(at);
+    if (!end) continue;
+    if (!IsFind) return matcher.push_captures();
+    lua_pushinteger(lua, static_cast<lua_Integer>(at) + 1);
+    lua_pushinteger(lua, static_cast<lua_Integer>(*end));
+    return 2 + (matcher.has_captures() ? matcher.push_captures() : 0);
+  }
+  lua_pushnil(lua);
+  return 1;
+}
+
+/// The iterator of gmatch. Its upvalues are the subject, the pattern and the next position.
+int next_match(lua_State* lua) {
+  const std::string_view subject = checked_text(lua, lua_upvalueindex(1));
+  Matcher matcher{lua, subject, checked_text(lua, lua_upvalueindex(2))};
+  for (auto at = static_cast<std::size_t>(lua_tointeger(lua, lua_upvalueindex(3))); at <= subject.size();
+       ++at) {
+    const Matcher::End end = matcher.match_at(at);
+    if (!end) continue;
+    lua_pushinteger(lua, static_cast<lua_Integer>(std::max(*end, at + 1)));
+    lua_replace(lua, lua_upvalueindex(3));
+    return matcher.push_captures();
+  }
+  return 0;
+}
+
+int gmatch(lua_State* lua) {
+  for (const int index : {1, 2}) checked_text(lua, index);
+  lua_settop(lua, 2);
+  lua_pushinteger(lua, 0);
+  lua_pushcclosure(lua, next_match, 3);
+  return 1;
+}
+
+/// Appends `text` with the captures in place of %0 to %9. A % escapes any other character.
+void add_expanded(luaL_Buffer& out, Matcher& matcher, std::string_view text) {
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const bool is_escaped = text[i] == '%';
+    i += is_escaped;
+    const char c = i < text.size() ? text[i] : '\0';
+    if (is_escaped && c >= '0' && c <= '9') {
+      matcher.push_capture(static_cast<std::size_t>(c - '0'));
+      luaL_addvalue(&out);
+    } else {
+      luaL_addlstring(&out, &c, 1);
+    }
+  }
+}
+
+/// Appends the replacement for the last match, according to the third argument of gsub.
+void add_replacement(lua_State* lua, luaL_Buffer& out, Matcher& matcher) {
+  Budget::of(lua).check(lua);
+  if (lua_isstring(lua, 3) != 0) return add_expanded(out, matcher, checked_text(lua, 3));
+  if (lua_istable(lua, 3)) {
+    matcher.push_capture(1);
+    lua_gettable(lua, 3);
+  } else {
+    lua_pushvalue(lua, 3);
+    lua_call(lua, matcher.push_captures(), 1);
+  }
+  if (lua_toboolean(lua, -1) == 0) {
+    lua_pop(lua, 1);
+    matcher.push_capture(0);
+  }
+  if (lua_isstring(lua, -1) == 0) luaL_error(lua, "invalid replacement value (a %s)", luaL_typename(lua, -1));
+  checked_text(lua, -1);
+  luaL_addvalue(&out);
+}
+
+int gsub(lua_State* lua) {
+  const std::string_view subject = checked_text(lua, 1);
+  Matcher matcher{lua, subject, checked_text(lua, 2)};
+  luaL_argcheck(lua, lua_isstring(lua, 3) != 0 || lua_istable(lua, 3) || lua_isfunction(lua, 3), 3,
+                "string/function/table expected");
+  truncate_arguments(lua, 4, 4);
+  const lua_Integer most = luaL_optinteger(lua, 4, LUA_MAXINTEGER);
+  const std::size_t last = matcher.take_anchor() ? 0 : subject.size();
+  luaL_Buffer out{};
+  luaL_buffinit(lua, &out);
+  lua_Integer count = 0;
+  std::size_t copied = 0;
+  for (std::size_t at = 0; at <= last && count < most; at = std::max(copied, at + 1)) {
+    const Matcher::End end = matcher.match_at(at);
+    if (!end) continue;
+    luaL_addlstring(&out, subject.data() + copied, at - copied);
+    add_replacement(lua, out, matcher);
+    copied = *end;
+    ++count;
+  }
+  luaL_addlstring(&out, subject.data() + copied, subject.size() - copied);
+  luaL_pushresult(&out);
+  lua_pushinteger(lua, count);
+  return 2;
+}
+
 }  // namespace
 
-std::size_t rehearse_search(std::string_view subject, std::size_t start, std::string_view pattern,
-                            Search search, bool is_anchored, const std::function<void()>& check_time) {
-  Matcher matcher{subject, pattern, check_time};
-  std::size_t matches = 0;
-  try {
-    Matcher::End last;
-    for (std::size_t at = start; at <= subject.size();) {
-      if (search == Search::plain) {
-        if (matcher.has_text_at(at++, pattern)) return 1;
-        continue;
-      }
-      const Matcher::End end = matcher.match_at(at);
-      const bool is_new = end && end != last;  // A match may not end where the previous one ended.
-      matches += is_new;
-      if (is_anchored || (is_new && search == Search::first_match)) break;
-      if (is_new) last = end;
-      at = is_new ? *end : at + 1;
-    }
-  } catch (const Matcher::Malformed&) {
-    return matches;
-  }
-  return matches;
+void open_patterns(lua_State* lua) {
+  constexpr auto functions = std::to_array<luaL_Reg>(
+      {{"find", search<true>}, {"match", search<false>}, {"gmatch", gmatch}, {"gsub", gsub}, {}});
+  lua_getglobal(lua, "string");
+  luaL_setfuncs(lua, functions.data(), 0);
+  lua_pop(lua, 1);
 }
 
 }  // namespace geolru::server

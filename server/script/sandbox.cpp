@@ -4,7 +4,6 @@
 
 #include <lua.hpp>
 
-#include <algorithm>
 #include <string_view>
 
 #include "server/script/budget.hpp"
@@ -141,48 +140,6 @@ int call_guarded(lua_State* lua) {
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
-std::size_t rehearse(lua_State* lua, Search search, int start_index, bool may_anchor) {
-  const std::string_view subject = checked_text(lua, 1);
-  std::string_view pattern = checked_text(lua, 2);
-  const auto size = static_cast<lua_Integer>(subject.size());
-  if (start_index != 0) truncate_arguments(lua, start_index, start_index);
-  const lua_Integer given = start_index != 0 ? luaL_optinteger(lua, start_index, 1) : 1;
-  const lua_Integer start = std::max<lua_Integer>(given < 0 ? size + given : given - 1, 0);
-  const bool is_anchored = may_anchor && pattern.starts_with('^');
-  pattern.remove_prefix(is_anchored);
-  return rehearse_search(subject, static_cast<std::size_t>(start), pattern, search, is_anchored,
-                         [lua] { Budget::of(lua).check(lua); });
-}
-
-int guarded_find(lua_State* lua) {
-  const bool is_plain = lua_toboolean(lua, 4) != 0 ||
-                        checked_text(lua, 2).find_first_of("^$*+?.([%-") == std::string_view::npos;
-  rehearse(lua, is_plain ? Search::plain : Search::first_match, 3, !is_plain);
-  return call_guarded(lua);
-}
-
-int guarded_match(lua_State* lua) {
-  rehearse(lua, Search::first_match, 3, true);
-  return call_guarded(lua);
-}
-
-int guarded_gmatch(lua_State* lua) {
-  rehearse(lua, Search::all_matches, 3, false);
-  return call_guarded(lua);
-}
-
-int guarded_gsub(lua_State* lua) {
-  // A replacement of empty captures takes time but no memory.
-  constexpr std::size_t replacement_bytes_max = std::size_t{1} << 28;
-  if (lua_type(lua, 3) == LUA_TNUMBER) checked_text(lua, 3);
-  truncate_arguments(lua, 4, 4);
-  const auto most = static_cast<std::size_t>(luaL_optinteger(lua, 4, LUA_MAXINTEGER));
-  const std::size_t matches = std::min(rehearse(lua, Search::all_matches, 0, true), most);
-  if (lua_type(lua, 3) == LUA_TSTRING && matches * lua_rawlen(lua, 3) > replacement_bytes_max)
-    Budget::of(lua).fail_by_time(lua);
-  return call_guarded(lua);
-}
-
 /// For a function whose arguments from `First` on are integers.
 template <int First>
 int with_integers(lua_State* lua) {
@@ -254,11 +211,8 @@ void open_sandbox(lua_State* lua) {
     luaL_requiref(lua, library.name, library.func, 1);
     lua_pop(lua, 1);
   }
+  open_patterns(lua);
   guard(lua, LUA_GNAME, "pcall", guarded_pcall);
-  guard(lua, "string", "find", guarded_find);
-  guard(lua, "string", "match", guarded_match);
-  guard(lua, "string", "gmatch", guarded_gmatch);
-  guard(lua, "string", "gsub", guarded_gsub);
   guard(lua, "string", "rep", guarded_rep);
   for (const char* name : {"byte", "len", "lower", "reverse", "sub", "upper"})
     guard(lua, "string", name, with_text);

@@ -5,6 +5,7 @@ import random
 import pytest
 
 from harness import Error
+from test_differential import redis  # noqa: F401
 
 
 @pytest.fixture(scope="module")
@@ -43,6 +44,8 @@ def fails_without_writing(client, body):
     "string.find(('('):rep(1e6), '%b()')",
     "string.find(('a'):rep(2e6), ('a'):rep(1e6) .. 'b', 1, true)",
     "string.gsub(('a'):rep(1e6), '(b?)', ('%1'):rep(1e6))",
+    "string.gsub(('a'):rep(1e6), '', ('%0'):rep(1e6))",
+    "string.gsub('a', '.', function() while true do end end)",
     "local s, t = ('a'):rep(2e6), {} for i = 1, 1e5 do t[i] = s end table.sort(t)",
 ])
 def test_a_script_that_takes_too_long_is_ended_and_writes_nothing(limited, body):
@@ -52,6 +55,7 @@ def test_a_script_that_takes_too_long_is_ended_and_writes_nothing(limited, body)
 @pytest.mark.parametrize("body, limit", [
     ("local t = {} while true do t[#t + 1] = {} end", "max_script_bytes"),
     ("return #string.rep('x', 1e9)", "max_script_bytes"),
+    ("string.gsub(('x'):rep(1e4), '.', ('y'):rep(1e4))", "max_script_bytes"),
     ("local s = 'x' while true do s = s .. s end", "max_script_bytes"),
     ("local s = ('x'):rep(1e6) for i = 1, 100 do redis.call('SET', 'big' .. i, s) end", "max_script_bytes"),
     ("local t = {} t[1] = t return t", "levels"),
@@ -102,14 +106,44 @@ def test_a_script_cannot_change_what_later_scripts_see(patient, script):
     assert "nonexistent" in patient("EVAL", "return x", 0)
 
 
-def test_the_rehearsal_of_a_search_survives_any_pattern(limited, pytestconfig):
+@pytest.fixture
+def compare(patient, redis):  # noqa: F811
+    """Checks that an expression has the same values as in Redis, or fails in both."""
+    def check(expression, *arguments):
+        script = """local function all(...)
+                      local found = {}
+                      for a, b in string.gmatch(...) do found[#found + 1] = a .. '/' .. tostring(b) end
+                      return unpack(found)
+                    end
+                    local function show(is_ok, ...)
+                      local t = {...}
+                      for i = 1, select('#', ...) do t[i] = type(t[i]) .. ' ' .. tostring(t[i]) end
+                      return is_ok and t or 'error'
+                    end"""
+        words = ["EVAL", f"{script} return show(pcall(function() return {expression} end))", 0, *arguments]
+        assert patient(*words) == redis(*words), (expression, arguments)
+    return check
+
+
+def test_random_patterns_match_as_in_redis(compare, pytestconfig):
     chance = random.Random(pytestconfig.getoption("seed"))
-    parts = ["a", "b", ".", "%a", "[ab]", "[^a]", "*", "+", "-", "?", "(", ")", "()", "%1", "%bab",
-             "%f[a]", "^", "$", "%", "[", "]"]
-    script = "for _, f in ipairs{'find', 'match'} do pcall(string[f], ARGV[1], ARGV[2]) end return 1"
-    calls = [["EVAL", script, 0, "".join(chance.choices("ab(", k=6)), "".join(chance.choices(parts, k=5))]
-             for _ in range(500)]
-    assert limited.pipeline(calls) == [1] * 500
+    parts = ["a", "b", ".", "%a", "[ab]", "[^a]", "*", "+", "-", "?", "(", ")", "()", "%1", "%bab", "%b",
+             "%f[a]", "%f", "^", "$", "%", "[", "]", "(a*)", "(.-)", "%g", "%z", "\0"]
+    for _ in range(500):
+        texts = ["".join(chance.choices(each, k=chance.randrange(6)))
+                 for each in ("aabb(^]\0", parts, ["x", "%0", "%1", "%2", "%%", "%-", "%"])]
+        for call in ("string.find({}, ARGV[4])", "string.find({}, ARGV[4], true)", "string.match({})",
+                     "all({}, ARGV[4])", "string.gsub({}, ARGV[3])", "string.gsub({}, '-', ARGV[4])"):
+            compare(call.format("ARGV[1], ARGV[2]"), *texts, chance.randrange(-7, 8))
+
+
+def test_gsub_converts_its_replacements_as_in_redis(compare):
+    for value in ("8 / 2", "1 / 3", "'%1'", "false", "nil", "true", "{}"):
+        for replacement in (value, f"function() return {value} end", f"{{a = {value}, [2] = {value}}}"):
+            for pattern in ("%a", "%a*", "()", "^(.)(.)"):
+                compare(f"string.gsub('a bc', ARGV[1], {replacement})", pattern)
+    compare("string.gsub(2020 / 2, 0 / 1, 6 / 2, 1.5)")
+    compare("('ab '):rep(2000):gsub('(a)(b)', function(a, b) return b .. a:gsub('.', '%0%0') end)")
 
 
 def test_the_scripts_that_were_used_longest_ago_are_forgotten(client):
