@@ -4,6 +4,9 @@
 
 #include <lua.hpp>
 
+#include <cmath>
+#include <cstdlib>
+#include <cstring>
 #include <string_view>
 
 #include "server/script/budget.hpp"
@@ -140,6 +143,32 @@ int call_guarded(lua_State* lua) {
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
+/// Implements tonumber as Lua 5.1 does, by strtod and strtoull. Whole numbers of 64 bits stay exact.
+int to_number(lua_State* lua) {
+  Budget::of(lua).check(lua);
+  luaL_checkany(lua, 1);
+  truncate_arguments(lua, 2, 2);
+  const lua_Integer base = luaL_optinteger(lua, 2, 10);
+  luaL_argcheck(lua, base >= 2 && base <= 36, 2, "base out of range");
+  lua_settop(lua, 1);
+  if (base == 10 && lua_type(lua, 1) != LUA_TSTRING) {
+    if (lua_type(lua, 1) != LUA_TNUMBER) lua_pushnil(lua);
+    return 1;
+  }
+  const char* const text = checked_text(lua, 1).data();  // Lua ends each string with a zero byte.
+  char* end = nullptr;
+  const auto bits = std::strtoull(
+      text, &end, base == 10 && std::strpbrk(text, "xX") != nullptr ? 16 : static_cast<int>(base));
+  const char* const end_of_whole = end;
+  const double number = base == 10 ? std::strtod(text, &end) : static_cast<double>(bits);
+  const auto whole = static_cast<lua_Integer>(bits);
+  const bool is_whole =
+      end == end_of_whole && static_cast<double>(whole) == number && std::signbit(number) == (whole < 0);
+  is_whole ? lua_pushinteger(lua, whole) : lua_pushnumber(lua, number);
+  if (end == text || end[std::strspn(end, " \f\n\r\t\v")] != '\0') lua_pushnil(lua);
+  return 1;
+}
+
 /// For a function whose arguments from `First` on are integers.
 template <int First>
 int with_integers(lua_State* lua) {
@@ -212,6 +241,7 @@ void open_sandbox(lua_State* lua) {
     lua_pop(lua, 1);
   }
   open_patterns(lua);
+  lua_register(lua, "tonumber", to_number);
   guard(lua, LUA_GNAME, "pcall", guarded_pcall);
   guard(lua, "string", "rep", guarded_rep);
   for (const char* name : {"byte", "len", "lower", "reverse", "sub", "upper"})

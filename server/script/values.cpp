@@ -18,7 +18,7 @@ constexpr int result_depth_max = 64;
 
 /// Cuts off the fraction. Like Redis, it turns a number beyond 64 bits into the least one.
 std::int64_t truncated(lua_State* lua, int index) {
-  if (lua_isinteger(lua, index) != 0) return lua_tointeger(lua, index);
+  if (const lua_Integer whole = lua_tointeger(lua, index); whole != 0) return whole;
   const double number = lua_tonumber(lua, index);
   return number > -0x1p63 && number < 0x1p63 ? static_cast<std::int64_t>(number)
                                              : std::numeric_limits<std::int64_t>::min();
@@ -32,8 +32,12 @@ bool push_field(lua_State* lua, int index, const char* name, int type) {
   return false;
 }
 
-bool is_float(lua_State* lua, int index) {
-  return lua_type(lua, index) == LUA_TNUMBER && lua_isinteger(lua, index) == 0;
+/// Prints a number as printf's %g does.
+std::string printed(double number, int digits) {
+  std::array<char, 32> text{};
+  return {
+      text.data(),
+      std::to_chars(text.data(), text.data() + text.size(), number, std::chars_format::general, digits).ptr};
 }
 
 class ResultWriter {
@@ -108,13 +112,9 @@ class ResultWriter {
 }  // namespace
 
 std::string_view checked_text(lua_State* lua, int index) {
-  if (is_float(lua, index)) {
+  if (lua_type(lua, index) == LUA_TNUMBER && lua_isinteger(lua, index) == 0) {
     const int argument = lua_absindex(lua, index);
-    std::array<char, 32> digits{};
-    char* const end = std::to_chars(digits.data(), digits.data() + digits.size(), lua_tonumber(lua, index),
-                                    std::chars_format::general, 14)
-                          .ptr;
-    lua_pushlstring(lua, digits.data(), static_cast<std::size_t>(end - digits.data()));
+    lua_pushstring(lua, printed(lua_tonumber(lua, index), 14).c_str());
     lua_replace(lua, argument);
   }
   std::size_t size = 0;
@@ -124,7 +124,7 @@ std::string_view checked_text(lua_State* lua, int index) {
 
 void truncate_arguments(lua_State* lua, int first, int last) {
   for (int index = first; index <= std::min(last, lua_gettop(lua)); ++index) {
-    if (!is_float(lua, index)) continue;
+    if (lua_isnumber(lua, index) == 0) continue;
     lua_pushinteger(lua, truncated(lua, index));
     lua_replace(lua, index);
   }
@@ -143,9 +143,7 @@ void push_tagged(lua_State* lua, const char* tag, std::string_view text) {
 std::string number_as_argument(lua_State* lua, int index) {
   int is_whole = 0;
   const lua_Integer whole = lua_tointegerx(lua, index, &is_whole);
-  if (is_whole != 0) return std::to_string(whole);
-  std::array<char, 32> text{};
-  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), lua_tonumber(lua, index)).ptr};
+  return is_whole != 0 ? std::to_string(whole) : printed(lua_tonumber(lua, index), 17);
 }
 
 void push_reply(lua_State* lua, std::string_view& reply) {

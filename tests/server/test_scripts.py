@@ -146,6 +146,30 @@ def test_gsub_converts_its_replacements_as_in_redis(compare):
     compare("('ab '):rep(2000):gsub('(a)(b)', function(a, b) return b .. a:gsub('.', '%0%0') end)")
 
 
+def test_tonumber_reads_what_it_reads_in_redis(compare):
+    texts = ["", " ", "10", " 010\n", "+7", "-7", "-0", "1.5", ".5", "5.", "1e2", "1e", "1e999", "ff", "Z",
+             "0x1F", "-0x1f", "0x", "0x.8p1", "0x" + "f" * 17, "9" * 30, "inf", "-inf", "+Infinity", "nan",
+             "info", "1 2", "1\0x"]
+    for base in ("", ", nil", ", 10", ", '10'", ", 2", ", 8", ", 16", ", '16.5'", ", 36", ", 1", ", 37"):
+        for text in texts:
+            compare(f"tonumber(ARGV[1]{base})", text)
+        for value in ("nil", "false", "{}", "11", "22 / 2", "1.5"):
+            compare(f"tonumber({value}{base})")
+
+
+def test_tonumber_keeps_whole_numbers_of_64_bits_exact(patient):
+    for number in (2**53 + 1, 2**63 - 1, -2**63):
+        for text in (number, hex(number)):
+            assert patient("EVAL", "return tonumber(ARGV[1], 10)", 0, text) == number
+
+
+def test_fractions_print_as_in_redis(compare):
+    for number in ("1e-3", "1e-4", "-5e-4", "1e-5", "2 ^ -20", "1e-300", "0.1", "1 / 3", "1e6 + 0.5", "1e21",
+                   "1 / 0", "-1 / 0"):
+        for use in ("redis.call('ECHO', {})", "{} .. ''", "string.format('%s', {})", "string.lower({})"):
+            compare(use.format(number))
+
+
 def test_the_scripts_that_were_used_longest_ago_are_forgotten(client):
     digests = [client("SCRIPT", "LOAD", f"return {i}") for i in range(2)]
     assert digests[0] == hashlib.sha1(b"return 0").hexdigest().encode()
