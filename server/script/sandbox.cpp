@@ -18,7 +18,7 @@ namespace geolru::server {
 namespace {
 
 constexpr std::string_view prelude = R"lua(
-local redis, joiner_name = ...
+local redis, joiner_name, join = ...
 local concat, sort, format, gmatch = table.concat, table.sort, string.format, string.gmatch
 local unpack, math_type = table.unpack, math.type
 
@@ -26,14 +26,14 @@ local function as_text(value)
   return math_type(value) == "float" and format("%.14g", value) or value
 end
 
--- `joiner .. b` runs first, and notes b. `a .. pending` follows at once.
+-- `joiner >> b` runs first, and notes b. `a & pending` follows at once.
 local right
-local pending = setmetatable({}, {__metatable = false, __concat = function(left)
+local pending = setmetatable({}, {__metatable = false, __band = function(left)
   local other = right
   right = nil
-  return as_text(left) .. as_text(other)
+  return join(left, other)
 end})
-local joiner = setmetatable({}, {__metatable = false, __concat = function(_, value)
+local joiner = setmetatable({}, {__metatable = false, __shr = function(_, value)
   right = value
   return pending
 end})
@@ -141,6 +141,21 @@ return globals._G, globals
 int call_guarded(lua_State* lua) {
   Budget::of(lua).check(lua);
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
+/// Implements `a .. b`. Lua itself must never call __concat: Debian 12's build then writes to freed memory if
+/// the metamethod has moved the stack.
+int join(lua_State* lua) {
+  if (lua_isstring(lua, 1) != 0 && lua_isstring(lua, 2) != 0) {
+    for (const int index : {1, 2}) checked_text(lua, index);
+    lua_concat(lua, 2);
+    return 1;
+  }
+  if (luaL_getmetafield(lua, 1, "__concat") == LUA_TNIL && luaL_getmetafield(lua, 2, "__concat") == LUA_TNIL)
+    return luaL_error(lua, "attempt to concatenate a %s value", luaL_typename(lua, 1 + lua_isstring(lua, 1)));
+  lua_insert(lua, 1);
+  lua_call(lua, 2, 1);
+  return 1;
 }
 
 /// Implements tonumber as Lua 5.1 does, by strtod and strtoull. Whole numbers of 64 bits stay exact.
@@ -255,7 +270,8 @@ void open_sandbox(lua_State* lua) {
   if (luaL_loadbufferx(lua, prelude.data(), prelude.size(), "=library", "t") != LUA_OK) lua_error(lua);
   lua_insert(lua, -2);
   lua_pushstring(lua, joiner_name);
-  lua_call(lua, 2, 2);
+  lua_pushcfunction(lua, join);
+  lua_call(lua, 3, 2);
 }
 
 }  // namespace geolru::server

@@ -47,10 +47,11 @@ std::string adapt_source(std::string_view source) {
     const std::string_view token = source.substr(0, token_size(source));
     if (token[0] == '"' || token[0] == '\'') {
       append_quoted(adapted, token);
+    } else if (token == "..") {
+      adapted.append("&").append(joiner_name).append(">>");
     } else {
       adapted += token;
     }
-    if (token == "..") adapted.append(joiner_name).append("..");
     source.remove_prefix(token.size());
   }
   return adapted;

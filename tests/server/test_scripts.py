@@ -170,6 +170,22 @@ def test_fractions_print_as_in_redis(compare):
             compare(use.format(number))
 
 
+def test_concatenation_binds_and_converts_as_in_redis(compare):
+    constants = ", ".join(f"'c{i}'" for i in range(300))  # Later constants need other instructions.
+    custom = "setmetatable({}, {__concat = function(a, b) return type(a) .. type(b) end})"
+    operands = ["1", "-2", "70000", "2.0", "'3'", "1 + 2 * 3", "(nil or 4)", "('a' .. 1)", "nil", custom]
+    for left in operands:
+        for right in operands:
+            compare(f"{left} .. {right}, #{{{constants}}}, 5 .. {right}, {left} .. {right} == '11'")
+
+
+def test_concatenation_survives_a_growing_stack(client):
+    script = """local function deep(n) return n == 0 and '' or ('a' .. n .. 'b'):sub(1, 1) .. deep(n - 1) end
+                local object = setmetatable({}, {__concat = function() return deep(3000) end})
+                return #deep(300) + #('a' .. (object .. 'b'))"""
+    assert client("EVAL", script, 0) == 3301
+
+
 def test_the_scripts_that_were_used_longest_ago_are_forgotten(client):
     digests = [client("SCRIPT", "LOAD", f"return {i}") for i in range(2)]
     assert digests[0] == hashlib.sha1(b"return 0").hexdigest().encode()
