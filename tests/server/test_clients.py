@@ -1,4 +1,4 @@
-"""Real clients, unchanged, against two servers in two regions.
+"""Real clients, unchanged, against two of a region's three servers, and against two regions.
 
 Each program in clients/ takes its client's name and the two ports. It writes to the first server and reads
 from the second: one key, many keys, a key that expires, and a pipeline. Then it prints "kill", and waits for
@@ -28,15 +28,28 @@ def start_client(world, *command, **how):
                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, **how)
 
 
+@pytest.fixture(params=["one region", "two regions"])
+def pair(world, request):
+    if request.param == "two regions":
+        return world.start_pair()
+    flags = ["--fetch-timeout", "10s", "--drain-timeout", "1ms"]
+    region = world.start_region(3, *flags)
+    # The clients call WAIT, which counts other regions.
+    distant = world.start("--region", "us", "--listen", "127.0.0.1:0", "--seed", region[0].node_address(),
+                          *flags)
+    distant.wait_for_links(1)
+    return region[:2]
+
+
 def restart(server):
     server.kill()
     server.start()
     server.wait_for_links(1)
 
 
-def drive(world, name, command):
+def drive(world, pair, name, command):
     require(command[0], name)
-    first, second = world.start_pair()
+    first, second = pair
     with start_client(world, *command, name, first.port, second.port) as program:
         watchdog = threading.Timer(2 * PATIENCE, program.kill)
         watchdog.start()
@@ -52,32 +65,32 @@ def drive(world, name, command):
 
 
 @pytest.mark.parametrize("name", ["redis-py", "django-redis", "flask-caching"])
-def test_python(world, name):
-    drive(world, name, [sys.executable, CLIENTS / "python_clients.py"])
+def test_python(world, pair, name):
+    drive(world, pair, name, [sys.executable, CLIENTS / "python_clients.py"])
 
 
 @pytest.mark.parametrize("name", ["ioredis", "node-redis", "keyv", "connect-redis"])
-def test_node(world, name):
-    drive(world, name, ["node", CLIENTS / "node_clients.cjs"])
+def test_node(world, pair, name):
+    drive(world, pair, name, ["node", CLIENTS / "node_clients.cjs"])
 
 
-def test_rails(world):
-    drive(world, "RedisCacheStore", ["ruby", CLIENTS / "rails_client.rb"])
+def test_rails(world, pair):
+    drive(world, pair, "RedisCacheStore", ["ruby", CLIENTS / "rails_client.rb"])
 
 
-def test_hiredis(world):
+def test_hiredis(world, pair):
     require("cc", "hiredis")
     if subprocess.run(["pkg-config", "--exists", "hiredis"], check=False).returncode != 0:
         pytest.skip("hiredis is not installed")
     program = world.folder / "hiredis_client"
     subprocess.run(["cc", "-Wall", "-o", program, CLIENTS / "hiredis_client.c", "-lhiredis"], check=True)
-    drive(world, "hiredis", [program])
+    drive(world, pair, "hiredis", [program])
 
 
 @pytest.mark.parametrize("protocol", [[], ["-3"]], ids=["RESP2", "RESP3"])
-def test_redis_cli(world, protocol):
+def test_redis_cli(world, pair, protocol):
     require("redis-cli", "redis-cli")
-    first, second = world.start_pair()
+    first, second = pair
 
     def command(server, *words):
         return ["redis-cli", "-h", "127.0.0.1", "-p", server.port, *protocol, *words]
