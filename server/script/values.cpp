@@ -6,6 +6,7 @@
 #include <array>
 #include <charconv>
 #include <cstdint>
+#include <cstdlib>
 #include <limits>
 
 #include "server/resp/words.hpp"
@@ -143,7 +144,12 @@ void push_tagged(lua_State* lua, const char* tag, std::string_view text) {
 std::string number_as_argument(lua_State* lua, int index) {
   int is_whole = 0;
   const lua_Integer whole = lua_tointegerx(lua, index, &is_whole);
-  return is_whole != 0 ? std::to_string(whole) : printed(lua_tonumber(lua, index), 17);
+  if (is_whole != 0) return std::to_string(whole);
+  const double number = lua_tonumber(lua, index);
+  for (const int digits : {15, 16}) {
+    if (std::string text = printed(number, digits); std::strtod(text.c_str(), nullptr) == number) return text;
+  }
+  return printed(number, 17);
 }
 
 void push_reply(lua_State* lua, std::string_view& reply) {

@@ -163,10 +163,15 @@ def test_tonumber_keeps_whole_numbers_of_64_bits_exact(patient):
             assert patient("EVAL", "return tonumber(ARGV[1], 10)", 0, text) == number
 
 
+def test_a_command_gets_a_fraction_in_its_shortest_exact_form(patient):
+    for number in (1e-3, 1e-4, -5e-4, 1e-5, 2 ** -20, 1e-300, 0.1, 0.1 + 0.2, 1 / 3, 1e6 + 0.5, 1e21):
+        assert patient("EVAL", f"return redis.call('ECHO', {number!r})", 0).decode() == repr(number)
+
+
 def test_fractions_print_as_in_redis(compare):
     for number in ("1e-3", "1e-4", "-5e-4", "1e-5", "2 ^ -20", "1e-300", "0.1", "1 / 3", "1e6 + 0.5", "1e21",
                    "1 / 0", "-1 / 0"):
-        for use in ("redis.call('ECHO', {})", "{} .. ''", "string.format('%s', {})", "string.lower({})"):
+        for use in ("{} .. ''", "string.format('%s', {})", "string.lower({})"):
             compare(use.format(number))
 
 
