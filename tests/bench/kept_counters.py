@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""tests/bench/kept_counters.py BUILD: increments 200 counters in a full region of three servers, during a flood
-of new keys and rolling restarts, with and without snapshots. Fails if an increment is lost or counted twice.
+"""tests/bench/kept_counters.py BUILD: increments 200 counters in a full region of three servers, during a
+flood of new keys and rolling restarts, with and without snapshots. Fails if a reply is not the next number.
 """
 import argparse
 import concurrent.futures
@@ -63,8 +63,9 @@ def main():
                             "--http", "any", *["--snapshot-dir", f"{folder}/{number}"] * has_snapshots)
             for server in world.servers:
                 server.wait_for_links(2)
+                client = server.connect()
                 for batch in range(30):
-                    server.connect().pipeline([["SET", f"{server.port}:{batch}:{i}", PAGE] for i in range(100)])
+                    client.pipeline([["SET", f"{server.port}:{batch}:{i}", PAGE] for i in range(100)])
                     time.sleep(0.01)
             wrong, restarts = count(world.servers, given.increments, random.Random(given.seed))
             print(f"{'with' if has_snapshots else 'without'} snapshots: {wrong} wrong replies to at least "
