@@ -350,7 +350,9 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
   crdt::Version& wanted = fetching.version;
-  if (store_.wanted(hash, now.wall) == crdt::Version{}) wanted = {};  // The stub has been forgotten.
+  // Since the request, the stub may have been forgotten, or replaced by that of the write which has come.
+  if (const auto stub = store_.wanted(hash, now.wall); stub == crdt::Version{} || stub == version)
+    wanted = *stub;
   bool is_stored = false;
   if (version > wanted && (ownership_.owners() || wanted == crdt::Version{} || fetching.is_overtaken)) {
     is_stored = replica_.take_news(now, link, record);
