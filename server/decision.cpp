@@ -114,8 +114,9 @@ void Decision::on_further_answer(const std::string& key, const Swapped& answer) 
     throw CommandError{
         "ERR the first key was written, but the value of another changes too often or has not arrived"};
   const Draft& draft = drafts.at(key);
-  const bool still_applies = answer.entry && (draft.change() != Draft::Change::amended ||
-                                              answer.entry->value.view() == draft.seen()->value.view());
+  const bool still_applies =
+      answer.entry && draft.seen() &&
+      (draft.change() != Draft::Change::amended || answer.entry->value.view() == draft.seen()->value.view());
   if (still_applies) return write_further(key, answer.entry, answer.turn);
   // Another server's change counts as the later one. This call ends the reservation.
   node_.cache.swap_async(key, answer.entry, {.turn = answer.turn}, {}, node_.keyspace.atomic_options());

@@ -51,7 +51,7 @@ Draft::Change Draft::change() const {
 }
 
 bool Draft::depends_on_seen() const {
-  return change_ != Change::none && change_ != Change::erased && !has_new_tags_;
+  return change_ != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
 }
 
 bool Draft::has_unnamed_tags(bool has_database_tag) const {
@@ -66,6 +66,7 @@ void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector
     lifetime_ = is_kept ? Lifetime{} : lifetime;
     tags_ = std::move(tags);
     has_new_tags_ = true;
+    amends_absent_ = false;
   }
   change_ = Change::replaced;
   type_ = type;
@@ -75,7 +76,9 @@ void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector
 
 void Draft::amend(Type type, std::string value) {
   const bool derives_from_seen = exists() && change_ != Change::replaced;
+  const bool is_absent = !seen_ && change_ == Change::none;
   replace(type, std::move(value), {Lifetime::Kind::kept});
+  if (is_absent) amends_absent_ = true;
   if (derives_from_seen) change_ = Change::amended;
 }
 

@@ -98,7 +98,7 @@ class Draft {
   // -- For the commit ------------------------------------------------------------------------------------
 
   [[nodiscard]] Change change() const;
-  /// Whether the change keeps something of `seen()`, so that it is no plain write.
+  /// Whether the change keeps something of `seen()`, or relies on its absence, so that it is no plain write.
   [[nodiscard]] bool depends_on_seen() const;
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
   /// The amount of the last `add`.
@@ -115,7 +115,8 @@ class Draft {
   std::string value_;  // Unless the change is `none` or `lifetime`.
   Lifetime lifetime_{Lifetime::Kind::kept};
   std::vector<std::string> tags_;
-  bool has_new_tags_ = false;  // `tags_` replaces the tags of `seen_`.
+  bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
+  bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
   std::int64_t added_ = 0;
 };
 

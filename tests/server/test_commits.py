@@ -98,6 +98,17 @@ def test_a_further_key_of_a_script_does_not_lose_to_an_expire(region):
     assert other.pipeline([["HGET", key, "n"] for key in keys]) == [b"100"] * len(keys)
 
 
+def test_creating_a_further_key_does_not_overwrite_the_first_key_of_another_script(region):
+    script = "redis.call('HSET', KEYS[1], 'first', 1) return redis.call('HSET', KEYS[2], 'further', 1)"
+    clients = [each.connect() for each in region[:2]]
+    for turn in range(100):
+        keys = [f"left:{turn}", f"right:{turn}"]
+        for client, order in zip(clients, (1, -1)):
+            client.send(encode("EVAL", script, 2, *keys[::order]))
+        assert [each.read() for each in clients] == [1, 1]
+        assert [clients[0]("HGET", key, "first") for key in keys] == [b"1", b"1"]
+
+
 def test_a_server_shows_no_script_half_done(region):
     writer, reader = region[0].connect(), region[0].connect()
     keys = [f"whole:{i}" for i in range(6)]
