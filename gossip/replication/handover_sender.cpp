@@ -268,20 +268,25 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
   const std::vector<Item> items = *std::exchange(recipient.offered, std::nullopt);
   is_due_ = true;
   Handover message{.kind = HandoverKind::values};
-  for (std::size_t i = 0; i < items.size(); ++i) {
+  for (std::size_t i = 0, bytes = 0; i < items.size(); ++i) {
     const Item& item = items[i];
     const bool is_wanted = i < wanted.size() && wanted[i];
+    // The value is looked up again, because the key may have been written or erased since the offer. A newer
+    // value has just been used, and may be larger.
+    auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
+    const bool is_served = held && store_.serves(*held, now.wall);
+    const std::uint8_t band = is_served && held->meta.version() == item.meta.version() ? item.band : 0;
+    if (is_served && (band != message.band || bytes >= offer_bytes_max)) {
+      send_values(link, message);
+      bytes = 0;
+    }
     if (is_wanted && !outbox_.can_send(link, Priority::data)) {
       if (walk_ && is_recipient(link)) recipient.queued.push_back(item);  // It is offered again.
       recipient.expects_last = true;
       continue;
     }
-    // The value is looked up again, because the key may have been written or erased since the offer.
-    auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
-    if (held && store_.serves(*held, now.wall)) {
-      const std::uint8_t band = held->meta.version() == item.meta.version() ? item.band : 0;
-      // Newer values may be larger than those that were offered.
-      if (band != message.band || held->block->footprint() > item.bytes) send_values(link, message);
+    if (is_served) {
+      bytes += held->block->footprint();
       message.band = band;
       message.records.push_back(*std::move(held));
       message.marks.push_back(item.is_given_up);
