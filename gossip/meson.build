@@ -44,6 +44,7 @@ engine_sources = files(
   'replication/transfers.cpp',
   'replication/watermark_requests.cpp',
   'fetch/fetcher.cpp',
+  'fetch/fetcher_ahead.cpp',
   'fetch/fetcher_answers.cpp',
   'fetch/fetcher_joining.cpp',
   'fetch/key_lister.cpp',

@@ -36,6 +36,10 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
   if (request.terms.has_fetched && !request.copy)
     call.operation.set_lost(store_.wanted(call.hash, now.wall) ? fetcher_.lost_version(call.hash)
                                                                : crdt::Version{});
+  // A region that has forgotten stubs must be searched for a key that neither this node nor the decider knows.
+  if (!call.copy && !call.terms.has_fetched && !call.terms.is_alone && !replica_.gc_horizons().empty() &&
+      !election_.decides(call.hash) && !store_.peek(call.hash))
+    fetcher_.ask_ahead(now, call.hash);
   beginning_ = request.id;
   immediate_.reset();
   ask(now, calls_.emplace(request.id, std::move(call)).first);
@@ -108,6 +112,7 @@ std::optional<crdt::Outgoing> Calls::own_record(Now now, const Call& call) const
 }
 
 void Calls::pause(Now now, Call& call) {
+  fetcher_.end_ahead(call.hash);
   call.phase = Call::Phase::pausing;
   call.since = now.steady + call_retry.after(call.pauses++);
   timers_.schedule_by(Timer::calls, std::min(call.since, call.give_up_at));
@@ -306,6 +311,7 @@ void Calls::give_up(Now now, Table::iterator entry, Decision::Outcome outcome) {
 void Calls::finish(Table::iterator entry, Decision decision) {
   decision.id = entry->first;
   decision.was_alone = entry->second.terms.is_alone;
+  fetcher_.end_ahead(entry->second.hash);
   calls_.erase(entry);
   if (decision.id == beginning_) {
     immediate_ = std::move(decision);

@@ -37,6 +37,8 @@ void Fetcher::serve(Now now, Waiter waiter) {
     return release(now, waiter, false);
   if (!waiter.is_chasing) waiter.known = store_.peek(request.hash).value_or(crdt::Outgoing{}).meta.version();
   fetching->is_overtaken = fetching->is_overtaken || waiter.is_chasing;
+  if (request.is_for_call || request.purpose == FetchRequest::Purpose::load)
+    adopt_denials(now, request.hash, *fetching);
   fetching->question.kind = request.kind;
   policy_.count(request.kind);
   waiter.radius = policy_.radius_of(request, fetching->question, sources_.has_large_region());
@@ -46,9 +48,10 @@ void Fetcher::serve(Now now, Waiter waiter) {
 }
 
 /// Returns null if no value is wanted or too many fetches run. The caller must extend() a new fetch.
-Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash) {
+Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash, bool is_ahead) {
   const auto version = store_.wanted(hash, now.wall);
   if (const auto found = fetching_.find(hash); found != fetching_.end()) {
+    if (std::exchange(found->second.is_ahead, false)) ++stats_.fetches;
     if (!version || *version <= found->second.version) return &found->second;
     // The key was written since, so the fetch begins again for this version, or ends.
     request_next(now, hash, found->second);
@@ -56,7 +59,8 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash) {
   }
   if (!version || fetching_.size() >= limits::fetches_max) return nullptr;
   Fetching& fetching = fetching_[hash];
-  ++stats_.fetches;
+  if (!is_ahead) ++stats_.fetches;
+  fetching.is_ahead = is_ahead;
   fetching.version = *version;
   fetching.question = {*version, store_.clock().now(now.wall),
                        *version == crdt::Version{} && store_.has_trace(hash)};
@@ -78,8 +82,9 @@ void Fetcher::extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
   release_out_of_reach(now, hash, fetching);
 }
 
-Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching) {
+Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching, bool is_near_only) {
   while (fetching.next < fetching.order.size() && fetching.attempts.size() < limits::fetch_asks_max) {
+    if (is_near_only && fetching.order[fetching.next].distance != within_region) break;
     const Source source = fetching.order[fetching.next++];
     if (source.distance > fetching.radius) continue;
     // Skip the owner that was asked for the key's lease: it would have offered the value if it had one.
@@ -104,6 +109,7 @@ bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
   if (transfers_.pinned(hash) == nullptr && fetching.restarts++ < restarts_max) {
     fetching.version = *wanted;
     fetching.order = sources_.rank(now, hash, *wanted, false);
+    fetching.awaits_region = false;
     fetching.next = 0;
     std::erase_if(fetching.attempts, [](const Fetching::Attempt& attempt) {
       return attempt.answered || attempt.source.distance == within_region;
@@ -118,10 +124,17 @@ void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
   // The next write would end a transfer that is not pinned, so a reader of a busy key asks for a pin.
   if (transfers_.pinned(hash) != nullptr || (turn == Transfers::Turn::now && !fetching.is_overtaken)) {
     fetching.hedge_at = fetching.give_up_at;
-  } else if (Link* const link = next_source(now, hash, fetching)) {
+  } else if (fetching.awaits_region && fetching.is_awaited() && now.steady < fetching.hedge_at) {
+    // No other region is asked before all neighbours have answered, or are late.
+  } else if (Link* const link = next_source(now, hash, fetching, false)) {
     fetching.hedge_at = std::min(now.steady + hedge_delay(*link), fetching.give_up_at);
-    sources_.ask(now, *link, {hash, fetching.version}, fetching.is_overtaken);
+    const bool asks_all = link->is_near() && sources_.are_asked_together(hash, fetching.version);
+    for (Link* each = link; each != nullptr;
+         each = asks_all ? next_source(now, hash, fetching, true) : nullptr)
+      sources_.ask(now, *each, {hash, fetching.version}, fetching.is_overtaken);
+    fetching.awaits_region = asks_all;
   } else {
+    fetching.awaits_region = false;
     fetching.hedge_at = fetching.give_up_at;
     if (!fetching.is_awaited() && turn == Transfers::Turn::none) return end_exhausted(now, hash, fetching);
   }
@@ -131,6 +144,9 @@ void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
 
 /// Ends a fetch whose sources all lack the value. A probe may then ask the sources beyond its radius.
 void Fetcher::end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching) {
+  if (const auto denials = denials_.find(hash);
+      fetching.is_ahead && denials != denials_.end() && !fetching.is_announced)
+    denials->second.attempts = fetching.attempts;
   if (fetching.may_probe) {
     std::erase_if(fetching.order, [&](const Source& source) { return source.distance <= fetching.radius; });
     probes_.on_miss(now, hash, fetching.question, std::exchange(fetching.order, {}));
@@ -202,6 +218,7 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   const auto ended = fetching_.extract(hash);
   if (ended.empty()) return;
   Fetching& fetching = ended.mapped();
+  if (found && fetching.is_ahead) ++stats_.fetches;
   if (found) ++stats_.fetches_found;
   if (fetching_.empty()) timers_.stop(Timer::fetches);
   // A fetch that ended early, by a neighbour's answer or a write, says nothing about the distant regions.
@@ -317,6 +334,8 @@ Fetcher::Fetching* Fetcher::mark_answered(const Link& link, crdt::KeyHash hash,
   Fetching& fetching = it->second;
   attempt->answered = true;
   sources_.on_answer(link);
+  if (link.is_near() && !fetching.order.empty() && fetching.order.front().link == link.id)
+    sources_.on_first_answer(hash, fetching.version, record != nullptr);
   if (record != nullptr && attempt->source.distance > nearby_region &&
       fetching.question.is_answered_by(*record))
     fetching.was_found_afar = true;

@@ -43,6 +43,13 @@ class Fetcher : Component {
   void fetch(Now now, std::span<const FetchRequest> requests);
   /// Fetches values of which a neighbour has copies, as far as that leaves room for the callers' fetches.
   void fetch_from(Now now, const Link& holder, std::span<const crdt::KeyHash> hashes);
+  /// Asks the neighbours for a key while a claim or an atomic call is on its way. If that load or call then has to
+  /// fetch the key, it skips the neighbours that have already denied holding it.
+  void ask_ahead(Now now, crdt::KeyHash hash);
+  /// Forgets those denials, because the key may have been written since.
+  void end_ahead(crdt::KeyHash hash) { denials_.erase(hash); }
+  /// Called before Leases handles the message.
+  void on_claim(Now now, const ReceivedClaim& claim);
   /// Returns the results for the requests with `is_for_call` that have ended since the last call.
   [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
@@ -59,7 +66,10 @@ class Fetcher : Component {
   void on_tick(Now now);
   /// Called at Timer::joining. Resumes or ends the fetches that wait for this node to join.
   void on_joining_tick(Now now);
-  void on_round(Now now) { probes_.expire(now); }
+  void on_round(Now now) {
+    probes_.expire(now);
+    std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
+  }
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
   void forget(LinkId gone);
 
@@ -94,8 +104,10 @@ class Fetcher : Component {
     crdt::Version version;  // The wanted version, or zero if this node knows no version of the key.
     Question question;      // Has the first `version`, which a large value's record may replace.
     Ms radius = Ms::min();
-    LinkId holder{};              // A neighbour that is known to have had the value, and is asked first.
-    unsigned restarts = 0;        // How often a newer write has made the fetch begin again.
+    LinkId holder{};             // A neighbour that is known to have had the value, and is asked first.
+    unsigned restarts = 0;       // How often a newer write has made the fetch begin again.
+    bool awaits_region = false;  // The last request went to all neighbours among the sources.
+    bool is_ahead = false;  // Only ask_ahead() wants the value, so the statistics have not counted the fetch.
     bool is_overtaken = false;    // The key was written since the fetch began.
     bool is_announced = false;    // A peer has answered that it holds the value, which is large.
     bool may_probe = false;       // A caller has left the radius to ReachPolicy.
@@ -115,6 +127,13 @@ class Fetcher : Component {
       return nullptr;
     }
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
+  };
+
+  /// The answers to ask_ahead().
+  struct Denials {
+    crdt::Version version;
+    SteadyMs until{};
+    std::vector<Fetching::Attempt> attempts = {};
   };
 
   /// A caller that waits for this node to join.
@@ -150,9 +169,10 @@ class Fetcher : Component {
   };
 
   void serve(Now now, Waiter waiter);
-  [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash);
+  [[nodiscard]] Fetching* find_or_add(Now now, crdt::KeyHash hash, bool is_ahead = false);
+  void adopt_denials(Now now, crdt::KeyHash hash, Fetching& fetching);
   void extend(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius, SteadyMs give_up_at);
-  [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching);
+  [[nodiscard]] Link* next_source(Now now, crdt::KeyHash hash, Fetching& fetching, bool is_near_only);
   [[nodiscard]] bool is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching);
   void request_next(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching);
@@ -189,6 +209,7 @@ class Fetcher : Component {
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
   std::map<std::uint64_t, Early> early_;        // In the order of their arrival. At most limits::fetches_max.
   std::uint64_t last_early_ = 0;
+  std::map<crdt::KeyHash, Denials> denials_;         // Invariant: at most limits::fetches_max.
   PerLink<std::vector<Vouching>> vouching_{links_};  // Oldest first. At most limits::fetches_max.
   std::vector<FetchEnded> ended_for_calls_;
   std::map<crdt::KeyHash, crdt::Version> lost_;  // See lost_version(). It is emptied at limits::fetches_max.

@@ -45,6 +45,11 @@ class Leases : Component {
     return it == claiming_.end() ? nobody : it->second.owner;
   }
 
+  /// Returns true while this node's first request for the lease of a key is on its way to another node.
+  [[nodiscard]] bool awaits_owner(crdt::KeyHash hash) const {
+    const auto it = claiming_.find(hash);
+    return it != claiming_.end() && it->second.phase == Claiming::Phase::requesting && !it->second.is_held;
+  }
   /// Called when a large value has arrived or failed to. Ends the key's lease if it was awaiting that value.
   void end_transfer(crdt::KeyHash hash);
   [[nodiscard]] std::string_view check() const {

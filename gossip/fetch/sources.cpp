@@ -9,6 +9,8 @@ namespace geolru::gossip {
 namespace {
 
 constexpr double large_region_factor = 4;
+/// A likely holder is asked alone while it has this share of the values, averaged over about so many answers.
+constexpr double certain_hit_rate = 0.8, hit_rate_answers = 32;
 
 }  // namespace
 
@@ -67,6 +69,22 @@ std::vector<Source> Sources::rank_by_distance(Now now, crdt::Version version) co
   order.reserve(by_cost.size());
   for (const Link* link : by_cost) order.push_back({link->id, distance_of(*link)});
   return order;
+}
+
+/// Returns true if the key is known to exist, and another node is responsible for keeping it.
+bool Sources::has_likely_holder(crdt::KeyHash hash, crdt::Version version) const {
+  return version != crdt::Version{} && (ownership_.owners() == nullptr || !ownership_.owners()->owns(hash));
+}
+
+bool Sources::are_asked_together(crdt::KeyHash hash, crdt::Version version) const {
+  if (has_likely_holder(hash, version) && holder_hit_rate_ >= certain_hit_rate) return false;
+  return std::ranges::none_of(links_.established(),
+                              [](const auto& each) { return each.second->roles.is_moving_keys(); });
+}
+
+void Sources::on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value) {
+  if (has_likely_holder(hash, version))
+    holder_hit_rate_ += ((has_value ? 1 : 0) - holder_hit_rate_) / hit_rate_answers;
 }
 
 /// An empty name stands for every region but this node's.

@@ -32,6 +32,11 @@ class Sources : Component {
   [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
   /// Returns false if this node would reject the peer's value of this version.
   [[nodiscard]] bool is_trusted(const Link& link, crdt::Version version);
+  /// Returns true if the neighbours among a key's sources should be asked at the same time. They are asked in
+  /// turn if the first almost certainly has the value, and while values move from earlier sources to later ones.
+  [[nodiscard]] bool are_asked_together(crdt::KeyHash hash, crdt::Version version) const;
+  /// Called when the first source of a key has answered.
+  void on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value);
   /// Returns true if another region has at least four times the capacity of this one.
   [[nodiscard]] bool has_large_region() { return !large_region().empty(); }
 
@@ -45,11 +50,13 @@ class Sources : Component {
   [[nodiscard]] std::vector<Source> rank_by_distance(Now now, crdt::Version version) const;
   [[nodiscard]] const Link* nearest_in(const std::string& region) const;
   [[nodiscard]] const std::string& large_region();
+  [[nodiscard]] bool has_likely_holder(crdt::KeyHash hash, crdt::Version version) const;
 
   Replica& replica_;
   const Ownership& ownership_;
   const Membership& membership_;
   std::map<LinkId, Fetch> unsent_;
+  double holder_hit_rate_ = 1;  // This moving average tells how often a likely holder has had the value.
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
   std::string large_region_;             // Empty if there is none.
   std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.
