@@ -5,21 +5,6 @@
 #include "crdt/store/store_read.hpp"
 
 namespace geolru::crdt {
-namespace {
-
-/// Sets a flag for this object's lifetime.
-class Raised {
- public:
-  explicit Raised(std::atomic<bool>& flag) : flag_{flag} { flag_.store(true, std::memory_order_relaxed); }
-  ~Raised() { flag_.store(false, std::memory_order_release); }
-  Raised(const Raised&) = delete;
-  Raised& operator=(const Raised&) = delete;
-
- private:
-  std::atomic<bool>& flag_;
-};
-
-}  // namespace
 
 BlockRef CallerStore::get(std::string_view key, WallMs wall) {
   const EpochDomain::Guard reading = begin_reading();

@@ -281,6 +281,7 @@ void EngineStore::new_incarnation(Origin self) {
 
 void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
   const Lock clearing{clear_mutex_};
+  const Raised under_way{is_clearing_};  // An amendment must not lift the new clock to an old version.
   std::vector<std::unique_ptr<Index::Table>> prepared;
   each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
   // Nothing fails from here on.

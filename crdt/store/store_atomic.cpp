@@ -160,11 +160,15 @@ std::optional<Executed> StoreCore::try_write(const Operation& operation, const E
 
   // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
   // or it could outlive the entry that it was computed from.
-  const Lock clearing{clear_mutex_};
-  const bool is_written = commit(key, [&](Shard& shard) -> std::optional<Stored> {
+  const auto put = [&](Shard& shard) -> std::optional<Stored> {
+    const std::uint64_t tag_erases = erased_tags_.count();
+    if (is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
     if (!sight(shard, key, seen.entry.get(), clock_.now(wall)).is_same(seen)) return std::nullopt;
     if (planned.as_of) clock_.lift(*planned.as_of);
     const Stamp stamp{clock_.tick(wall), self()};
+    // The clock orders the flag before this later tick. Only a tag erase can end without this shard's lock.
+    if (is_clearing_.load(std::memory_order_acquire) || erased_tags_.count() != tag_erases)
+      return std::nullopt;
     Ms ttl = planned.plan.ttl();
     if (!planned.as_of && ttl < options_.max_ttl) ttl = std::max(planned.expires - stamp.hlc.ms(), Ms{1});
     const Meta meta{key.hash, stamp, planned.as_of.value_or(stamp.hlc),
@@ -179,8 +183,11 @@ std::optional<Executed> StoreCore::try_write(const Operation& operation, const E
     executed.meta = meta;
     executed.wake = written.wake;
     return stored;
-  });
-  return is_written ? std::optional{std::move(executed)} : std::nullopt;
+  };
+  if (commit(key, put)) return executed;
+  if (!is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
+  const Lock clearing{clear_mutex_};
+  return commit(key, put) ? std::optional{std::move(executed)} : std::nullopt;
 }
 
 }  // namespace geolru::crdt

@@ -9,6 +9,18 @@
 
 namespace geolru::crdt {
 
+/// Sets a flag for this object's lifetime.
+class Raised {
+ public:
+  explicit Raised(std::atomic<bool>& flag) : flag_{flag} { flag_.store(true, std::memory_order_relaxed); }
+  ~Raised() { flag_.store(false, std::memory_order_release); }
+  Raised(const Raised&) = delete;
+  Raised& operator=(const Raised&) = delete;
+
+ private:
+  std::atomic<bool>& flag_;
+};
+
 /// Maximum number of evictions in one hold of a shard's lock. Batching lets their cache misses overlap.
 inline constexpr std::size_t evictions_per_hold = 32;
 
