@@ -69,8 +69,6 @@ class Engine {
 
   // -- Requests of the application -------------------------------------------------------------------
 
-  /// Sends heartbeats now and requests acknowledgements from all peers, for a caller that waits for them.
-  void expedite(Now now);
   /// Fetches missed keys from peers. Each request that has a caller gets one FetchEnded output within
   /// `fetch_timeout`, even if its key is unknown, unless is_chasing() holds.
   void fetch(Now now, std::span<const FetchRequest> requests);
@@ -89,9 +87,9 @@ class Engine {
   /// Has the key's decider execute an atomic call. Returns the result if there is nothing to wait for.
   /// Otherwise one Decision output follows. The store must be replicated.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
-  /// Waits until every live neighbour has applied a write of this node or of a neighbour. Returns
-  /// Confirmed::is_everywhere if there is nothing to wait for. Otherwise one Confirmed output follows.
-  [[nodiscard]] std::optional<bool> confirm(Now now, CallId id, const Stamp& write);
+  /// Waits until a write has arrived somewhere. Returns Confirmed::is_everywhere if there is nothing to wait for.
+  /// Otherwise one Confirmed output follows.
+  [[nodiscard]] std::optional<bool> wait(Now now, CallId id, const Wait& wait);
   /// Returns the other regions that have had a member within the last `max_ttl`, until the next input.
   [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
   /// Asks each peer for a page of its keys. The caller then polls, at least twice a second, until it gets the
@@ -100,15 +98,6 @@ class Engine {
                                         std::string_view prefix);
   [[nodiscard]] std::optional<PeerPages> poll_listing(Now now, ListingId id);
   void cancel_listing(ListingId id);
-  /// Asks peers for a watermark at or above `write`, so that has_applied() need not wait for a heartbeat.
-  void request_watermark(const Stamp& write);
-  /// Like expedite(), for a caller that waits for a write of a neighbour. Returns false and does
-  /// nothing unless the writer is a linked neighbour that reports its acknowledgements.
-  [[nodiscard]] bool request_acknowledgements(const Stamp& write);
-  /// Returns true if a neighbour has held the value of `write` and those of this node's recent earlier writes,
-  /// or cannot hold them. Otherwise begins to send spare copies; ask again when acknowledgements() changes.
-  /// Always true for the write of another origin.
-  [[nodiscard]] bool secure(Now now, const Stamp& write);
   /// Gives up this node's share of the region's keys for good, and begins to hand the values to their new
   /// owners. is_drained() is true while nothing is left to hand over.
   void drain(Now now);
@@ -134,14 +123,8 @@ class Engine {
   [[nodiscard]] Hlc withheld_up_to() const;
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
-  /// The numbers of other regions, and of other members of this region, that have acknowledged a write and
-  /// all earlier writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
-  struct Acknowledged {
-    std::size_t regions = 0, neighbours = 0;
-  };
   [[nodiscard]] Acknowledged acknowledged(const Stamp& written) const;
-  /// Returns a counter that changes whenever a peer may have acknowledged a write, a hand-over or a spare copy,
-  /// or has listed keys.
+  /// Returns a counter that changes whenever a peer has sent a heartbeat, answered a hand-over or listed keys.
   [[nodiscard]] std::uint64_t acknowledgements() const;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;

@@ -82,38 +82,16 @@ bool Engine::is_joining(Now now) const { return state_->sessions.is_joining(now)
 Hlc Engine::withheld_up_to() const { return state_->replication.restoration.withheld_up_to(); }
 
 bool Engine::has_applied(Now now, const Stamp& write) const {
-  const State& s = *state_;
-  // A write that has expired on every node counts as applied, because its watermark may have been dropped.
-  const bool has_expired = write.hlc.ms() + s.store.options().retention() < s.store.clock().now(now.wall);
-  if (has_expired || write.origin == s.store.self()) return true;
-  return write.hlc <= s.cluster.watermarks.of(write.origin) && !s.store.hides_replicas();
+  return state_->deciding.waiters().has_applied(now, write);
 }
 
-Engine::Acknowledged Engine::acknowledged(const Stamp& written) const {
-  std::set<std::string> regions;
-  std::set<Origin> neighbours;  // For a moment, two links may lead to one member.
-  for (const Link& link : state_->links) {
-    if (!link.is_established() || link.progress.watermarks().find(written.origin) < written.hlc) continue;
-    if (link.peer().region != state_->options.region) {
-      regions.insert(link.peer().region);
-    } else if (link.peer().origin != state_->store.self()) {
-      neighbours.insert(link.peer().origin);
-    }
-  }
-  for (const Member* member : state_->replication.acknowledgement_reports.acknowledgers(written)) {
-    if (member->region != state_->options.region) {
-      regions.insert(member->region);
-    } else if (member->origin != state_->store.self() && state_->links.with(member->origin) != nullptr) {
-      neighbours.insert(member->origin);
-    }
-  }
-  return {.regions = regions.size(), .neighbours = neighbours.size()};
+Acknowledged Engine::acknowledged(const Stamp& written) const {
+  return state_->deciding.waiters().acknowledged(written);
 }
 
 std::uint64_t Engine::acknowledgements() const {
   const Replication& r = state_->replication;
-  return r.receiver.heartbeats() + r.handover_sender.walks() + r.spare_sender.passes() +
-         r.acknowledgement_reports.received() + state_->key_lister.pages_received();
+  return r.receiver.heartbeats() + r.handover_sender.walks() + state_->key_lister.pages_received();
 }
 
 std::vector<Origin> Engine::owners() const {

@@ -154,11 +154,9 @@ struct GEOLRU_HIDDEN Cache::Impl {
     return confirmed(token);
   }
 
-  /// Waits until `holds` returns true. Calls `hurry` at once and then at intervals, since a message may be
-  /// lost with its link. Returns false after `timeout`, or when the cache is closed.
+  /// Waits until `holds` returns true. Returns false after `timeout`, or when the cache is closed.
   [[nodiscard, gnu::visibility("hidden")]] bool wait_for_engine(
-      const std::function<bool(gossip::Engine&, gossip::Now)>& holds, const std::function<void()>& hurry,
-      crdt::Ms timeout);
+      const std::function<bool(gossip::Engine&, gossip::Now)>& holds, crdt::Ms timeout);
   void note_progress();
   void close();
   [[nodiscard]] gossip::LoopOptions with_restore(gossip::LoopOptions options);

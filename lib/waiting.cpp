@@ -4,9 +4,20 @@
 
 #include <geolru/cache.hpp>
 
+#include "lib/atomic/running.hpp"
 #include "lib/cache_impl.hpp"
 
 namespace geolru {
+namespace {
+
+gossip::Wait wait_for(const crdt::Stamp& write, WaitFor wanted, crdt::Ms timeout) {
+  return {write,
+          gossip::Wait::Goal::acknowledged,
+          {wanted.regions, wanted.neighbours},
+          std::clamp(timeout, crdt::Ms::zero(), wait_max)};
+}
+
+}  // namespace
 
 void Cache::Impl::note_progress() {
   {
@@ -17,11 +28,10 @@ void Cache::Impl::note_progress() {
 }
 
 bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, gossip::Now)>& holds,
-                                  const std::function<void()>& hurry, crdt::Ms timeout) {
+                                  crdt::Ms timeout) {
   using Steady = std::chrono::steady_clock;
-  constexpr std::chrono::milliseconds hurry_interval{100};
+  constexpr std::chrono::milliseconds check_interval{100};
   const Steady::time_point deadline = Steady::now() + std::clamp(timeout, crdt::Ms::zero(), wait_max);
-  Steady::time_point next_hurry = Steady::now();
   while (!closed.load(std::memory_order_acquire)) {
     std::uint64_t seen = 0;
     {
@@ -33,12 +43,8 @@ bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, goss
     loop.with_engine([&](gossip::Engine& engine, gossip::Now at) { is_done = holds(engine, at); });
     if (is_done) return true;
     if (now >= deadline) return false;
-    if (now >= next_hurry) {
-      hurry();
-      next_hurry = now + hurry_interval;
-    }
     crdt::WaitableLock lock{progress_mutex};
-    lock.wait_until(progressed, std::min(deadline, next_hurry),
+    lock.wait_until(progressed, std::min(deadline, now + check_interval),
                     [&]() REQUIRES(progress_mutex) { return progress != seen; });
   }
   return false;
@@ -47,23 +53,17 @@ bool Cache::Impl::wait_for_engine(const std::function<bool(gossip::Engine&, goss
 bool Cache::wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   if ((wanted.regions == 0 && wanted.neighbours == 0) || token == WriteToken{}) return true;
-  if (!cache.replicated) return false;
-  const crdt::Stamp write{.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}};
-  const auto is_acknowledged = [&](gossip::Engine& engine, gossip::Now now) {
-    const bool is_safe = wanted.neighbours == 0 || engine.secure(now, write);
-    const auto [regions, neighbours] = engine.acknowledged(write);
-    return is_safe && regions >= wanted.regions && neighbours >= wanted.neighbours;
-  };
-  const auto hurry = [&] {
-    bool is_requested = false;
-    if (write.origin != cache.store.self()) {
-      cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now) {
-        is_requested = engine.request_acknowledgements(write);
-      });
-    }
-    if (!is_requested) cache.loop.expedite();
-  };
-  return cache.wait_for_engine(is_acknowledged, hurry, timeout);
+  return cache.replicated &&
+         run_blocking<Awaiting>(cache.atomic_calls, wait_for(Impl::stamp_of(token), wanted, timeout));
+}
+
+void Cache::wait_async(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout,
+                       ConfirmCallback done) {
+  Impl& cache = impl();
+  if (wanted.regions == 0 && wanted.neighbours == 0) return deliver(done, true);
+  auto finish = [then = std::move(done)](bool has_arrived) { deliver(then, has_arrived); };
+  run_async<Awaiting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
+                      wait_for(Impl::stamp_of(token), wanted, timeout));
 }
 
 bool Cache::wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout) {
@@ -75,17 +75,13 @@ bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
   const crdt::Stamp write{.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}};
   if (token == WriteToken{} || write.origin == cache.store.self()) return true;
   if (!cache.replicated) return false;
-  const auto is_applied = [&](const gossip::Engine& engine, gossip::Now now) {
-    return engine.has_applied(now, write);
-  };
-  const auto request = [&] {
-    cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now) { engine.request_watermark(write); });
-  };
-  if (cache.wait_for_engine(is_applied, request, timeout)) return true;
+  gossip::Wait wait = wait_for(write, {}, timeout);
+  wait.goal = gossip::Wait::Goal::applied;
+  if (run_blocking<Awaiting>(cache.atomic_calls, wait)) return true;
   // A closed cache waits for nothing, but still knows what it has applied.
   bool has_applied = false;
   cache.loop.with_engine(
-      [&](gossip::Engine& engine, gossip::Now now) { has_applied = is_applied(engine, now); });
+      [&](gossip::Engine& engine, gossip::Now now) { has_applied = engine.has_applied(now, write); });
   return has_applied;
 }
 
@@ -94,16 +90,13 @@ bool Cache::drain(std::chrono::milliseconds timeout) {
   if (!cache.replicated || cache.closed.load(std::memory_order_acquire)) return true;
   cache.loop.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.drain(now); });
   const auto is_drained = [](const gossip::Engine& engine, gossip::Now) { return engine.is_drained(); };
-  return cache.wait_for_engine(
-      is_drained, [] {}, timeout);
+  return cache.wait_for_engine(is_drained, timeout);
 }
 
 bool Cache::wait_ready(std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   const auto is_ready = [](const gossip::Engine& engine, gossip::Now now) { return engine.is_ready(now); };
-  return !cache.replicated ||
-         cache.wait_for_engine(
-             is_ready, [] {}, timeout) ||
+  return !cache.replicated || cache.wait_for_engine(is_ready, timeout) ||
          cache.closed.load(std::memory_order_acquire);
 }
 

@@ -290,7 +290,7 @@ std::string_view Session::stored_key(std::string_view key) {
 void Session::start_job(Job job) {
   if (node_.jobs.size() >= jobs_max)
     throw CommandError{"ERR " + std::to_string(jobs_max) +
-                       " clients are in WAIT, KEYS, SCAN, DBSIZE or RANDOMKEY; try again"};
+                       " clients are in KEYS, SCAN, DBSIZE or RANDOMKEY; try again"};
   auto work = [&node = node_, id = client.id, protocol = client.protocol,
                write_reply = std::move(job)](const std::stop_token& stop) {
     const auto out = std::make_shared<Buffer>();

@@ -81,7 +81,11 @@ class Session {
   void reply_later(Begin begin, Write write) {
     waits_.start<Result>(begin, [this, write](Result result) {
       Reply reply{late_reply_, client.protocol};
-      write(std::move(result), reply);
+      try {
+        write(std::move(result), reply);
+      } catch (const std::exception& problem) {
+        reply.error(error_text(problem));
+      }
     });
   }
 

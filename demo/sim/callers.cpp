@@ -36,7 +36,7 @@ void Callers::confirm(NodeId node, const Stamp& write, std::function<void(bool)>
   const gossip::CallId id{++last_id_};
   confirmations_[id] = std::move(then);
   std::optional<bool> result;
-  world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { result = engine.confirm(now, id, write); });
+  world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { result = engine.wait(now, id, {write}); });
   if (result) decided(node, gossip::Confirmed{id, *result});
 }
 

@@ -72,10 +72,29 @@ struct Decision {
   bool was_alone = false;     ///< This node decided, whether or not it is the key's decider.
 };
 
-/// The result of Engine::confirm().
+/// The numbers of other regions, and of other members of this region, that have acknowledged a write and all earlier
+/// writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
+struct Acknowledged {
+  std::size_t regions = 0, neighbours = 0;
+  friend auto operator<=>(const Acknowledged&, const Acknowledged&) = default;
+};
+
+/// A wait for a write, for Engine::wait().
+struct Wait {
+  Stamp write;
+  enum class Goal : std::uint8_t {
+    confirmed,     ///< Every live neighbour has applied the write, which this node or a neighbour has made.
+    acknowledged,  ///< The `wanted` peers have acknowledged it. See geolru::Cache::wait.
+    applied,       ///< This node has applied it.
+  } goal = Goal::confirmed;
+  Acknowledged wanted = {};
+  Ms timeout{};  ///< A confirmation ignores this, and waits for `fetch_timeout`.
+};
+
+/// The result of Engine::wait().
 struct Confirmed {
   CallId id{};
-  bool is_everywhere = false;  ///< False if a neighbour was skipped.
+  bool is_everywhere = false;  ///< False after a timeout, or if a neighbour was skipped.
 };
 
 }  // namespace geolru::gossip

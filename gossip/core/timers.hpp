@@ -18,16 +18,15 @@ enum class Timer : std::uint8_t {
   hedge,      ///< Considers a second relay in a region when the first is late in confirming what it was sent.
   departure,  ///< A leaving node gives up delivering its last writes.
   handover,   ///< Resumes the walk that offers values to their new owners.
-  protection,        ///< Resumes the pass that protects the entries which this node has come to own.
-  restoration,       ///< Checks whether the values of a snapshot may be served, or must be dropped.
-  joining,           ///< Checks on the fetches that wait for this node to join.
-  election,          ///< A wait for a neighbour's link, writes or yield ends.
-  calls,             ///< An atomic call is asked again, or times out.
-  reservations,      ///< The reservation of a contended key ends.
-  confirmations,     ///< The neighbours are asked to acknowledge a write, or are skipped.
-  spares,            ///< Resumes the pass that gives neighbours the values which a caller waits for.
-  acknowledgements,  ///< All peers are asked to acknowledge a write that a neighbour waits for.
-  reads,             ///< Resumes the search for copies that were read.
+  protection,    ///< Resumes the pass that protects the entries which this node has come to own.
+  restoration,   ///< Checks whether the values of a snapshot may be served, or must be dropped.
+  joining,       ///< Checks on the fetches that wait for this node to join.
+  election,      ///< A wait for a neighbour's link, writes or yield ends.
+  calls,         ///< An atomic call is asked again, or times out.
+  reservations,  ///< The reservation of a contended key ends.
+  waiters,       ///< Peers are asked for the watermarks that a caller waits for, or a wait times out.
+  spares,        ///< Resumes the pass that gives neighbours the values which a caller waits for.
+  reads,         ///< Resumes the search for copies that were read.
   fetches,
   claims,
   leases,

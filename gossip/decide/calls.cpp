@@ -144,7 +144,7 @@ void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received)
       crdt::is_large(*call.copy))
     answer.executed.taken = call.copy;
   if (received.taken) answer.executed.taken = crdt::BlockRef{crdt::Block::make({}, *received.taken)};
-  if (answer.is_confirming) confirmations_.await_writer(now, answer.id, link);
+  if (answer.is_confirming) waiters_.await_writer(now, answer.id, link);
   take(now, entry, std::move(answer));
 }
 

@@ -18,14 +18,14 @@ namespace geolru::gossip {
 class Calls : Component {
  public:
   Calls(Context& context, Replica& replica, Sender& sender, Fetcher& fetcher, const Election& election,
-        Decider& decider, Confirmations& confirmations)
+        Decider& decider, Waiters& waiters)
       : Component{context},
         replica_{replica},
         sender_{sender},
         fetcher_{fetcher},
         election_{election},
         decider_{decider},
-        confirmations_{confirmations} {}
+        waiters_{waiters} {}
 
   /// See Engine::decide().
   [[nodiscard]] std::optional<Decision> begin(Now now, const CallRequest& request);
@@ -85,7 +85,7 @@ class Calls : Component {
   Fetcher& fetcher_;
   const Election& election_;
   Decider& decider_;
-  Confirmations& confirmations_;
+  Waiters& waiters_;
   Table calls_;                                       // Invariant: at most limits::atomic_calls_max.
   PerLink<std::optional<SteadyMs>> overdue_{links_};  // When a request to the neighbour last timed out.
   std::optional<CallId> beginning_;                   // The call that begin() is working on, and its result.

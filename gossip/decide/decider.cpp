@@ -162,7 +162,7 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
     const Stamp stamp = result.executed.meta->stamp;
     election_.on_decided(stamp.hlc);
     if (!links_.empty()) timers_.now(Timer::pump);
-    result.is_confirming = request.confirms && !confirmations_.begin(now, request.asker, stamp).has_value();
+    result.is_confirming = request.confirms && !waiters_.begin(now, request.asker, {stamp}).has_value();
   }
   if (ruling <= Ruling::declined) ++stats_.decisions;
   answer(request.asker, std::move(result));

@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/decide/confirmations.hpp"
 #include "gossip/fetch/fetcher.hpp"
+#include "gossip/wait/waiters.hpp"
 
 namespace geolru::gossip {
 
@@ -38,13 +38,13 @@ bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link&
 class Decider : Component {
  public:
   Decider(Context& context, Replica& replica, Transfers& transfers, Fetcher& fetcher, Election& election,
-          Confirmations& confirmations)
+          Waiters& waiters)
       : Component{context},
         replica_{replica},
         transfers_{transfers},
         fetcher_{fetcher},
         election_{election},
-        confirmations_{confirmations} {}
+        waiters_{waiters} {}
 
   struct Request {
     Asker asker;
@@ -106,7 +106,7 @@ class Decider : Component {
   Transfers& transfers_;
   Fetcher& fetcher_;
   Election& election_;
-  Confirmations& confirmations_;
+  Waiters& waiters_;
   Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.
   std::size_t queued_bytes_ = 0;
   SteadyMs noticed_at_{};  // When the queued callers were last told that they still wait.

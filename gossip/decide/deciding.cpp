@@ -10,16 +10,16 @@ std::optional<Decision> Deciding::decide(Now now, const CallRequest& request) {
   return calls_.begin(now, request);
 }
 
-std::optional<bool> Deciding::confirm(Now now, CallId id, const Stamp& write) {
+std::optional<bool> Deciding::wait(Now now, CallId id, const Wait& wait) {
   update_election(now);
   update_admission(now);
-  return confirmations_.begin(now, {.id = id}, write);
+  return waiters_.begin(now, {.id = id}, wait);
 }
 
 void Deciding::on_message(Now now, Link& link, const Candidacy& candidacy) {
   election_.on_candidacy(now, link, candidacy);
   link.roles.on_candidacy(candidacy);
-  confirmations_.schedule();
+  waiters_.schedule();
   if (candidacy.rank == Rank::none) calls_.on_withdrawn(link);
 }
 
@@ -38,7 +38,7 @@ void Deciding::update_admission(Now now) {
   while (admission_.update(now)) {
     sessions_.note_warmth(now);
     update_election(now);
-    confirmations_.schedule();
+    waiters_.schedule();
   }
 }
 
@@ -53,15 +53,13 @@ void Deciding::settle(Now now) {
     calls_.review(now, has_changed);
     calls_.take_results(now);
   }
-  if (has_changed) confirmations_.schedule();
-  confirmations_.update(now);
-  for (const Confirmed& confirmed : confirmations_.take_ended()) {
+  if (has_changed) waiters_.schedule();
+  waiters_.update(now);
+  for (const Confirmed& confirmed : waiters_.take_ended()) {
     if (!calls_.on_confirmed(confirmed)) outbox_.add(confirmed);
   }
-  const bool is_watermark_due = election_.take_watermark_due();
-  if (const Hlc awaited = confirmations_.take_awaited(); is_watermark_due || !awaited.is_zero()) {
-    replication_.sender.begin_round(now, true, Sender::Audience::neighbours,
-                                    is_watermark_due ? Hlc{} : awaited);
+  if (election_.take_watermark_due()) {
+    replication_.sender.begin_round(now, true, Sender::Audience::neighbours);
     replication_.sender.pump_all(now);
   }
 }
@@ -81,7 +79,7 @@ const std::vector<std::string>& Deciding::other_regions(Now now) {
 }
 
 std::string_view Deciding::check() const {
-  for (const std::string_view violated : {calls_.check(), decider_.check(), confirmations_.check()}) {
+  for (const std::string_view violated : {calls_.check(), decider_.check(), waiters_.check()}) {
     if (!violated.empty()) return violated;
   }
   return {};

@@ -23,13 +23,14 @@ class Deciding : Component {
         election_{context, cluster},
         admission_{context, cluster, replication.catch_up_client, sessions, election_},
         confirmations_{context, election_, admission_},
-        decider_{context, replication.replica, replication.transfers, fetcher, election_, confirmations_},
-        calls_{context,  replication.replica, replication.sender, fetcher, election_,
-               decider_, confirmations_} {}
+        waiters_{context, cluster, replication, confirmations_},
+        decider_{context, replication.replica, replication.transfers, fetcher, election_, waiters_},
+        calls_{context, replication.replica, replication.sender, fetcher, election_, decider_, waiters_} {}
 
   /// See the methods of the same names in engine.hpp.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
-  [[nodiscard]] std::optional<bool> confirm(Now now, CallId id, const Stamp& write);
+  [[nodiscard]] std::optional<bool> wait(Now now, CallId id, const Wait& wait);
+  [[nodiscard]] Waiters& waiters() { return waiters_; }
   [[nodiscard]] bool decides(crdt::KeyHash hash) const { return election_.decides(hash); }
   [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
 
@@ -42,10 +43,9 @@ class Deciding : Component {
     calls_.on_answer(now, link, answer);
   }
   void on_message(Now now, Link& link, const Confirmation& message) {
-    confirmations_.on_message(now, link, message);
+    waiters_.on_message(now, link, message);
   }
   void on_goodbye(const Link& link) { calls_.on_withdrawn(link); }
-  void on_heartbeat() { confirmations_.schedule(); }
   void on_round() { election_.schedule(); }
   /// Called after each input of the engine. Does the work that has become due.
   void settle(Now now);
@@ -63,6 +63,7 @@ class Deciding : Component {
   Election election_;
   Admission admission_;
   Confirmations confirmations_;
+  Waiters waiters_;
   Decider decider_;
   Calls calls_;
 

@@ -2,7 +2,6 @@
 // Not thread-safe: the engine serialises all calls.
 #pragma once
 
-#include "gossip/replication/acknowledgement_reports.hpp"
 #include "gossip/replication/auditor.hpp"
 #include "gossip/replication/backlog.hpp"
 #include "gossip/replication/handover_receiver.hpp"
@@ -10,7 +9,6 @@
 #include "gossip/replication/receiver.hpp"
 #include "gossip/replication/spare_keeper.hpp"
 #include "gossip/replication/spare_sender.hpp"
-#include "gossip/replication/watermark_requests.hpp"
 
 namespace geolru::gossip {
 
@@ -28,8 +26,6 @@ struct Replication {
         transfers{context, replica, std::move(on_transfer_over)},
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
         auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
-        watermark_requests{context, sender},
-        acknowledgement_reports{context, cluster.membership, sender},
         handover_sender{context, replica, cluster.ownership},
         handover_receiver{context, cluster, replica, catch_up_client, transfers},
         spare_sender{context, replica, cluster.ownership},
@@ -44,8 +40,6 @@ struct Replication {
   Transfers transfers;
   Receiver receiver;
   Auditor auditor;
-  WatermarkRequests watermark_requests;
-  AcknowledgementReports acknowledgement_reports;
   HandoverSender handover_sender;
   HandoverReceiver handover_receiver;
   SpareSender spare_sender;

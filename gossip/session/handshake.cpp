@@ -176,7 +176,6 @@ void Sessions::on_goodbye(Now now, Link& link, const Goodbye& goodbye) {
   if (link.is_established()) {
     outbox_.log(now, Severity::info, Topic::peer_disconnected, link, name_of(link),
                 " hangs up: ", Quoted{goodbye.reason});
-    if (goodbye.leaving) replication_.watermark_requests.on_peer_leaving(now, link);
   } else {
     ++stats_.refused_handshakes;
     const Words line{name_of(link), " refuses this node: ", Quoted{goodbye.reason}};

@@ -10,7 +10,6 @@ void Sessions::settle(Now now) {
   if (!departure_.has_begun()) replication_.catch_up_client.request_if_due(now);
   if (replication_.catch_up_client.ever_caught_up()) health_.on_caught_up();
   if (replication_.sender.relay_if_due(now)) replication_.backlog.release_streamed(now);
-  replication_.watermark_requests.answer_due(now);
   replication_.handover_sender.pump_if_due(now);
   replication_.handover_receiver.pump_if_due(now);
   replication_.spare_keeper.answer_if_due();

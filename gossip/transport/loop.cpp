@@ -55,10 +55,6 @@ bool Loop::is_joining() const { return state_->driver && state_->driver->is_join
 
 bool Loop::is_alone() const { return !state_->driver || state_->driver->is_alone(); }
 
-void Loop::expedite() {
-  if (state_->driver) state_->driver->expedite();
-}
-
 std::size_t Loop::fetch(std::span<const FetchRequest> requests) {
   return state_->driver ? state_->driver->fetch(requests) : 0;
 }
@@ -78,9 +74,7 @@ void Loop::on_claimed(std::function<void(const Claimed&)> notice) {
 
 std::optional<Decision> Loop::decide(const CallRequest& request) { return state_->driver->decide(request); }
 
-std::optional<bool> Loop::confirm(CallId id, const Stamp& write) {
-  return state_->driver->confirm(id, write);
-}
+std::optional<bool> Loop::wait(CallId id, const Wait& wait) { return state_->driver->wait(id, wait); }
 
 void Loop::on_decision(std::function<void(const Decision&)> notice) {
   if (state_->driver) state_->driver->on_decision(std::move(notice));

@@ -46,12 +46,9 @@ class Loop {
   /// Runs `call` on this thread with the engine locked. Any resulting I/O happens later, on the loop thread.
   void with_engine(const std::function<void(Engine&, Now)>& call);
 
-  /// Sets a callback for when a peer may have acknowledged a write. The loop thread calls it without holding
+  /// Sets a callback for when Engine::acknowledgements() has changed. The loop thread calls it without holding
   /// the engine's mutex. Set the callback before any thread waits for acknowledgements.
   void on_progress(std::function<void()> notice);
-
-  /// Asks all peers to acknowledge this node's writes now. Does not block. Calls close together are merged.
-  void expedite();
 
   /// Returns Health::joining as of the loop's last iteration. Does not block.
   [[nodiscard]] bool is_joining() const;
@@ -71,10 +68,10 @@ class Loop {
   /// Sets the callback that gets claim()'s answers on the loop thread. Set it first. It must not throw.
   void on_claimed(std::function<void(const Claimed&)> notice);
 
-  /// See Engine::decide() and Engine::confirm(). The store must be replicated. After close(), the results say
+  /// See Engine::decide() and Engine::wait(). The store must be replicated. After close(), the results say
   /// at once that nothing was done.
   [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
-  [[nodiscard]] std::optional<bool> confirm(CallId id, const Stamp& write);
+  [[nodiscard]] std::optional<bool> wait(CallId id, const Wait& wait);
   /// Set the callbacks that get their later results on the loop thread. Set them first. They must not throw.
   void on_decision(std::function<void(const Decision&)> notice);
   void on_confirmed(std::function<void(const Confirmed&)> notice);

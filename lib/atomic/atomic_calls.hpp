@@ -73,7 +73,7 @@ class AtomicCalls {
 
  private:
   friend class Asking;
-  friend class Confirming;
+  friend class Awaiting;
 
   const Parts cache_;
   const HomeProcess home_;

@@ -148,7 +148,7 @@ std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std:
 // -- Confirmations -----------------------------------------------------------------------------------
 
 bool Cache::Impl::confirm(WriteToken token) {
-  return run_blocking<Confirming>(atomic_calls, stamp_of(token));
+  return run_blocking<Awaiting>(atomic_calls, gossip::Wait{stamp_of(token)});
 }
 
 bool Cache::confirm(WriteToken token) { return impl().confirm(token); }
@@ -157,8 +157,8 @@ void Cache::confirm_async(WriteToken token, ConfirmCallback done) {
   Impl& cache = impl();
   if (cache.loop.is_alone()) return deliver(done, true);
   auto finish = [then = std::move(done)](bool is_everywhere) { deliver(then, is_everywhere); };
-  run_async<Confirming>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
-                        Impl::stamp_of(token));
+  run_async<Awaiting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish),
+                      gossip::Wait{Impl::stamp_of(token)});
 }
 
 // -- Atomic calls ------------------------------------------------------------------------------------

@@ -196,20 +196,23 @@ void Counting::add_up() {
   result_.sum = sum;
 }
 
-// -- Confirming --------------------------------------------------------------------------------------
+// -- Awaiting --------------------------------------------------------------------------------------
 
-Poll Confirming::poll(Waker& waker) {
+Poll Awaiting::poll(Waker& waker) {
   if (!wait_) {
     gossip::Loop& loop = calls_.cache().loop;
-    is_everywhere_ = write_.hlc.is_zero() || calls_.is_local() || loop.is_alone();
+    is_everywhere_ = wanted_.goal == gossip::Wait::Goal::confirmed &&
+                     (wanted_.write.hlc.is_zero() || calls_.is_local() || loop.is_alone());
     if (is_everywhere_) return finished;
     const gossip::CallId id = calls_.next_id();
     wait_.emplace(calls_.confirmations_, id, waker);
-    if (const std::optional<bool> result = loop.confirm(id, write_)) {
+    if (const std::optional<bool> result = calls_.is_local() ? std::nullopt : loop.wait(id, wanted_)) {
       is_everywhere_ = *result;
       return finished;
     }
-    deadline_ = deadline_after(2 * calls_.defaults_.timeout + result_lost_after);
+    deadline_ =
+        deadline_after(wanted_.timeout +
+                       (calls_.is_local() ? crdt::Ms{} : 2 * calls_.defaults_.timeout + result_lost_after));
   }
   if (wait_->is_pending() && gossip::steady_now() < deadline_) return deadline_;
   is_everywhere_ = wait_->take_answer().value_or(gossip::Confirmed{}).is_everywhere;

@@ -97,19 +97,19 @@ class Counting {
 /// Returns whether a key is that of a counter's cell, which listings leave out.
 [[nodiscard]] bool is_counter_cell(std::string_view key);
 
-/// Waits until the neighbours have applied a write.
-class Confirming {
+/// Waits until a write has arrived somewhere.
+class Awaiting {
  public:
   using Result = bool;
 
-  Confirming(AtomicCalls& calls, const crdt::Stamp& write) : calls_{calls}, write_{write} {}
+  Awaiting(AtomicCalls& calls, const gossip::Wait& wait) : calls_{calls}, wanted_{wait} {}
 
   [[nodiscard]] Poll poll(Waker& waker);
   [[nodiscard]] Result result() const { return is_everywhere_; }
 
  private:
   AtomicCalls& calls_;
-  const crdt::Stamp write_;
+  const gossip::Wait wanted_;
   bool is_everywhere_ = false;
   std::optional<Waits<gossip::CallId, gossip::Confirmed>::Wait> wait_;
   gossip::SteadyMs deadline_{};

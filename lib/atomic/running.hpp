@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "lib/atomic/atomic_calls.hpp"
+#include "lib/atomic/operations.hpp"
 #include "lib/load/async_calls.hpp"
 
 namespace geolru {
@@ -46,8 +46,9 @@ class AtomicJob final : public Scheduler::Job {
   }
 
   Poll advance() {
-    if (!turn_) turn_.emplace(calls_.turns(), 1, *this);
-    const Poll until = turn_->is_granted() ? operation_->poll(*this) : no_deadline;
+    // A wait for a write may be long, and takes no place in the engine's table of calls.
+    if (!turn_ && !std::is_same_v<Operation, Awaiting>) turn_.emplace(calls_.turns(), 1, *this);
+    const Poll until = !turn_ || turn_->is_granted() ? operation_->poll(*this) : no_deadline;
     if (until) require_thread();
     return until;
   }

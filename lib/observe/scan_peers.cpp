@@ -45,8 +45,7 @@ std::vector<Found> Cache::scan_peers(PeerCursor& cursor, std::size_t count, std:
   const auto has_ended = [&](gossip::Engine& engine, gossip::Now now) {
     return (pages = engine.poll_listing(now, id)).has_value();
   };
-  if (!cache.wait_for_engine(
-          has_ended, [] {}, wait_max)) {  // The cache is closed.
+  if (!cache.wait_for_engine(has_ended, wait_max)) {  // The cache is closed.
     cache.loop.with_engine([&](gossip::Engine& engine, gossip::Now) { engine.cancel_listing(id); });
     pages = {.entries = {}, .next = {}, .left_out = peers.size()};
   }

@@ -12,11 +12,11 @@ namespace {
 
 using Steady = std::chrono::steady_clock;
 
-/// Returns whether the wanted members have acknowledged all writes by the deadline.
-bool wait_for_all(Cache& cache, const WriteSet& writes, WaitFor wanted, Steady::time_point deadline) {
-  return std::ranges::all_of(writes.tokens(), [&](WriteToken write) {
-    return cache.wait(write, wanted, std::chrono::ceil<Ms>(deadline - Steady::now()));
-  });
+/// Returns a write that the wanted members have yet to acknowledge, if there is one.
+std::optional<WriteToken> first_lacking(Cache& cache, const WriteSet& writes, WaitFor wanted) {
+  for (const WriteToken write : writes.tokens())
+    if (!cache.wait(write, wanted, Ms::zero())) return write;
+  return std::nullopt;
 }
 
 /// Returns the number of other regions that have acknowledged the writes.
@@ -25,21 +25,50 @@ std::size_t regions_with(Cache& cache, const WriteSet& writes, const std::string
   for (const Member& member : cache.members())
     if (member.linked && member.region != own_region) regions.insert(member.region);
   std::size_t count = 0;
-  while (count < regions.size() && wait_for_all(cache, writes, {.regions = count + 1}, Steady::now()))
-    ++count;
+  while (count < regions.size() && !first_lacking(cache, writes, {.regions = count + 1})) ++count;
   return count;
 }
 
-/// Returns true if a neighbour holds the written values by the deadline, or if there is no neighbour. A full
-/// region may acknowledge a write and keep only its stub, so only a neighbour's copy is sure to survive a crash.
-bool wait_for_spare_copy(Cache& cache, const WriteSet& writes, const std::string& own_region,
-                         Steady::time_point deadline) {
-  const auto is_neighbour = [&](const Member& member) {
-    return member.linked && !member.self && member.region == own_region;
-  };
-  return std::ranges::none_of(cache.members(), is_neighbour) ||
-         wait_for_all(cache, writes, {.neighbours = 1}, deadline);
-}
+/// A WAIT command. Each step waits for one write, and the last step replies.
+struct RegionWait {
+  /// A step takes at most this long, so that nothing waits on for a client that has gone.
+  static constexpr Ms step_max{1'000};
+
+  Node& node;
+  Session& session;
+  std::size_t regions = 0;
+  Steady::time_point deadline, spare_deadline;
+
+  /// A full region may acknowledge a write and keep only its stub, so only a neighbour's copy is sure to survive
+  /// a crash.
+  [[nodiscard]] std::optional<WriteToken> write_without_spare() const {
+    const auto is_neighbour = [&](const Member& member) {
+      return member.linked && !member.self && member.region == node.settings.cache.region;
+    };
+    if (Steady::now() >= spare_deadline || std::ranges::none_of(node.cache.members(), is_neighbour))
+      return std::nullopt;
+    return first_lacking(node.cache, session.client.writes, {.neighbours = 1});
+  }
+
+  void step(Reply& reply, unsigned hasty_steps = 0) const {
+    constexpr unsigned hasty_steps_max = 200;  // A closed or overloaded cache ends each wait at once.
+    const WriteSet& writes = session.client.writes;
+    const std::optional<WriteToken> unsafe = write_without_spare();
+    const std::size_t reached = regions_with(node.cache, writes, node.settings.cache.region);
+    const Steady::time_point now = Steady::now();
+    if (now >= deadline || (reached >= regions && !unsafe) || hasty_steps == hasty_steps_max)
+      return reply.integer(reached);
+    const WaitFor wanted = unsafe ? WaitFor{.neighbours = 1} : WaitFor{.regions = regions};
+    const WriteToken write =
+        unsafe ? *unsafe : first_lacking(node.cache, writes, wanted).value_or(WriteToken{});
+    const Ms timeout = std::min(std::chrono::ceil<Ms>((unsafe ? spare_deadline : deadline) - now), step_max);
+    session.reply_later<bool>(
+        [&](auto done) { node.cache.wait_async(write, wanted, timeout, std::move(done)); },
+        [*this, now, hasty_steps](bool, Reply& late) {
+          step(late, Steady::now() - now < step_max / 2 ? hasty_steps + 1 : 0);
+        });
+  }
+};
 
 /// WAIT regions timeout
 void wait_for_regions(Call& call) {
@@ -48,36 +77,13 @@ void wait_for_regions(Call& call) {
   if (!timeout_ms) throw CommandError{"ERR timeout is not an integer or out of range"};
   if (*timeout_ms < 0) throw CommandError{"ERR timeout is negative"};
 
-  Cache& cache = call.node.cache;
   call.client.has_waited = true;
-  const Options& options = call.node.settings.cache;
-  const auto count = [&cache, writes = call.client.writes, &region = options.region] {
-    return regions_with(cache, writes, region);
-  };
-  const std::size_t present = count();
-  const bool may_wait = wanted != 0 && !call.session.is_executing_transaction();
-  if (!may_wait ||
-      (present >= wanted && wait_for_spare_copy(cache, call.client.writes, options.region, Steady::now())))
-    return call.reply.integer(present);
-
   constexpr Ms forever = std::chrono::hours{24 * 365};
-  const auto deadline = Steady::now() + (*timeout_ms == 0 ? forever : std::min(Ms{*timeout_ms}, forever));
-  call.session.start_job(
-      [=, &cache, &options, writes = call.client.writes](const std::stop_token& stop, Reply& reply) {
-        constexpr Steady::duration slice = Ms{100};  // How soon the job notices that its client has gone.
-        const auto spare_deadline = std::min(deadline, Steady::now() + options.fetch_timeout);
-        while (!stop.stop_requested() && Steady::now() < deadline) {
-          const auto slice_end = std::min(Steady::now() + slice, deadline);
-          if (Steady::now() < spare_deadline &&
-              !wait_for_spare_copy(cache, writes, options.region, std::min(slice_end, spare_deadline)))
-            continue;
-          wait_for_all(cache, writes, {.regions = wanted}, slice_end);
-          if (const std::size_t reached = count(); reached >= wanted) return reply.integer(reached);
-          // `wait` returns at once in a cache without peers, and if the client has not written.
-          std::this_thread::sleep_until(slice_end);
-        }
-        reply.integer(count());
-      });
+  Ms timeout = *timeout_ms == 0 ? forever : std::min(Ms{*timeout_ms}, forever);
+  if (wanted == 0 || call.session.is_executing_transaction()) timeout = Ms::zero();
+  const Steady::time_point now = Steady::now();
+  const Ms spare_timeout = std::min(timeout, call.node.settings.cache.fetch_timeout);
+  RegionWait{call.node, call.session, wanted, now + timeout, now + spare_timeout}.step(call.reply);
 }
 
 std::string_view state_name(MemberState state) {

@@ -6,9 +6,7 @@ namespace geolru::gossip {
 namespace {
 
 bool ask_writer(Wires& wires, Wires::Node& waiter, const Stamp& write) {
-  bool is_requested = false;
-  wires.act(waiter, [&](Engine& engine, Now) { is_requested = engine.request_acknowledgements(write); });
-  return is_requested;
+  return !wires.wait(waiter, {write, Wait::Goal::acknowledged, {.regions = 1}, 1s});
 }
 
 bool is_acknowledgements(const Received& message) {
@@ -41,14 +39,14 @@ TEST_CASE("acknowledgements: the writer reports at once those that came before t
   Wires& wires = cluster.wires;
   auto &writer = *cluster.eu[0], &waiter = *cluster.eu[1];
   const Stamp write = wires.set(writer, "key", "value");
-  wires.act(writer, [](Engine& engine, Now now) { engine.expedite(now); });
+  wires.expedite(writer);
   wires.run(2 * wires.latency);
   REQUIRE(waiter.engine->acknowledged(write).regions == 0);
-  const std::uint64_t progress = waiter.engine->acknowledgements();
   REQUIRE(ask_writer(wires, waiter, write));
   wires.run(2 * wires.latency);
   CHECK(waiter.engine->acknowledged(write).regions == 1);
-  CHECK(waiter.engine->acknowledgements() != progress);
+  REQUIRE(waiter.confirmed.size() == 1);
+  CHECK(waiter.confirmed.front().is_everywhere);
 }
 
 TEST_CASE("acknowledgements: a region that has only an earlier write does not count", "[stream]") {
@@ -89,7 +87,7 @@ TEST_CASE("acknowledgements: a neighbour of an earlier protocol is not asked", "
   hello.version = GENERATE(5U, 6U, 7U);
   Wires::Stranger& peer = wires.stranger(node);
   wires.say(peer, hello);
-  CHECK(ask_writer(wires, node, {Hlc::at(wires.wall(node)), hello.origin}) == (hello.version == 7));
+  CHECK(ask_writer(wires, node, {Hlc::at(wires.wall(node)), hello.origin}));
   CHECK(heard(peer, is_acknowledgements) == (hello.version == 7));
 }
 

@@ -49,7 +49,7 @@ struct Deciders : Region {
   bool confirm(Node& node, const Stamp& write) {
     std::optional<bool> result;
     node.confirmed.clear();
-    wires.act(node, [&](Engine& engine, Now at) { result = engine.confirm(at, CallId{++last_id}, write); });
+    wires.act(node, [&](Engine& engine, Now at) { result = engine.wait(at, CallId{++last_id}, {write}); });
     if (result) return *result;
     REQUIRE(wires.run_until([&] { return !node.confirmed.empty(); }, 10s));
     return node.confirmed.front().is_everywhere;
@@ -329,7 +329,7 @@ TEST_CASE("confirm: only a late neighbour is asked again, and is reported if tha
     const Stamp write = region.wires.set(region.first, "k", "v");
     const std::uint64_t frames = region.third.stats().frames_in;
     region.wires.act(region.first, [&](Engine& engine, Now at) {
-      REQUIRE_FALSE(engine.confirm(at, CallId{++region.last_id}, write));
+      REQUIRE_FALSE(engine.wait(at, CallId{++region.last_id}, {write}));
     });
     region.wires.run(190ms);
     CHECK(region.third.stats().frames_in - frames <= 6);

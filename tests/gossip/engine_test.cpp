@@ -166,7 +166,7 @@ TEST_CASE("leave: a peer slow to take is waited for", "[leave]") {
     wires.act(a, [](Engine& engine, Now now) { engine.wake(now); });
     // Whether or not the round before found the same changes.
     const auto last = a.store->set("last", "v", hour, wires.wall(a)).stamp;
-    wires.act(a, [](Engine& engine, Now now) { engine.expedite(now); });
+    wires.expedite(a);
     leave(wires, a);
     wires.run(500ms);
     CHECK_FALSE(a.engine->gone());

@@ -191,7 +191,7 @@ TEST_CASE("watermark requests: a write is known to be applied after one round tr
     const bool is_relayed = !streams_to(writer, *reader);
     const Stamp write = wires.set(writer, "key", std::to_string(reader->index));
     CHECK_FALSE(reader->engine->has_applied(wires.now(*reader), write));
-    wires.act(*reader, [&](Engine& engine, Now) { engine.request_watermark(write); });
+    wires.wait(*reader, {write, Wait::Goal::applied, {}, 1s});
     wires.run(wires.latency * (is_relayed ? 4 : 2));
     CHECK(reader->engine->has_applied(wires.now(*reader), write));
     CHECK(wires.get(*reader, "key") == std::to_string(reader->index));

@@ -285,7 +285,7 @@ TEST_CASE("skew: an outlier sends no stamp of its own that is later than its las
   const Hlc last = closed_at(trio.a, trio.off.origin());
   const auto before = trio.wires.arrivals.size();
   trio.wires.set(trio.off, "k", "v");
-  trio.wires.act(trio.off, [](Engine& engine, Now now) { engine.expedite(now); });
+  trio.wires.expedite(trio.off);
   trio.wires.snap(trio.off, trio.a);
   trio.wires.run(hour / 2);  // long enough for its membership register to be written anew
   trio.wires.act(trio.off, [](Engine& engine, Now now) { engine.leave(now); });

@@ -28,12 +28,10 @@ struct SpareRegion {
     }
   }
   [[nodiscard]] bool is_safe(const Stamp& write) {
-    bool is = false;
-    wires.act(writer(), [&](Engine& engine, Now now) { is = engine.secure(now, write); });
-    return is;
+    return wires.wait(writer(), {write, Wait::Goal::acknowledged, {.neighbours = 1}}).value();
   }
   [[nodiscard]] bool waits_for(const Stamp& write, Ms timeout = 1s) {
-    wires.act(writer(), [](Engine& engine, Now now) { engine.expedite(now); });
+    wires.expedite(writer());
     return wires.run_until([&] { return is_safe(write); }, timeout);
   }
   [[nodiscard]] bool is_held_by(std::size_t node, const std::string& key) const {
@@ -133,7 +131,8 @@ TEST_CASE("spares: a neighbour of protocol 6 is offered none", "[gossip]") {
   auto& old = wires.stranger(node);
   wires.say(old, hello);
   const Stamp write = wires.set(node, "key", "value");
-  wires.act(node, [&](Engine& engine, Now now) { CHECK(engine.secure(now, write)); });
+  wires.say(old, Heartbeat{.acknowledged = {{write.origin, write.hlc}}});
+  CHECK(wires.wait(node, {write, Wait::Goal::acknowledged, {.neighbours = 1}}) == true);
   wires.run(1s);
   CHECK_FALSE(
       heard(old, [](const Received& each) { return std::holds_alternative<ReceivedHandover>(each); }));

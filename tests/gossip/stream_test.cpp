@@ -205,7 +205,7 @@ TEST_CASE("stream: acknowledgements come with the peer's closes, and at once whe
     const auto hurried = wires.set(a, "k", "v");
     REQUIRE(a.engine->acknowledged(hurried).regions == 0);
     REQUIRE(a.engine->acknowledged(hurried).neighbours == 0);
-    wires.act(a, [](Engine& engine, Now now) { engine.expedite(now); });
+    wires.expedite(a);
     wires.run(2 * wires.latency);
     REQUIRE(a.engine->acknowledged(hurried).regions == 1);  // its own region does not count
     REQUIRE(a.engine->acknowledged(hurried).neighbours == 1);
@@ -213,7 +213,7 @@ TEST_CASE("stream: acknowledgements come with the peer's closes, and at once whe
 
   wires.cut(a, b);
   const auto unheard = wires.set(a, "k", "v");
-  wires.act(a, [](Engine& engine, Now now) { engine.expedite(now); });
+  wires.expedite(a);
   wires.run(5s);
   CHECK(a.engine->acknowledged(unheard).regions == 0);
 }

@@ -265,7 +265,7 @@ TEST_CASE("transport: questions and wake-ups may race a close", "[transport]") {
       for (int n = 0; !stop; ++n) {
         b.set(std::to_string(n % 100), "v");
         b.loop.wake();
-        b.loop.with_engine([](Engine& engine, Now now) { engine.expedite(now); });
+        static_cast<void>(b.loop.wait({}, {{Hlc{1}, {}}, Wait::Goal::acknowledged, {.regions = 1}, 1ms}));
       }
     }};
     b.loop.close(200ms);

@@ -135,6 +135,19 @@ class Wires {
     act(node, [&](Engine& engine, Now at) { engine.fetch(at, {&request, 1}); });
   }
 
+  std::optional<bool> wait(Node& node, const Wait& wanted) {
+    std::optional<bool> result;
+    act(node, [&](Engine& engine, Now at) {
+      result = engine.wait(at, CallId{++node.claims}, wanted);
+      engine.wake(at);
+    });
+    return result;
+  }
+  /// Makes the node ask all peers for acknowledgements once, by a wait that cannot succeed.
+  void expedite(Node& node) {
+    wait(node, {{node.store->clock().last(), node.origin()}, Wait::Goal::acknowledged, {.regions = 99}, 1ms});
+  }
+
   /// A reader wants to load a key.
   ClaimId claim(Node& node, std::string_view key) {
     const ClaimId id{++node.claims};

@@ -131,9 +131,9 @@ std::optional<Decision> Driver::decide(const CallRequest& request) {
   return decision;
 }
 
-std::optional<bool> Driver::confirm(CallId id, const Stamp& write) {
+std::optional<bool> Driver::wait(CallId id, const Wait& wait) {
   std::optional<bool> result = false;
-  const auto call = [&](Engine& engine, Now now) { result = engine.confirm(now, id, write); };
+  const auto call = [&](Engine& engine, Now now) { result = engine.wait(now, id, wait); };
   with_open_engine(std::cref(call));
   return result;
 }
@@ -257,7 +257,6 @@ void Driver::run_engine(Now now) {
   const crdt::Lock lock{engine_mutex_};
   if (!woken && now.steady < deadline_) return;
   if (!to_fetch.empty()) engine_->fetch(clock_.read(), to_fetch);
-  if (woken && expedite_due_.exchange(false, std::memory_order_relaxed)) engine_->expedite(clock_.read());
   const std::uint64_t acknowledgements = engine_->acknowledgements();
   engine_->wake(clock_.read());
   progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;

@@ -45,10 +45,6 @@ class Driver final : private ConnectionOwner {
   void wake() { waker_->note_writes(); }
   void with_engine(const std::function<void(Engine&, Now)>& call);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
-  void expedite() {
-    expedite_due_.store(true, std::memory_order_relaxed);
-    waker_->wake();
-  }
   [[nodiscard]] bool is_joining() const { return is_joining_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_alone() const { return !is_joining() && is_alone_.load(std::memory_order_relaxed); }
   std::size_t fetch(std::span<const FetchRequest> requests);
@@ -56,7 +52,7 @@ class Driver final : private ConnectionOwner {
   void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
   void end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result) noexcept;
   [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
-  [[nodiscard]] std::optional<bool> confirm(CallId id, const Stamp& write);
+  [[nodiscard]] std::optional<bool> wait(CallId id, const Wait& wait);
   void on_decision(std::function<void(const Decision&)> notice) { decision_notice_.set(std::move(notice)); }
   void on_confirmed(std::function<void(const Confirmed&)> notice) {
     confirmed_notice_.set(std::move(notice));
@@ -173,9 +169,8 @@ class Driver final : private ConnectionOwner {
 
   crdt::Mutex fetch_mutex_;
   std::vector<FetchRequest> to_fetch_ GUARDED_BY(fetch_mutex_);
-  std::atomic<bool> expedite_due_{false};  // The loop thread has yet to handle a call of expedite().
-  std::atomic<bool> is_joining_{false};    // Once false, it stays false.
-  std::atomic<bool> failed_{false};        // An allocation failed, so all connections must be dropped.
+  std::atomic<bool> is_joining_{false};  // Once false, it stays false.
+  std::atomic<bool> failed_{false};      // An allocation failed, so all connections must be dropped.
 
   // Only the loop thread uses the following members, except for `waker_` and `is_alone_`.
   UvLoop loop_;

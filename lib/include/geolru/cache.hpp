@@ -415,6 +415,9 @@ class GEOLRU_API Cache {
   bool wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout);
   /// The same for `regions` other regions.
   bool wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout);
+  /// Like `wait`, but returns at once, and passes the result to `done(bool)`; see `fetch_async`. As Redis' WAIT does,
+  /// it waits for the wanted members to exist, also in a local cache and for a token that names no write.
+  void wait_async(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout, ConfirmCallback done);
 
   /// Waits until this node has applied the write, wherever it was made, and all earlier writes of the same
   /// cache. Later reads here return nothing older. In health that takes one round trip to the writer at most.

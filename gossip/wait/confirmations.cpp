@@ -1,0 +1,67 @@
+#include "gossip/wait/confirmations.hpp"
+
+#include <algorithm>
+
+namespace geolru::gossip {
+namespace {
+
+constexpr Ms lateness_remembered{30'000};
+
+}  // namespace
+
+/// Returns true if the peer is a neighbour that has yet to acknowledge the write.
+bool Confirmations::is_awaited(const Link& link, Hlc write, LinkId asker) const {
+  // A node without an address streams to one neighbour, which relays a write before it acknowledges it.
+  const bool is_exempt =
+      options_.advertise.empty() ? link.roles.role() == Role::none : link.roles.is_joining();
+  return link.is_near() && !is_exempt && link.id != asker &&
+         link.progress.watermarks().find(store_.self()) < write;
+}
+
+std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_overdue) {
+  // A node that is still joining does not know its neighbours.
+  bool has_skipped = admission_.is_joining();
+  if (has_skipped && !has_missed_joining_ && !is_overdue) return std::nullopt;
+  has_missed_joining_ = has_missed_joining_ || has_skipped;
+  for (const auto& [origin, link] : links_.established()) {
+    if (link->roles.is_joining()) election_.on_decided(write);
+    if (!is_awaited(*link, write, asker)) continue;
+    if (link->progress.watermarks().find(store_.self()) >= missed_[*link]) {
+      if (!is_overdue) return std::nullopt;
+      missed_[*link] = write;
+    }
+    has_skipped = true;
+  }
+  if (has_skipped) ++stats_.confirmations_skipped;
+  return !has_skipped;
+}
+
+void Confirmations::note_late(Now now, Hlc write, LinkId asker) {
+  for (const auto& [origin, link] : links_.established()) {
+    Lateness& lateness = lateness_[*link];
+    if (!is_awaited(*link, write, asker) || link->progress.watermarks().find(store_.self()) < lateness.write)
+      continue;
+    lateness.write = write;
+    lateness.times[lateness.count++ % lateness.times.size()] = now.steady;
+  }
+}
+
+void Confirmations::add_to(Health& health, Now now) const {
+  for (const auto& [origin, link] : links_.established()) {
+    const Lateness& lateness = lateness_[*link];
+    const SteadyMs oldest = lateness.times[lateness.count % lateness.times.size()];
+    if (lateness.count < lateness.times.size() || now.steady - oldest >= lateness_remembered) continue;
+    const Words text{"the neighbour ",
+                     Quoted{link->peer().name},
+                     " has delayed confirmed writes by ",
+                     (rounds_when_late - 1) * confirmation_retry,
+                     " or more, at least ",
+                     lateness.times.size(),
+                     " times within ",
+                     lateness_remembered,
+                     "; check whether it is short of CPU or throttled"};
+    return health.problems.push_back({.code = "neighbour_slow", .text = text.text()});
+  }
+}
+
+}  // namespace geolru::gossip

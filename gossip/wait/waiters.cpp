@@ -1,0 +1,167 @@
+#include "gossip/wait/waiters.hpp"
+
+#include <algorithm>
+#include <set>
+
+namespace geolru::gossip {
+namespace {
+
+/// A wait that finds the table full fails at once. Half of the table is kept for confirmations.
+constexpr std::size_t waiters_max = std::size_t{1} << 17;
+/// Waits that may involve other regions repeat their request at this interval.
+constexpr Ms wait_retry{100};
+
+}  // namespace
+
+std::optional<bool> Waiters::begin(Now now, Asker asker, const Wait& wait) {
+  const Question question{static_cast<Goal>(wait.goal), wait.write.origin, asker.link, wait.wanted};
+  Ms timeout = wait.timeout;
+  if (question.goal == Goal::confirmed) {
+    if (wait.write.origin != store_.self()) {
+      Link* const writer = links_.with(wait.write.origin);
+      if (writer == nullptr || !speaks_decide(*writer) || !has_room_for_calls(*writer)) return false;
+      outbox_.send(*writer, Confirmation{.id = asker.id, .write = wait.write.hlc});
+      await_writer(now, asker.id, *writer);
+      return std::nullopt;
+    }
+    if (wait.write.hlc > store_.clock().last())
+      return false;  // No neighbour is blamed for an invented write.
+    timeout = call_timeout(options_.fetch_timeout);
+  }
+  if (const auto result = result_of(now, question, wait.write.hlc, timeout <= Ms::zero())) return result;
+  return add(question, wait.write.hlc, {asker.id, now.steady + timeout}) ? std::nullopt
+                                                                         : std::optional{false};
+}
+
+void Waiters::await_writer(Now now, CallId id, const Link& writer) {
+  const Question question{.goal = Goal::delegated, .link = writer.id};
+  if (add(question, Hlc{static_cast<std::uint64_t>(id)},
+          {id, now.steady + 2 * call_timeout(options_.fetch_timeout)}))
+    return;
+  end(question, id, false);
+  timers_.now(Timer::waiters);
+}
+
+bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
+  const bool confirms = question.goal == Goal::confirmed || question.goal == Goal::delegated;
+  if (size_ >= (confirms ? waiters_max : waiters_max / 2)) return false;
+  // All waits that begin until the timer fires share one request.
+  const SteadyMs ask_at = question.goal == Goal::delegated ? SteadyMs::max() : SteadyMs{};
+  timers_.schedule_by(Timer::waiters, std::min(ask_at, waiter.give_up_at));
+  Queue& queue = queues_[question];
+  queue.waiters.emplace(write, waiter);
+  ++size_;
+  queue.ask_at = ask_at;
+  queue.review_at = std::min(queue.review_at, question.goal == Goal::confirmed ? ask_at : waiter.give_up_at);
+  return true;
+}
+
+/// Returns nullopt while the waiter must wait.
+std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc write, bool is_overdue) {
+  if (question.link != LinkId{} && links_.find(question.link) == nullptr) return false;
+  if (question.goal == Goal::confirmed) return confirmations_.result_of(write, question.link, is_overdue);
+  if (question.goal == Goal::applied && has_applied(now, {write, question.writer})) return true;
+  if (question.goal == Goal::acknowledged) {
+    const bool is_safe = question.wanted.neighbours == 0 || question.writer != store_.self() ||
+                         replication_.spare_sender.secure(now, write);
+    const auto [regions, neighbours] = acknowledged({write, question.writer});
+    if (is_safe && regions >= question.wanted.regions && neighbours >= question.wanted.neighbours)
+      return true;
+  }
+  if (question.goal == Goal::relayed) {
+    const Link* const writer = links_.with(question.writer);
+    if (writer == nullptr || writer->streams.peer_watermark() >= write) return writer != nullptr;
+  }
+  return is_overdue ? std::optional{false} : std::nullopt;
+}
+
+void Waiters::update(Now now) {
+  const std::uint64_t progress = cluster_.watermarks.revision() + replication_.spare_sender.passes();
+  const bool has_progressed = std::exchange(progress_, progress) != progress;
+  if (!std::exchange(is_due_, false) && !has_progressed && !timers_.is_due(Timer::waiters, now.steady))
+    return;
+  SteadyMs next = SteadyMs::max();
+  for (auto each = queues_.begin(); each != queues_.end();) {
+    auto& [question, queue] = *each;
+    review(now, question, queue);
+    if (queue.waiters.empty()) {
+      each = queues_.erase(each);
+      continue;
+    }
+    if (now.steady >= queue.ask_at) {
+      ask(question, queue.waiters.rbegin()->first);
+      // A neighbour repeats its own requests.
+      queue.ask_at = question.goal > Goal::applied
+                         ? SteadyMs::max()
+                         : now.steady + (question.goal == Goal::confirmed ? confirmation_retry : wait_retry);
+    }
+    next = std::min({next, queue.ask_at, queue.review_at});
+    ++each;
+  }
+  timers_.set(Timer::waiters, next);
+  begin_round(now);
+}
+
+/// Ends the waits at the front of a queue that have their result. Examines all waiters once one may be overdue.
+void Waiters::review(Now now, const Question& question, Queue& queue) {
+  const bool examines_all = now.steady >= queue.review_at;
+  SteadyMs next = SteadyMs::max();
+  bool is_front = true;
+  for (auto each = queue.waiters.begin(); each != queue.waiters.end() && (is_front || examines_all);) {
+    auto& [write, waiter] = *each;
+    const bool is_overdue = now.steady >= waiter.give_up_at;
+    if (const auto result =
+            is_front || is_overdue ? result_of(now, question, write, is_overdue) : std::nullopt) {
+      end(question, waiter.id, *result);
+      each = queue.waiters.erase(each);
+      --size_;
+      continue;
+    }
+    if (question.goal == Goal::confirmed && now.steady >= waiter.next_round_at) {
+      waiter.next_round_at = now.steady + confirmation_retry;
+      if (++waiter.rounds == rounds_when_late) confirmations_.note_late(now, write, question.link);
+    }
+    next = std::min({next, waiter.give_up_at, waiter.rounds != 0 ? waiter.next_round_at : next});
+    is_front = false;
+    ++each;
+  }
+  if (examines_all) queue.review_at = next;
+}
+
+void Waiters::end(const Question& question, CallId id, bool result) {
+  if (question.link == LinkId{} || question.goal == Goal::delegated) return ended_.push_back({id, result});
+  Link* const link = links_.find(question.link);
+  if (link == nullptr) return;
+  if (question.goal == Goal::relayed && result) send_watermark(*link);
+  using Kind = Confirmation::Kind;
+  if (question.goal == Goal::confirmed && has_room_for_calls(*link))
+    outbox_.send(*link, Confirmation{id, result ? Kind::applied : Kind::skipped, {}});
+}
+
+bool Waiters::has_applied(Now now, const Stamp& write) const {
+  // A write that has expired on every node counts as applied, because its watermark may have been dropped.
+  const bool has_expired = write.hlc.ms() + store_.options().retention() < store_.clock().now(now.wall);
+  if (has_expired || write.origin == store_.self()) return true;
+  return write.hlc <= cluster_.watermarks.of(write.origin) && !store_.hides_replicas();
+}
+
+Acknowledged Waiters::acknowledged(const Stamp& write) const {
+  std::set<std::string_view> regions;
+  std::set<Origin> neighbours;  // For a moment, two links may lead to one member.
+  const auto count = [&](Origin origin, const std::string& region) {
+    if (region != options_.region) regions.insert(region);
+    if (region == options_.region && links_.with(origin) != nullptr) neighbours.insert(origin);
+  };
+  for (const auto& [origin, link] : links_.established()) {
+    if (link->progress.watermarks().find(write.origin) >= write.hlc) count(origin, link->peer().region);
+  }
+  if (const Link* const writer = links_.with(write.origin)) {
+    for (const auto& [origin, up_to] : peers_[*writer].reported) {
+      const Member* const member = cluster_.membership.find(origin);
+      if (member != nullptr && !member->left && up_to >= write.hlc) count(origin, member->region);
+    }
+  }
+  return {.regions = regions.size(), .neighbours = neighbours.size()};
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,125 @@
+// gossip/wait/waiters_peers.cpp – the part of Waiters that asks peers for prompt watermarks, and answers them.
+//
+// Heartbeats acknowledge a write only to its writer. So a node that waits for a neighbour's write, such as a
+// decider's, asks that neighbour. The wait then takes one local round trip more.
+#include "gossip/wait/waiters.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// A neighbour gets reports for this long after its last request.
+constexpr Ms reports_last{1'000};
+
+bool speaks_reports(const Link& link) {
+  return link.is_near() && link.peer().version >= protocol_version_of_acknowledgements;
+}
+
+}  // namespace
+
+void Waiters::ask(const Question& question, Hlc write) {
+  Link* const writer = links_.with(question.writer);
+  if (question.goal == Goal::confirmed) {
+    round_.of_neighbours = std::max(round_.of_neighbours, write);
+  } else if (question.goal == Goal::applied || question.goal == Goal::relayed) {
+    request_watermark({write, question.writer});
+  } else if (writer != nullptr && speaks_reports(*writer)) {
+    send(*writer, Acknowledgements{.awaited = write});
+  } else if (!write.is_zero()) {
+    round_.of_all = true;
+  }
+}
+
+/// Asks the writer if it streams to this node, and otherwise the neighbours whose heartbeats relay the writer's.
+void Waiters::request_watermark(const Stamp& write) {
+  const Link* const writer = links_.with(write.origin);
+  const bool is_direct = writer != nullptr && writer->roles.peer_role() != Role::none;
+  for (const auto& [origin, link] : links_.established()) {
+    const bool is_asked =
+        is_direct ? link == writer
+                  : link->is_near() && !crdt::find_stamp(link->progress.streamed(), write.origin).is_zero();
+    if (is_asked && link->speaks_receipts()) send(*link, WatermarkRequest{write});
+  }
+}
+
+void Waiters::send(Link& link, const Message& message) {
+  if (outbox_.can_send(link, Priority::control)) outbox_.send(link, message);
+}
+
+void Waiters::send_watermark(const Link& link) {
+  replication_.sender.request_watermark(link);
+  round_.has_answers = is_due_ = true;
+}
+
+void Waiters::begin_round(Now now) {
+  const Round round = std::exchange(round_, {});
+  Sender& sender = replication_.sender;
+  if (round.of_all || round.has_answers) sender.begin_round(now, round.of_all);
+  if (!round.of_all && !round.of_neighbours.is_zero())
+    sender.begin_round(now, true, Sender::Audience::neighbours, round.of_neighbours);
+  if (round.of_all || round.has_answers || !round.of_neighbours.is_zero()) sender.pump_all(now);
+}
+
+void Waiters::on_message(Now now, Link& link, const Confirmation& message) {
+  if (message.kind == Confirmation::Kind::ask) {
+    if (const auto result = begin(now, {link.id, message.id}, {.write = {message.write, store_.self()}}))
+      end({.goal = Goal::confirmed, .link = link.id}, message.id, *result);
+    return;
+  }
+  const auto queue = queues_.find({.goal = Goal::delegated, .link = link.id});
+  if (queue == queues_.end() ||
+      queue->second.waiters.extract(Hlc{static_cast<std::uint64_t>(message.id)}).empty())
+    return;
+  --size_;
+  end(queue->first, message.id, message.kind == Confirmation::Kind::applied);
+}
+
+void Waiters::on_message(Now now, Link& link, const WatermarkRequest& request) {
+  const auto& [write, origin] = request.write;
+  if (origin == store_.self()) return send_watermark(link);
+  const Link* const writer = links_.with(origin);
+  if (!link.is_near() || writer == nullptr || !writer->relays()) return;
+  add({Goal::relayed, origin, link.id}, write,
+      {.give_up_at = now.steady + writer->clock.round_trip() + timing::round_interval});
+}
+
+void Waiters::on_peer_leaving(Now now, const Link& link) {
+  if (!link.relays()) return;
+  for (const auto& [origin, neighbour] : links_.established()) {
+    if (neighbour->is_near() && neighbour != &link) send_watermark(*neighbour);
+  }
+  begin_round(now);
+}
+
+void Waiters::on_message(Now now, Link& link, const Acknowledgements& message) {
+  if (!speaks_reports(link)) return;
+  if (message.awaited.is_zero()) {
+    Stamps& reported = peers_[link].reported;
+    learn_stamps(reported, message.by_peer);
+    std::erase_if(reported, [&](const auto& row) { return cluster_.membership.find(row.first) == nullptr; });
+    return schedule();
+  }
+  if (message.awaited > store_.clock().last()) return;  // The write is invented.
+  // The request also stands for the neighbour's earlier writes, so the report has every peer.
+  Acknowledgements report;
+  for (const auto& [origin, peer] : links_.established()) {
+    const Hlc up_to = peer->progress.watermarks().find(store_.self());
+    if (peer != &link && !up_to.is_zero()) learn_stamp(report.by_peer, origin, up_to);
+  }
+  if (!report.by_peer.empty()) send(link, report);
+  add({.goal = Goal::reported, .link = link.id}, message.awaited, {.give_up_at = now.steady + reports_last});
+}
+
+void Waiters::on_heartbeat(const Link& link) {
+  schedule();
+  const Hlc up_to = link.progress.watermarks().find(store_.self());
+  const Hlc earlier = std::exchange(peers_[link].acknowledged, up_to);
+  for (auto each = queues_.lower_bound({.goal = Goal::reported}); each != queues_.end() && earlier < up_to;
+       ++each) {
+    Link* const neighbour = links_.find(each->first.link);
+    const auto& waiters = each->second.waiters;
+    if (neighbour != nullptr && neighbour != &link && waiters.upper_bound(earlier) != waiters.end())
+      send(*neighbour, Acknowledgements{.by_peer = {{link.peer().origin, up_to}}});
+  }
+}
+
+}  // namespace geolru::gossip
