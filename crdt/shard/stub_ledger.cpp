@@ -165,11 +165,31 @@ void StubLedger::raise_gc_horizon(Origins::Row& row, Hlc to) {
   if (to <= row.gc_horizon) return;
   row.gc_horizon = to;
   risen_ = std::max(risen_, to);
+  if (risen_count_ > risen_origins_.size() ||
+      std::ranges::count(std::span{risen_origins_}.first(risen_count_), row.origin) != 0)
+    return;
+  if (risen_count_ < risen_origins_.size()) risen_origins_[risen_count_] = row.origin;
+  ++risen_count_;
+}
+
+void StubLedger::take_risen(Stamps& risen) {
+  const auto add = [&](const Origins::Row& row) {
+    if (!row.gc_horizon.is_zero()) raise_stamp(risen, row.origin, row.gc_horizon);
+  };
+  if (risen_count_ > risen_origins_.size()) std::ranges::for_each(origins_.rows(), add);
+  for (std::size_t i = 0; i < std::min(risen_count_, risen_origins_.size()); ++i) {
+    if (const auto number = origins_.find(risen_origins_[i])) add(origins_[*number]);
+  }
+  risen_count_ = 0;
 }
 
 void StubLedger::raise_threshold(Hlc to, Forgets which) {
   threshold_ = std::max(threshold_, to);
   for (Origins::Row& row : origins_.rows()) {
+    if (row.held() == 0 && row.newest <= std::min(row.kept_above, row.gc_horizon)) {
+      row.kept_above = row.newest;  // Most origins have ended, and have nothing left here.
+      continue;
+    }
     row.kept_above = std::max(forgettable_up_to(row.origin, Forgets::acknowledged),
                               std::min(forgettable_up_to(row.origin, which), to));
     const Hlc up_to = std::min(threshold_, row.kept_above);

@@ -129,6 +129,8 @@ class StubLedger {
   /// the hard limit is exceeded. Returns the highest GC horizon that rose since the last call, or zero. A
   /// caller that may have added stubs must call this before it releases the lock.
   Hlc trim(WallMs now, std::size_t added);
+  /// Adds to `risen` at least those GC horizons that have risen since the last call.
+  void take_risen(Stamps& risen);
   /// Returns false if `trim` would do nothing.
   [[nodiscard]] bool is_trim_due() const {
     return !is_sifted_ || is_loan_due_ || !risen_.is_zero() ||
@@ -207,7 +209,10 @@ class StubLedger {
   bool is_loan_due_ = false;       // The next trim checks whether the loan can be repaid.
   std::uint16_t counter_max_ = 0;  // Upper bound on the logical counter of any stub's stamp.
   std::size_t loan_ = 0;           // Bytes of the reserve that the stubs may use beyond their budget.
-  Hlc risen_;                      // The highest GC horizon that rose since `trim` last returned.
+  // `take_risen` reports these origins, or all origins if the count exceeds the array.
+  std::array<Origin, 32> risen_origins_{};
+  std::size_t risen_count_ = 0;
+  Hlc risen_;  // The highest GC horizon that rose since `trim` last returned.
   StubTable stubs_;
   const ShardOptions& options_;
   Traces traces_{options_};

@@ -217,6 +217,14 @@ Stamps EngineStore::gc_horizons() {
   return gc_horizons;
 }
 
+std::optional<Stamps> EngineStore::take_risen_gc_horizons() {
+  if (are_gc_horizons_replaced_.exchange(false)) return std::nullopt;
+  Stamps risen;
+  each_shard([&](Shard& shard) { shard.stubs().take_risen(risen); });
+  drop_gc_horizons_up_to(risen, clock_.last().ms() - options_.retention());
+  return risen;
+}
+
 void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
   Hlc highest;
   {
@@ -230,6 +238,7 @@ void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
     fold_gc_horizons(all);
     adopted_gc_horizons_ = std::move(all);
   }
+  are_gc_horizons_replaced_ = true;
   gc_floor_.adopt(highest);
 }
 
@@ -244,6 +253,7 @@ bool EngineStore::evict_origins(const PriorityOf& priority_of) {
     const Hlc highest = shard->drop_origins(limits::origins_dropped_at_once, priority_of);
     has_dropped = has_dropped || !shard->origins().is_full();
     if (!highest.is_zero()) raise_stamp(adopted_gc_horizons_, Origin::others, highest);
+    are_gc_horizons_replaced_ = true;
     gc_floor_.raise(highest);
   }
   return has_dropped;
@@ -302,6 +312,7 @@ void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
     const Lock lock{oversize_.mutex};
     oversize_.loads = {};
   }
+  are_gc_horizons_replaced_ = true;
   gc_floor_.reset();
 }
 

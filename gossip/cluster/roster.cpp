@@ -20,6 +20,7 @@ void Roster::on_members(Now now, const Link& link, const Members& members) {
     if (member.origin == store_.self() || reclaim_address_from(now, member)) continue;
     const bool is_new = membership_.find(member.origin) == nullptr;
     if (!membership_.merge(member, store_.clock().now(now.wall))) continue;
+    if (member.left && member.never_wrote) watermarks_.forget(member.origin, member.stamp);
     if (is_new && !member.left) warn_of_similar_region(now, member);
     has_peer_changed = has_peer_changed || links_.with(member.origin) != nullptr;
     // A loopback address is usable only if the peer that reported it runs on this machine.
@@ -175,7 +176,7 @@ void Roster::renew_self_if_due(Now now) {
   if (now.steady >= self_due_at_ || membership_.find(store_.self()) == nullptr) write_self(now, false);
 }
 
-void Roster::write_self(Now now, bool left) {
+void Roster::write_self(Now now, bool left, bool never_wrote) {
   // A record stamped by a wrong clock would be refused, or would advance the peers' hybrid clocks.
   if (clock_watch_.is_wrong()) return;
   const Member own{.origin = store_.self(),
@@ -187,7 +188,8 @@ void Roster::write_self(Now now, bool left) {
                    .name = options_.name,
                    .address = own_address(),
                    .capacity = capacity_of(store_.options()),
-                   .returns = left && options_.saves_store};
+                   .returns = left && options_.saves_store,
+                   .never_wrote = never_wrote};
   if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
   self_written_at_ = now.steady;
   self_due_at_ = now.steady + timing::member_rewrite;

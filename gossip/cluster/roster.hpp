@@ -16,7 +16,7 @@ namespace geolru::gossip {
 
 class Roster : Component {
  public:
-  Roster(Context& context, const Watermarks& watermarks, Membership& membership, Dialer& dialer,
+  Roster(Context& context, Watermarks& watermarks, Membership& membership, Dialer& dialer,
          const ClockWatch& clock_watch)
       : Component{context},
         watermarks_{watermarks},
@@ -28,7 +28,7 @@ class Roster : Component {
   void new_incarnation(Now now);
   [[nodiscard]] WallMs began() const { return began_; }
   /// Writes and announces this node's membership record. Does nothing while this node's clock is wrong.
-  void write_self(Now now, bool left);
+  void write_self(Now now, bool left, bool never_wrote = false);
   void renew_self_if_due(Now now);
   /// Returns the address at which other nodes can dial this node, or an empty string if none is known.
   [[nodiscard]] std::string own_address() const;
@@ -55,7 +55,7 @@ class Roster : Component {
   void broadcast(std::vector<Member> changed, Audience audience);
   void learn_targets(Now now, const Member& member);
 
-  const Watermarks& watermarks_;
+  Watermarks& watermarks_;
   Membership& membership_;
   Dialer& dialer_;
   const ClockWatch& clock_watch_;

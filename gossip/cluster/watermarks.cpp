@@ -17,7 +17,7 @@ bool Watermarks::advance(Origin origin, Hlc to, SteadyMs now, Ms quiet) {
     row->revision = ++revision_;
     return true;
   }
-  if (is_full()) return false;
+  if (is_full() || is_forgotten(origin)) return false;
   known_.reset();
   rows_.insert(row, {now - std::max(quiet, Ms{0}), ++revision_});
   stamps_.insert(it, {origin, to});
@@ -93,7 +93,14 @@ void Watermarks::drop(std::size_t count, const crdt::PriorityOf& priority_of) {
   keep_rows([&](std::size_t i) { return !dropped[i]; });
 }
 
+void Watermarks::forget(Origin origin, Hlc ended) {
+  learn_stamp(forgotten_, origin, ended);
+  if (is_forgotten(origin) && index_of(origin))
+    keep_rows([&](std::size_t i) { return stamps_[i].first != origin; });
+}
+
 void Watermarks::forget_before(WallMs horizon) {
+  std::erase_if(forgotten_, [&](const auto& row) { return row.second.ms() < horizon; });
   keep_rows([&](std::size_t i) { return stamps_[i].second.ms() >= horizon; });
 }
 

@@ -24,7 +24,16 @@ class Watermarks {
  public:
   /// Returns all watermarks, sorted by origin.
   [[nodiscard]] const Stamps& all() const { return stamps_; }
-  [[nodiscard]] Hlc of(Origin origin) const { return crdt::find_stamp(stamps_, origin); }
+  [[nodiscard]] Hlc of(Origin origin) const {
+    const Hlc watermark = crdt::find_stamp(stamps_, origin);
+    return watermark.is_zero() ? crdt::find_stamp(forgotten_, origin) : watermark;
+  }
+  /// Drops the watermark of an origin that has ended without a write, and ignores that origin from now on.
+  void forget(Origin origin, Hlc ended);
+  [[nodiscard]] const Stamps& forgotten() const { return forgotten_; }
+  [[nodiscard]] bool is_forgotten(Origin origin) const {
+    return !crdt::find_stamp(forgotten_, origin).is_zero();
+  }
 
   /// Raises the origin's watermark to `to`, and returns true if it moved. If the origin is new, its watermark
   /// is treated as having last advanced `quiet` ago.
@@ -84,6 +93,7 @@ class Watermarks {
   void keep_rows(Stays stays);
 
   Stamps stamps_;
+  Stamps forgotten_;       // Tells when each origin that was passed to forget() has ended.
   Stamps ahead_;           // Received watermarks that are too far ahead of the clock to apply in full.
   std::vector<Row> rows_;  // Invariant: rows_[i] belongs to stamps_[i].
   std::uint64_t revision_ = 0;

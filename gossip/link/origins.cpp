@@ -86,6 +86,7 @@ void StampColumn::forget_before(WallMs horizon) {
 }
 
 void StampColumn::forget(const std::vector<bool>& numbers) {
+  ++losses_;
   for (std::size_t number = 0; number < stamps_.size(); ++number) {
     if (numbers[number]) stamps_[number] = {};
   }

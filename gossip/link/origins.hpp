@@ -48,12 +48,15 @@ class StampColumn {
   void forget(const std::vector<bool>& numbers);
   /// Returns the nonzero stamps, sorted by origin.
   [[nodiscard]] Stamps sorted() const;
+  /// Returns the number of calls of forget(), after which a stamp may be lower than before.
+  [[nodiscard]] std::uint64_t losses() const { return losses_; }
   /// Sets the entry in `used` of each origin that has a stamp. `used` must have Origins::end() entries.
   void mark_used(std::vector<bool>& used) const;
 
  private:
   Origins* origins_;
   std::vector<Hlc> stamps_;
+  std::uint64_t losses_ = 0;
 };
 
 /// Returns the highest GC horizon that is above the peer's watermark for the same origin, or zero. This node

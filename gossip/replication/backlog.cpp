@@ -125,6 +125,7 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
   for (auto& [origin, stamp] : all) {
     // Skip an origin that all peers had fully acknowledged last time. Most origins ended long ago.
     if (acknowledged_ && crdt::find_stamp(*acknowledged_, origin) == stamp) continue;
+    if (watermarks_.is_forgotten(origin)) continue;
     const Hlc watermark = watermarks_.of(origin);
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     for (std::size_t i = 0; i < links.size(); ++i) {

@@ -38,10 +38,13 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
     if (unnamed.empty() || unnamed.front() != origin) digest.watermarks.emplace_back(origin, watermark);
   });
   state.sent_revision = watermarks_.revision();
-  for (const auto& [origin, stamp] : replica_.gc_horizons()) {
-    if (crdt::raise_stamp(state.sent_gc_horizons, origin, stamp))
-      digest.gc_horizons.emplace_back(origin, stamp);
+  if (std::exchange(state.was_pushed_to, false)) {
+    // A peer that still tracks a forgotten origin would push again and again, unless this node reports that origin.
+    for (const auto& [origin, ended] : watermarks_.forgotten()) {
+      if (!link.progress.watermarks().find(origin).is_zero()) learn_stamp(digest.watermarks, origin, ended);
+    }
   }
+  digest.gc_horizons = replica_.take_unsent_gc_horizons(link);
   if (digest.begins != 0) digest.testimony = restoration_.testify(now, link);
   state.has_sent = true;
   if (state.has_heard) state.hello_origins.reset();
@@ -70,6 +73,7 @@ bool Digests::on_digest(Link& link, const Digest& digest) {
     link.progress.on_watermarks(reported);
   }
   state.has_heard = true;
+  if (digest.begins != 0 && link.streams.in() != Link::In::requested) state.was_pushed_to = true;
   if (state.has_sent) state.hello_origins.reset();
   link.progress.on_digest(digest);
   restoration_.on_digest(link, digest.testimony);

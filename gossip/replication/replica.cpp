@@ -3,11 +3,59 @@
 namespace geolru::gossip {
 
 const Stamps& Replica::gc_horizons() {
-  if (const std::uint64_t revision = store_.gc_horizons_revision(); revision != gc_horizons_revision_) {
-    gc_horizons_ = store_.gc_horizons();  // May throw, so the revision is updated afterwards.
-    gc_horizons_revision_ = revision;
+  const std::uint64_t revision = store_.gc_horizons_revision();
+  if (revision == gc_horizons_revision_ && is_cache_whole_) return gc_horizons_;
+  const bool was_whole = std::exchange(is_cache_whole_, false);  // It stays false if an allocation fails.
+  const std::optional<Stamps> risen = store_.take_risen_gc_horizons();
+  if (was_whole && risen && gc_horizons_.size() + risen->size() < limits::digest_rows_max) {
+    for (const auto& [origin, gc_horizon] : *risen) raise_gc_horizon(origin, gc_horizon);
+  } else {
+    const Stamps all = store_.gc_horizons();
+    for (const Link& link : links_) peers_[link].above.reset();
+    for (const auto& [origin, gc_horizon] : all) raise_gc_horizon(origin, gc_horizon);
+    gc_horizons_ = all;
   }
+  gc_horizons_revision_ = revision;
+  is_cache_whole_ = true;
   return gc_horizons_;
+}
+
+void Replica::raise_gc_horizon(Origin origin, Hlc to) {
+  if (to <= crdt::find_stamp(gc_horizons_, origin)) return;
+  for (const Link& link : links_) {
+    for (std::optional<Stamps>* const subset : {&peers_[link].above, &peers_[link].unsent})
+      if (*subset) crdt::raise_stamp(**subset, origin, to);
+  }
+  crdt::raise_stamp(gc_horizons_, origin, to);
+}
+
+const Stamps& Replica::gc_horizons_above(const Link& link) {
+  const Stamps& all = gc_horizons();
+  const StampColumn& watermarks = link.progress.watermarks();
+  PeerHorizons& peer = peers_[link];
+  if (!peer.above || peer.losses != watermarks.losses()) peer.above = all;
+  peer.losses = watermarks.losses();
+  std::erase_if(*peer.above, [&](const auto& row) { return row.second <= watermarks.find(row.first); });
+  return *peer.above;
+}
+
+Stamps Replica::take_unsent_gc_horizons(const Link& link) {
+  const Stamps& all = gc_horizons();
+  Stamps unsent = std::exchange(peers_[link].unsent, Stamps{}).value_or(all);
+  std::erase_if(unsent, [&](const auto& row) { return row.second > crdt::find_stamp(all, row.first); });
+  return unsent;
+}
+
+void Replica::on_gossip_round(Now now) {
+  const WallMs forgotten = store_.clock().last().ms() - store_.options().retention();
+  const auto has_expired = [&](const auto& row) { return row.second.ms() <= forgotten; };
+  std::erase_if(gc_horizons_, has_expired);
+  for (const Link& link : links_) {
+    if (peers_[link].above) std::erase_if(*peers_[link].above, has_expired);
+  }
+  std::erase_if(recent_writers_, [&](Origin origin) {
+    return is_stalled(now, origin) && store_.orphan_summary(origin, watermarks_.of(origin)).empty();
+  });
 }
 
 bool Replica::is_stalled(Now now, Origin origin) const {
@@ -19,10 +67,8 @@ Hlc Replica::unsafe_for(const Link& link, bool is_late) {
     return is_late ? gossip::unsafe_up_to(gc_horizons, Stamps{})
                    : gossip::unsafe_up_to(gc_horizons, link.progress.watermarks());
   };
-  if (expected_gc_horizons_.empty()) return unsafe_by(gc_horizons());
-  Stamps all = gc_horizons();
-  for (const auto& [origin, gc_horizon] : expected_gc_horizons_) crdt::raise_stamp(all, origin, gc_horizon);
-  return unsafe_by(all);
+  return std::max(unsafe_by(is_late ? gc_horizons() : gc_horizons_above(link)),
+                  unsafe_by(expected_gc_horizons_));
 }
 
 crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
@@ -33,6 +79,7 @@ crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
 
 crdt::Applied Replica::take(Now now, const Link& link, const crdt::Incoming& record,
                             crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late) {
+  if (recent_writers_.size() < limits::digest_rows_max) recent_writers_.insert(record.meta.stamp.origin);
   crdt::Applied applied = store_.apply(record, admitted, rules, now.wall);
   while (applied == crdt::Applied::outdated ||
          (applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now))) {
@@ -75,6 +122,7 @@ bool Replica::take_handed(Now now, const Link& link, const crdt::Incoming& recor
 }
 
 void Replica::advance_own_to(Now now, Hlc at) {
+  recent_writers_.insert(store_.self());
   if (!is_quarantined()) watermarks_.advance(store_.self(), at, now.steady);
 }
 

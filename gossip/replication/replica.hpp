@@ -2,6 +2,8 @@
 // watermarks, and for giving records to peers. Not thread-safe: the engine serialises all calls.
 #pragma once
 
+#include <set>
+
 #include <optional>
 
 #include "crdt/store/engine_store.hpp"
@@ -19,11 +21,20 @@ class Replica : Component {
       : Component{context},
         watermarks_{watermarks},
         origin_evictor_{origin_evictor},
-        clock_watch_{clock_watch} {}
+        clock_watch_{clock_watch} {
+    for (const Origin origin : store_.origins_held()) recent_writers_.insert(origin);
+    recent_writers_.insert(store_.self());
+  }
 
   [[nodiscard]] const Stamps& gc_horizons();
-  /// Invalidates the cached GC horizons, so that expired horizons are dropped.
-  void refresh_gc_horizons() { gc_horizons_revision_ = ~std::uint64_t{0}; }
+  /// Returns the GC horizons that are above the peer's watermarks. An ended origin is examined only once.
+  [[nodiscard]] const Stamps& gc_horizons_above(const Link& link);
+  /// Returns the GC horizons that have risen since the last call for this link, and at first all of them.
+  [[nodiscard]] Stamps take_unsent_gc_horizons(const Link& link);
+  /// Returns all origins of which the store may hold writes above their watermarks, and few others.
+  [[nodiscard]] const std::set<Origin>& recent_writers() const { return recent_writers_; }
+  /// Drops the GC horizons that have expired, and the writers that have ended.
+  void on_gossip_round(Now now);
   /// Called during a resync with the GC horizons that this node will adopt at its end. Incoming records are
   /// checked against those horizons from now on.
   void expect_gc_horizons(const Stamps& gc_horizons) { learn_stamps(expected_gc_horizons_, gc_horizons); }
@@ -110,11 +121,22 @@ class Replica : Component {
   }
 
  private:
+  /// The GC horizons that still concern one peer.
+  struct PeerHorizons {
+    std::optional<Stamps> above, unsent;  // Each is a subset of `gc_horizons_`. Unset stands for all of them.
+    std::uint64_t losses = 0;             // See StampColumn::losses().
+  };
+
+  void raise_gc_horizon(Origin origin, Hlc to);
+
   Watermarks& watermarks_;
   OriginEvictor& origin_evictor_;
   const ClockWatch& clock_watch_;
   Stamps gc_horizons_;  // A cache of the store's GC horizons, as of `gc_horizons_revision_`.
   std::uint64_t gc_horizons_revision_ = ~std::uint64_t{0};
+  bool is_cache_whole_ = false;  // The risen horizons suffice to bring `gc_horizons_` up to date.
+  PerLink<PeerHorizons> peers_{links_};
+  std::set<Origin> recent_writers_;
   Stamps expected_gc_horizons_;
   std::uint64_t values_stubbed_ = 0;
   bool has_evicted_ = false;

@@ -83,10 +83,9 @@ void Sender::request_report(Now now, Link& link) {
 /// Writes that this node relays have no such guarantee.
 Hlc Sender::unsafe_beyond(const Link& link, Hlc own) {
   Hlc highest;
-  for (const auto& [origin, gc_horizon] : replica_.gc_horizons()) {
+  for (const auto& [origin, gc_horizon] : replica_.gc_horizons_above(link)) {
     const Hlc sent = origin == store_.self() ? own : Hlc{};
-    if (gc_horizon > sent && gc_horizon > link.progress.watermarks().find(origin))
-      highest = std::max(highest, gc_horizon);
+    if (gc_horizon > sent) highest = std::max(highest, gc_horizon);
   }
   return highest;
 }

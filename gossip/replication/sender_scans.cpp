@@ -44,7 +44,7 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
     for (const auto& [origin, watermark] : relayed_watermarks())
       learn_stamp(heartbeats_[link].relayed_from, origin, watermarks_.of(origin));
   }
-  const Hlc behind = unsafe_up_to(replica_.gc_horizons(), link.progress.watermarks());
+  const Hlc behind = unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks());
   catch_up.resync_up_to = resync_up_to.is_zero() ? Hlc{} : std::max(resync_up_to, behind);
   catch_up.is_push = is_push;
   catch_up.sent_token.clear();
@@ -64,7 +64,8 @@ void Sender::start_catch_up(Now now, Link& link, Hlc resync_up_to, bool is_push,
   digest.resumes = is_resumed;
   digest.requests = streams_[link].requests;
   digests_.complete(now, link, digest);
-  if (resync_up_to.is_zero() && !unsafe_up_to(replica_.gc_horizons(), link.progress.watermarks()).is_zero()) {
+  if (resync_up_to.is_zero() &&
+      !unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks()).is_zero()) {
     ++stats_.closes_withheld;
     stop_stream(now, link);
     return;
@@ -126,7 +127,7 @@ void Sender::finish_scan(Now now, Link& link) {
 /// Summarises, for each node that seems dead, the stored writes that it made after its last watermark.
 PushHistory::Orphans Sender::orphans(Now now) const {
   PushHistory::Orphans all;
-  for (const Origin origin : store_.origins_held()) {  // Includes origins that never sent a watermark.
+  for (const Origin origin : replica_.recent_writers()) {  // Includes origins that never sent a watermark.
     if (!replica_.is_stalled(now, origin)) continue;
     if (const auto summary = store_.orphan_summary(origin, watermarks_.of(origin)); !summary.empty())
       all[origin] = summary;
@@ -160,13 +161,17 @@ void Sender::consider_push(Now now, Link& link) {
     return;
   if (!takes_push(link)) return;
   // A push cannot help a peer that lacks writes whose stubs this node has dropped. That peer needs a resync.
-  if (!unsafe_up_to(replica_.gc_horizons(), link.progress.watermarks()).is_zero()) return;
+  if (!unsafe_up_to(replica_.gc_horizons_above(link), link.progress.watermarks()).is_zero()) return;
   // If this node's clock is over 2 × max_drift ahead of the peer's, the peer ignores its watermarks for other
   // origins. A push then cannot reduce the lag that the peer reports.
   const auto peer_clock = link.clock.peer().offset(now.steady, now.wall);
   const bool is_believed = !peer_clock || peer_clock->most >= -2 * store_.clock().drift_max();
+  const Stamps reported = link.progress.watermarks().sorted();
+  auto next = reported.begin();
   for (const auto& [origin, ours] : watermarks_.all()) {
-    const Hlc theirs = link.progress.watermarks().find(origin);
+    while (next != reported.end() && next->first < origin) ++next;
+    const Hlc theirs = next != reported.end() && next->first == origin ? next->second : Hlc{};
+    if (theirs >= ours && !replica_.recent_writers().contains(origin)) continue;
     const bool is_streamed = origin == store_.self() && link.streams.out() == Link::Out::live;
     if (origin == link.peer().origin || is_streamed) continue;
     const bool is_stalled = replica_.is_stalled(now, origin);

@@ -168,11 +168,17 @@ void Sessions::leave(Now now, Ms timeout) {
 void Sessions::finish_leaving(Now now) {
   departure_.check_delivery(now, !replication_.handover_sender.is_drained());
   if (!departure_.is_closing()) return;
+  const auto is_busy = [&](const Link* link) {
+    return link->is_established() &&
+           (replication_.sender.is_draining(*link) || link->activity.is_serving_chunks(now.steady));
+  };
+  // All links close below, so no later write can leave this node, unless a snapshot carries it.
+  if (!links_.empty() && !options_.saves_store && std::ranges::none_of(links_.each(), is_busy) &&
+      store_.newest(store_.self()).is_zero())
+    cluster_.roster.write_self(now, true, true);
   for (Link* link : links_.each()) {
-    if (link->is_established()) {
-      if (replication_.sender.is_draining(*link) || link->activity.is_serving_chunks(now.steady)) continue;
-      outbox_.send(*link, Goodbye{.reason = "it leaves", .leaving = true});
-    }
+    if (is_busy(link)) continue;
+    if (link->is_established()) outbox_.send(*link, Goodbye{.reason = "it leaves", .leaving = true});
     close_link(now, *link);
   }
   if (links_.empty()) outbox_.flush_log_if_due(now, true);

@@ -108,7 +108,8 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
                           .name = name(member.getName()),
                           .address = address(member.getAddress()),
                           .capacity = member.getCapacity(),
-                          .returns = member.getReturns()});
+                          .returns = member.getReturns(),
+                          .never_wrote = member.getNeverWrote()});
   }
   return to;
 }

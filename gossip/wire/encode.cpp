@@ -221,6 +221,7 @@ Frame encode_one(const Members& members) {
       to.setLifetimeMs(to_u32(from.lifetime));
       to.setLeft(from.left);
       to.setReturns(from.returns);
+      to.setNeverWrote(from.never_wrote);
       to.setBeganMs(wall_ms(from.began));
       to.setCapacity(from.capacity);
       to.setRegion(text(from.region));

@@ -84,6 +84,7 @@ struct Member {
   beganMs @7 :UInt64;   # Start of the member's incarnation, by its own clock; below 2^48.
   capacity @8 :UInt64;  # Capacity of the member's store in bytes, which weights its share of the keys.
   returns @9 :Bool;    # With `left`: the member saves a snapshot, from which it may return (protocol 6).
+  neverWrote @10 :Bool;  # With `left`: this is the member's goodbye, and no write has its origin (protocol 8).
 }
 
 struct Members {

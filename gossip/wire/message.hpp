@@ -109,6 +109,8 @@ struct Member {
   std::string address;         ///< "host:port", or empty if the member cannot be dialled.
   std::uint64_t capacity = 0;  ///< Capacity of the member's store in bytes.
   bool returns = false;        ///< With `left`: the member saves a snapshot, from which it may return.
+  bool never_wrote =
+      false;  ///< With `left`: the record is the member's goodbye, and no write has its origin.
 
   friend bool operator==(const Member&, const Member&) = default;
 };
