@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 #include "server/session.hpp"
 
@@ -11,6 +10,8 @@ namespace {
 
 /// Reservations let a command succeed at its second try, unless plain writes of its key keep arriving.
 constexpr unsigned conflicts_max = 100;
+
+}  // namespace
 
 void check_outcome(Decided::Outcome outcome) {
   if (outcome == Decided::Outcome::unreachable)
@@ -22,7 +23,10 @@ void check_outcome(Decided::Outcome outcome) {
         "TRYAGAIN the node that decides on this key did not answer; the command may have taken effect"};
 }
 
-}  // namespace
+void count_conflict(unsigned& conflicts) {
+  if (++conflicts == conflicts_max)
+    throw CommandError{"TRYAGAIN the key changes too often; nothing was changed"};
+}
 
 bool Decision::confirms_at_once(const Proposal& proposal) const {
   return proposal.is_last && proposal.drafts.size() == 1 && node_.settings.cache.confirm_writes;
@@ -36,25 +40,9 @@ void Decision::propose(Proposal proposal) {
   swap.second.confirm = confirms_at_once(pending_->proposal);
   if (reservation_ && reservation_->key == key)
     swap.first.turn = std::exchange(reservation_, std::nullopt)->turn;
-  // Only a swap can carry an entry that this node has fetched and evicted again.
-  bool& is_increment = pending_->proposal.is_increment;
-  is_increment = is_increment && swap.first.turn == 0 &&
-                 (!draft.seen() || node_.cache.presence(key) == KeyPresence::held);
-  if (is_increment) {
-    swap.second.has_fetched = !draft.seen();
-    waits_.start<Decided>(
-        [&](auto done) { node_.cache.increment_async(key, draft.added(), std::move(done), swap.second); },
-        [this](Decided decided) {
-          pending_->sum = std::move(decided.value);
-          on_answer({.outcome = decided.outcome, .token = decided.token});
-        });
-  } else {
-    waits_.start<Swapped>(
-        [&](auto done) {
-          node_.cache.swap_async(key, draft.seen(), swap.first, std::move(done), swap.second);
-        },
-        [this](Swapped swapped) { on_answer(std::move(swapped)); });
-  }
+  waits_.start<Swapped>(
+      [&](auto done) { node_.cache.swap_async(key, draft.seen(), swap.first, std::move(done), swap.second); },
+      [this](Swapped swapped) { on_answer(std::move(swapped)); });
   if (!is_under_way()) return;
   pending_->is_shared = pending_->proposal.drafts.size() == 1;
   if (pending_->is_shared) return node_.locks.share(key);
@@ -124,21 +112,16 @@ void Decision::on_further_answer(const std::string& key, const Swapped& answer) 
 
 bool Decision::conclude(Buffer& out) {
   const std::unique_ptr<Pending> pending = std::move(pending_);
-  auto& [proposal, answer, sum, unanswered, is_shared, error] = *pending;
+  auto& [proposal, answer, unanswered, is_shared, error] = *pending;
   if (error) std::rethrow_exception(error);
   check_outcome(answer.outcome);
-  const bool is_declined = answer.outcome == Decided::Outcome::declined;
-  const std::optional<std::int64_t> number = sum ? to_integer(sum->view()) : std::nullopt;
-  if (is_declined && proposal.is_increment)
-    throw CommandError{number ? sum_overflows : sum ? not_an_integer : wrong_type};
-  if (is_declined) {
+  if (answer.outcome == Decided::Outcome::declined) {
     if (answer.turn != 0) reservation_ = {proposal.key, answer.turn};
-    if (++conflicts_ == conflicts_max)
-      throw CommandError{"TRYAGAIN the key changes too often; nothing was changed"};
+    count_conflict(conflicts_);
     fetches_.correct(proposal.key, std::move(answer.entry));
     return false;
   }
-  number ? Reply{out, client_.protocol}.integer(*number) : out.append(proposal.reply);
+  out.append(proposal.reply);
   return true;
 }
 

@@ -1,4 +1,4 @@
-// server/decision.hpp – commits a command that writes what it read, through the decider of its key.
+// server/decision.hpp – commits a script or a command with several keys, through the decider of one of its keys.
 // Loop-bound.
 #pragma once
 
@@ -18,10 +18,14 @@
 
 namespace geolru::server {
 
+/// Throws TRYAGAIN unless a decider has answered.
+void check_outcome(Decided::Outcome outcome);
+/// Throws TRYAGAIN if the command has had too many conflicts.
+void count_conflict(unsigned& conflicts);
+
 /// This is optimistic concurrency control. The command runs here, on the entry that this node has. The decider
 /// applies the draft if the key still has that entry, and only then does the client get the reply. Otherwise
-/// the decider returns its entry and reserves the key briefly, and the command runs again. An increment needs
-/// no such repetition, because the decider adds by itself.
+/// the decider returns its entry and reserves the key briefly, and the command runs again.
 ///
 /// Once the decider has agreed, the command never runs again. Its further keys are then written, whether or not
 /// the client is still served.
@@ -34,7 +38,6 @@ class Decision {
     std::string key;
     DraftsByKey drafts;  ///< Those of other keys are committed once the decider agrees.
     std::string reply;
-    bool is_increment = false;
     /// No request follows, so the decider confirms the write itself, which saves a round trip.
     bool is_last = false;
   };
@@ -67,10 +70,9 @@ class Decision {
   struct Pending {
     Proposal proposal;
     Swapped answer = {};
-    std::optional<Value> sum = std::nullopt;  ///< For an increment: the value that it wrote or declined.
-    std::size_t unanswered = 1;               ///< The number of calls of deciders that are under way.
-    bool is_shared = false;                   ///< The proposal shares the lock of its key.
-    std::exception_ptr error = nullptr;       ///< Tells why a further key was not written.
+    std::size_t unanswered = 1;          ///< The number of calls of deciders that are under way.
+    bool is_shared = false;              ///< The proposal shares the lock of its key.
+    std::exception_ptr error = nullptr;  ///< Tells why a further key was not written.
   };
   struct Reservation {
     std::string key;

@@ -19,8 +19,12 @@ class Drafts {
   [[nodiscard]] Draft& at(std::string_view key, bool is_read) {
     if (const auto found = drafts_.find(key); found != drafts_.end()) return found->second;
     if (is_read && !fetches_.knows(key)) unfetched_.emplace_back(key);
+    return insert(key, fetches_.entry(key));
+  }
+  /// Adds the draft of a key whose entry the caller knows.
+  Draft& insert(std::string_view key, std::optional<FetchedEntry> seen) {
     bytes_ += 2 * (sizeof(Draft) + key.size());
-    return drafts_.try_emplace(std::string{key}, fetches_.entry(key), rules_, bytes_).first->second;
+    return drafts_.try_emplace(std::string{key}, std::move(seen), rules_, bytes_).first->second;
   }
 
   [[nodiscard]] DraftsByKey& all() { return drafts_; }

@@ -12,19 +12,18 @@ constexpr std::size_t round_keys_max = 1024;
 /// The values of a round share one `fetch_timeout`, so a round of large values has fewer keys.
 constexpr std::size_t round_bytes_wanted = std::size_t{8} << 20;
 
-/// The sizes of values are unknown until they arrive, so the size of a round follows recent values.
-std::size_t keys_per_round(const Node& node) {
-  const std::size_t value_bytes = std::max<std::size_t>(node.fetched_value_bytes, 1);
-  const std::size_t wanted = std::clamp(round_bytes_wanted / value_bytes, batch_keys_max, round_keys_max);
-  return std::clamp<std::size_t>(node.settings.max_buffer_bytes / value_bytes, 1, wanted);
-}
-
 FetchOptions fetch_options_for(Need need) {
   if (need == Need::presence) return {.reach = Reach::region};
   return {.rewrites = need == Need::rewrite};
 }
 
 }  // namespace
+
+std::size_t keys_per_round(const Node& node) {
+  const std::size_t value_bytes = std::max<std::size_t>(node.fetched_value_bytes, 1);
+  const std::size_t wanted = std::clamp(round_bytes_wanted / value_bytes, batch_keys_max, round_keys_max);
+  return std::clamp<std::size_t>(node.settings.max_buffer_bytes / value_bytes, 1, wanted);
+}
 
 bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   if (std::exchange(has_waited_, false) && need == Need::rewrite) catch_up_results();

@@ -20,6 +20,9 @@
 
 namespace geolru::server {
 
+/// Returns how many keys are fetched together. Their sizes are unknown, so the number follows recent values.
+[[nodiscard]] std::size_t keys_per_round(const Node& node);
+
 /// When a request has to wait for another node, the keys of the requests behind it are fetched in the same
 /// round. The results are kept until those requests are served, because a full node may evict them sooner.
 ///
@@ -45,6 +48,14 @@ class Fetches {
   void correct(std::string_view key, std::optional<FetchedEntry> entry);
   /// Returns whether the key was gathered, or this node can tell its state without a fetch.
   [[nodiscard]] bool knows(std::string_view key);
+  /// Returns whether a round has fetched the key for a rewrite, with a result that still holds.
+  [[nodiscard]] bool has_result(std::string_view key) {
+    return results_.contains(key) && settle(key, Need::rewrite);
+  }
+  /// Begins a round for the later requests, unless one covers them, while the current request waits for its decider.
+  void fetch_ahead(const Pipeline& rest) {
+    if (!has_round_) look_ahead(rest);
+  }
   /// Returns the entry of a gathered key, or else what this node holds.
   [[nodiscard]] std::optional<FetchedEntry> entry(std::string_view key) const;
 

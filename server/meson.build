@@ -47,6 +47,7 @@ server_sources = files(
   'net/socket.cpp',
   'net/tls.cpp',
   'node.cpp',
+  'overlap.cpp',
   'pipeline.cpp',
   'resp/parser.cpp',
   'scans.cpp',

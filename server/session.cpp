@@ -81,7 +81,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     is_mid_array_ = is_queued || (is_mid_array_ && is_waiting());
     // An invalidation must not overtake a value that was read before it, or the client would cache that
     // value.
-    if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read())
+    if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read() && !overlap_.is_under_way())
       out.append(std::exchange(invalidations_, {}).view());
     const bool owned_keys = owns_keys();
     const std::size_t size = is_waiting() ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
@@ -102,6 +102,12 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
 /// Replies wait until the neighbours have applied the writes before them, so that the client's next request
 /// sees those writes on any server of the region.
 void Session::hold_until_confirmed(Buffer& out) {
+  // The commands that are under way will write too, so all of them share one confirmation.
+  if (!client.unconfirmed_writes.tokens().empty() && confirmations_ == 0 &&
+      (overlap_.is_under_way() || decision_.is_under_way())) {
+    if (!out.empty()) unconfirmed_replies_ = std::exchange(out, {});
+    return;
+  }
   for (const WriteToken token : client.unconfirmed_writes.tokens()) {
     ++confirmations_;
     waits_.start<bool>([&](auto done) { node_.cache.confirm_async(token, std::move(done)); },
@@ -131,6 +137,9 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
       !node_.is_loading() && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
     if (is_plain_get(request) && fetches_.can_read_strings()) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
+  }
+  if (client.is_authenticated && !transaction && !client.only_listens() && !node_.is_loading()) {
+    if (const std::size_t size = serve_rewrites(input); size != 0 || is_held_) return size;
   }
   if (!dispatch(request, out)) return 0;
   if (!transaction && !is_executing_transaction() && client.last_command != "client|caching")
@@ -232,7 +241,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     decision_.propose({.key = std::string{*key},
                        .drafts = std::move(drafts.all()),
                        .reply = std::string{out.view().substr(size_before)},
-                       .is_increment = command.has(Command::increments),
+
                        .is_last = rest.queued.empty() && rest.input.empty()});
     if (waits_.is_waiting()) {
       out.truncate(size_before);

@@ -13,6 +13,7 @@
 #include "server/decision.hpp"
 #include "server/fetches.hpp"
 #include "server/node.hpp"
+#include "server/overlap.hpp"
 #include "server/resp/buffer.hpp"
 #include "server/resp/parser.hpp"
 #include "server/resp/reply.hpp"
@@ -63,7 +64,7 @@ class Session {
   [[nodiscard]] bool owns_keys() const { return node_.locks.is_owner(client.id); }
   /// A transaction or a commit has begun, and must run to its end even if the client has left.
   [[nodiscard]] bool is_unfinished() const {
-    return (is_executing_transaction() && !has_ended_) || decision_.is_under_way();
+    return (is_executing_transaction() && !has_ended_) || decision_.is_under_way() || overlap_.is_under_way();
   }
   /// Called when the node has joined its cluster, or when the lock of a key is free.
   void resume();
@@ -107,6 +108,8 @@ class Session {
   std::size_t serve_reads(std::string_view input, Buffer& out);
   std::size_t serve_writes(std::string_view input, Buffer& out);
 
+  std::size_t serve_rewrites(std::string_view input);
+
   // These return false if the request must wait, and be served again.
   bool dispatch(const Request& request, Buffer& out);
   bool run(const Command& command, const Request& request, Buffer& out);
@@ -139,6 +142,7 @@ class Session {
   Buffer late_reply_;  // Of a job, or from `reply_later`.
   Buffer executing_;   // The requests of a transaction that EXEC has started.
   Buffer invalidations_;
+  Overlap overlap_{node_, *this, waits_, fetches_, late_reply_};
   std::string violation_;
 };
 

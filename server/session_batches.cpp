@@ -1,5 +1,5 @@
 // server/session_batches.cpp – turns consecutive GETs or SETs of a pipeline into one call of the cache, which
-// overlaps the memory accesses of their keys.
+// overlaps the memory accesses of their keys. Passes consecutive commands that need a decider to Overlap.
 #include <algorithm>
 
 #include "server/commands/table.hpp"
@@ -55,6 +55,33 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
   node_.metrics.hits.add(hits);
   node_.metrics.misses.add(served - hits);
   return space.request_ends[served - 1];
+}
+
+/// Returns 0 if the first request is of another kind, or is held back.
+std::size_t Session::serve_rewrites(std::string_view input) {
+  const Request& request = node_.workspace.request;
+  std::size_t end = 0;
+  do {
+    const Arguments arguments = request.arguments;
+    const Command* const command = arguments.empty() ? nullptr : find_command(arguments);
+    if (command == nullptr || !command->accepts(arguments.size()) || !Overlap::takes(*command, arguments) ||
+        !is_plain_key(arguments[1]))
+      break;
+    const std::string_view key = stored_key(arguments[1]);
+    constexpr auto access = KeyLocks::Access::proposal;
+    if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
+    if (!overlap_.add(*command, arguments, key)) break;
+    end += request.size;
+    client.last_command = command->name;
+    node_.metrics.commands.add();
+  } while (!is_executing_transaction() && peek(input.substr(end)));
+  if (end == 0) return 0;
+  if (!is_executing_transaction()) client.overrides_caching = false;
+  const Pipeline rest = pipeline_behind(end);
+  const bool is_last = rest.queued.empty() && rest.input.empty();
+  overlap_.start(is_last);
+  if (overlap_.has_guessed() && !is_last) fetches_.fetch_ahead(rest);
+  return end;
 }
 
 /// Returns 0 if the first request is not a plain SET.
