@@ -31,7 +31,7 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   if (need == Need::nothing || std::exchange(has_asked_, true)) return !needs_proof || prove_absences();
   std::vector<Results::iterator> wanted;
   const auto gather_key = [&](std::string_view key) {
-    if (!settle(key, need)) wanted.push_back(prepare(key, need));
+    if (key != pinned_ && !settle(key, need)) wanted.push_back(prepare(key, need));
     if (const auto found = results_.find(key); found != results_.end()) found->second.request = request_;
   };
   std::ranges::for_each(keys, gather_key);
@@ -39,7 +39,7 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   ask(std::move(wanted), For::current_request);
   if (!waits_.is_waiting()) return !needs_proof || prove_absences();
   look_ahead(rest);
-  on_waiting();
+  has_waited_ = true;
   return false;
 }
 
@@ -70,15 +70,16 @@ bool Fetches::prove_absences() {
 /// Lets the current request see what other clients wrote while it waited.
 void Fetches::catch_up_results() {
   for (auto& [key, result] : results_) {
-    if (result.request != request_) continue;
+    if (result.request != request_ || key == pinned_) continue;
     std::optional<FetchedEntry> held = node_.cache.peek(key);
     if (held || node_.cache.presence(key) == KeyPresence::absent) result.entry = std::move(held);
   }
 }
 
-void Fetches::gather_also(const std::vector<std::string>& keys) {
+void Fetches::gather_also(const std::vector<std::string>& keys, std::optional<std::string_view> decided) {
   if (++further_rounds_ > further_rounds_max)
     throw CommandError{"ERR the script goes on reading keys that other nodes may hold; declare them in KEYS"};
+  if (further_rounds_ > 2 && decided && results_.contains(*decided) && knows(*decided)) pinned_ = decided;
   further_keys_.insert(further_keys_.end(), keys.begin(), keys.end());
   has_asked_ = false;
 }
@@ -87,6 +88,7 @@ void Fetches::correct(std::string_view key, std::optional<FetchedEntry> entry) {
   catch_up_results();
   further_rounds_ = 0;  // With another value, a script may need other keys.
   further_keys_.clear();
+  pinned_.reset();
   Result& result = results_[std::string{key}];
   result.entry = std::move(entry);
   result.request = result.proven_for = request_;
@@ -198,6 +200,7 @@ void Fetches::drop_strings(std::size_t count) {
 
 void Fetches::on_served(std::size_t input_bytes, bool is_executing_transaction) {
   ++request_;
+  pinned_.reset();
   has_asked_ = is_unavailable_ = false;
   further_rounds_ = 0;
   further_keys_ = std::vector<std::string>{};

@@ -40,10 +40,14 @@ class Fetches {
   /// then call this again. Throws TRYAGAIN if a value that is to be rewritten exists, but does not arrive.
   [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
   /// Makes the next `gather` fetch these keys too, which the current request has turned out to need. Throws
-  /// CommandError if the request does this too often.
-  void gather_also(const std::vector<std::string>& keys);
+  /// CommandError if the request does this too often. From the third round on, the entry of the `decided` key stays
+  /// as it is. Other servers could otherwise keep changing it, whereas a conflict at its decider reserves it.
+  void gather_also(const std::vector<std::string>& keys, std::optional<std::string_view> decided);
   /// Called when the request waits for something else, so that other clients may write its keys meanwhile.
-  void on_waiting() { has_waited_ = true; }
+  void on_waiting() {
+    has_waited_ = true;
+    pinned_.reset();
+  }
   /// Replaces the entry of a gathered key by that of its decider.
   void correct(std::string_view key, std::optional<FetchedEntry> entry);
   /// Returns whether the key was gathered, or this node can tell its state without a fetch.
@@ -104,7 +108,8 @@ class Fetches {
   std::uint64_t request_ = 1;  // Numbers the current request.
   std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
   unsigned further_rounds_ = 0;
-  bool is_unavailable_ = false;  // A value of the current request exists, but has not arrived.
+  std::optional<std::string> pinned_;  // See `gather_also`.
+  bool is_unavailable_ = false;        // A value of the current request exists, but has not arrived.
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
   Values strings_;

@@ -230,7 +230,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     if (!drafts.unfetched().empty()) {
       // Otherwise other clients could change the keys from which a script has derived the missing ones.
       for (const auto& [each, draft] : drafts.all()) node_.locks.own(client.id, each);
-      fetches_.gather_also(drafts.unfetched());
+      fetches_.gather_also(drafts.unfetched(), key);
       continue;
     }
     Keyspace::check_keys(drafts.all());
