@@ -101,7 +101,8 @@ void Overlap::start(bool is_last) {
   running_ = lanes_.size() + 1;
   for (auto entry = lanes_.begin(); entry != lanes_.end(); ++entry) {
     const std::size_t running = running_;
-    advance(entry, [&] { entry->second.has_succeeded ? propose(entry) : end(entry); });
+    const bool is_followed = std::next(entry) != lanes_.end() && std::next(entry)->second.has_succeeded;
+    advance(entry, [&] { entry->second.has_succeeded ? propose(entry, is_followed) : end(entry); });
     if (running_ != running) continue;
     node_.locks.share(entry->first);
     entry->second.is_shared = true;
@@ -109,12 +110,13 @@ void Overlap::start(bool is_last) {
   release();
 }
 
-void Overlap::propose(Lanes::iterator entry) {
+void Overlap::propose(Lanes::iterator entry, bool is_followed) {
   const std::string& key = entry->first;
   const Lane& lane = entry->second;
   Keyspace::check_keys(entry->second.drafts->all());
   std::pair<EntryChange, AtomicOptions> swap = node_.keyspace.swap_for(key, *lane.draft);
   swap.first.turn = lane.turn;
+  swap.second.is_followed = is_followed;
   swap.second.confirm = confirms_at_once_;
   swap.second.has_fetched = lane.is_fetched;
   // Only a swap can carry an entry that this node has fetched and evicted again.

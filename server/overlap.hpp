@@ -60,7 +60,7 @@ class Overlap {
 
   void see(Lanes::iterator entry, std::optional<FetchedEntry> seen);
   void run(Lanes::iterator entry, Step& step);
-  void propose(Lanes::iterator entry);
+  void propose(Lanes::iterator entry, bool is_followed = false);
   void on_sum(Lanes::iterator entry, const Decided& answer);
   void on_swapped(Lanes::iterator entry, Swapped answer);
   template <typename Action>

@@ -47,6 +47,7 @@ struct CallTerms {
   bool is_alone = false;
   bool has_fetched = false;
   bool confirms = false;
+  bool is_followed = false;
 };
 
 /// An atomic call, for Engine::decide().

@@ -26,7 +26,8 @@ gossip::CallRequest AtomicCalls::prepare(crdt::Operation operation, const Atomic
       .alone_if_unreachable = options.alone_if_unreachable,
       .is_alone = options.alone,
       .has_fetched = options.has_fetched,
-      .confirms = options.confirm.value_or(defaults_.confirms)};
+      .confirms = options.confirm.value_or(defaults_.confirms),
+      .is_followed = options.is_followed};
   check_value(operation.value.size(), terms);
   const auto [ttl, entry] = cache_.policy.for_set(options.set);
   operation.ttl = ttl;

@@ -77,13 +77,13 @@ Driver::~Driver() { shut_down(); }
 
 // -- Any thread --------------------------------------------------------------------------------------------
 
-void Driver::with_engine(const std::function<void(Engine&, Now)>& call) {
+void Driver::with_engine(const std::function<void(Engine&, Now)>& call, bool may_wake) {
   bool due = false;
   {
     const crdt::Lock lock{engine_mutex_};
     call(*engine_, clock_.read());
     note_input();
-    due = !closed_ && (engine_->has_output() || deadline_ < armed_for_);
+    due = may_wake && !closed_ && (engine_->has_output() || deadline_ < armed_for_);
   }
   if (due) waker_->wake();
 }
@@ -111,7 +111,7 @@ void Driver::end_claim(crdt::KeyHash hash, ClaimId id, const LoadResult& result)
 
 /// Like with_engine(), for a call that may send writes. Does nothing once the loop has ended. A failed allocation
 /// may have lost such writes, so all connections are dropped before the exception reaches the caller.
-void Driver::with_open_engine(const std::function<void(Engine&, Now)>& call) {
+void Driver::with_open_engine(const std::function<void(Engine&, Now)>& call, bool may_wake) {
   const auto call_if_open = [&](Engine& engine, Now now) NOT_CHECKED {
     try {
       if (!closed_) call(engine, now);
@@ -121,13 +121,13 @@ void Driver::with_open_engine(const std::function<void(Engine&, Now)>& call) {
       throw;
     }
   };
-  with_engine(std::cref(call_if_open));
+  with_engine(std::cref(call_if_open), may_wake);
 }
 
 std::optional<Decision> Driver::decide(const CallRequest& request) {
   std::optional<Decision> decision = Decision{.id = request.id};
   const auto call = [&](Engine& engine, Now now) { decision = engine.decide(now, request); };
-  with_open_engine(std::cref(call));
+  with_open_engine(std::cref(call), !request.terms.is_followed);
   return decision;
 }
 
@@ -260,7 +260,8 @@ void Driver::run_engine(Now now) {
   const std::uint64_t acknowledgements = engine_->acknowledgements();
   engine_->wake(clock_.read());
   progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
-  busy_ = engine_->changes_found() >= busy_writes;
+  // The engine's own writes as a decider have callers that wait, and come in batches anyway.
+  busy_ = calls.writes && engine_->changes_found() >= busy_writes;
   note_input();
 }
 

@@ -43,7 +43,7 @@ class Driver final : private ConnectionOwner {
 
   // The remaining public methods are thread-safe. See loop.hpp for their documentation.
   void wake() { waker_->note_writes(); }
-  void with_engine(const std::function<void(Engine&, Now)>& call);
+  void with_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
   [[nodiscard]] bool is_joining() const { return is_joining_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_alone() const { return !is_joining() && is_alone_.load(std::memory_order_relaxed); }
@@ -103,7 +103,7 @@ class Driver final : private ConnectionOwner {
     }
   }
 
-  void with_open_engine(const std::function<void(Engine&, Now)>& call);
+  void with_open_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
 
   // The engine's outputs, in driver_outputs.cpp.
   void perform_outputs();

@@ -66,6 +66,9 @@ struct AtomicOptions {
 
   /// For bindings. If set, `take` and `modify` decline a hash, and a value for which this returns false.
   std::function<bool(std::string_view)> can_read = nullptr;
+  /// For pipelines. Another atomic call follows this asynchronous one at once, so its request may wait for that
+  /// call, and both share a packet.
+  bool is_followed = false;
 };
 
 /// The result of an atomic call.
