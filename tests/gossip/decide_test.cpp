@@ -74,6 +74,32 @@ TEST_CASE(
   CHECK(region.first.stats().decisions == 2);
 }
 
+TEST_CASE("decide: a search of the region shares its round trip with a claim or a call", "[decide]") {
+  Deciders region;
+  Wires& wires = region.wires;
+  Node& node = region.third;
+  const auto fetch = [&](FetchRequest::Purpose purpose) {
+    wires.fetch(node, "k", {.purpose = purpose});
+    REQUIRE(wires.run_until([&] { return !node.fetched.empty(); }));
+  };
+  SECTION("a fetch") {
+    CHECK(region.time_of([&] { fetch(FetchRequest::Purpose::fetch); }) == 2ms);
+  }
+  SECTION("a load") {
+    wires.claim(node, "k");
+    wires.run(2ms);
+    REQUIRE(node.claimed.size() == 1);
+    CHECK(region.time_of([&] { fetch(FetchRequest::Purpose::load); }) == 0ms);
+    CHECK(node.stats().fetches == 1);
+  }
+  SECTION("a confirmed call on a new key, after stubs were forgotten") {
+    for (Node* each : region.nodes)
+      each->store->adopt_gc_horizons({{node.origin(), Hlc::at(wires.wall(node) - 60s)}});
+    CHECK(region.time_of(
+              [&] { CHECK(value_of(region.call(node, plus_one("k"), {.confirms = true})) == "1"); }) == 6ms);
+  }
+}
+
 TEST_CASE("decide: a node that is alone in its region decides at once", "[decide]") {
   Wires wires;
   Node& node = wires.add();

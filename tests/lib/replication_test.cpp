@@ -132,6 +132,7 @@ TEST_CASE("wait: for neighbours, for regions, and for both", "[lib][net]") {
   Pair pair;
   Cache near{{.region = "east", .name = "n", .listen = "127.0.0.1:0", .seeds = {address_of(pair.east)}}};
   REQUIRE(eventually([&] { return linked(pair.east, 2); }));
+  REQUIRE(near.wait_ready(10s));  // A joining node hides the values of others.
   const WriteToken token = pair.east.set("k", "v");
   REQUIRE(pair.east.wait(token, WaitFor{.regions = 1, .neighbours = 1}, 10s));
   CHECK(near.contains("k"));

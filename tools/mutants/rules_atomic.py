@@ -7,8 +7,8 @@ AMENDMENT = "crdt/amendment.cpp"
 ELECTION = "gossip/decide/election.cpp"
 DECIDER = "gossip/decide/decider.cpp"
 CALLS = "gossip/decide/calls.cpp"
-CONFIRMATIONS = "gossip/decide/confirmations.cpp"
-REPORTS = "gossip/replication/acknowledgement_reports.cpp"
+CONFIRMATIONS = "gossip/wait/confirmations.cpp"
+REPORTS = "gossip/wait/waiters_peers.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("amendment: it competes as of the value that it read", "crdt/store/store_atomic.cpp",
@@ -43,17 +43,17 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("decide: a value that has not arrived is not absent", "gossip/fetch/fetcher.cpp",
      "rewrites && !record.block && may_be_held(", "false && may_be_held("),
     ("confirm: a neighbour that missed a write is skipped", CONFIRMATIONS,
-     "missed_[*link] = waiter.write;", ""),
-    ("confirm: the neighbours are asked at once", CONFIRMATIONS,
-     "awaited_ = std::max(awaited_, waiter.write);", ""),
+     "missed_[*link] = write;", ""),
+    ("confirm: the neighbours are asked at once", REPORTS,
+     "round_.of_neighbours = std::max(round_.of_neighbours, write);", ""),
     ("acknowledgements: the writer asks its peers at once", REPORTS,
-     "sender_.begin_round(now, true);", "sender_.begin_round(now, false);"),
+     "round_.of_all = true;", ""),
     ("acknowledgements: earlier ones are reported at once", REPORTS,
      "if (!report.by_peer.empty()) send(link, report);", ""),
-    ("acknowledgements: one of an earlier write does not count", REPORTS,
-     "!member->left && acknowledged >= write.hlc", "!member->left"),
+    ("acknowledgements: one of an earlier write does not count", "gossip/wait/waiters.cpp",
+     "!member->left && up_to >= write.hlc", "!member->left"),
     ("acknowledgements: an invented write causes no reports", REPORTS,
-     "if (write > store_.clock().last()) return;", ""),
+     "if (message.awaited > store_.clock().last()) return;", ""),
     ("acknowledgements: older neighbours are not asked", REPORTS,
      " && link.peer().version >= protocol_version_of_acknowledgements", ""),
 ]
