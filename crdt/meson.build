@@ -34,6 +34,7 @@ crdt_sources = files(
   'store/engine_ownership.cpp',
   'store/engine_passes.cpp',
   'store/engine_store.cpp',
+  'store/follower_rows.cpp',
   'store/store_atomic.cpp',
   'store/store_capacity.cpp',
   'store/store_core.cpp',

@@ -10,7 +10,7 @@
 #include <span>
 #include <string_view>
 
-#include "crdt/store/engine_store.hpp"
+#include "crdt/store/store.hpp"
 #include "gossip/core/listing.hpp"
 #include "gossip/core/skew.hpp"
 #include "gossip/core/types.hpp"
@@ -21,7 +21,7 @@ namespace geolru::gossip {
 class Engine {
  public:
   /// `store` must outlive the engine. `store.self()` is this node's origin.
-  Engine(EngineOptions options, crdt::EngineStore& store, Now now);
+  Engine(EngineOptions options, crdt::Store& store, Now now);
   ~Engine();
 
   // -- Inputs ----------------------------------------------------------------------------------------
@@ -85,7 +85,7 @@ class Engine {
   /// The caller must offer a loaded value to the store first.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Has the key's decider execute an atomic call. Returns the result if there is nothing to wait for.
-  /// Otherwise one Decision output follows. The store must be replicated.
+  /// Otherwise one Decision output follows. The store must be replicated. A follower's writes and loads take this way too; see Errand.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
   /// Waits until a write has arrived somewhere. Returns Confirmed::is_everywhere if there is nothing to wait for.
   /// Otherwise one Confirmed output follows.
@@ -138,6 +138,9 @@ class Engine {
   [[nodiscard]] const EngineStats& stats() const;
   /// Returns how far the peers' median clock was ahead of this node's at the last check. Negative if behind.
   [[nodiscard]] Ms clock_offset() const;
+  /// Returns a follower's wall time minus its steady time, once a member has told it the time.
+  [[nodiscard]] std::optional<Ms> member_clock() const;
+  [[nodiscard]] std::size_t followers() const;
   /// Returns the current median of the peers' clock offsets, for WallTime::on_tick().
   [[nodiscard]] PeerMedian peers_clock(Now now) const;
   /// Returns the number of peers whose clocks certainly differ from this node's by more than max_drift.

@@ -6,14 +6,20 @@
 #include "gossip/engine.hpp"
 #include "gossip/fetch/key_lister.hpp"
 #include "gossip/fetch/read_reports.hpp"
+#include "gossip/follow/following.hpp"
+#include "gossip/follow/serving.hpp"
 #include "gossip/session/incarnation.hpp"
 
 namespace geolru::gossip {
 
 struct Engine::State : Context {
-  State(EngineOptions engine_options, crdt::EngineStore& engine_store, Now now);
+  State(EngineOptions engine_options, crdt::Store& engine_store, Now now);
 
   [[nodiscard]] Verdict dispatch(Now now, Link& link, std::span<const std::byte> payload);
+  void receive_unlisted(Now now, LinkId from, std::span<const std::byte> payload);
+  void close_unlisted(Now now, LinkId link, const std::string& reason,
+                      std::uint64_t EngineStats::*counter = nullptr);
+  void settle(Now now);
   void on_round(Now now);
   void on_gossip_round(Now now);
 
@@ -26,6 +32,11 @@ struct Engine::State : Context {
   Deciding deciding;
   KeyLister key_lister{*this};
   ReadReports read_reports{*this, cluster.ownership, fetcher};
+  FollowerLinks followers{*this, cluster, replication, sessions};
+  Serving serving;
+  /// Set on a follower. The components of a member then get no inputs, and only `cluster` answers queries.
+  std::optional<Following> following;
+  std::optional<SteadyMs> leave_by;  // A member leaves only once its followers have gone.
 
  private:
   struct Dispatch;

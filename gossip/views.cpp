@@ -38,6 +38,7 @@ std::vector<MemberView> Engine::members(Now now) const {
   std::vector<MemberView> views;
   const auto add = [&](const Member& member) {
     views.push_back(view_of(now, s, s.cluster.freshness, s.replication.sender, member));
+    if (s.following) views.back().linked = member.origin == s.following->member();
   };
   for (const auto& [origin, member] : s.cluster.membership.all()) add(member);
   // If clocks are far apart, a membership record can expire here before its member renews it. So this node
@@ -67,7 +68,9 @@ std::map<std::string, RegionStaleness> Engine::staleness(Now now) const {
 }
 
 Health Engine::health(Now now) const {
+  if (state_->following) return state_->following->health(now);
   Health health = state_->sessions.health().report(now);
+  state_->followers.add_to(health, now);
   health.joining = is_joining(now);
   health.warm = state_->sessions.is_warm(now);
   state_->replication.restoration.add_to(health, now);
@@ -75,9 +78,17 @@ Health Engine::health(Now now) const {
   return health;
 }
 
-bool Engine::is_ready(Now now) const { return state_->sessions.health().is_ready(now); }
+bool Engine::is_ready(Now now) const {
+  return state_->following ? state_->following->is_ready() : state_->sessions.health().is_ready(now);
+}
 
-bool Engine::is_joining(Now now) const { return state_->sessions.is_joining(now); }
+bool Engine::is_joining(Now now) const { return !state_->following && state_->sessions.is_joining(now); }
+
+std::optional<Ms> Engine::member_clock() const {
+  return state_->following ? state_->following->copies().clock_offset() : std::nullopt;
+}
+
+std::size_t Engine::followers() const { return state_->followers.attached(); }
 
 Hlc Engine::withheld_up_to() const { return state_->replication.restoration.withheld_up_to(); }
 
@@ -90,6 +101,7 @@ Acknowledged Engine::acknowledged(const Stamp& written) const {
 }
 
 std::uint64_t Engine::acknowledgements() const {
+  if (state_->following) return state_->following->updates();
   const Replication& r = state_->replication;
   return r.receiver.heartbeats() + r.handover_sender.walks() + state_->key_lister.pages_received();
 }
@@ -167,7 +179,8 @@ std::string_view Engine::check() const {
 
 bool Engine::established(LinkId link) const {
   const Link* found = state_->links.find(link);
-  return found != nullptr && found->is_established();
+  return found != nullptr ? found->is_established()
+                          : state_->following || state_->followers.find(link) != nullptr;
 }
 
 bool Engine::is_compressed(LinkId link) const {

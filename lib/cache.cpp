@@ -54,7 +54,10 @@ void Cache::close() {
 bool Cache::contains(std::string_view key) const { return ttl(key).has_value(); }
 
 std::optional<std::chrono::milliseconds> Cache::ttl(std::string_view key) const {
-  return impl().store.ttl(key, impl().clock.now());
+  Impl& cache = impl();
+  if (!cache.peers.follows()) return cache.store.ttl(key, cache.clock.now());
+  const std::optional<FetchedEntry> entry = cache.to_entry(cache.look_at_member(key));
+  return entry && !entry->is_hash ? std::optional{entry->ttl} : std::nullopt;
 }
 
 // -- Writing -----------------------------------------------------------------------------------------
@@ -70,6 +73,7 @@ std::optional<std::chrono::milliseconds> Cache::ttl(std::string_view key) const 
 
 [[gnu::noinline]] WriteToken Cache::Impl::set(std::string_view key, std::string_view value,
                                               const SetOptions& options) {
+  if (peers.follows()) return set_at_member(std::array{std::pair{key, value}}, options);
   const auto [ttl, entry] = policy.for_set(options);
   if (entry.empty()) return set(key, value, ttl);
   WriteThrottle::Permit permit{throttle, key.size() + value.size()};
@@ -110,6 +114,7 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
     check_value(value);
   }
   impl().policy.check(options);
+  if (impl().peers.follows()) return impl().set_at_member(entries, options);
   return impl().write_many(
       entries.size(), [&](std::size_t i) { return entries[i].first; },
       [&](std::size_t i) { return entries[i].first.size() + entries[i].second.size(); },
@@ -126,6 +131,7 @@ std::optional<WriteToken> Cache::update_with(
     const SetOptions& options) {
   check_key(key);
   impl().policy.check(options);
+  if (impl().peers.follows()) return impl().update_at_member(key, change, options);
   for (const crdt::Block* copy = fetched.block.get();; copy = nullptr) {
     crdt::BlockRef held = impl().store.get_unused(key, impl().clock.now());
     if (!held && copy != nullptr && copy->has_key(key) && impl().values.is_latest(*copy))
@@ -150,12 +156,19 @@ std::optional<WriteToken> Cache::update_with(
 
 WriteToken Cache::erase(std::string_view key) {
   check_key(key);
+  if (impl().peers.follows()) return impl().erase_at_member({impl().store.hash(key)});
   const crdt::Written written = impl().store.erase(key, impl().clock.now());
   return impl().confirmed(impl().wrote(written));
 }
 
 WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
   for (const std::string_view key : keys) check_key(key);
+  if (impl().peers.follows()) {
+    std::vector<crdt::KeyHash> hashes;
+    hashes.reserve(keys.size());
+    for (const std::string_view key : keys) hashes.push_back(impl().store.hash(key));
+    return impl().erase_at_member(hashes);
+  }
   return impl().write_many(
       keys.size(), [&](std::size_t i) { return keys[i]; }, [](std::size_t) { return std::size_t{0}; },
       [&](std::size_t i, crdt::KeyHash hash, crdt::WallMs wall) {
@@ -164,11 +177,13 @@ WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
 }
 
 WriteToken Cache::clear() {
+  if (impl().peers.follows()) return impl().erase_at_member({crdt::clear_hash});
   const crdt::Written written = impl().store.clear(impl().clock.now());
   return impl().confirmed(impl().wrote(written));
 }
 
 WriteToken Cache::erase_tag(std::string_view tag) {
+  if (impl().peers.follows()) return impl().erase_at_member({crdt::tag_hash(impl().store.tag(tag))});
   const crdt::Written written = impl().store.erase_tag(impl().store.tag(tag), impl().clock.now());
   return impl().confirmed(impl().wrote(written));
 }

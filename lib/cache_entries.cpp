@@ -69,6 +69,7 @@ KeyPresence Cache::presence(std::string_view key) const {
   Impl& cache = impl();
   const auto is_held = [&] { return static_cast<bool>(cache.store.get_unused(key, cache.clock.now())); };
   if (is_held()) return KeyPresence::held;
+  if (cache.peers.follows()) return KeyPresence::unknown;
   if (!cache.peers.has_any()) return KeyPresence::absent;
   const std::optional<crdt::Version> wanted = cache.store.wanted(cache.store.hash(key), cache.clock.now());
   if (wanted && *wanted != crdt::Version{}) return KeyPresence::elsewhere;
@@ -77,6 +78,10 @@ KeyPresence Cache::presence(std::string_view key) const {
 }
 
 bool Cache::is_current(const FetchedEntry& entry) const {
+  // Without the value, a follower may get no notice of the key's next write.
+  if (entry.block && impl().peers.follows() &&
+      !impl().store.get_unused(entry.block->key(), impl().clock.now()))
+    return false;
   return entry.block && impl().values.is_latest(*entry.block);
 }
 

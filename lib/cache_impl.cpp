@@ -39,17 +39,23 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       default_loader{to_load_one(std::move(options.loader))},
       name{setup.loop.engine.name},
       snapshot_dir{options},
-      clock{replicated ? gossip::WallTime::Follows::the_system_clock : gossip::WallTime::Follows::nothing,
+      clock{replicated && !options.follow ? gossip::WallTime::Follows::the_system_clock
+                                          : gossip::WallTime::Follows::nothing,
             setup.store.max_drift, elapsed_by(options.clock)},
       store{setup.store, setup.origin},
       policy{options, store, draw_unique()},
       peers{store,
             clock,
             loop,
-            {.fetch_timeout = replicated ? options.fetch_timeout : crdt::Ms::zero(),
+            {.fetch_timeout = options.follow
+                                  ? 2 * crdt::limits::fetch_timeout_max  // The member's timeout applies.
+                              : replicated ? options.fetch_timeout
+                                           : crdt::Ms::zero(),
              .load_wait = options.load_wait,
-             .reach = options.reach}},
-      loader{{store, clock, throttle, policy, peers, [this](const crdt::Written& written) { wrote(written); },
+             .reach = options.reach,
+             .follows = options.follow}},
+      loader{{store, clock, throttle, policy, peers, atomic_calls,
+              [this](const crdt::Written& written) { wrote(written); },
               [this](std::string_view key) { return to_string(why(key)); }},
              loop},
       atomic_calls{{store, clock, loop, throttle, policy, peers, region,
@@ -58,7 +64,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
       confirms_writes{replicated && options.confirm_writes},
       loop{with_restore(std::move(setup.loop)), store, clock} {
   if (options.log) {
-    for (std::string& line : start_warnings(options.capacity_bytes, cgroup_memory_limit()))
+    for (std::string& line : start_warnings(store.options().capacity_bytes, cgroup_memory_limit()))
       loop.log({gossip::Severity::warning, std::move(line)});
   }
   log_snapshot_lines();

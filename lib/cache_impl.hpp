@@ -120,6 +120,20 @@ struct GEOLRU_HIDDEN Cache::Impl {
   void modify_async(std::string_view key, ValueChange change, DecidedCallback done,
                     const AtomicOptions& options);
 
+  // These take checked arguments, and are defined in following.cpp.
+  [[nodiscard]] gossip::CallRequest set_request(std::string_view key, std::string_view value,
+                                                const SetOptions& options);
+  WriteToken set_at_member(std::span<const std::pair<std::string_view, std::string_view>> entries,
+                           const SetOptions& options);
+  WriteToken erase_at_member(const std::vector<crdt::KeyHash>& hashes);
+  std::optional<WriteToken> update_at_member(std::string_view key, const ValueChange& change,
+                                             const SetOptions& options);
+  [[nodiscard]] crdt::BlockRef touch_at_member(const crdt::Operation& operation, crdt::Ms slack);
+  [[nodiscard]] crdt::BlockRef look_at_member(std::string_view key);
+  /// Throws std::logic_error on a follower.
+  void require_member() const;
+  void write_async(const gossip::CallRequest& request, WriteCallback done);
+
   void keep_up();
   /// Calls `write(i, hash, wall)` for each i below `count`. That call writes `key_of(i)` and copies
   /// `bytes_of(i)` bytes. Returns the token of the last write.

@@ -110,6 +110,9 @@ std::vector<std::optional<Value>> Cache::Impl::find_many(std::span<const std::st
     check_key(key);
     verify_if_due(key);
     loader.load({key, &value}, default_loader, {});
+  } else if (peers.follows()) {
+    const Miss miss{.key = key, .value = &value, .is_look = true};
+    loader.fetch({&miss, 1});
   } else {
     peers.fetch_in_background(key);
   }
@@ -190,9 +193,11 @@ std::optional<Value> Cache::look_up(std::string_view key, bool& hit, FetchOption
 std::vector<std::optional<Value>> Cache::look_up_many(std::span<const std::string_view> keys, Reading reading,
                                                       std::vector<bool>* hits, FetchOptions options) {
   Impl& cache = impl();
-  if (reading == Reading::fetch) {
+  if (reading == Reading::fetch || (cache.peers.follows() && !cache.default_loader)) {
     std::vector<std::optional<Value>> values = cache.find_many(keys, hits);
-    cache.loader.fetch(misses_among(keys, values, options));
+    std::vector<Miss> misses = misses_among(keys, values, options);
+    for (Miss& miss : misses) miss.is_look = reading == Reading::get;
+    cache.loader.fetch(misses);
     return values;
   }
   std::vector<std::optional<Value>> values =

@@ -83,7 +83,8 @@ bool exists_in(int directory, const char* name) {
 
 }  // namespace
 
-SnapshotDir::SnapshotDir(const Options& options) : path_{options.snapshot_dir}, cluster_{options.cluster} {
+SnapshotDir::SnapshotDir(const Options& options)
+    : path_{options.follow ? std::string{} : options.snapshot_dir}, cluster_{options.cluster} {
   if (path_.empty()) return;
   try {
     open_and_lock();

@@ -73,7 +73,8 @@ bool Cache::wait(WriteToken token, std::size_t regions, std::chrono::millisecond
 bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
   Impl& cache = impl();
   const crdt::Stamp write{.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}};
-  if (token == WriteToken{} || write.origin == cache.store.self()) return true;
+  if (token == WriteToken{} || write.origin == cache.store.self())
+    return token == WriteToken{} || !cache.peers.follows();
   if (!cache.replicated) return false;
   gossip::Wait wait = wait_for(write, {}, timeout);
   wait.goal = gossip::Wait::Goal::applied;

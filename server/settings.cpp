@@ -202,6 +202,8 @@ std::vector<SettingInfo> all_settings() {
   for (const OwnSetting& each : own_settings) all.push_back(each.info);
   for (const OptionInfo& option : describe_options()) {
     all.push_back({option.name, option.type_name(), option.help, true});
+    if (option.name == "serve_followers") all.back().help = "Let followers link to this server (true)";
+    if (option.name == "follow") all.back().help = "Must be false, because a server is always a member";
     if (option.name == "confirm_writes")
       all.back().help = "Reply to a write once the neighbours have applied it (true)";
   }
@@ -249,6 +251,10 @@ void complete(Settings& settings) {
   check_tls(settings);
   check_exposure(settings);
   if (!settings.unix_socket.empty()) check_socket_path(settings.unix_socket);
+  if (settings.cache.follow)
+    throw std::invalid_argument{
+        "follow is set, but a server is always a member; set it only for the workers that follow this "
+        "server"};
   check_options(settings.cache);
 }
 

@@ -23,7 +23,7 @@ struct HostPort {
 
 /// The table in settings.cpp describes each member.
 struct Settings {
-  Options cache = {.confirm_writes = true};
+  Options cache = {.confirm_writes = true, .serve_followers = true};
 
   std::vector<std::string> bind = {"localhost"};
   Port port = 6379;

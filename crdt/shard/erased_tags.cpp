@@ -143,6 +143,19 @@ Hlc ErasedTags::erased_at(const Tags& tags) const {
   return latest;
 }
 
+std::vector<std::pair<Tag, Hlc>> ErasedTags::namespaces() {
+  const Lock lock{mutex_};
+  std::vector<std::pair<Tag, Hlc>> erased;
+  if (!namespaces_) return erased;
+  // This reverses row_of_namespace(). The bucket has the high bits of a namespace, and the id has the others.
+  namespaces_->for_each_row([&](std::size_t bucket, std::uint32_t id, std::uint64_t at) {
+    const std::uint64_t bits =
+        (bucket << namespace_bits) / namespace_buckets | id >> (tag_bits - namespace_bits);
+    if (at != 0) erased.emplace_back(namespace_of(KeyHash{bits}), Hlc{at});
+  });
+  return erased;
+}
+
 bool ErasedTags::covers(Attributes attributes, Hlc as_of) const {
   for (std::size_t i = 0; i < attributes.tag_count(); ++i) {
     if (as_of <= erased_at(attributes.tag(i))) return true;

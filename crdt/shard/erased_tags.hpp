@@ -29,6 +29,13 @@ class TagMaxima {
   void raise(Tag tag, std::uint64_t number) noexcept;
   [[nodiscard]] std::uint64_t at_most(Tag tag) const noexcept;
   void reset() noexcept;
+  /// Calls `visit(bucket, id, number)` for each row, where `id` has the low 32 bits of the tag.
+  void for_each_row(auto visit) const {
+    for (std::size_t bucket = 0; bucket < buckets_.size(); ++bucket) {
+      for (std::size_t row = 0; row < rows; ++row)
+        visit(bucket, buckets_[bucket].ids[row].load(), buckets_[bucket].numbers[row].load());
+    }
+  }
   [[nodiscard]] std::size_t bytes() const { return buckets_.size() * bucket_bytes; }
 
  private:
@@ -77,6 +84,8 @@ class ErasedTags {
   [[nodiscard]] Hlc erased_at(const Tags& tags) const;
   /// Returns whether an erase of one of the tags may have been noted since `count()` returned `count`.
   [[nodiscard]] bool came_since(std::uint64_t count, const Tags& tags) const;
+  /// Returns the namespaces whose last erase is remembered exactly, each with its time.
+  [[nodiscard]] std::vector<std::pair<Tag, Hlc>> namespaces();
   /// Returns true from the start of the first `reset`.
   [[nodiscard]] bool was_reset() const { return was_reset_.load(std::memory_order_acquire); }
   [[nodiscard]] bool is_prepared() const { return tables() != nullptr; }

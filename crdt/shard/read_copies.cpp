@@ -8,16 +8,17 @@
 namespace geolru::crdt {
 
 std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options, Evictor& evictor,
-                                std::size_t looks, std::vector<KeyHash>& out) {
+                                std::optional<std::size_t> looks, std::vector<KeyHash>& out) {
   if (!next_) {
-    if (!is_due(index.size())) return 0;
+    if (looks && !is_due(index.size())) return 0;
     turnover_ = 0;
     since_ = std::exchange(began_, evictor.count_tick());
     next_ = Place{};
   }
   const std::uint32_t now = evictor.tick();
   const std::size_t first = index.home_of(*next_);
-  const std::size_t end = std::min(first + looks / Index::cells_of(1) + 1, index.groups());
+  const std::size_t end =
+      looks ? std::min(first + *looks / Index::cells_of(1) + 1, index.groups()) : index.groups();
   const PlaceRange range{*next_, index.begin_of(end)};
   index.visit_range(range, [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
@@ -25,8 +26,8 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
     // A read under S3-FIFO leaves no time.
     const bool is_recent =
         options.eviction == Eviction::s3fifo || ticks::age_of(use.tick, now) <= ticks::age_of(since_, now);
-    if (!use.read || !is_recent || (!block.is_copy() && evictor.copies().is_reviewed())) return;
-    if (const KeyHash hash = options.hash_of(block); !evictor.owns(hash)) out.push_back(hash);
+    if (!use.read || !is_recent || (looks && !block.is_copy() && evictor.copies().is_reviewed())) return;
+    if (const KeyHash hash = options.hash_of(block); !looks || !evictor.owns(hash)) out.push_back(hash);
   });
   next_ = range.end != Place{} ? std::optional{range.end} : std::nullopt;
   return Index::cells_of(end - first);

@@ -26,8 +26,9 @@ class ReadCopies {
   }
   /// Advances a pass that is due by about `looks` entries, and appends the keys of the copies that were read.
   /// Returns the number of entries that it has examined, or 0 if no pass is due.
-  std::size_t collect(const Index& index, const ShardOptions& options, Evictor& evictor, std::size_t looks,
-                      std::vector<KeyHash>& out);
+  /// Without `looks`, makes a whole pass at once, and takes every entry for a copy.
+  std::size_t collect(const Index& index, const ShardOptions& options, Evictor& evictor,
+                      std::optional<std::size_t> looks, std::vector<KeyHash>& out);
 
  private:
   [[nodiscard]] bool is_due(std::size_t size) const { return turnover_ > size / 4; }

@@ -100,6 +100,41 @@ bool EngineStore::collect_read_copies(std::size_t slots, std::vector<KeyHash>& o
   return looks >= slots;
 }
 
+std::vector<KeyHash> EngineStore::collect_hits() {
+  std::vector<KeyHash> hits;
+  each_shard([&](Shard& shard) {
+    shard.evictor().copies().read().collect(shard.index(), shard.options(), shard.evictor(), std::nullopt,
+                                            hits);
+  });
+  return hits;
+}
+
+void EngineStore::drop_copies(KeyHash key_hash) {
+  if (key_hash == clear_hash) {
+    void_loads({.hash = clear_hash});
+    for (ScanPoint at;
+         live_ != 0 && !drop_unconfirmed(Hlc{~std::uint64_t{0}}, {}, at, limits::slots_per_turn_max);) {
+    }
+    return end_confirming();
+  }
+  supersede_loads(key_hash);
+  const LookupKey key = lookup_key(key_hash);
+  commit(key, [&](Shard& shard) -> std::optional<Stored> {
+    const Known known = shard.find(key);
+    if (known.cell) shard.make_stub(known.cell, Absence::doubtful);
+    return Stored{};
+  });
+}
+
+std::vector<Meta> EngineStore::erased_namespaces() {
+  each_shard([](const Shard&) {});  // An erase that has missed a new follower is complete after this.
+  std::vector<Meta> erases;
+  for (const auto& [tag, at] : erased_tags_.namespaces())
+    erases.push_back(
+        {tag_hash(tag), {at, self()}, at, static_cast<std::uint32_t>(options_.max_ttl.count()), true});
+  return erases;
+}
+
 bool EngineStore::note_read_elsewhere(KeyHash hash) {
   const LockedKey locked{*this, lookup_key(hash)};
   if (locked.known.cell) locked.shard.evictor().note_given(*locked.known.block(), hash);

@@ -95,6 +95,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     Stored stored{.stamp = meta.stamp};
     shard.loads.record_came(meta.hash, meta.version());
+    follower_rows_.record_came(meta);
     if (is_outdated(rules)) return refuse(applied, Applied::outdated);
     const Known known = shard.find(key);
     const bool is_doubtful = meta.as_of <= rules.unsafe_up_to &&
@@ -240,6 +241,7 @@ void EngineStore::adopt_gc_horizons(const Stamps& gc_horizons) {
   }
   are_gc_horizons_replaced_ = true;
   gc_floor_.adopt(highest);
+  follower_rows_.all_keys_came();
 }
 
 bool EngineStore::evict_origins(const PriorityOf& priority_of) {

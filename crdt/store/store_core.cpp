@@ -78,6 +78,8 @@ StoreCore::StoreCore(const StoreOptions& options, Origin self)
       arena_{Arena::make(options.capacity_bytes)},
       reserve_{std::make_unique<Reserve>(options.reserve_bytes)},
       erased_tags_{options.capacity_bytes, options.hash_seed},
+      follower_rows_{
+          options.follower_rows.value_or(std::max<std::size_t>(options.capacity_bytes / 256, 65'536))},
       self_{static_cast<std::uint64_t>(self)},
       clock_{options.max_drift},
       epochs_{{.of_kind = {free_block, free_table}}, options.fence_all} {
@@ -154,7 +156,13 @@ void StoreCore::note_tag_erase(const Meta& erase) {
   if (ChangeListener* const listener = listener_.load(std::memory_order_acquire)) listener->on_tag_erased();
 }
 
+void StoreCore::supersede_loads(KeyHash key_hash) {
+  const LockedKey locked{*this, lookup_key(key_hash)};
+  locked.shard.loads.record_came(key_hash, {Hlc{1}});  // No load can have begun from this version.
+}
+
 void StoreCore::void_loads(const Meta& came) {
+  follower_rows_.record_came({.hash = came.hash});
   if (came.hash == clear_hash) return each_shard([](Shard& shard) { shard.loads.all_keys_came(); });
   if (is_tag_erase(came)) {
     erased_tags_.prepare(tag_of(came.hash));

@@ -32,7 +32,9 @@ Written StoreCore::write(const LookupKey& key, BlockRef&& block, bool deletes, M
   Written written;
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     const Stamp stamp{clock_.tick(wall), self()};
-    if (expected != nullptr) {
+    if (expected != nullptr && expected->stamp_by) {
+      if (stamp.hlc > *expected->stamp_by) return std::nullopt;
+    } else if (expected != nullptr) {
       // A clear or tag erase of this node is stamped before it takes effect. This write must not come in
       // between, or it would outlive the entry that it was computed from. The clock orders the flag before
       // the later tick.
@@ -58,6 +60,7 @@ StoreCore::Stored StoreCore::put_own(Shard& shard, const Meta& meta, const Looku
                                      Provenance provenance, Written& written) {
   const bool is_too_large = !meta.deleted && !block;
   shard.loads.record_came(meta.hash, meta.version());
+  follower_rows_.record_came(meta);
   const Known known = block && provenance == Provenance::written ? shard.find_entry(key) : shard.find(key);
   const Block* const put = shard.put(meta, key, known, std::move(block),
                                      {.provenance = provenance,

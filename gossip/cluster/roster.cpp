@@ -189,7 +189,8 @@ void Roster::write_self(Now now, bool left, bool never_wrote) {
                    .address = own_address(),
                    .capacity = capacity_of(store_.options()),
                    .returns = left && options_.saves_store,
-                   .never_wrote = never_wrote};
+                   .never_wrote = never_wrote,
+                   .serves = options_.serves_followers};
   if (now.steady >= self_written_at_ + timing::member_rewrite) reclaims_ = 0;
   self_written_at_ = now.steady;
   self_due_at_ = now.steady + timing::member_rewrite;

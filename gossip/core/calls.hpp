@@ -8,8 +8,6 @@
 
 namespace geolru::gossip {
 
-enum class Reach : std::uint8_t;
-
 /// An operation that owns its bytes.
 class OwnedOperation {
  public:
@@ -39,17 +37,6 @@ class OwnedOperation {
 /// A caller that may decide alone waits this long, so that a silent decider's successor takes over first.
 inline constexpr Ms patience_for_takeover{4'000};
 
-/// How an atomic call finds its decider. See geolru::AtomicOptions.
-struct CallTerms {
-  Ms timeout{250};
-  Reach reach{};  ///< For the fetch of a value that the decider lacks.
-  bool alone_if_unreachable = false;
-  bool is_alone = false;
-  bool has_fetched = false;
-  bool confirms = false;
-  bool is_followed = false;
-};
-
 /// An atomic call, for Engine::decide().
 struct CallRequest {
   /// Differs from that of every call and confirmation under way. After a conflict, the key is briefly reserved
@@ -58,38 +45,19 @@ struct CallRequest {
   crdt::Operation operation;
   CallTerms terms = {};
   crdt::BlockRef copy =
-      {};  ///< The key's value as the caller saw it, which the store may have evicted since.
+      {};              ///< The key's value as the caller saw it, which the store may have evicted since.
+  Errand errand = {};  ///< A follower also makes its writes and loads by such a request.
 };
 
 /// The result of an atomic call.
 struct Decision {
-  /// The first four are outcomes of crdt::Executed, and the others those of geolru::Decided.
-  enum class Outcome : std::uint8_t { written, kept, declined, conflict, unreachable, unknown };
+  using Outcome = CallOutcome;
   CallId id{};
   Outcome outcome = Outcome::unreachable;
   Stamp stamp = {};           ///< The stamp of the write.
   crdt::BlockRef entry = {};  ///< The key's entry after the call, or null if the key is absent.
   crdt::BlockRef taken = {};  ///< Has the value that an erase removed.
   bool was_alone = false;     ///< This node decided, whether or not it is the key's decider.
-};
-
-/// The numbers of other regions, and of other members of this region, that have acknowledged a write and all earlier
-/// writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
-struct Acknowledged {
-  std::size_t regions = 0, neighbours = 0;
-  friend auto operator<=>(const Acknowledged&, const Acknowledged&) = default;
-};
-
-/// A wait for a write, for Engine::wait().
-struct Wait {
-  Stamp write;
-  enum class Goal : std::uint8_t {
-    confirmed,     ///< Every live neighbour has applied the write, which this node or a neighbour has made.
-    acknowledged,  ///< The `wanted` peers have acknowledged it. See geolru::Cache::wait.
-    applied,       ///< This node has applied it.
-  } goal = Goal::confirmed;
-  Acknowledged wanted = {};
-  Ms timeout{};  ///< A confirmation ignores this, and waits for `fetch_timeout`.
 };
 
 /// The result of Engine::wait().

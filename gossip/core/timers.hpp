@@ -27,6 +27,10 @@ enum class Timer : std::uint8_t {
   waiters,       ///< Peers are asked for the watermarks that a caller waits for, or a wait times out.
   spares,        ///< Resumes the pass that gives neighbours the values which a caller waits for.
   reads,         ///< Resumes the search for copies that were read.
+  followers,     ///< A member attends to the links of its followers.
+  grants,        ///< A follower's wait for another's loader ends.
+  search,        ///< A follower tries the next address of a member.
+  following,     ///< A follower's call or member is overdue.
   fetches,
   claims,
   leases,
@@ -44,6 +48,7 @@ class Timers {
 
   [[nodiscard]] bool runs(Timer timer) const { return due_[index(timer)] != SteadyMs::max(); }
   [[nodiscard]] bool is_due(Timer timer, SteadyMs now) const { return due_[index(timer)] <= now; }
+  [[nodiscard]] SteadyMs due(Timer timer) const { return due_[index(timer)]; }
   [[nodiscard]] SteadyMs next() const { return *std::ranges::min_element(due_); }
   [[nodiscard]] SteadyMs next_but(Timer timer) const {
     Timers others{*this};

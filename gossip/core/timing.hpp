@@ -31,6 +31,9 @@ inline constexpr Ms store_update_interval{1'000};  ///< Interval for passing wat
 /// A watermark is kept this much longer than the writes up to it, because the nodes' clocks may differ.
 inline constexpr Ms rows_linger{10'000};
 
+/// A follower waits this long for an answer of its member, or for a new member.
+inline constexpr Ms member_wait{1'000};
+
 // Catching up.
 /// A resync drops values, so a node first waits this long in case a stream delivers the writes that it lacks.
 inline constexpr Ms behind_before_resync{5'000};

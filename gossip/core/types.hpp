@@ -48,6 +48,9 @@ struct EngineOptions {
   bool saves_store = false;
   RestartOptions restart = {};
   bool compresses = false;  ///< The driver can compress links, so the hello offers that to other regions.
+  bool serves_followers = false;
+  bool follows = false;               ///< The node is a follower, and `advertise` is empty.
+  std::string preferred_member = {};  ///< A follower tries this "host:port" first, unless it is empty.
 };
 
 /// Asks the driver to look up a name, and then to call resolved().
@@ -88,6 +91,7 @@ struct FetchRequest {
   std::optional<std::chrono::microseconds> load_time = std::nullopt;
   bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
   KeyKind kind = KeyKind::none;
+  bool is_look = false;  ///< A follower asks only its member's memory.
 };
 struct FetchEnded {
   crdt::KeyHash hash;
@@ -143,6 +147,7 @@ struct EngineStats : ReplicationCounters {
   std::uint64_t catch_ups_resumed = 0;  ///< Catch-ups that continued from a resume token.
   std::uint64_t fetch_asks_out = 0;     ///< Requests for values that were sent to peers.
   std::uint64_t chunks_in = 0, chunks_out = 0;
+  std::uint64_t follower_loads_not_stored = 0, follower_loads_behind = 0;  ///< See LoadCounters.
   std::uint64_t large_values_in = 0;      ///< Large values whose chunks have all arrived.
   std::uint64_t audit_parts_unequal = 0;  ///< Key sets whose checksum differed from a peer's twice in a row.
 };

@@ -39,6 +39,9 @@ class WallTime {
   [[nodiscard]] WallMs at(SteadyMs now) const { return WallMs{now.time_since_epoch() + offset()}; }
   [[nodiscard]] Ms offset() const { return Ms{offset_.load(std::memory_order_relaxed)}; }
 
+  /// Sets the offset of a follower, which runs on its member's clock. Must be serialised with on_tick().
+  void set_offset(Ms offset) { offset_.store(offset.count(), std::memory_order_relaxed); }
+
   /// Adjusts the wall time towards the system clock. Must be called at least once a second.
   /// A difference of up to `drift_max` / 2 is corrected gradually. Forwards, the rate is `drift_max` / 2 per
   /// `follow_time`. Backwards, it is a tenth of the elapsed time, so that the hybrid clock, which never goes
@@ -67,7 +70,7 @@ class WallTime {
 
   const Follows follows_;
   const Ms tolerance_;
-  std::atomic<Ms::rep> offset_;  // Wall time minus steady time in ms. Only on_tick() writes it.
+  std::atomic<Ms::rep> offset_;  // Wall time minus steady time in ms.
   SteadyMs reviewed_at_;
   SteadyMs slewed_at_;  // A gradual forward correction may grow with the time elapsed since this moment.
   std::optional<Step> step_;

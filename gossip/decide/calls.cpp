@@ -145,6 +145,8 @@ void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received)
     answer.executed.taken = call.copy;
   if (received.taken) answer.executed.taken = crdt::BlockRef{crdt::Block::make({}, *received.taken)};
   if (answer.is_confirming) waiters_.await_writer(now, answer.id, link);
+  if (!answer.is_confirming && call.terms.confirms && answer.ruling == Ruling::written)
+    answer.is_confirming = !waiters_.await_followers({.id = answer.id}, true).has_value();
   take(now, entry, std::move(answer));
 }
 

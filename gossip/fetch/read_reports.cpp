@@ -10,6 +10,21 @@ void ReadReports::send_if_due() {
   std::vector<crdt::KeyHash> read;
   timers_.stop(Timer::reads);
   if (store_.collect_read_copies(limits::slots_per_turn_max, read)) timers_.now(Timer::reads);
+  tell_owners(read);
+}
+
+void ReadReports::on_follower_hits(Now now, const std::vector<crdt::KeyHash>& hits) {
+  std::vector<FetchRequest> lacked;
+  for (const crdt::KeyHash hash : hits) {
+    const bool is_owned = ownership_.owners() == nullptr || ownership_.owners()->owns(hash);
+    if (!store_.note_read_elsewhere(hash) && is_owned && lacked.size() < limits::fetches_max / 16)
+      lacked.push_back({.hash = hash, .reach = Reach::region, .purpose = FetchRequest::Purpose::background});
+  }
+  fetcher_.fetch(now, lacked);
+  tell_owners(hits);
+}
+
+void ReadReports::tell_owners(const std::vector<crdt::KeyHash>& read) {
   const crdt::Owners* const owners = ownership_.owners();
   if (read.empty() || owners == nullptr) return;
   const auto send = [&](Origin owner, ReadReport& reads) {

@@ -17,8 +17,12 @@ class ReadReports : Component {
   /// Called after each message and wake-up. Cheap unless a report is due.
   void send_if_due();
   void on_report(Now now, const Link& link, const ReadReport& reads);
+  /// Counts the hits of a follower as uses, here and at the owners of their keys.
+  void on_follower_hits(Now now, const std::vector<crdt::KeyHash>& hits);
 
  private:
+  void tell_owners(const std::vector<crdt::KeyHash>& read);
+
   const Ownership& ownership_;
   Fetcher& fetcher_;
 };

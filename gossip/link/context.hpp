@@ -5,6 +5,7 @@
 #include "gossip/core/random.hpp"
 #include "gossip/core/timers.hpp"
 #include "gossip/core/timing.hpp"
+#include "gossip/follow/barrier.hpp"
 #include "gossip/link/outbox.hpp"
 
 namespace geolru::gossip {
@@ -20,6 +21,7 @@ struct Context {
   Timers timers;
   Links links;
   Outbox outbox{stats};
+  Barrier barrier{store.follower_rows(), links};
 };
 
 /// Gives a component of the engine access to the context, which outlives it.
@@ -36,7 +38,8 @@ class Component {
         stats_{context.stats},
         timers_{context.timers},
         links_{context.links},
-        outbox_{context.outbox} {}
+        outbox_{context.outbox},
+        barrier_{context.barrier} {}
   ~Component() = default;
 
   const EngineOptions& options_;
@@ -46,6 +49,7 @@ class Component {
   Timers& timers_;
   Links& links_;
   Outbox& outbox_;
+  Barrier& barrier_;
 };
 
 }  // namespace geolru::gossip

@@ -26,6 +26,10 @@ struct Link {
   [[nodiscard]] const Hello& peer() const { return session.peer(); }
   [[nodiscard]] bool is_near() const { return session.is_near(); }
   [[nodiscard]] bool speaks_receipts() const { return peer().version >= protocol_version_of_receipts; }
+  /// Returns the stamp up to which the peer and its followers have applied the writes of this node.
+  [[nodiscard]] Hlc confirmed(Origin self) const {
+    return peer().serves ? progress.noticed() : progress.watermarks().find(self);
+  }
   /// Returns true if the peer is a neighbour that takes part in hand-overs.
   [[nodiscard]] bool speaks_handover() const {
     return is_near() && peer().version >= protocol_version_of_handover;

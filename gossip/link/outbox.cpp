@@ -40,6 +40,14 @@ void Outbox::send(Link& link, Frame frame) {
   ++stats_.frames_out;
 }
 
+std::size_t Outbox::send(LinkId link, const Message& message) {
+  const Frame frame = encode_once(message);
+  add(Send{link, frame});
+  stats_.bytes_out += frame->size();
+  ++stats_.frames_out;
+  return frame->size();
+}
+
 bool Outbox::can_send(Link& link, Priority priority) {
   const std::size_t left = limits::links_unsent_bytes_max - std::min(unsent_, limits::links_unsent_bytes_max);
   const std::size_t least = priority == Priority::control ? limits::link_control_bytes : 0;

@@ -27,7 +27,18 @@ class Outbox {
  public:
   explicit Outbox(EngineStats& stats) : stats_{stats} {}
 
-  void add(Output output) { outputs_.push_back(std::move(output)); }
+  /// The result of a request whose id has this bit is for a follower, and stays within the engine.
+  static constexpr std::uint64_t follower_bit = std::uint64_t{1} << 63;
+  template <typename Result>
+  void add(Result output) {
+    if constexpr (requires { output.id; }) {
+      if ((static_cast<std::uint64_t>(output.id) & follower_bit) != 0)
+        return for_followers_.push_back(std::move(output));
+    }
+    outputs_.emplace_back(std::move(output));
+  }
+  [[nodiscard]] bool has_for_followers() const { return !for_followers_.empty(); }
+  [[nodiscard]] std::vector<Output> take_for_followers() { return std::exchange(for_followers_, {}); }
   [[nodiscard]] bool empty() const { return outputs_.empty(); }
   [[nodiscard]] std::optional<Output> poll();
   void poll(std::deque<Output>& to) { to.swap(outputs_); }
@@ -36,6 +47,8 @@ class Outbox {
 
   void send(Link& link, const Message& message) { send(link, encode_for(link, message)); }
   void send(Link& link, Frame frame);
+  /// Sends a message between a follower and a member, which limit their own bytes. Returns the size of the frame.
+  std::size_t send(LinkId link, const Message& message);
   /// Encodes a message for one link, without the values that its peer would misread.
   [[nodiscard]] Frame encode_for(const Link& link, const Message& message);
   /// Encodes a message into a frame that can be sent on several links. If it has values with attributes,
@@ -78,6 +91,7 @@ class Outbox {
 
   EngineStats& stats_;
   std::deque<Output> outputs_;
+  std::vector<Output> for_followers_;
   LogBook log_book_;
   std::size_t unsent_ = 0;    // Invariant: the sum of the unsent bytes of all links.
   std::deque<LinkId> turns_;  // Invariant: holds all links that wait for the budget, and maybe closed ones.

@@ -20,6 +20,14 @@ class PeerProgress {
     learn_stamps(gc_horizons_, digest.gc_horizons);
   }
   void on_watermarks(const Stamps& reported) { watermarks_.learn(reported); }
+  /// `acknowledged` is the heartbeat's stamp for this node's writes.
+  void on_heartbeat(const Heartbeat& heartbeat, Hlc acknowledged) {
+    noticed_ = std::max(noticed_, heartbeat.noticed.is_zero() ? acknowledged : heartbeat.noticed);
+    skips_follower_ = heartbeat.skips_follower;
+  }
+  /// Returns the stamp up to which the peer's followers have applied this node's writes, unless it skips one.
+  [[nodiscard]] Hlc noticed() const { return noticed_; }
+  [[nodiscard]] bool skips_follower() const { return skips_follower_; }
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
   void set_quarantined(bool is_quarantined) { is_quarantined_ = is_quarantined; }
   void forget_before(WallMs horizon) {
@@ -39,7 +47,8 @@ class PeerProgress {
  private:
   StampColumn watermarks_;
   Stamps gc_horizons_, streamed_;
-  bool is_quarantined_ = false;
+  Hlc noticed_;
+  bool is_quarantined_ = false, skips_follower_ = false;
 };
 
 class LinkRoles {

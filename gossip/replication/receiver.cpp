@@ -215,6 +215,7 @@ void Receiver::on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat) {
   const Hlc acknowledged = crdt::find_stamp(heartbeat.acknowledged, store_.self());
   if (acknowledged > link.progress.watermarks().find(store_.self())) sender_.on_ack(link);
   link.progress.on_watermarks(heartbeat.acknowledged);
+  link.progress.on_heartbeat(heartbeat, acknowledged);
   if (const auto sent_at = link.clock.on_heartbeat(now.steady, heartbeat))
     sender_.on_pong(now, link, *sent_at);
   // The peer's clock may have been corrected, so held-back records may be due sooner.

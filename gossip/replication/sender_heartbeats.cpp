@@ -18,7 +18,7 @@ void Sender::begin_round(Now now, bool answer, Audience audience, Hlc awaited) {
   crdt::raise_stamp(round_.watermarks, store_.self(), round_.at);
   for (Link& link : links_) {
     if (audience == Audience::neighbours && !link.is_near()) continue;
-    if (!awaited.is_zero() && link.progress.watermarks().find(store_.self()) >= awaited) continue;
+    if (!awaited.is_zero() && link.confirmed(store_.self()) >= awaited) continue;
     update_early(now, link);
     if (link.streams.out() != Link::Out::live || streams_[link].pending) acknowledge(now, link);
     if (link.streams.out() != Link::Out::live) continue;
@@ -111,6 +111,8 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   }
   if (!heartbeats_[link].acknowledged.is_zero())
     crdt::raise_stamp(heartbeat.acknowledged, link.peer().origin, heartbeats_[link].acknowledged);
+  if (options_.serves_followers && link.is_near())
+    barrier_.complete(link, heartbeats_[link].acknowledged, heartbeat);
   if (link.speaks_spares()) {
     const std::uint64_t lacked = replica_.values_lacked();
     heartbeat.lacks_values =

@@ -47,7 +47,8 @@ void Sessions::send_hello(Now now, Link& link) {
                            .origins_hash = replication_.digests.on_hello_sent(link),
                            .capacity = capacity_of(store_.options()),
                            .identity = options_.identity,
-                           .compresses = options_.compresses});
+                           .compresses = options_.compresses,
+                           .serves = options_.serves_followers});
 }
 
 std::optional<Words> Sessions::mismatch(const Hello& hello) const {
@@ -166,7 +167,8 @@ void Sessions::learn_from_hello(Now now, Link& link) {
                       .region = hello.region,
                       .name = hello.name,
                       .address = hello.address.starts_with(':') ? Address{} : hello.address,
-                      .capacity = hello.capacity};
+                      .capacity = hello.capacity,
+                      .serves = hello.serves};
   cluster_.roster.on_members(now, link, {.members = {member}, .are_news = true});
 }
 

@@ -38,6 +38,14 @@ class Sessions : Component {
   void on_hello(Now now, Link& link, const Hello& hello);
   void on_goodbye(Now now, Link& link, const Goodbye& goodbye);
 
+  /// Returns why this node cannot link with the sender of a hello, if it cannot.
+  [[nodiscard]] std::optional<Words> mismatch(const Hello& hello) const;
+  /// Answers the hello of a follower, and forgets its link without closing it.
+  void give_away(Now now, Link& link) {
+    send_hello(now, link);
+    forget_link(now, link, Ended::normally);
+  }
+
   void dial(Now now);
   void check_timeouts(Now now);
   /// Called after each event that the engine handles. Does the resulting work, such as relaying new writes.
@@ -78,7 +86,6 @@ class Sessions : Component {
   void resume(Now now, Link& link);
 
   void send_hello(Now now, Link& link);
-  [[nodiscard]] std::optional<Words> mismatch(const Hello& hello) const;
   void refuse_handshake(Now now, Link& link, const Words& reason);
   [[nodiscard]] bool close_duplicates(Now now, Link& link);
   void on_established(Now now, Link& link);

@@ -12,7 +12,7 @@
 namespace geolru::gossip {
 
 struct Loop::State {
-  State(LoopOptions options, crdt::EngineStore& store, NodeClock& clock) {
+  State(LoopOptions options, crdt::Store& store, NodeClock& clock) {
     if (!store.options().replicated) {
       if (options.before_start) options.before_start(options.engine);
       local.emplace(std::move(options), store, clock);
@@ -31,7 +31,7 @@ struct Loop::State {
   std::thread thread GUARDED_BY(close_mutex);  // The mutex lets only one caller join the thread.
 };
 
-Loop::Loop(LoopOptions options, crdt::EngineStore& store, NodeClock& clock)
+Loop::Loop(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : state_{std::make_unique<State>(std::move(options), store, clock)} {}
 
 Loop::~Loop() {

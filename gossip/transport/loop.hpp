@@ -34,7 +34,7 @@ class Loop {
   /// Starts listening, if configured, and starts the thread. `clock` must outlive the Loop, which updates it.
   /// Throws std::system_error if the address cannot be bound, and std::invalid_argument if `listen` is
   /// malformed, a file of `security` is unusable, or plain links would leave the machine.
-  Loop(LoopOptions options, crdt::EngineStore& store, NodeClock& clock);
+  Loop(LoopOptions options, crdt::Store& store, NodeClock& clock);
   /// Calls close() with a timeout of one second.
   ~Loop();
   Loop(const Loop&) = delete;

@@ -14,8 +14,7 @@ bool Confirmations::is_awaited(const Link& link, Hlc write, LinkId asker) const 
   // A node without an address streams to one neighbour, which relays a write before it acknowledges it.
   const bool is_exempt =
       options_.advertise.empty() ? link.roles.role() == Role::none : link.roles.is_joining();
-  return link.is_near() && !is_exempt && link.id != asker &&
-         link.progress.watermarks().find(store_.self()) < write;
+  return link.is_near() && !is_exempt && link.id != asker && link.confirmed(store_.self()) < write;
 }
 
 std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_overdue) {
@@ -25,8 +24,9 @@ std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_ov
   has_missed_joining_ = has_missed_joining_ || has_skipped;
   for (const auto& [origin, link] : links_.established()) {
     if (link->roles.is_joining()) election_.on_decided(write);
+    has_skipped = has_skipped || (link->id != asker && link->progress.skips_follower());
     if (!is_awaited(*link, write, asker)) continue;
-    if (link->progress.watermarks().find(store_.self()) >= missed_[*link]) {
+    if (link->confirmed(store_.self()) >= missed_[*link]) {
       if (!is_overdue) return std::nullopt;
       missed_[*link] = write;
     }
@@ -39,8 +39,7 @@ std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_ov
 void Confirmations::note_late(Now now, Hlc write, LinkId asker) {
   for (const auto& [origin, link] : links_.established()) {
     Lateness& lateness = lateness_[*link];
-    if (!is_awaited(*link, write, asker) || link->progress.watermarks().find(store_.self()) < lateness.write)
-      continue;
+    if (!is_awaited(*link, write, asker) || link->confirmed(store_.self()) < lateness.write) continue;
     lateness.write = write;
     lateness.times[lateness.count++ % lateness.times.size()] = now.steady;
   }

@@ -28,7 +28,8 @@ std::optional<bool> Waiters::begin(Now now, Asker asker, const Wait& wait) {
       return false;  // No neighbour is blamed for an invented write.
     timeout = call_timeout(options_.fetch_timeout);
   }
-  if (const auto result = result_of(now, question, wait.write.hlc, timeout <= Ms::zero())) return result;
+  if (const auto result = result_of(now, question, wait.write.hlc, timeout <= Ms::zero()))
+    return question.goal == Goal::confirmed ? await_followers(asker, *result) : result;
   return add(question, wait.write.hlc, {asker.id, now.steady + timeout}) ? std::nullopt
                                                                          : std::optional{false};
 }
@@ -42,11 +43,20 @@ void Waiters::await_writer(Now now, CallId id, const Link& writer) {
   timers_.now(Timer::waiters);
 }
 
+std::optional<bool> Waiters::await_followers(Asker asker, bool is_everywhere) {
+  const Question question{.goal = Goal::noticed, .link = asker.link, .has_skipped = !is_everywhere};
+  if (const auto result = result_of({}, question, Hlc{barrier_.epoch()}, false)) return result;
+  // The barrier skips a slow follower by itself, so this wait needs no deadline.
+  return add(question, Hlc{barrier_.epoch()}, {asker.id, SteadyMs::max() - Ms{1}}) ? std::nullopt
+                                                                                   : std::optional{false};
+}
+
 bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
-  const bool confirms = question.goal == Goal::confirmed || question.goal == Goal::delegated;
+  const bool asks_nobody = question.goal == Goal::delegated || question.goal == Goal::noticed;
+  const bool confirms = question.goal == Goal::confirmed || asks_nobody;
   if (size_ >= (confirms ? waiters_max : waiters_max / 2)) return false;
   // All waits that begin until the timer fires share one request.
-  const SteadyMs ask_at = question.goal == Goal::delegated ? SteadyMs::max() : SteadyMs{};
+  const SteadyMs ask_at = asks_nobody ? SteadyMs::max() : SteadyMs{};
   timers_.schedule_by(Timer::waiters, std::min(ask_at, waiter.give_up_at));
   Queue& queue = queues_[question];
   queue.waiters.emplace(write, waiter);
@@ -60,6 +70,10 @@ bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
 std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc write, bool is_overdue) {
   if (question.link != LinkId{} && links_.find(question.link) == nullptr) return false;
   if (question.goal == Goal::confirmed) return confirmations_.result_of(write, question.link, is_overdue);
+  if (question.goal == Goal::noticed && write.raw <= barrier_.settled()) {
+    if (!question.has_skipped && barrier_.skips_follower()) ++stats_.confirmations_skipped;
+    return !question.has_skipped && !barrier_.skips_follower();
+  }
   if (question.goal == Goal::applied && has_applied(now, {write, question.writer})) return true;
   if (question.goal == Goal::acknowledged) {
     const bool is_safe = question.wanted.neighbours == 0 || question.writer != store_.self() ||
@@ -76,7 +90,8 @@ std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc wr
 }
 
 void Waiters::update(Now now) {
-  const std::uint64_t progress = cluster_.watermarks.revision() + replication_.spare_sender.passes();
+  const std::uint64_t progress =
+      cluster_.watermarks.revision() + replication_.spare_sender.passes() + barrier_.settled();
   const bool has_progressed = std::exchange(progress_, progress) != progress;
   if (!std::exchange(is_due_, false) && !has_progressed && !timers_.is_due(Timer::waiters, now.steady))
     return;
@@ -129,12 +144,18 @@ void Waiters::review(Now now, const Question& question, Queue& queue) {
 }
 
 void Waiters::end(const Question& question, CallId id, bool result) {
-  if (question.link == LinkId{} || question.goal == Goal::delegated) return ended_.push_back({id, result});
+  const Asker asker{question.goal == Goal::delegated ? LinkId{} : question.link, id};
+  if (question.goal == Goal::confirmed || question.goal == Goal::delegated) {
+    if (const auto noticed = await_followers(asker, result))
+      end({.goal = Goal::noticed, .link = asker.link}, id, *noticed);
+    return;
+  }
+  if (asker.is_local()) return ended_.push_back({id, result});
   Link* const link = links_.find(question.link);
   if (link == nullptr) return;
   if (question.goal == Goal::relayed && result) send_watermark(*link);
   using Kind = Confirmation::Kind;
-  if (question.goal == Goal::confirmed && has_room_for_calls(*link))
+  if (question.goal == Goal::noticed && has_room_for_calls(*link))
     outbox_.send(*link, Confirmation{id, result ? Kind::applied : Kind::skipped, {}});
 }
 

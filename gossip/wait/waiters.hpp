@@ -36,6 +36,8 @@ class Waiters : Component {
   [[nodiscard]] std::optional<bool> begin(Now now, Asker asker, const Wait& wait);
   /// Waits for the result of a confirmation that the neighbour has begun for this node.
   void await_writer(Now now, CallId id, const Link& writer);
+  /// Runs the last step of a confirmation, which waits for this node's own followers. Returns like begin().
+  [[nodiscard]] std::optional<bool> await_followers(Asker asker, bool is_everywhere);
   [[nodiscard]] std::vector<Confirmed> take_ended() { return std::exchange(ended_, {}); }
 
   void on_message(Now now, Link& link, const Confirmation& message);
@@ -64,6 +66,7 @@ class Waiters : Component {
     acknowledged,
     applied,
     delegated,  // The writer confirms, and answers by the call's id, which therefore takes the place of the stamp.
+    noticed,  // This node's followers have yet to apply an epoch of the Barrier, which takes the place of the stamp.
     relayed,   // A neighbour waits for the watermark of a writer whose stream this node relays.
     reported,  // A neighbour is told of each acknowledgement of this node's write.
   };
@@ -72,6 +75,7 @@ class Waiters : Component {
     Origin writer{};
     LinkId link{};  // The link leads to the asking neighbour, or with Goal::delegated to the writer.
     Acknowledged wanted = {};
+    bool has_skipped = false;  // With Goal::noticed, the confirmation has already skipped a neighbour.
     friend auto operator<=>(const Question&, const Question&) = default;
   };
   struct Waiter {

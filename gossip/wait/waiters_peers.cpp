@@ -62,7 +62,7 @@ void Waiters::begin_round(Now now) {
 void Waiters::on_message(Now now, Link& link, const Confirmation& message) {
   if (message.kind == Confirmation::Kind::ask) {
     if (const auto result = begin(now, {link.id, message.id}, {.write = {message.write, store_.self()}}))
-      end({.goal = Goal::confirmed, .link = link.id}, message.id, *result);
+      end({.goal = Goal::noticed, .link = link.id}, message.id, *result);
     return;
   }
   const auto queue = queues_.find({.goal = Goal::delegated, .link = link.id});

@@ -11,21 +11,6 @@
 namespace geolru::gossip {
 namespace {
 
-capnp::Data::Reader data_of(std::string_view bytes) {
-  return kj::arrayPtr(bytes.data(), bytes.size()).asBytes();
-}
-
-template <typename Enum>
-Enum enumerator_up_to(Enum last, std::uint8_t from) {
-  decoding::require(from <= static_cast<std::uint8_t>(last), "an unknown enumerator of an atomic call");
-  return static_cast<Enum>(from);
-}
-
-std::string_view bytes_up_to(std::size_t most, capnp::Data::Reader from) {
-  decoding::require(from.size() <= most, "a key or value of an atomic call too long");
-  return decoding::chars(from);
-}
-
 crdt::EntryPlan plan_of(const crdt::Operation& operation) {
   return {operation.entry, Ms::zero(), operation.ttl, limits::ttl_max};
 }

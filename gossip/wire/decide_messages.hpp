@@ -15,6 +15,49 @@ namespace geolru::gossip {
 /// Identifies an atomic call or a confirmation among those of one node, which chooses it.
 enum class CallId : std::uint64_t {};
 
+enum class Reach : std::uint8_t;
+
+/// How an atomic call finds its decider. See geolru::AtomicOptions.
+struct CallTerms {
+  crdt::Ms timeout{250};
+  Reach reach{};  ///< For the fetch of a value that the decider lacks.
+  bool alone_if_unreachable = false;
+  bool is_alone = false;
+  bool has_fetched = false;
+  bool confirms = false;
+  bool is_followed = false;
+};
+
+/// The numbers of other regions, and of other members of this region, that have acknowledged a write and all earlier
+/// writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
+struct Acknowledged {
+  std::size_t regions = 0, neighbours = 0;
+  friend auto operator<=>(const Acknowledged&, const Acknowledged&) = default;
+};
+
+/// A wait for a write, for Engine::wait().
+struct Wait {
+  crdt::Stamp write;
+  enum class Goal : std::uint8_t {
+    confirmed,     ///< Every live neighbour has applied the write, which this node or a neighbour has made.
+    acknowledged,  ///< The `wanted` peers have acknowledged it. See geolru::Cache::wait.
+    applied,       ///< This node has applied it.
+  } goal = Goal::confirmed;
+  Acknowledged wanted = {};
+  crdt::Ms timeout{};  ///< A confirmation ignores this, and waits for `fetch_timeout`.
+};
+
+/// The first four are outcomes of crdt::Executed, and the next two those of geolru::Decided.
+enum class CallOutcome : std::uint8_t {
+  written,
+  kept,
+  declined,
+  conflict,
+  unreachable,
+  unknown,
+  granted,  ///< The follower may run its loader.
+};
+
 /// How fit a node is to decide. The nodes of the highest rank in a region divide all keys among them.
 enum class Rank : std::uint8_t {
   none,        ///< The node is joining, leaving or quarantined, and decides nothing.

@@ -85,6 +85,8 @@ Hello decode_one(schema::Hello::Reader from) {
   to.capacity = from.getCapacity();
   to.identity = from.getIdentity();
   to.compresses = from.getCompresses();
+  to.follows = from.getFollows();
+  to.serves = from.getServes();
   return to;
 }
 
@@ -109,7 +111,8 @@ Members decode_one(schema::Members::Reader from, Reading& reading) {
                           .address = address(member.getAddress()),
                           .capacity = member.getCapacity(),
                           .returns = member.getReturns(),
-                          .never_wrote = member.getNeverWrote()});
+                          .never_wrote = member.getNeverWrote(),
+                          .serves = member.getServes()});
   }
   return to;
 }
@@ -161,7 +164,9 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .ping = from.getPing(),
           .pong = from.getPong(),
           .held_ms = from.getHeldMs(),
-          .lacks_values = from.getLacksValues()};
+          .lacks_values = from.getLacksValues(),
+          .noticed = Hlc{from.getNoticed()},
+          .skips_follower = from.getSkipsFollower()};
 }
 
 Acknowledgements decode_one(schema::Acknowledgements::Reader from) {
@@ -392,6 +397,10 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return decode_one(reading.inspect(root.getAcknowledgements()));
     case schema::Message::READ_REPORT:
       return decode_one(reading.inspect(root.getReadReport()));
+    case schema::Message::FOLLOWER_CALL:
+      return read_fields(reading.inspect(root.getFollowerCall()), reading.rules);
+    case schema::Message::FOLLOWER_UPDATE:
+      return read_fields(reading.inspect(root.getFollowerUpdate()), reading.rules);
     case schema::Message::CHUNK_REQUEST:
       return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:
@@ -423,7 +432,8 @@ Received decode_packed(std::span<const std::byte> payload, Reading& reading) {
       stream, {.traversalLimitInWords = words_max, .nestingLimit = 8}, {scratch.data(), scratch.size()}};
   require(reader.getSegment(1) == nullptr, "more than one segment");
   const auto root = reader.getRoot<schema::Message>();
-  const bool has_views = root.isChunk() || root.isClaim() || root.isDecideRequest() || root.isDecideAnswer();
+  const bool has_views = root.isChunk() || root.isClaim() || root.isDecideRequest() ||
+                         root.isDecideAnswer() || root.isFollowerCall() || root.isFollowerUpdate();
   require(!has_views, "a packed message with a value inside");
   const std::string_view& rest = reading.trailer.emplace(chars(stream.tryGetReadBuffer()));
   Received received = decode_root(root, reading);

@@ -190,6 +190,8 @@ Frame encode_one(const Hello& hello) {
     to.setCapacity(hello.capacity);
     to.setIdentity(hello.identity);
     to.setCompresses(hello.compresses);
+    to.setFollows(hello.follows);
+    to.setServes(hello.serves);
   });
 }
 
@@ -221,6 +223,7 @@ Frame encode_one(const Members& members) {
       to.setLifetimeMs(to_u32(from.lifetime));
       to.setLeft(from.left);
       to.setReturns(from.returns);
+      to.setServes(from.serves);
       to.setNeverWrote(from.never_wrote);
       to.setBeganMs(wall_ms(from.began));
       to.setCapacity(from.capacity);
@@ -285,6 +288,8 @@ Frame encode_one(const Heartbeat& heartbeat) {
     if (!gc_horizons.empty()) to.setGcHorizons(data(gc_horizons));
     if (!acknowledged.empty()) to.setAcknowledged(data(acknowledged));
     to.setWallMs(wall_ms(heartbeat.wall));
+    to.setNoticed(heartbeat.noticed.raw);
+    to.setSkipsFollower(heartbeat.skips_follower);
     to.setPing(heartbeat.ping);
     to.setPong(heartbeat.pong);
     to.setHeldMs(heartbeat.held_ms);
@@ -513,6 +518,16 @@ Frame encode_one(const DecideAnswer& answer) {
     fill_fields(answer, to);
     fill(answer.records, sizes, to.initRecords());
   });
+}
+
+Frame encode_one(const FollowerCall& call) {
+  return build(words_of(call),
+               [&](schema::Message::Builder root) { fill_fields(call, root.initFollowerCall()); });
+}
+
+Frame encode_one(const FollowerUpdate& update) {
+  return build(words_of(update),
+               [&](schema::Message::Builder root) { fill_fields(update, root.initFollowerUpdate()); });
 }
 
 Frame encode_one(const Claim& claim) {

@@ -5,6 +5,7 @@ schema = custom_target('message.capnp', input : 'message.capnp', output : ['@PLA
 wire_sources = files(
   'columns.cpp',
   'decide_fields.cpp',
+  'follower_fields.cpp',
   'decode.cpp',
   'decode_records.cpp',
   'encode.cpp',

@@ -40,6 +40,8 @@ struct Message {
     keyList @23 :KeyList;                    # Since protocol 7.
     acknowledgements @24 :Acknowledgements;  # Since protocol 7.
     readReport @25 :ReadReport;              # Since protocol 8.
+    followerCall @26 :FollowerCall;          # Since protocol 8.
+    followerUpdate @27 :FollowerUpdate;      # Since protocol 8.
   }
 }
 
@@ -64,6 +66,8 @@ struct Hello {
   capacity @15 :UInt64; # Capacity of the sender's store in bytes.
   identity @16 :UInt64; # Since protocol 6. Determines the sender's share of the keys; 0: its origin does.
   compresses @17 :Bool; # Since protocol 7. If both sides of a link between regions say so, zstd follows the hellos.
+  follows @18 :Bool;    # Since protocol 8. The sender is a follower.
+  serves @19 :Bool;     # Since protocol 8. The sender takes followers.
 }
 
 struct Goodbye {
@@ -85,6 +89,7 @@ struct Member {
   capacity @8 :UInt64;  # Capacity of the member's store in bytes, which weights its share of the keys.
   returns @9 :Bool;    # With `left`: the member saves a snapshot, from which it may return (protocol 6).
   neverWrote @10 :Bool;  # With `left`: this is the member's goodbye, and no write has its origin (protocol 8).
+  serves @11 :Bool;      # The member takes followers (protocol 8).
 }
 
 struct Members {
@@ -204,6 +209,9 @@ struct Heartbeat {
   lacksValues @11 :Bool;
   # Since protocol 7, between neighbours. The sender is full, or has kept only the stub of some value since its
   # previous heartbeat. So its acknowledgements do not show that it holds the values.
+
+  noticed @12 :UInt64;      # Since protocol 8. If not 0, the sender's followers lack the receiver's later writes.
+  skipsFollower @13 :Bool;  # Since protocol 8. `noticed` leaves out a follower that is late.
 }
 
 struct Refused {
@@ -457,4 +465,60 @@ struct ReadReport {
   # Tells an owner which of its keys the sender's callers have read from their copies.
 
   hashes @0 :List(UInt64);
+}
+
+struct FollowerCall {
+  # follower_messages.hpp explains the fields of this struct and the next.
+
+  request @0 :DecideRequest;  # Has the id and the operation, but no value and no records.
+  value @1 :Data;
+  hashes @2 :List(UInt64);
+  kind @3 :UInt8;
+  detail @4 :UInt8;
+  reach @5 :UInt8;
+  aloneIfUnreachable @6 :Bool;
+  isAlone @7 :Bool;
+  hasFetched @8 :Bool;
+  timeoutMs @9 :UInt64;
+  number @10 :UInt64;
+  time @11 :UInt64;
+  loadTimeUs @12 :Int64 = -1;  # Negative if unknown.
+  sourceMs @13 :Int64 = -1;    # Negative if the source does not lag.
+  goal @14 :UInt8;
+  regions @15 :UInt16;
+  neighbours @16 :UInt16;
+  awaited @17 :UInt64;
+  writer @18 :UInt64;
+}
+
+struct FollowerUpdate {
+  struct Stub {
+    hash @0 :UInt64;
+    stamp @1 :UInt64;
+    origin @2 :UInt64;
+    asOf @3 :UInt64;
+    ttlMs @4 :UInt32;
+    deleted @5 :Bool;
+  }
+
+  now @0 :UInt64;
+  released @1 :UInt64;
+  watermarks @2 :Data;  # Stamps.
+  notices @3 :List(Stub);
+  epoch @4 :UInt64;
+  dropsAll @5 :Bool;
+  wantsReads @6 :Bool;
+  id @7 :UInt64;
+  outcome @8 :UInt8;
+  isConfirming @9 :Bool;
+  wasAlone @10 :Bool;
+  isTaken @11 :Bool;
+  hasRow @12 :Bool;
+  isValued @13 :Bool;
+  write @14 :UInt64;
+  writer @15 :UInt64;
+  record @16 :Stub;
+  key @17 :Data;
+  value @18 :Data;
+  attributes @19 :Data;
 }

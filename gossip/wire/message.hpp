@@ -13,6 +13,7 @@
 #include "crdt/stamps.hpp"
 #include "crdt/store/audit.hpp"
 #include "gossip/wire/decide_messages.hpp"
+#include "gossip/wire/follower_messages.hpp"
 #include "gossip/wire/key_lists.hpp"
 
 namespace geolru::gossip {
@@ -61,6 +62,8 @@ inline constexpr std::uint32_t protocol_version_of_read_reports = 8;
 /// Since this version, atomic calls take large values and expiry times, and a peer pins a large value that it has
 /// named in the answer to a fetch.
 inline constexpr std::uint32_t protocol_version_of_large_calls = 8;
+/// The first protocol version with the messages of follower_messages.hpp.
+inline constexpr std::uint32_t protocol_version_of_followers = 8;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -87,6 +90,8 @@ struct Hello {
   std::uint64_t identity = 0;  ///< Determines the sender's share of the keys. 0 means that its origin does.
   /// If both hellos say so and name different regions, all bytes after the hellos are compressed.
   bool compresses = false;
+  bool follows = false;  ///< The sender is a follower.
+  bool serves = false;   ///< The sender is a member that takes followers.
 };
 
 /// The last message of a link. Gives the reason for closing, which both sides log.
@@ -110,7 +115,8 @@ struct Member {
   std::uint64_t capacity = 0;  ///< Capacity of the member's store in bytes.
   bool returns = false;        ///< With `left`: the member saves a snapshot, from which it may return.
   bool never_wrote =
-      false;  ///< With `left`: the record is the member's goodbye, and no write has its origin.
+      false;            ///< With `left`: the record is the member's goodbye, and no write has its origin.
+  bool serves = false;  ///< The member takes followers.
 
   friend bool operator==(const Member&, const Member&) = default;
 };
@@ -207,6 +213,9 @@ struct Heartbeat {
   std::uint32_t held_ms = 0;  ///< Time between receiving that ping and sending this heartbeat.
   /// The sender is full, or has kept only the stub of some value since its previous heartbeat on this link.
   bool lacks_values = false;
+  /// Unless this is zero, the sender's followers have applied the receiver's writes only up to here.
+  Hlc noticed = {};
+  bool skips_follower = false;  ///< A follower of the sender is late, and `noticed` leaves it out.
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.
@@ -442,11 +451,11 @@ struct CatchUpNotice {
 using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
                              Audit, Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover,
                              CatchUpNotice, Candidacy, DecideRequest, DecideAnswer, Confirmation, ListKeys,
-                             KeyList, Acknowledgements, ReadReport>;
-using Received =
-    std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch, ReceivedFetched,
-                 Audit, ReceivedVersions, ChunkRequest, ReceivedChunk, ReceivedClaim, Receipt,
-                 WatermarkRequest, ReceivedHandover, CatchUpNotice, Candidacy, ReceivedDecideRequest,
-                 ReceivedDecideAnswer, Confirmation, ListKeys, KeyList, Acknowledgements, ReadReport>;
+                             KeyList, Acknowledgements, ReadReport, FollowerCall, FollowerUpdate>;
+using Received = std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch,
+                              ReceivedFetched, Audit, ReceivedVersions, ChunkRequest, ReceivedChunk,
+                              ReceivedClaim, Receipt, WatermarkRequest, ReceivedHandover, CatchUpNotice,
+                              Candidacy, ReceivedDecideRequest, ReceivedDecideAnswer, Confirmation, ListKeys,
+                              KeyList, Acknowledgements, ReadReport, FollowerCall, FollowerUpdate>;
 
 }  // namespace geolru::gossip

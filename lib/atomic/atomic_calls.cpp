@@ -60,6 +60,17 @@ crdt::Executed AtomicCalls::execute_here(const crdt::Operation& operation, crdt:
   return executed;
 }
 
+crdt::Stamp AtomicCalls::write_here(const gossip::CallRequest& request) {
+  const crdt::Operation& operation = request.operation;
+  const WriteThrottle::Permit permit{cache_.throttle, operation.value.size()};
+  const crdt::Written written = request.errand.kind == gossip::Errand::Kind::set
+                                    ? cache_.store.set(operation.key, operation.value, operation.ttl,
+                                                       cache_.clock.now(), operation.entry)
+                                    : cache_.store.erase(operation.key, cache_.clock.now());
+  cache_.on_write(written);
+  return written.stamp;
+}
+
 void AtomicCalls::close() {
   is_closed_.store(true, std::memory_order_release);
   decisions_.end_all();

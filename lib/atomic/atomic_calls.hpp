@@ -65,6 +65,15 @@ class AtomicCalls {
   /// Executes an operation on this node's store alone.
   [[nodiscard]] crdt::Executed execute_here(const crdt::Operation& operation, crdt::Execution how);
 
+  /// Returns a follower's request to erase keys, tags or everything.
+  [[nodiscard]] gossip::CallRequest erase_request(std::vector<crdt::KeyHash> hashes, bool confirms) {
+    return {.id = next_id(),
+            .terms = {.confirms = confirms},
+            .errand = {gossip::Errand::Kind::erase, std::move(hashes)}};
+  }
+  /// Makes the set or erase of such a request in this node's own store.
+  crdt::Stamp write_here(const gossip::CallRequest& request);
+
   /// Called on the loop thread.
   void on_decision(const gossip::Decision& decision) { decisions_.answer(decision.id, decision); }
   void on_confirmed(const gossip::Confirmed& confirmed) { confirmations_.answer(confirmed.id, confirmed); }

@@ -129,20 +129,22 @@ std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std:
     throw std::invalid_argument{"geolru: TouchOptions::slack is " + std::to_string(options.slack) +
                                 "; set it to a share of the TTL, from 0 to 1"};
   }
-  const crdt::BlockRef held = cache.store.get_held(key, cache.clock.now());  // Records the use.
-  if (!held) {
-    cache.peers.fetch_in_background(key);
-    return std::nullopt;
-  }
-  const WriteThrottle::Permit permit{cache.throttle, held->content().size()};
   const crdt::Operation operation{.key = key,
                                   .action = Action::expire,
                                   .ttl = ttl,
                                   .renewal = options.renews ? crdt::Renewal::half : crdt::Renewal::none};
-  const crdt::Executed executed = cache.atomic_calls.execute_here(
-      operation, {.copy = held.get(), .slack = std::chrono::floor<crdt::Ms>(options.slack * ttl)});
-  if (!executed.entry) return std::nullopt;
-  return std::max(executed.entry->fresh_until() - cache.store.clock().now(cache.clock.now()), crdt::Ms{1});
+  const auto slack = std::chrono::floor<crdt::Ms>(options.slack * ttl);
+  crdt::BlockRef entry;
+  if (cache.peers.follows()) {
+    entry = cache.touch_at_member(operation, slack);
+  } else if (const crdt::BlockRef held = cache.store.get_held(key, cache.clock.now())) {  // Records the use.
+    const WriteThrottle::Permit permit{cache.throttle, held->content().size()};
+    entry = cache.atomic_calls.execute_here(operation, {.copy = held.get(), .slack = slack}).entry;
+  } else {
+    cache.peers.fetch_in_background(key);
+  }
+  if (!entry) return std::nullopt;
+  return std::max(entry->fresh_until() - cache.store.clock().now(cache.clock.now()), crdt::Ms{1});
 }
 
 // -- Confirmations -----------------------------------------------------------------------------------

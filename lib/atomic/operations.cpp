@@ -27,7 +27,7 @@ Poll Asking::poll(Waker& waker) {
     request_.operation = operation_.view();
     const WriteThrottle::Permit permit{calls_.cache().throttle, operation_.bytes()};
     if (calls_.is_local()) {
-      decide_here();
+      if (request_.errand.kind == gossip::Errand::Kind::decide) decide_here();
       return finished;
     }
     wait_.emplace(calls_.decisions_, request_.id, waker);

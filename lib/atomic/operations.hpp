@@ -15,7 +15,7 @@
 
 namespace geolru {
 
-/// One request to a key's decider.
+/// One request to a key's decider, or to a follower's member.
 class Asking {
  public:
   using Result = gossip::Decision;
@@ -35,6 +35,12 @@ class Asking {
   gossip::Decision decision_;
   std::optional<Waits<gossip::CallId, gossip::Decision>::Wait> wait_;
   gossip::SteadyMs deadline_{};
+};
+
+/// A follower's asynchronous write.
+class Writing : public Asking {
+ public:
+  using Asking::Asking;
 };
 
 /// Computes a key's new value from the present one, and swaps it in. Repeats that after each conflict.

@@ -194,8 +194,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
       if (phase_ == Phase::following) return advance();
     }
     if (phase_ == Phase::asking) {
-      if (const Poll until = load_->is_refresh() ? finished : in_turn(&KeyLoad::ask_other_nodes))
-        return until;
+      const bool has_asked = load_->is_refresh() && !turn_ && !calls_.loader_.context().peers.follows();
+      if (const Poll until = has_asked ? finished : in_turn(&KeyLoad::ask_other_nodes)) return until;
       if (!load_->leads()) return finished;
       call_source();
     }

@@ -46,7 +46,8 @@ Poll Fetching::poll() {
 }
 
 /// In a full cache, the values of one large fetch evict each other. So a fetched value counts even if it is no
-/// longer stored, unless this node knows of a later write. The engine has judged an overtaken value.
+/// longer stored, unless this node knows of a later write. The engine has judged an overtaken value, and
+/// every value of a follower.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
   if (peers_.held().take(miss)) return;
@@ -55,7 +56,10 @@ void Fetching::take_result(Request& request) {
   const crdt::Block& entry = *ended->record.block;
   if (!entry.has_key(miss.key) || !miss.accepts(entry)) return;
   const HeldValues held = peers_.held();
-  if (ended->is_overtaken ? held.is_fresh(ended->record) : held.may_return(ended->record)) miss.fill(entry);
+  const bool is_valid = peers_.follows()      ? held.is_unexpired(entry)
+                        : ended->is_overtaken ? held.is_fresh(ended->record)
+                                              : held.may_return(ended->record);
+  if (is_valid) miss.fill(entry);
 }
 
 }  // namespace geolru

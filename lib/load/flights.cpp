@@ -106,8 +106,7 @@ Flights::Seat Flights::begin_unless_running(std::string_view key, const crdt::Ta
 Flights::Seat Flights::supersede(std::string_view key, const crdt::Tags& tags, crdt::WallMs now) {
   Part& part = part_of(key);
   const crdt::Lock lock{part.mutex};
-  // No load can have begun from this version, so it voids them all.
-  store_.void_loads({.hash = store_.hash(key), .as_of = crdt::Hlc{1}});
+  store_.supersede_loads(store_.hash(key));
   Seat seat{.load = store_.begin_load(key, now)};
   begin(part, key, tags, seat);
   return seat;

@@ -36,8 +36,10 @@ class HeldValues {
   }
 
   [[nodiscard]] bool is_fresh(const crdt::Outgoing& record) const {
-    const crdt::WallMs wall = clock_.now();
-    return store_.serves(record, wall) && record.block->fresh_until() > store_.clock().now(wall);
+    return store_.serves(record, clock_.now()) && is_unexpired(*record.block);
+  }
+  [[nodiscard]] bool is_unexpired(const crdt::Block& entry) const {
+    return entry.fresh_until() > store_.clock().now(clock_.now());
   }
 
  private:

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/atomic/atomic_calls.hpp"
 #include "lib/config/entry_policy.hpp"
 #include "lib/forking.hpp"
 #include "lib/load/failure_log.hpp"
@@ -24,6 +25,7 @@ struct LoadParts {
   WriteThrottle& throttle;
   const EntryPolicy& policy;
   Peers& peers;
+  AtomicCalls& calls;
   std::function<void(const crdt::Written&)> on_write;        ///< Called after each write of a load.
   std::function<std::string(std::string_view key)> explain;  ///< Returns the text of `Cache::why`.
 };

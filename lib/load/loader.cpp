@@ -103,7 +103,7 @@ void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, co
     for (auto next = loads.begin(); next != loads.end();) {
       std::vector<KeyLoad*> group;
       for (; next != loads.end() && group.size() < loads_at_once; ++next) group.push_back(&*next);
-      lead_many(group, loader, options);
+      lead_many(group, loader, options, sleeper);
     }
     // The call's own loader does not count against `wait_at_most`.
     if (is_first) std::ranges::for_each(loads, &KeyLoad::restart_deadline);
@@ -117,8 +117,8 @@ void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, co
 
 /// Joins the flight of each key, and ends those that this call has begun with one call of the loader. Passes
 /// an exception on, unless each of these keys has a held value to return instead.
-void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader,
-                       const SetOptions& options) const {
+void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options,
+                       Sleeper& sleeper) const {
   std::vector<KeyLoad*> led;
   led.reserve(group.size());
   bool has_joined_all = false;
@@ -134,6 +134,10 @@ void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader,
     }
     has_joined_all = true;
     if (led.empty()) return;
+    if (context_.peers.follows()) {
+      for (KeyLoad* load : led) static_cast<void>(load->ask_member(false));
+      for (KeyLoad* load : led) sleeper.block_on([&] { return load->ask_member(false); });
+    }
     for (KeyLoad* load : led) load->begin_loader();
     auto loaded = loader(keys);
     if (context_.home.is_inherited()) refuse_inherited();

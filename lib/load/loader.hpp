@@ -65,7 +65,8 @@ class Loader {
 
  private:
   void run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) const;
-  void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options) const;
+  void lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, const SetOptions& options,
+                 Sleeper& sleeper) const;
 
   LoadContext context_;
   Refreshes refreshes_{context_.store, context_.clock};

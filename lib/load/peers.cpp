@@ -12,7 +12,7 @@ static_assert(static_cast<int>(Reach::automatic) == static_cast<int>(gossip::Rea
 }  // namespace
 
 bool Peers::is_worth_fetching(const Miss& miss) const {
-  if (!may_ask()) return false;
+  if (!may_ask() || follows()) return may_ask();
   if (!loop_.is_alone() && (loop_.is_joining() || store_.wanted(store_.hash(miss.key), clock_.now())))
     return true;
   held().take(miss);
@@ -26,7 +26,8 @@ gossip::FetchRequest Peers::request_for(const Miss& miss, bool loads) {
           .reach = static_cast<gossip::Reach>(miss.options.reach.value_or(limits_.reach)),
           .purpose = loads ? FetchPurpose::load : of_fetch,
           .load_time = load_time_.average(),
-          .kind = gossip::kind_of_key(miss.key)};
+          .kind = gossip::kind_of_key(miss.key),
+          .is_look = miss.is_look};
 }
 
 bool Peers::is_chasing(std::string_view key) {
@@ -38,7 +39,7 @@ bool Peers::is_chasing(std::string_view key) {
 }
 
 void Peers::fetch_in_background(std::string_view key) {
-  if (!has_any()) return;
+  if (!has_any() || follows()) return;
   const crdt::KeyHash hash = store_.hash(key);
   if (!store_.may_be_wanted(hash, clock_.now()) || !rate_limiter_.may_ask(hash, gossip::steady_now())) return;
   const gossip::FetchRequest request{.hash = hash,

@@ -27,6 +27,7 @@ class Peers {
     crdt::Ms fetch_timeout{};  ///< Zero means that other nodes are never asked.
     crdt::Ms load_wait{};
     Reach reach = Reach::automatic;
+    bool follows = false;
   };
 
   /// Only stores the references, so their objects may be constructed later.
@@ -36,6 +37,8 @@ class Peers {
   [[nodiscard]] const Limits& limits() const { return limits_; }
   [[nodiscard]] HeldValues held() const { return {store_, clock_}; }
   [[nodiscard]] bool is_closed() const { return closed_.load(std::memory_order_acquire); }
+  /// Returns true on a follower until `close`, after which it is a local cache.
+  [[nodiscard]] bool follows() const { return limits_.follows && !is_closed(); }
   /// Returns false in a cache that never asks other nodes, and after `close`.
   [[nodiscard]] bool may_ask() const { return limits_.fetch_timeout != crdt::Ms::zero() && !is_closed(); }
   [[nodiscard]] bool has_any() const { return may_ask() && !loop_.is_alone(); }

@@ -41,6 +41,7 @@ constexpr GaugeInfo gauges[] = {
                                   "1 if this node is quarantined for a wrong clock."),
     gauge<&Stats::clocks_apart>("clocks_apart", "geolru_clocks_apart",
                                 "Peers whose clocks are more than max_drift away."),
+    gauge<&Stats::followers>("followers", "geolru_followers", "Followers that are linked to this member."),
 };
 
 constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {

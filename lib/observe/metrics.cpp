@@ -17,9 +17,16 @@ namespace geolru {
 namespace {
 
 /// These problems always have a sample, so that their series exist before the first incident.
-constexpr std::string_view known_problems[] = {
-    "seed_unreachable",     "refused",       "clock", "region_behind", "member_unreachable", "catching_up",
-    "snapshot_unconfirmed", "neighbour_slow"};
+constexpr std::string_view known_problems[] = {"seed_unreachable",
+                                               "refused",
+                                               "clock",
+                                               "region_behind",
+                                               "member_unreachable",
+                                               "catching_up",
+                                               "snapshot_unconfirmed",
+                                               "neighbour_slow",
+                                               "no_member",
+                                               "follower_slow"};
 
 /// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if that sequence is invalid.
 std::size_t utf8_sequence_length(std::string_view text) {
@@ -129,6 +136,10 @@ void expose_health(Exposition& out, const Health& health) {
   out.add(health.caught_up ? "1" : "0");
   out.begin_metric("geolru_warm", "1 if this node has pulled its share of the region's keys.");
   out.add(health.warm ? "1" : "0");
+  if (!health.member.empty()) {
+    out.begin_metric("geolru_following", "The member of this follower. Always 1.");
+    out.add("1", {{"member", health.member}});
+  }
 
   out.begin_metric("geolru_problem", "1 if this node has the problem with this code.");
   std::set<std::string_view> present;

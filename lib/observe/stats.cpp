@@ -112,6 +112,9 @@ Stats Cache::stats() const {
     stats.clock_offset = engine.clock_offset();
     stats.clock_is_wrong = engine.clock_is_wrong();
     stats.clocks_apart = engine.clocks_apart();
+    stats.followers = engine.followers();
+    stats.loads_not_stored += engine.stats().follower_loads_not_stored;
+    stats.loads_behind += engine.stats().follower_loads_behind;
   });
   const std::vector<Member> known = members();
   stats.members = static_cast<std::size_t>(std::ranges::count_if(known, &Member::alive));

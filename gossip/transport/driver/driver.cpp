@@ -25,9 +25,10 @@ void describe_socket(Engine& engine, const Connection& connection) {
 
 }  // namespace
 
-Driver::Driver(LoopOptions options, crdt::EngineStore& store, NodeClock& clock)
+Driver::Driver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : log_thread_{std::move(options.log)},
       clock_{clock},
+      follows_{options.engine.follows},
       allows_plain_{options.security.insecure},
       tls_{options.security.is_plain()
                ? nullptr
@@ -372,6 +373,7 @@ void Driver::received(Connection& connection, std::span<const std::byte> bytes) 
       if (engine_->is_compressed(link)) connection.begin_decompression();
     }
     progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
+    if (const std::optional<Ms> offset = engine_->member_clock()) clock_.follow(*offset);
     if (reader.error().empty()) return;
     if (reader.error() == FrameReader::speaks_tls)
       warn(Topic::tls_failed, host_of(connection.remote()),

@@ -32,7 +32,7 @@ namespace geolru::gossip::transport {
 class Driver final : private ConnectionOwner {
  public:
   /// Opens the listening socket, if any. Throws the same exceptions as Loop's constructor.
-  Driver(LoopOptions options, crdt::EngineStore& store, NodeClock& clock);
+  Driver(LoopOptions options, crdt::Store& store, NodeClock& clock);
   /// The destructor must not run while run() is in progress.
   ~Driver();
   Driver(const Driver&) = delete;
@@ -46,7 +46,9 @@ class Driver final : private ConnectionOwner {
   void with_engine(const std::function<void(Engine&, Now)>& call, bool may_wake = true);
   void on_progress(std::function<void()> notice) { progress_notice_.set(std::move(notice)); }
   [[nodiscard]] bool is_joining() const { return is_joining_.load(std::memory_order_acquire); }
-  [[nodiscard]] bool is_alone() const { return !is_joining() && is_alone_.load(std::memory_order_relaxed); }
+  [[nodiscard]] bool is_alone() const {
+    return !follows_ && !is_joining() && is_alone_.load(std::memory_order_relaxed);
+  }
   std::size_t fetch(std::span<const FetchRequest> requests);
   void on_fetch_ended(std::function<void(const FetchEnded&)> notice) { fetch_notice_.set(std::move(notice)); }
   void on_claimed(std::function<void(const Claimed&)> notice) { claim_notice_.set(std::move(notice)); }
@@ -147,6 +149,7 @@ class Driver final : private ConnectionOwner {
 
   LogThread log_thread_;
   NodeClock& clock_;
+  const bool follows_;
   const bool allows_plain_;                // Unencrypted links to other machines are allowed.
   const std::unique_ptr<TlsContext> tls_;  // Null if links are plain.
   std::uint16_t port_ = 0;

@@ -9,7 +9,7 @@
 
 namespace geolru::gossip::transport {
 
-LocalDriver::LocalDriver(LoopOptions options, crdt::EngineStore& store, NodeClock& clock)
+LocalDriver::LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clock)
     : log_{std::move(options.log), LogThread::Lifetime::while_busy},
       clock_{clock},
       engine_{options.engine, store, clock_.read()},

@@ -17,7 +17,7 @@ namespace geolru::gossip::transport {
 class LocalDriver {
  public:
   /// Throws the same exceptions as Loop's constructor.
-  LocalDriver(LoopOptions options, crdt::EngineStore& store, NodeClock& clock);
+  LocalDriver(LoopOptions options, crdt::Store& store, NodeClock& clock);
 
   void with_engine(const std::function<void(Engine&, Now)>& call);
   /// Ends the periodic work. Idempotent, but two threads must not call it at once.

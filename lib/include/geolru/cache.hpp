@@ -385,6 +385,11 @@ class GEOLRU_API Cache {
     return erase_many(detail::KeyViews{keys}.all());
   }
 
+  /// Like `set` and `erase`, but these return at once, also on a follower and with `Options::confirm_writes`. They pass
+  /// the token to `done(WriteToken)`, and the writes keep the order of the calls. See `fetch_async`.
+  void set_async(std::string_view key, std::string_view value, WriteCallback done, SetOptions options = {});
+  void erase_async(std::string_view key, WriteCallback done);
+
   /// Removes every entry of the cluster that is older than this call, also entries that arrive later.
   WriteToken clear();
 

@@ -19,6 +19,8 @@ struct Problem {
   ///   - `catching_up`: the node is linked, and still lacks writes that its peers have.
   ///   - `snapshot_unconfirmed`: the values restored from a snapshot are not served yet.
   ///   - `neighbour_slow`: a neighbour has delayed confirmed writes by 50 ms or more, five times within 30 s.
+  ///   - `no_member`: this follower has no link to a member, and so caches nothing.
+  ///   - `follower_slow`: a follower of this member is late with a notice, so confirmations skip it.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
@@ -26,7 +28,7 @@ struct Problem {
 struct Health {
   /// Suits a readiness probe. A local cache and a node without seeds are ready at once. Other nodes become
   /// ready once they have caught up and their neighbours confirm writes with them, or after
-  /// `Options::connect_timeout` without a link. A node stays ready, also when it is cut off.
+  /// `Options::connect_timeout` without a link. A node stays ready, also when it is cut off. A follower is ready while it has a member.
   bool ready = false;
   /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A
   /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.
@@ -40,6 +42,8 @@ struct Health {
   /// there is nobody to wait for, as when all seeds refuse the connection, and after
   /// `Options::connect_timeout`.
   bool joining = false;
+  std::size_t followers = 0;  ///< The number of followers that are linked to this member.
+  std::string member = {};  ///< The name of this follower's member. It is empty without one, and on a member.
 };
 
 }  // namespace geolru

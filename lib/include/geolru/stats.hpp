@@ -92,6 +92,7 @@ struct Stats : Counters {
   /// healthy cluster, except for a moment after a burst of writes. When it is full, the oldest writes go. It
   /// is part of `resident_bytes`, on top of the bound given there, and not part of `bytes`.
   std::size_t reserve_bytes = 0;
+  std::size_t followers = 0;  ///< The number of followers that are linked to this member.
 };
 
 }  // namespace geolru

@@ -236,6 +236,14 @@ class TypedCache : public TypedAtomicCalls<T> {
 
   WriteToken erase(std::string_view key) { return cache_->erase(full(key)); }
 
+  void set_async(std::string_view key, const T& value, WriteCallback done, SetOptions options = {}) {
+    const auto encoded = detail::encode(value);
+    cache_->set_async(full(key), detail::view_of(encoded), std::move(done), std::move(options));
+  }
+  void erase_async(std::string_view key, WriteCallback done) {
+    cache_->erase_async(full(key), std::move(done));
+  }
+
   WriteToken erase_many(std::span<const std::string_view> keys) {
     return cache_->erase_many(detail::KeyViews{keys, prefix_}.all());
   }

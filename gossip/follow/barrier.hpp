@@ -1,0 +1,56 @@
+// gossip/follow/barrier.hpp – holds confirmations back until this node's followers have applied the earlier notices.
+// Not thread-safe: the engine serialises all calls.
+//
+// Notices leave in numbered batches, called epochs. An epoch is settled once every follower that got a part of it or
+// of an earlier one has acknowledged that part, has left, or is skipped.
+#pragma once
+
+#include <map>
+#include <utility>
+
+#include "crdt/store/follower_rows.hpp"
+#include "gossip/link/links.hpp"
+
+namespace geolru::gossip {
+
+class Barrier {
+ public:
+  Barrier(const crdt::FollowerRows& rows, Links& links) : rows_{rows}, held_{links} {}
+
+  /// Returns the epoch that has the last notice of the writes which this node has applied.
+  [[nodiscard]] std::uint64_t epoch() const { return sent_ + (rows_.has_notices() ? 1 : 0); }
+  [[nodiscard]] std::uint64_t settled() const { return settled_; }
+  [[nodiscard]] bool skips_follower() const { return skips_follower_; }
+  [[nodiscard]] std::uint64_t begin_epoch() { return ++sent_; }
+  void settle(std::uint64_t first_awaited, bool skips_follower) {
+    settled_ = std::min(first_awaited - 1, sent_);
+    skips_follower_ = skips_follower;
+  }
+
+  /// Tells a neighbour which of its writes up to `applied` have reached the followers.
+  void complete(const Link& link, Hlc applied, Heartbeat& heartbeat) {
+    Held& held = held_[link];
+    if (applied > std::exchange(held.applied, applied)) held.by_epoch[epoch()] = applied;
+    for (; has_news(link); held.by_epoch.erase(held.by_epoch.begin()))
+      held.noticed = held.by_epoch.begin()->second;
+    if (!held.by_epoch.empty()) heartbeat.noticed = std::max(held.noticed, Hlc{1});
+    heartbeat.skips_follower = skips_follower_;
+  }
+  /// Returns true if a heartbeat would now confirm more of the neighbour's writes.
+  [[nodiscard]] bool has_news(const Link& link) const {
+    return !held_[link].by_epoch.empty() && held_[link].by_epoch.begin()->first <= settled_;
+  }
+
+ private:
+  struct Held {
+    Hlc applied, noticed;
+    std::map<std::uint64_t, Hlc> by_epoch;  // Each watermark of the neighbour waits for its epoch.
+  };
+
+  const crdt::FollowerRows& rows_;
+  PerLink<Held> held_;
+  std::uint64_t sent_ = 0, settled_ = 0;
+  bool skips_follower_ = false;
+};
+
+}  // namespace geolru::gossip

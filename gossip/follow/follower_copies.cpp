@@ -1,0 +1,103 @@
+#include "gossip/follow/follower_copies.hpp"
+
+namespace geolru::gossip {
+
+FollowerCopies::FollowerCopies(Context& context, ClusterState& cluster)
+    : Component{context}, cluster_{cluster} {
+  cluster_.membership = Membership{store_.options().max_drift};
+}
+
+void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
+  offset_.reset();
+  cluster_.watermarks = Watermarks{};
+  if (floor_ > first.now) {  // An earlier member's clock was wrong.
+    store_.begin_from_nothing(store_.self(), first.now.ms());
+    seen_.clear();
+    floor_ = {};
+  }
+  lacked_ = seen_;
+  store_.drop_copies(crdt::clear_hash);  // No caller may join a load that began without a member.
+  on_update(now, first, std::nullopt);
+}
+
+void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optional<SteadyMs> asked_at) {
+  const auto offset_at = [&](SteadyMs time) {
+    return update.now.ms().time_since_epoch() - time.time_since_epoch();
+  };
+  const Ms least = offset_at(now.steady) - timing::rounding;
+  if (!offset_ || least > *offset_ || (asked_at && offset_at(*asked_at) < *offset_)) offset_ = least;
+  now.wall = member_time(now);
+  // This node's own clock may have been ahead, and would make entries expire early.
+  if (store_.clock().ahead_of(now.wall) > timing::round_interval) store_.clock().restart(now.wall);
+  store_.clock().lift(update.now);
+  if (update.drops_all) store_.drop_copies(crdt::clear_hash);
+  for (const crdt::Meta& notice : update.notices) {
+    merge(now, {.meta = notice});
+    if (notice.hash != crdt::clear_hash || notice.stamp.hlc.is_zero()) store_.drop_copies(notice.hash);
+  }
+  if (update.watermarks.empty()) return;
+  for (const auto& [origin, watermark] : update.watermarks)
+    cluster_.watermarks.advance(origin, watermark, now.steady,
+                                now.wall - watermark.ms() - timing::suspect_after);
+  const WallMs horizon = now.wall - store_.options().retention();
+  cluster_.watermarks.forget_before(horizon);
+  std::erase_if(seen_, [&](const auto& row) { return row.second.ms() < horizon; });
+  std::erase_if(lacked_, [&](const auto& row) {
+    return row.second.ms() < horizon || row.second <= cluster_.watermarks.of(row.first);
+  });
+  store_.keep_uncovered(std::make_shared<Stamps>(cluster_.watermarks.all()));
+  store_.set_applied_before(cluster_.freshness.applied_before(now));
+}
+
+void FollowerCopies::on_members(Now now, const Members& members) {
+  cluster_.membership = Membership{store_.options().max_drift};
+  for (const Member& member : members.members) cluster_.membership.merge(member, member_time(now));
+}
+
+void FollowerCopies::merge(Now now, const crdt::Incoming& record) {
+  const Stamp& stamp = record.meta.stamp;
+  const auto admitted = stamp.hlc.is_zero() || stamp.origin == Origin::none
+                            ? std::nullopt
+                            : store_.clock().admit(stamp.hlc, stamp.hlc.ms());
+  if (!admitted) return;
+  learn_stamp(seen_, stamp.origin, stamp.hlc);
+  raise_floor(stamp.hlc);
+  const crdt::ApplyRules rules{.provenance = crdt::Provenance::fetched, .is_missed = true};
+  const crdt::Applied applied = store_.apply(record, *admitted, rules, member_time(now));
+  if (applied == crdt::Applied::refused) store_.drop_copies(crdt::clear_hash);
+  if (applied == crdt::Applied::unchanged && record.has_value) store_.revive(record, rules, member_time(now));
+}
+
+/// Returns the stamp of the latest write that this node may have forgotten and its member may lack, or zero.
+Hlc FollowerCopies::unsafe() {
+  Hlc highest;
+  const Stamps horizons = lacked_.empty() ? Stamps{} : store_.gc_horizons();
+  for (const auto& [origin, stamp] : lacked_) {
+    if (const Hlc horizon = crdt::find_stamp(horizons, origin); horizon > cluster_.watermarks.of(origin))
+      highest = std::max(highest, std::min(horizon, stamp));
+  }
+  return highest;
+}
+
+Hlc FollowerCopies::floor_of(crdt::KeyHash hash) {
+  if (lacked_.empty()) return {};
+  const auto version_of = [&](crdt::KeyHash key) {
+    return store_.peek(key).value_or(crdt::Outgoing{}).meta.as_of;
+  };
+  return std::max({version_of(hash), version_of(crdt::clear_hash), unsafe()});
+}
+
+bool FollowerCopies::take(Now now, const crdt::Incoming& record, bool has_row) {
+  const crdt::Meta& meta = record.meta;
+  const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
+  const bool is_superseded = held && crdt::compare({.meta = held->meta}, record) > 0;
+  // A member never goes back behind its own notices, so only writes from earlier links can contradict it.
+  if (record.has_value && !meta.stamp.hlc.is_zero() && meta.as_of <= unsafe_up_to(lacked_, Stamps{}) &&
+      (is_superseded || meta.as_of <= unsafe() ||
+       !store_.serves({meta, crdt::copy_entry(record)}, member_time(now))))
+    return false;
+  if (!is_superseded) merge(now, has_row ? record : crdt::Incoming{.meta = meta});
+  return true;
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,45 @@
+// gossip/follow/follower_copies.hpp – a follower's store and clock, as its member's updates change them.
+// Not thread-safe: the engine serialises all calls.
+//
+// The store has values only while the link lasts, and each of them has a row at the member. Stubs outlast the link,
+// because the next member may lack writes that this node has seen.
+#pragma once
+
+#include "gossip/cluster/cluster_state.hpp"
+
+namespace geolru::gossip {
+
+class FollowerCopies : Component {
+ public:
+  FollowerCopies(Context& context, ClusterState& cluster);
+
+  /// Returns the member's hybrid time minus this node's steady time, erring on the early side.
+  [[nodiscard]] std::optional<Ms> clock_offset() const { return offset_; }
+  [[nodiscard]] WallMs member_time(Now now) const {
+    return offset_ ? WallMs{now.steady.time_since_epoch() + *offset_} : now.wall;
+  }
+  /// Returns the time that the next member's clock must pass.
+  [[nodiscard]] Hlc floor() const { return floor_; }
+  void raise_floor(Hlc deadline) { floor_ = std::max(floor_, deadline); }
+  /// Returns the time after which a load must compete, so that this node will accept its result.
+  [[nodiscard]] Hlc floor_of(crdt::KeyHash hash);
+
+  void on_attached(Now now, const FollowerUpdate& first);
+  /// Applies everything but the answer. The member sent the update after `asked_at`, if that is set.
+  void on_update(Now now, const FollowerUpdate& update, std::optional<SteadyMs> asked_at);
+  void on_members(Now now, const Members& members);
+  /// Stores an answer's record if it has a row. Returns false if this node knows that its value may be outdated.
+  [[nodiscard]] bool take(Now now, const crdt::Incoming& record, bool has_row);
+
+ private:
+  void merge(Now now, const crdt::Incoming& record);
+  [[nodiscard]] Hlc unsafe();
+
+  ClusterState& cluster_;
+  std::optional<Ms> offset_;
+  Hlc floor_;
+  Stamps seen_;    // Has the latest stamp of each origin that has ever come.
+  Stamps lacked_;  // Has those from earlier links, unless the member's watermark covers the stamp.
+};
+
+}  // namespace geolru::gossip

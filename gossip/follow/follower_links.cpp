@@ -1,0 +1,288 @@
+#include "gossip/follow/follower_links.hpp"
+
+#include <algorithm>
+
+namespace geolru::gossip {
+namespace {
+
+/// A follower with more unread bytes loses its link. If all together have four times as many, the slowest does.
+constexpr std::size_t follower_unsent_max = std::size_t{64} << 20;
+constexpr std::size_t awaited_epochs_max = 4'096;
+/// A dismissal waits this long for running calls and for the neighbours, and half as long for the link to close.
+constexpr Ms dismissal_wait{300};
+/// Attachments and dismissals are reviewed at this interval.
+constexpr Ms transition_check{2};
+
+auto holder_of(const FollowerLinks::Follower& follower) {
+  return static_cast<crdt::FollowerRows::Holder>(follower.link);
+}
+
+}  // namespace
+
+bool FollowerLinks::serves(Now now) const {
+  return options_.serves_followers && !is_leaving_ && !replication_.replica.is_quarantined() &&
+         !store_.hides_replicas() && !sessions_.is_joining(now);
+}
+
+void FollowerLinks::adopt(Now now, Link& link) {
+  Follower& follower =
+      followers_.emplace(link.id, Follower{link.id, name_of(link), now.steady}).first->second;
+  sessions_.give_away(now, link);
+  timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
+  if (followers_.size() > limits::links_max) return close(now, follower, "it has too many followers");
+  list_members(now);
+  transmit(now, follower, members_);
+}
+
+FollowerLinks::Follower* FollowerLinks::find(LinkId link) {
+  const auto found = followers_.find(link);
+  return found == followers_.end() || found->second.phase == Phase::broken ? nullptr : &found->second;
+}
+
+void FollowerLinks::on_attach(Follower& follower, Hlc floor) {
+  if (follower.phase != Phase::greeted) return;
+  follower.phase = Phase::attaching;
+  follower.floor = floor;
+  timers_.now(Timer::followers);
+}
+
+void FollowerLinks::on_noticed(Follower& follower, std::uint64_t epoch) {
+  for (; !follower.epochs.empty() && follower.epochs.front().first <= epoch; is_barrier_due_ = true)
+    follower.epochs.pop_front();
+}
+
+void FollowerLinks::on_sent(Follower& follower, std::size_t bytes) {
+  bytes = std::min(bytes, follower.unsent);
+  follower.unsent -= bytes;
+  unsent_ -= bytes;
+}
+
+void FollowerLinks::dismiss(Now now, Follower& follower) {
+  if (follower.phase < Phase::attached) return close(now, follower, "it takes no followers now");
+  if (follower.phase != Phase::attached) return;
+  follower.phase = Phase::dismissed;
+  follower.dismissed_at = now.steady;
+  if (follower.written > released(now))
+    replication_.sender.begin_round(now, true, Sender::Audience::neighbours, follower.written);
+  timers_.now(Timer::followers);
+}
+
+void FollowerLinks::close(Now now, Follower& follower, const std::string& reason) {
+  if (follower.phase == Phase::broken) return;
+  closed_.push_back(follower.link);
+  const bool was_attached = std::exchange(follower.phase, Phase::broken) == Phase::attached;
+  on_sent(follower, follower.unsent);
+  store_.follower_rows().remove_holder(holder_of(follower));
+  follower.epochs.clear();
+  timers_.now(Timer::followers);
+  if (!reason.empty()) {
+    outbox_.send(follower.link, Goodbye{.reason = reason});
+    if (was_attached)
+      outbox_.log(now, Severity::warning, Topic::disconnected, follower.name.text(),
+                  "hang up on the follower ", follower.name, ": ", reason);
+  }
+  outbox_.add(Disconnect{follower.link});
+}
+
+std::vector<LinkId> FollowerLinks::take_closed() {
+  for (const LinkId link : closed_) followers_.erase(link);
+  return std::exchange(closed_, {});
+}
+
+// -- Sending -----------------------------------------------------------------------------------------
+
+std::optional<crdt::Outgoing> FollowerLinks::watch(Now now, Follower& follower, crdt::KeyHash hash) {
+  send_notices(now);
+  if (follower.phase == Phase::broken) return std::nullopt;
+  std::optional<crdt::Outgoing> stub = store_.peek(hash);
+  store_.follower_rows().add(hash, holder_of(follower), stub ? stub->meta.stamp : Stamp{});
+  if (auto record = store_.give(hash, now.wall)) return record;
+  if ((stub = store_.peek(hash))) stub->block = {};
+  return stub;
+}
+
+void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
+                         const std::optional<crdt::Outgoing>& record) {
+  if (!update.has_row && update.epoch == 0) send_notices(now);
+  update.now = store_.clock().tick(now.wall);
+  update.released = follower.released =
+      follower.written > follower.released ? released(now) : follower.released;
+  if (record) update.record = {.meta = record->meta};
+  if (const crdt::Block* const block = record ? record->block.get() : nullptr)
+    update.record = {.meta = record->meta,
+                     .has_value = true,
+                     .key = block->key(),
+                     .value = block->value(),
+                     .attributes = block->attributes().bytes()};
+  follower.told_at = now.steady;
+  transmit(now, follower, std::move(update));
+}
+
+void FollowerLinks::transmit(Now now, Follower& follower, const Message& message) {
+  if (follower.phase >= Phase::parted) return;
+  const std::size_t bytes = outbox_.send(follower.link, message);
+  follower.unsent += bytes;
+  unsent_ += bytes;
+  if (follower.unsent <= follower_unsent_max && unsent_ <= 4 * follower_unsent_max) return;
+  close(now,
+        std::ranges::max_element(followers_, {}, [](const auto& each) { return each.second.unsent; })->second,
+        "it reads too slowly");
+}
+
+Hlc FollowerLinks::released(Now now) const {
+  Hlc least = replication_.replica.is_quarantined() ? Hlc{} : store_.clock().last();
+  for (const auto& [origin, link] : links_.established()) {
+    if (is_live_neighbour(now, *link) && !link->roles.is_joining())
+      least = std::min(least, link->progress.watermarks().find(store_.self()));
+  }
+  return least;
+}
+
+void FollowerLinks::send_notices(Now now) {
+  if (!store_.follower_rows().has_notices()) return;
+  const auto [stubs, drops_all] = store_.follower_rows().take_notices();
+  const std::uint64_t epoch = barrier_.begin_epoch();
+  is_barrier_due_ = true;
+  std::map<LinkId, std::vector<crdt::Meta>> notices;
+  std::vector<crdt::Meta> of_all = drops_all ? store_.erased_namespaces() : std::vector<crdt::Meta>{};
+  for (const auto& [holder, stub] : stubs)
+    (holder == crdt::FollowerRows::everyone ? of_all : notices[LinkId{holder}]).push_back(stub);
+  if (drops_all || !of_all.empty()) {
+    for (const auto& [link, follower] : followers_) notices.try_emplace(link);
+  }
+  for (auto& [link, own] : notices) {
+    Follower* const follower = find(link);
+    if (follower == nullptr || follower->phase < Phase::attached) continue;
+    // A follower that is this far behind is skipped at once, so its earlier epochs no longer matter.
+    if (follower->epochs.size() == awaited_epochs_max) follower->epochs = {{epoch - 1, SteadyMs{}}};
+    follower->epochs.emplace_back(epoch, now.steady);
+    own.insert(own.end(), of_all.begin(), of_all.end());
+    send(now, *follower, {.notices = std::move(own), .epoch = epoch, .drops_all = drops_all});
+  }
+}
+
+void FollowerLinks::list_members(Now now) {
+  std::vector<Member> members;
+  for (const Member* const member : cluster_.freshness.running_members()) {
+    members.push_back(*member);
+    members.back().serves =
+        member->serves && cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
+  }
+  members.resize(std::min(members.size(), limits::members_max - 1));
+  if (const Member* const own = cluster_.membership.find(store_.self()))
+    members.emplace_back(*own).serves = serves(now);
+  if (members != members_.members) ++members_revision_;
+  members_.members = std::move(members);
+}
+
+void FollowerLinks::send_heartbeat(Now now, Follower& follower, FollowerUpdate update) {
+  cluster_.watermarks.for_each_since(
+      std::exchange(follower.watermarks_revision, cluster_.watermarks.revision()),
+      [&](Origin origin, Hlc watermark) { update.watermarks.emplace_back(origin, watermark); });
+  follower.heartbeat_at = now.steady;
+  send(now, follower, std::move(update));
+  if (std::exchange(follower.members_revision, members_revision_) != members_revision_)
+    transmit(now, follower, members_);
+}
+
+// -- Timers ------------------------------------------------------------------------------------------
+
+void FollowerLinks::settle(Now now) {
+  if (std::exchange(origin_, store_.self()) != store_.self()) {
+    for (auto& [link, follower] : followers_) close(now, follower, "it begins a new life");
+  }
+  send_notices(now);
+  if (timers_.is_due(Timer::followers, now.steady)) on_tick(now);
+  if (std::exchange(is_barrier_due_, false)) settle_barrier(now);
+}
+
+void FollowerLinks::on_tick(Now now) {
+  timers_.stop(Timer::followers);
+  is_barrier_due_ = true;
+  if (followers_.empty()) return;
+  timers_.set(Timer::followers, now.steady + timing::round_interval / 2);
+  store_.follower_rows().sweep();
+  replication_.replica.advance_own(now);
+  list_members(now);
+  // Like neighbours, the followers report their hits eight times while this node's memory turns over.
+  const crdt::StoreStats held = store_.stats();
+  turnover_ = std::min<std::uint64_t>(turnover_, held.live + held.evictions);
+  const bool wants_reads = held.live + held.evictions - turnover_ > held.live / 8;
+  if (wants_reads) turnover_ = held.live + held.evictions;
+  const bool may_serve = serves(now);
+  for (auto& [link, follower] : followers_) {
+    if (!may_serve && (follower.phase != Phase::greeted || is_leaving_)) dismiss(now, follower);
+    review(now, follower, wants_reads);
+  }
+}
+
+void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
+  if (now.steady - follower.heard_at >= timing::link_timeout) return close(now, follower, Goodbye::timed_out);
+  if (follower.phase == Phase::attaching) {
+    const Ms ahead = follower.floor.ms() - store_.clock().now(now.wall);
+    // A floor that is further ahead comes from a wrong clock, and the follower then forgets its stubs.
+    if (ahead >= Ms::zero() && ahead <= timing::member_wait + 2 * store_.options().max_drift)
+      return timers_.schedule_by(Timer::followers, now.steady + ahead + timing::rounding);
+    store_.follower_rows().add_holder(holder_of(follower));
+    // `has_row` keeps the notices that are due behind this first update, so that the follower gets them too.
+    send_heartbeat(now, follower, {.notices = store_.erased_namespaces(), .has_row = true});
+    if (follower.phase == Phase::attaching) follower.phase = Phase::attached;
+  } else if (follower.phase == Phase::attached) {
+    const bool is_awaited = follower.calls != 0 || follower.written > follower.released;
+    if (wants_reads || now.steady - follower.heartbeat_at >= timing::near_heartbeat_idle ||
+        (is_awaited && now.steady - follower.told_at >= timing::round_interval))
+      send_heartbeat(now, follower, {.wants_reads = wants_reads});
+  } else if (follower.phase == Phase::dismissed) {
+    const bool is_busy = follower.writes != 0 || follower.written > released(now);
+    if (is_busy && now.steady - follower.dismissed_at < dismissal_wait)
+      return timers_.schedule_by(Timer::followers, now.steady + transition_check);
+    send(now, follower, {});
+    transmit(now, follower, Goodbye{.reason = "it leaves", .leaving = follower.writes == 0});
+    follower.phase = std::max(follower.phase, Phase::parted);
+    follower.dismissed_at = now.steady;
+  } else if (follower.phase == Phase::parted && is_leaving_ &&
+             now.steady - follower.dismissed_at >= dismissal_wait / 2) {
+    close(now, follower, {});
+  }
+}
+
+bool FollowerLinks::is_skipped(Now now, const Follower& follower) const {
+  return !follower.epochs.empty() &&
+         now.steady - follower.epochs.front().second >= call_timeout(options_.fetch_timeout) / 2;
+}
+
+void FollowerLinks::settle_barrier(Now now) {
+  std::uint64_t first_awaited = ~std::uint64_t{0};
+  bool skips_follower = false;
+  for (const auto& [link, follower] : followers_) {
+    if (is_skipped(now, follower)) {
+      skips_follower = true;
+    } else if (!follower.epochs.empty()) {
+      first_awaited = std::min(first_awaited, follower.epochs.front().first);
+      timers_.schedule_by(Timer::followers,
+                          follower.epochs.front().second + call_timeout(options_.fetch_timeout) / 2);
+    }
+  }
+  barrier_.settle(first_awaited, skips_follower);
+  for (const auto& [origin, link] : links_.established()) {
+    if (barrier_.has_news(*link)) replication_.receiver.send_acknowledgements(now, *link);
+  }
+}
+
+std::size_t FollowerLinks::attached() const {
+  return static_cast<std::size_t>(
+      std::ranges::count(followers_, Phase::attached, [](const auto& each) { return each.second.phase; }));
+}
+
+void FollowerLinks::add_to(Health& health, Now now) const {
+  health.followers = attached();
+  for (const auto& [link, follower] : followers_) {
+    if (!is_skipped(now, follower)) continue;
+    const Words text{"the follower ", follower.name,
+                     " does not acknowledge its notices, so confirmations skip it; check whether it is "
+                     "frozen or short of CPU"};
+    return health.problems.push_back({.code = "follower_slow", .text = text.text()});
+  }
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,185 @@
+#include "gossip/follow/following.hpp"
+
+#include <algorithm>
+
+namespace geolru::gossip {
+namespace {
+
+/// A member that seems overdue gets this much longer, because this node may have stalled with the answer unread.
+constexpr Ms last_reading{10};
+
+}  // namespace
+
+void Following::receive(Now now, LinkId from, const Received& message) {
+  if (search_.has(from)) {
+    if (auto found = search_.on_message(now, message)) attach(now, *std::move(found));
+  } else if (member_ && member_->link == from) {
+    heard(now, from);
+    if (const auto* update = std::get_if<FollowerUpdate>(&message)) on_update(now, *update);
+    if (const auto* goodbye = std::get_if<Goodbye>(&message))
+      lose_member(now, goodbye->reason, goodbye->leaving);
+    if (const auto* members = std::get_if<Members>(&message)) {
+      search_.learn(*members);
+      copies_.on_members(now, *members);
+    }
+  }
+}
+
+void Following::heard(Now now, LinkId from) {
+  if (member_ && member_->link == from) heard_at_ = now.steady;
+}
+
+void Following::disconnected(Now now, LinkId link, const std::string& reason) {
+  if (search_.has(link)) {
+    search_.fail(
+        now,
+        link == refused_
+            ? Words{"the TLS handshake was refused; check the cluster name, and the secret or certificates"}
+            : Words{reason},
+        link == refused_);
+  } else if (member_ && member_->link == link) {
+    lose_member(now, reason, false);
+  } else if (next_member_ && next_member_->link == link) {
+    outbox_.add(Disconnect{std::exchange(next_member_, std::nullopt)->link});
+  }
+}
+
+void Following::attach(Now now, MemberSearch::Contact contact) {
+  if (member_) {
+    if (next_member_) outbox_.add(Disconnect{next_member_->link});
+    next_member_ = std::move(contact);
+    return part_if_due(now);
+  }
+  member_ = std::move(contact);
+  state_ = State::attaching;
+  heard_at_ = now.steady;
+  tell(now, {.kind = Errand::Kind::attach}, copies_.floor());
+  timers_.now(Timer::following);
+}
+
+void Following::tell(Now now, Errand errand, Hlc time) {
+  told_at_ = now.steady;
+  outbox_.send(member_->link, FollowerCall{.errand = std::move(errand), .time = time});
+}
+
+void Following::on_update(Now now, const FollowerUpdate& update) {
+  ++updates_;
+  if (state_ == State::attaching) {
+    copies_.on_attached(now, update);
+    state_ = State::attached;
+    ++stats_.links_opened;
+    outbox_.log(now, Severity::info, Topic::connected, member_->target, "following ",
+                Quoted{member_->hello->name}, " (", member_->target, ")");
+    resume_calls(now);
+    return part_if_due(now);
+  }
+  const auto call = by_id_.find(update.id);
+  const bool is_answer = call != by_id_.end() && (call->second->second.phase == Call::Phase::sent ||
+                                                  call->second->second.phase == Call::Phase::confirming);
+  copies_.on_update(now, update, is_answer ? std::optional{call->second->second.sent_at} : std::nullopt);
+  if (update.epoch != 0) tell(now, {.kind = Errand::Kind::noticed, .number = update.epoch});
+  if (is_answer) on_answer(now, call->second, update);
+  while (!listed_.empty() && listed_.front().second <= update.released) listed_.pop_front();
+  if (update.wants_reads) report_hits(now);
+}
+
+void Following::report_hits(Now now) {
+  const std::vector<crdt::KeyHash> hits = store_.collect_hits();
+  for (std::size_t first = 0; first < hits.size(); first += limits::records_per_frame_max) {
+    const auto some =
+        std::span{hits}.subspan(first, std::min(hits.size() - first, limits::records_per_frame_max));
+    tell(now, {.kind = Errand::Kind::read, .hashes = {some.begin(), some.end()}});
+  }
+}
+
+void Following::part_if_due(Now now) {
+  if (state_ != State::attached || (!next_member_ && !leave_by_)) return;
+  state_ = State::parting;
+  tell(now, {.kind = Errand::Kind::leave});
+}
+
+void Following::lose_member(Now now, const std::string& reason, bool is_goodbye) {
+  const bool was_attached = is_ready();
+  if (was_attached) store_.drop_copies(crdt::clear_hash);
+  const MemberSearch::Contact lost = *std::exchange(member_, std::nullopt);
+  state_ = State::searching;
+  timers_.now(Timer::following);
+  outbox_.add(Disconnect{lost.link});
+  if (was_attached) {
+    patient_until_ = now.steady + timing::member_wait;
+    interrupt_calls(now, is_goodbye);
+    if (!is_goodbye) {
+      ++stats_.links_lost;
+      outbox_.log(now, Severity::warning, Topic::lost, lost.target, "lost the member ",
+                  Quoted{lost.hello->name}, ": ", reason);
+    }
+  }
+  if (next_member_) return attach(now, *std::exchange(next_member_, std::nullopt));
+  search_.on_member_lost(lost, was_attached);
+}
+
+SteadyMs Following::overdue_at() const {
+  SteadyMs overdue = heard_at_ + timing::suspect_after;
+  if (state_ == State::attaching) return overdue + 2 * store_.options().max_drift;
+  for (const auto& [number, call] : calls_) {
+    if (call.phase != Call::Phase::sent && call.phase != Call::Phase::confirming) continue;
+    // The member's heartbeats show that it still works on the other calls.
+    const bool has_deadline = call.is_plain_write() && call.phase == Call::Phase::sent;
+    overdue = std::min(overdue,
+                       (has_deadline ? call.began : std::max(call.sent_at, heard_at_)) + timing::member_wait);
+  }
+  return state_ == State::parting ? std::min(overdue, heard_at_ + 2 * timing::member_wait) : overdue;
+}
+
+void Following::wake(Now now) {
+  if (now.steady >= outbox_.log_due()) outbox_.flush_log_if_due(now, false);
+  if (timers_.is_due(Timer::following, now.steady) && !gone()) {
+    timers_.set(Timer::following, now.steady + timing::near_heartbeat_idle);
+    if (const SteadyMs overdue = member_ ? overdue_at() : SteadyMs::max(); now.steady < overdue) {
+      suspected_at_.reset();
+      timers_.schedule_by(Timer::following, overdue);
+    } else if (suspected_at_ = suspected_at_.value_or(now.steady);
+               now.steady < *suspected_at_ + last_reading) {
+      timers_.schedule_by(Timer::following, *suspected_at_ + last_reading);
+    } else {
+      lose_member(now, "no answer in time", false);
+    }
+    if (member_ && now.steady - told_at_ >= timing::remote_heartbeat_idle)
+      tell(now, {.kind = Errand::Kind::noticed});
+    review_calls(now);
+  }
+  if (leave_by_) leave(now, {});
+  if (timers_.is_due(Timer::search, now.steady) && !gone()) search_.on_tick(now);
+}
+
+void Following::leave(Now now, Ms timeout) {
+  if (gone()) return;
+  leave_by_ = leave_by_.value_or(now.steady + timeout * 9 / 10);
+  timers_.schedule_by(Timer::following, *leave_by_);
+  part_if_due(now);
+  if (now.steady < *leave_by_ && (is_ready() || !is_drained())) return;
+  while (member_) lose_member(now, "it has not said goodbye in time", false);
+  state_ = State::gone;
+  while (!calls_.empty()) give_up(now, calls_.begin());
+  stats_.writes_unsent_at_close += listed_.size();
+  if (!listed_.empty())
+    outbox_.log(now, Severity::warning, Topic::unsent, std::string_view{}, "closing with ", listed_.size(),
+                " writes that may have reached no member. Other nodes may go on serving the old values; "
+                "repeat the invalidations");
+  outbox_.flush_log_if_due(now, true);
+}
+
+bool Following::is_drained() const {
+  return listed_.empty() &&
+         std::ranges::none_of(calls_, [](const auto& each) { return each.second.is_listed(); });
+}
+
+Health Following::health(Now now) const {
+  Health health{.ready = is_ready(), .caught_up = is_ready(), .warm = is_ready()};
+  health.joining = updates_ == 0 && now.steady < patient_until_ && !search_.has_failed();
+  if (is_ready()) health.member = member_->hello->name;
+  if (!is_ready()) search_.add_to(health);
+  return health;
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,106 @@
+// gossip/follow/following.hpp – the engine of a follower, which has its member execute every call.
+// Not thread-safe: the engine serialises all calls.
+//
+// A write stays on a list until the member's neighbours have it, or else the next link begins by erasing its key. A
+// write without an answer returns only at its deadline, after which no member would stamp it. So it cannot beat a
+// write that begins later. following.cpp keeps the link, and following_calls.cpp the calls.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "gossip/follow/follower_copies.hpp"
+#include "gossip/follow/member_search.hpp"
+
+namespace geolru::gossip {
+
+class Following : Component {
+ public:
+  Following(Context& context, Now now, ClusterState& cluster, const Sessions& sessions)
+      : Component{context},
+        search_{context, sessions},
+        copies_{context, cluster},
+        patient_until_{now.steady + options_.connect_timeout} {}
+
+  [[nodiscard]] MemberSearch& search() { return search_; }
+  [[nodiscard]] const FollowerCopies& copies() const { return copies_; }
+
+  /// See the methods of the same names in engine.hpp.
+  void receive(Now now, LinkId from, const Received& message);
+  void disconnected(Now now, LinkId link, const std::string& reason);
+  void refused_credentials(LinkId link) { refused_ = link; }
+  void heard(Now now, LinkId from);
+  void wake(Now now);
+  void leave(Now now, Ms timeout);
+  [[nodiscard]] bool gone() const { return state_ == State::gone; }
+  [[nodiscard]] bool is_drained() const;
+  [[nodiscard]] bool is_ready() const { return state_ == State::attached || state_ == State::parting; }
+  [[nodiscard]] Health health(Now now) const;
+  [[nodiscard]] Origin member() const { return is_ready() ? member_->hello->origin : Origin::none; }
+  /// Returns the number of updates that have arrived.
+  [[nodiscard]] std::uint64_t updates() const { return updates_; }
+
+  /// Each call ends with one output: FetchEnded for a fetch, Confirmed for a wait, and otherwise a Decision.
+  void call(Now now, const CallRequest& request);
+  void fetch(Now now, const FetchRequest& request);
+
+ private:
+  /// While parting, this node has asked its member for a goodbye, and keeps new calls for the next member.
+  enum class State : std::uint8_t { searching, attaching, attached, parting, gone };
+  struct Call {
+    CallId id{};
+    OwnedOperation operation;
+    CallTerms terms;
+    Errand errand;
+    SteadyMs began{}, sent_at{};
+    Hlc deadline = {};
+    Stamp write = {};
+    /// A lost write may have run, is listed, and waits for its deadline.
+    enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
+
+    [[nodiscard]] bool is_plain_write() const {
+      return errand.kind == Errand::Kind::set || errand.kind == Errand::Kind::erase;
+    }
+    [[nodiscard]] bool is_listed() const {
+      return is_plain_write() ||
+             (terms.is_alone && operation.view().action > crdt::Operation::Action::expire);
+    }
+  };
+  using Table = std::map<std::uint64_t, Call>;
+
+  void attach(Now now, MemberSearch::Contact contact);
+  void on_update(Now now, const FollowerUpdate& update);
+  void tell(Now now, Errand errand, Hlc time = {});
+  void report_hits(Now now);
+  void lose_member(Now now, const std::string& reason, bool is_goodbye);
+  void part_if_due(Now now);
+  [[nodiscard]] SteadyMs overdue_at() const;
+
+  Table::iterator add(Now now, const CallRequest& request);
+  void send(Now now, Call& call);
+  void resume_calls(Now now);
+  void interrupt_calls(Now now, bool is_goodbye);
+  void review_calls(Now now);
+  void on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer);
+  void give_up(Now now, Table::iterator entry);
+  void finish(Table::iterator entry, Decision decision, const crdt::Meta& meta = {});
+  void list(const Call& call, Hlc stamp);
+
+  MemberSearch search_;
+  FollowerCopies copies_;
+  State state_ = State::searching;
+  std::optional<MemberSearch::Contact> member_, next_member_;
+  SteadyMs heard_at_{}, told_at_{};
+  SteadyMs patient_until_;  // Calls wait for a link until this time.
+  std::optional<SteadyMs> suspected_at_, leave_by_;
+  LinkId refused_{};
+  std::uint64_t updates_ = 0;
+
+  Table calls_;                              // The keys number the calls in the order of their beginning.
+  std::map<CallId, Table::iterator> by_id_;  // Invariant: has the same calls as `calls_`.
+  std::uint64_t last_call_ = 0;
+  std::size_t call_bytes_ = 0;
+  std::deque<std::pair<crdt::KeyHash, Hlc>> listed_;  // Has the key and the stamp of each unreleased write.
+};
+
+}  // namespace geolru::gossip

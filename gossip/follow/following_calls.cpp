@@ -1,0 +1,232 @@
+// gossip/follow/following_calls.cpp – the part of Following that sends calls, ends them, and lists their writes.
+#include <algorithm>
+
+#include "gossip/follow/following.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// These bits keep the ids of fetches and of repeated erases apart from those of other calls.
+constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62, repetition_bit = std::uint64_t{1} << 61;
+/// A longer list becomes one clear. The next member must be able to erase a whole list within the deadline.
+constexpr std::size_t listed_max = std::size_t{1} << 18;
+/// While the unanswered calls have this many bytes, a set only erases its key, and a load is not stored.
+constexpr std::size_t call_bytes_max = std::size_t{128} << 20;
+/// A write is not sent with less time left than this, because missing the deadline would cost the new link.
+constexpr Ms sending_margin{200};
+
+/// Decides an operation on a key that has no value.
+Decision decide_on_nothing(const crdt::Operation& operation, const crdt::Meta& write) {
+  using enum crdt::Operation::Action;
+  using Condition = crdt::Operation::Condition;
+  if (operation.condition == Condition::unchanged && operation.seen != 0)
+    return {.outcome = CallOutcome::conflict};
+  if (operation.condition == Condition::present || operation.action == expire)
+    return {.outcome = CallOutcome::declined};
+  if (operation.action == keep) return {.outcome = CallOutcome::kept};
+  const std::string sum = std::to_string(operation.amount);
+  const crdt::Incoming record{write, true, operation.key,
+                              operation.action == increment ? sum : operation.value};
+  return {.outcome = CallOutcome::written,
+          .stamp = write.stamp,
+          .entry = operation.action == erase ? crdt::BlockRef{} : crdt::copy_entry(record)};
+}
+
+}  // namespace
+
+void Following::fetch(Now now, const FetchRequest& request) {
+  if (request.purpose == FetchRequest::Purpose::background) return;
+  ++stats_.fetches;
+  const Errand errand{.kind = request.is_look ? Errand::Kind::look : Errand::Kind::fetch,
+                      .hashes = {request.hash},
+                      .number = static_cast<std::uint64_t>(request.kind),
+                      .detail = static_cast<std::uint8_t>(request.purpose),
+                      .load_time = request.load_time};
+  call(now, {.id = CallId{static_cast<std::uint64_t>(request.id) | fetch_bit},
+             .terms = {.reach = request.reach},
+             .errand = errand});
+}
+
+void Following::call(Now now, const CallRequest& request) {
+  if (by_id_.contains(request.id)) return outbox_.add(Decision{.id = request.id});
+  const auto entry = add(now, request);
+  // The caller of a load does not wait for this call, and must not hit the value that its result replaces.
+  if (request.errand.kind == Errand::Kind::loaded &&
+      request.operation.action != crdt::Operation::Action::keep)
+    store_.drop_copies(store_.hash(request.operation.key));
+  // The token of a write that no member has made has this node's origin.
+  if (request.errand.wait.write.origin == store_.self() || gone()) return give_up(now, entry);
+  if (state_ == State::attached) return send(now, entry->second);
+  timers_.now(Timer::following);
+}
+
+Following::Table::iterator Following::add(Now now, const CallRequest& request) {
+  Call call{request.id, OwnedOperation{request.operation}, request.terms, request.errand, now.steady};
+  if (call.errand.kind <= Errand::Kind::set) call.errand.hashes = {store_.hash(request.operation.key)};
+  if (call_bytes_ > call_bytes_max && call.errand.kind != Errand::Kind::decide &&
+      !request.operation.value.empty()) {
+    if (call.errand.kind == Errand::Kind::set) call.errand.kind = Errand::Kind::erase;
+    call.operation = OwnedOperation{{.key = request.operation.key}};
+    call.errand.detail = 0;
+  }
+  const auto entry = calls_.emplace(++last_call_, std::move(call)).first;
+  call_bytes_ += entry->second.operation.bytes();
+  return by_id_[request.id] = entry;
+}
+
+void Following::send(Now now, Call& call) {
+  FollowerCall message{call.id, call.operation.view(), call.terms, call.errand};
+  if (call.errand.kind <= Errand::Kind::erase) {
+    const Ms left =
+        call.is_plain_write() ? call.began + timing::member_wait - now.steady : timing::member_wait;
+    message.time = call.deadline = Hlc::at(copies_.member_time(now) + left);
+  } else {
+    message.terms.timeout -= now.steady - call.began;
+    if (call.errand.kind >= Errand::Kind::load && call.errand.kind <= Errand::Kind::reload)
+      message.time = copies_.floor_of(store_.hash(message.operation.key));
+  }
+  call.phase = Call::Phase::sent;
+  call.sent_at = told_at_ = now.steady;
+  timers_.schedule_by(Timer::following, call.began + timing::member_wait);
+  outbox_.send(member_->link, std::move(message));
+}
+
+/// Begins a new link: first the erases of the listed keys, in order, and then the calls that have waited.
+void Following::resume_calls(Now now) {
+  review_calls(now);
+  const std::uint64_t last_waiting = last_call_;
+  while (!listed_.empty()) {
+    Errand erases{.kind = Errand::Kind::erase};
+    const auto end = listed_.begin() +
+                     static_cast<std::ptrdiff_t>(std::min(listed_.size(), limits::records_per_frame_max));
+    for (auto each = listed_.begin(); each != end; ++each) erases.hashes.push_back(each->first);
+    send(now, add(now, {.id = CallId{last_call_ | repetition_bit}, .errand = std::move(erases)})->second);
+    listed_.erase(listed_.begin(), end);
+  }
+  // The calls get new numbers, so that the table keeps the order in which they were sent.
+  while (!calls_.empty() && calls_.begin()->first <= last_waiting) {
+    auto node = calls_.extract(calls_.begin());
+    node.key() = ++last_call_;
+    const auto entry = calls_.insert(std::move(node)).position;
+    by_id_[entry->second.id] = entry;
+    if (entry->second.phase == Call::Phase::unsent) send(now, entry->second);
+  }
+}
+
+/// Called when the link has ended. After a goodbye, no unanswered call has run.
+void Following::interrupt_calls(Now now, bool is_goodbye) {
+  for (auto each = calls_.begin(); each != calls_.end();) {
+    const auto entry = each++;
+    Call& call = entry->second;
+    if (call.phase == Call::Phase::confirming) {
+      finish(entry, {.outcome = CallOutcome::written, .stamp = call.write});
+    } else if (call.phase == Call::Phase::sent) {
+      const bool may_have_written = !is_goodbye && call.errand.kind <= Errand::Kind::erase;
+      const bool is_repeated = !may_have_written || (call.terms.alone_if_unreachable && !call.is_listed());
+      call.phase = is_repeated ? Call::Phase::unsent : Call::Phase::lost;
+      if (!may_have_written) continue;
+      copies_.raise_floor(call.deadline);
+      patient_until_ = std::max(patient_until_, call.sent_at + timing::member_wait + sending_margin);
+      if (call.is_listed()) list(call, {});
+      if (call.errand.kind == Errand::Kind::decide) ++stats_.atomic_calls_unanswered;
+    }
+  }
+  review_calls(now);
+}
+
+void Following::review_calls(Now now) {
+  // At the start, calls wait for a first link only while there is hope for one.
+  if (updates_ == 0 && search_.has_failed())
+    patient_until_ = std::min(patient_until_, now.steady + timing::member_wait);
+  for (auto each = calls_.begin(); each != calls_.end();) {
+    const auto entry = each++;
+    const Call& call = entry->second;
+    if (call.phase != Call::Phase::unsent && call.phase != Call::Phase::lost) continue;
+    SteadyMs due =
+        (call.is_plain_write() ? call.began : std::max(call.began, call.sent_at)) + timing::member_wait;
+    if (call.phase == Call::Phase::unsent) {
+      if (call.is_plain_write()) due -= sending_margin;
+      if (call.terms.alone_if_unreachable || call.errand.kind == Errand::Kind::wait)
+        due = call.began + call.terms.timeout;
+      if (!is_ready()) due = std::min(due, patient_until_);
+    }
+    now.steady >= due ? give_up(now, entry) : timers_.schedule_by(Timer::following, due);
+  }
+}
+
+void Following::give_up(Now now, Table::iterator entry) {
+  const Call& call = entry->second;
+  const crdt::Operation operation = call.operation.view();
+  const Stamp stamp{Hlc::at(copies_.member_time(now)), store_.self()};
+  const bool is_lost = call.phase == Call::Phase::lost;
+  Decision decision{.outcome = is_lost ? CallOutcome::unknown : CallOutcome::unreachable};
+  if (call.is_plain_write()) {
+    decision = {.outcome = CallOutcome::written, .stamp = stamp};
+  } else if (call.terms.is_alone || call.terms.alone_if_unreachable) {
+    decision = decide_on_nothing(operation,
+                                 {{}, stamp, stamp.hlc, static_cast<std::uint32_t>(operation.ttl.count())});
+    decision.was_alone = call.terms.is_alone;
+  }
+  if (call.errand.kind == Errand::Kind::decide && !is_lost) ++stats_.atomic_calls_unanswered;
+  if (decision.outcome == CallOutcome::written && !is_lost) {
+    list(call, Hlc{~std::uint64_t{0}});
+    // Later callers must neither read an earlier value nor join an earlier load.
+    for (const crdt::KeyHash hash : call.errand.hashes)
+      store_.drop_copies(crdt::is_tag_hash(hash) ? crdt::clear_hash : hash);
+  }
+  finish(entry, std::move(decision));
+}
+
+void Following::list(const Call& call, Hlc stamp) {
+  for (const crdt::KeyHash hash : call.errand.hashes) listed_.emplace_back(hash, stamp);
+  if (listed_.size() > std::min(listed_max, store_.options().reserve_bytes / sizeof listed_.front()))
+    listed_ = {{crdt::clear_hash, stamp}};
+}
+
+void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer) {
+  Call& call = entry->second;
+  if (call.phase == Call::Phase::confirming)
+    return finish(entry, {.outcome = CallOutcome::written, .stamp = call.write});
+  if (call.is_listed() && answer.outcome == CallOutcome::written) list(call, answer.write.hlc);
+  if (answer.is_confirming) {
+    call.phase = Call::Phase::confirming;
+    call.write = answer.write;
+    return;
+  }
+  Decision decision{.outcome = answer.outcome, .stamp = answer.write, .was_alone = answer.was_alone};
+  const crdt::Incoming record = answer.record.value_or(crdt::Incoming{});
+  // The result of an atomic call stands in any case, because its decider has acted on it.
+  if (answer.record && !copies_.take(now, record, answer.has_row) &&
+      call.errand.kind != Errand::Kind::decide) {
+    if (answer.outcome == CallOutcome::kept) decision.outcome = CallOutcome::conflict;
+  } else if (record.has_value) {
+    const std::optional<crdt::Outgoing> copy = answer.has_row ? store_.peek(record.meta.hash) : std::nullopt;
+    (answer.is_taken ? decision.taken : decision.entry) =
+        copy && copy->block && copy->meta.stamp == record.meta.stamp ? copy->block : crdt::copy_entry(record);
+  }
+  finish(entry, std::move(decision), record.meta);
+}
+
+void Following::finish(Table::iterator entry, Decision decision, const crdt::Meta& meta) {
+  const Call call = std::move(calls_.extract(entry).mapped());
+  by_id_.erase(call.id);
+  call_bytes_ -= call.operation.bytes();
+  decision.id = call.id;
+  const auto id = static_cast<std::uint64_t>(call.id);
+  if (call.errand.kind == Errand::Kind::loaded) {
+    if (decision.outcome == CallOutcome::conflict) ++stats_.follower_loads_behind;
+    if (decision.outcome != CallOutcome::written &&
+        LoadResult::Kind{call.errand.detail} == LoadResult::Kind::value)
+      ++stats_.follower_loads_not_stored;
+  } else if (call.errand.kind == Errand::Kind::wait) {
+    outbox_.add(Confirmed{call.id, decision.outcome == CallOutcome::written});
+  } else if (call.errand.kind == Errand::Kind::look || call.errand.kind == Errand::Kind::fetch) {
+    if (decision.entry) ++stats_.fetches_found;
+    outbox_.add(FetchEnded{
+        call.errand.hashes.front(), bool{decision.entry}, {meta, decision.entry}, FetchId{id & ~fetch_bit}});
+  } else if ((id & repetition_bit) == 0) {
+    outbox_.add(std::move(decision));
+  }
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,158 @@
+#include "gossip/follow/member_search.hpp"
+
+#include <algorithm>
+
+#include "crdt/mix.hpp"
+#include "gossip/core/address.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+constexpr Backoff search_retry{Ms{20}, Ms{1'000}};
+/// A follower looks for a better member at about this interval.
+constexpr Backoff return_retry{Ms{4'000}, Ms{4'000}};
+/// A contact has this long to answer, which grows with each failed round.
+constexpr Backoff contact_wait{Ms{500}, Ms{8'000}};
+
+}  // namespace
+
+void MemberSearch::learn(const Members& members) {
+  members_.clear();
+  for (const Member& member : members.members) {
+    if (member.serves && member.region == options_.region && !member.address.empty())
+      members_.push_back(member.address);
+  }
+  std::ranges::sort(members_, {}, [&](const std::string& address) {
+    return crdt::mix(crdt::hash_content(address) ^ static_cast<std::uint64_t>(store_.self()));
+  });
+}
+
+/// Returns the targets that are left in this round, and that are better than the present member.
+std::vector<std::string> MemberSearch::targets() const {
+  std::vector<std::string> all = members_;
+  if (!options_.preferred_member.empty()) all.insert(all.begin(), options_.preferred_member);
+  if (!present_) all.insert(all.end(), options_.seeds.begin(), options_.seeds.end());
+  const auto is_present = [&](const std::string& each) {
+    return present_ && (each == present_->target || each == present_->hello->address);
+  };
+  all.erase(std::ranges::find_if(all, is_present), all.end());
+  std::erase_if(all, [&](const std::string& each) { return tried_.contains(each); });
+  return all;
+}
+
+void MemberSearch::on_tick(Now now) {
+  if (contact_) return fail(now, Words{"no answer in time"});
+  const std::vector<std::string> left = targets();
+  if (left.empty()) {
+    tried_.clear();
+    if (!present_ && rounds_failed_ >= 5)
+      outbox_.log(now, Severity::warning, Topic::seed_unreachable, std::string_view{},
+                  "this follower has no member, and caches nothing: ", failure_);
+    return timers_.set(Timer::search,
+                       now.steady + (present_ ? return_retry.jittered(0, random_)
+                                              : search_retry.jittered(rounds_failed_++, random_)));
+  }
+  contact_ = Contact{.target = *tried_.insert(left.front()).first};
+  if (is_numeric(contact_->target)) return on_resolved(now, contact_->target, {contact_->target}, {});
+  timers_.set(Timer::search, now.steady + options_.connect_timeout);
+  outbox_.add(Resolve{contact_->target});
+}
+
+void MemberSearch::on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
+                               const std::string& problem) {
+  if (!has(LinkId{}) || contact_->target != name) return;
+  addresses_ = addresses;
+  addresses.empty() ? fail(now, Words{problem}) : dial_next(now);
+}
+
+void MemberSearch::dial_next(Now now) {
+  std::swap(addresses_[random_.below(addresses_.size())], addresses_.back());
+  contact_ = Contact{links_.next_id(), contact_->target};
+  timers_.set(Timer::search,
+              now.steady + std::min(contact_wait.after(rounds_failed_), options_.connect_timeout));
+  outbox_.add(Dial{contact_->link, addresses_.back()});
+  addresses_.pop_back();
+}
+
+void MemberSearch::on_connected(Now now, LinkId link) {
+  if (!has(link)) return;
+  outbox_.send(link, Hello{.cluster = options_.cluster,
+                           .max_ttl = store_.options().max_ttl,
+                           .max_drift = store_.options().max_drift,
+                           .origin = store_.self(),
+                           .region = options_.region,
+                           .name = options_.name,
+                           .wall = now.wall,
+                           .version_lowest = protocol_version_of_followers,
+                           .follows = true});
+}
+
+std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Received& message) {
+  const auto* const members = std::get_if<Members>(&message);
+  if (const auto* hello = std::get_if<Hello>(&message)) {
+    contact_->hello = *hello;
+    if (const auto reason = hello->version < protocol_version_of_followers
+                                ? Words{"it is older than version 0.4"}
+                                : sessions_.mismatch(*hello))
+      fail(now, *reason, true);
+  } else if (const auto* goodbye = std::get_if<Goodbye>(&message)) {
+    fail(now, Words{Quoted{goodbye->reason}}, true);
+  }
+  if (members == nullptr || !contact_->hello) return std::nullopt;
+  const Hello& hello = *contact_->hello;
+  const auto own = std::ranges::find(members->members, hello.origin, &Member::origin);
+  if (!present_) learn(*members);
+  if (hello.region != options_.region) {
+    fail(now, Words{"region differs: ", Quoted{hello.region}, " there, ", Quoted{options_.region}, " here"},
+         members_.empty());
+  } else if (own == members->members.end() || !own->serves) {
+    fail(now, hello.serves ? Words{"it is joining or leaving"} : Words{"it lacks the option serve_followers"},
+         !hello.serves && members_.empty());
+  } else {
+    const std::optional<Contact> earlier = std::exchange(present_, contact_);
+    if (!earlier &&
+        !targets().empty()) {  // A seed has named a better member, and may be asked again after it.
+      tried_.erase(std::exchange(present_, std::nullopt)->target);
+    } else if (!earlier || earlier->hello->origin != hello.origin) {
+      timers_.set(Timer::search, now.steady + return_retry.most);
+      return std::exchange(contact_, std::nullopt);
+    }
+    hang_up();
+  }
+  return std::nullopt;
+}
+
+void MemberSearch::fail(Now now, const Words& reason, bool is_refusal) {
+  if (is_refusal || !was_refused_ || tried_.size() == 1) {
+    failure_ = Words{contact_->target, ": ", reason};
+    was_refused_ = is_refusal;
+  }
+  if (addresses_.empty() || contact_->link == LinkId{}) return hang_up();
+  outbox_.add(Disconnect{contact_->link});
+  dial_next(now);
+}
+
+void MemberSearch::hang_up() {
+  if (contact_ && contact_->link != LinkId{}) outbox_.add(Disconnect{contact_->link});
+  contact_.reset();
+  timers_.now(Timer::search);
+}
+
+void MemberSearch::on_member_lost(const Contact& lost, bool was_attached) {
+  hang_up();
+  present_.reset();
+  if (!was_attached) return;
+  tried_ = {lost.target, lost.hello->address};
+  rounds_failed_ = 0;
+  failure_ = Words{lost.target, ": the link was lost"};
+  was_refused_ = false;
+}
+
+void MemberSearch::add_to(Health& health) const {
+  if (was_refused_) health.problems.push_back({.code = "refused", .text = failure_.text()});
+  const Words text{"this follower has no member, and caches nothing (", failure_,
+                   "); check that a member of its region runs with serve_followers"};
+  health.problems.push_back({.code = "no_member", .text = text.text()});
+}
+
+}  // namespace geolru::gossip

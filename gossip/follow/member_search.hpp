@@ -1,0 +1,58 @@
+// gossip/follow/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the engine
+// serialises all calls.
+//
+// A round tries one address at a time: the preferred one, then the serving members of the region in rendezvous order,
+// and then the seeds. Every node that answers names the members. While the follower has a member, occasional rounds
+// try only the better addresses, so the follower returns to its place after a failover.
+#pragma once
+
+#include <set>
+
+#include "gossip/session/sessions.hpp"
+
+namespace geolru::gossip {
+
+class MemberSearch : Component {
+ public:
+  /// A connection that this class has opened.
+  struct Contact {
+    LinkId link{};
+    std::string target;
+    std::optional<Hello> hello = std::nullopt;
+  };
+
+  MemberSearch(Context& context, const Sessions& sessions) : Component{context}, sessions_{sessions} {
+    timers_.now(Timer::search);
+  }
+
+  void on_tick(Now now);
+  void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
+                   const std::string& problem);
+  void on_connected(Now now, LinkId link);
+  /// Returns the contact, and gives it up, once it leads to the best member that would serve this node.
+  [[nodiscard]] std::optional<Contact> on_message(Now now, const Received& message);
+  void fail(Now now, const Words& reason, bool is_refusal = false);
+  [[nodiscard]] bool has(LinkId link) const { return contact_ && contact_->link == link; }
+
+  void learn(const Members& members);
+  /// Begins a round in which the lost member comes last.
+  void on_member_lost(const Contact& lost, bool was_attached);
+  [[nodiscard]] bool has_failed() const { return rounds_failed_ != 0; }
+  void add_to(Health& health) const;
+
+ private:
+  [[nodiscard]] std::vector<std::string> targets() const;
+  void dial_next(Now now);
+  void hang_up();
+
+  const Sessions& sessions_;
+  std::vector<std::string> members_;  // Has the addresses of the region's serving members, best first.
+  std::set<std::string> tried_;       // Has the targets of this round.
+  std::optional<Contact> contact_, present_;
+  std::vector<Address> addresses_;  // The contact's target has these further addresses.
+  unsigned rounds_failed_ = 0;
+  Words failure_{"none has answered yet"};
+  bool was_refused_ = false;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,215 @@
+#include "gossip/follow/serving.hpp"
+
+#include "crdt/mix.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// Further calls of one follower, or of all together, are answered as unreachable. Plain writes never wait.
+constexpr std::size_t calls_per_follower_max = 8'192, served_calls_max = 131'072;
+constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
+
+}  // namespace
+
+/// A repeated swap has the id of its conflict, so it gets the same number, for which its key is reserved.
+std::uint64_t Serving::number_of(LinkId link, std::uint64_t id) {
+  return crdt::mix(crdt::mix(static_cast<std::uint64_t>(link)) + id) | Outbox::follower_bit;
+}
+
+void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
+  using enum Errand::Kind;
+  const Errand& errand = call.errand;
+  if (errand.kind == attach) return followers_.on_attach(follower, call.time);
+  if (errand.kind == noticed) return followers_.on_noticed(follower, errand.number);
+  if (errand.kind == leave) return followers_.dismiss(now, follower);
+  if (follower.phase != FollowerLinks::Phase::attached) return;
+  if (errand.kind == Errand::Kind::read) return read_reports_.on_follower_hits(now, errand.hashes);
+  if (errand.kind == loaded) return on_loaded(now, follower, call);
+  if (errand.kind <= erase && store_.clock().tick(now.wall) > call.time)
+    return followers_.close(now, follower, "its write has come too late");
+  const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(call.id));
+  if (errand.kind == set || errand.kind == erase) return write(now, follower, call, number);
+  const Running running{
+      .asker = {follower.link, call.id},
+      .hash = errand.hashes.empty() ? store_.hash(call.operation.key) : errand.hashes.front(),
+      .is_write = errand.kind == decide || (errand.kind == wait && errand.wait.goal == Wait::Goal::confirmed),
+      .is_listed = call.terms.is_alone,
+      .keeps_entry = call.operation.action != crdt::Operation::Action::increment,
+      .bytes = call.operation.key.size() + call.operation.value.size()};
+  if (!begin(now, follower, number, running)) return;
+  if (errand.kind == decide) {
+    if (const auto decision = deciding_.decide(now, {CallId{number}, call.operation, call.terms}))
+      take(now, *decision);
+  } else if (errand.kind == wait) {
+    if (const auto result = deciding_.wait(now, CallId{number}, errand.wait))
+      outbox_.add(Confirmed{CallId{number}, *result});
+  } else if (errand.kind <= fetch) {
+    this->read(now, call, number);
+  } else {
+    on_load(now, follower, call, number);
+  }
+}
+
+bool Serving::begin(Now now, Follower& follower, std::uint64_t number, const Running& call) {
+  if (follower.calls >= calls_per_follower_max || running_.size() + grants_.size() >= served_calls_max ||
+      running_bytes_ + call.bytes > served_bytes_max || !running_.emplace(number, call).second) {
+    followers_.send(now, follower, {.id = call.asker.id, .outcome = CallOutcome::unreachable});
+    return false;
+  }
+  running_bytes_ += call.bytes;
+  ++follower.calls;
+  if (call.is_write) ++follower.writes;
+  return true;
+}
+
+/// The follower is null if the call or its link has ended before.
+std::pair<Serving::Follower*, Serving::Running> Serving::end(std::uint64_t number) {
+  const auto call = running_.extract(number);
+  if (call.empty()) return {};
+  running_bytes_ -= call.mapped().bytes;
+  Follower* const follower = followers_.find(call.mapped().asker.link);
+  if (follower != nullptr) --follower->calls;
+  if (follower != nullptr && call.mapped().is_write) --follower->writes;
+  return {follower, call.mapped()};
+}
+
+void Serving::write(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number) {
+  const crdt::Operation& operation = call.operation;
+  FollowerUpdate update{.id = call.id, .outcome = CallOutcome::written};
+  const auto note = [&](crdt::KeyHash hash, const crdt::Written& written) {
+    update.write = written.stamp;
+    const auto ttl_ms = static_cast<std::uint32_t>((written.expires - written.stamp.hlc.ms()).count());
+    update.notices.push_back(
+        {hash, written.stamp, written.stamp.hlc, ttl_ms, call.errand.kind == Errand::Kind::erase});
+  };
+  timers_.now(Timer::pump);
+  if (call.errand.kind == Errand::Kind::set) {
+    const auto written = caller_store_.set_if({.stamp_by = call.time}, operation.key, operation.value,
+                                              operation.ttl, now.wall, operation.entry);
+    if (!written) return followers_.close(now, follower, "its write has come too late");
+    note(store_.hash(operation.key), *written);
+  } else {
+    for (const crdt::KeyHash hash : call.errand.hashes)
+      note(hash, hash == crdt::clear_hash ? caller_store_.clear(now.wall)
+                                          : caller_store_.erase({}, hash, now.wall));
+  }
+  follower.written = update.write.hlc;
+  const bool is_confirming = update.is_confirming =
+      call.terms.confirms && !deciding_.wait(now, CallId{number}, {update.write});
+  followers_.send(now, follower, std::move(update));
+  if (is_confirming)
+    static_cast<void>(begin(now, follower, number, {.asker = {follower.link, call.id}, .is_write = true}));
+}
+
+void Serving::read(Now now, const FollowerCall& call, std::uint64_t number) {
+  const Errand& errand = call.errand;
+  const bool may_fetch = !links_.empty() && options_.fetch_timeout != Ms::zero() &&
+                         store_.wanted(errand.hashes.front(), now.wall);
+  const bool waits = may_fetch && errand.kind == Errand::Kind::fetch;
+  const FetchRequest request{
+      .hash = errand.hashes.front(),
+      .id = FetchId{number},
+      .reach = call.terms.reach,
+      .purpose = waits ? FetchRequest::Purpose{errand.detail} : FetchRequest::Purpose::background,
+      .load_time = errand.load_time,
+      .kind = KeyKind{errand.number}};
+  if (!waits) answer_with_value(now, number);
+  if (may_fetch) fetcher_.fetch(now, {&request, 1});
+}
+
+// -- Answers -----------------------------------------------------------------------------------------
+
+void Serving::answer(Now now, std::uint64_t number, CallOutcome outcome) {
+  if (const auto [follower, call] = end(number); follower != nullptr)
+    followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome});
+}
+
+/// Answers with the key's present record. `found` stands in if the store has no value, or if it is a loader's result
+/// that was not stored.
+void Serving::answer_with_value(Now now, std::uint64_t number, CallOutcome outcome,
+                                const crdt::Outgoing& found) {
+  const auto running = running_.find(number);
+  const Follower* const reader =
+      running == running_.end() ? nullptr : followers_.find(running->second.asker.link);
+  const std::size_t bytes = found.block ? found.block->value().size() : 0;
+  if (reader != nullptr && reader->unsent >= limits::link_window_bytes && outcome == CallOutcome::kept &&
+      running_bytes_ + bytes <= served_bytes_max / 2) {
+    running_bytes_ += bytes;
+    running->second.bytes += bytes;
+    return postponed_[reader->link].push_back({number, found});
+  }
+  const auto [follower, call] = end(number);
+  if (follower == nullptr) return;
+  std::optional<crdt::Outgoing> record = followers_.watch(now, *follower, call.hash);
+  const bool stands_in = found.block && (!record || !record->block || found.meta.stamp.hlc.is_zero());
+  const bool has_row =
+      !stands_in || (record && record->meta.stamp == found.meta.stamp && store_.serves(found, now.wall));
+  followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome, .has_row = has_row},
+                  stands_in ? found : record);
+}
+
+void Serving::resume(Now now, Follower& follower) {
+  const auto queue = postponed_.find(follower.link);
+  for (; queue != postponed_.end() && !queue->second.empty() && follower.unsent < limits::link_window_bytes;
+       queue->second.pop_front())
+    answer_with_value(now, queue->second.front().first, CallOutcome::kept, queue->second.front().second);
+}
+
+void Serving::take(Now now, const Decision& decision) {
+  const auto [follower, call] = end(static_cast<std::uint64_t>(decision.id));
+  if (follower == nullptr) return;
+  FollowerUpdate update{.id = call.asker.id,
+                        .outcome = decision.outcome,
+                        .was_alone = decision.was_alone,
+                        .is_taken = bool{decision.taken},
+                        .write = decision.stamp};
+  if (call.is_listed) follower->written = std::max(follower->written, decision.stamp.hlc);
+  const crdt::BlockRef& entry = decision.entry;
+  // A copy of a counter would only cost a notice at the next increment.
+  std::optional<crdt::Outgoing> record =
+      entry && call.keeps_entry ? followers_.watch(now, *follower, call.hash) : store_.peek(call.hash);
+  update.has_row = entry && call.keeps_entry && record &&
+                   crdt::identify_entry(record->block.get()) == crdt::identify_entry(entry.get());
+  if (update.has_row) return followers_.send(now, *follower, std::move(update), record);
+  if (record && decision.outcome == CallOutcome::written) update.notices.push_back(record->meta);
+  record = {.meta = {.hash = call.hash}, .block = decision.taken};
+  if (entry) record = {{call.hash, {entry->stamp(), Origin::none}, entry->as_of(), entry->ttl_ms()}, entry};
+  followers_.send(now, *follower, std::move(update), record);
+}
+
+void Serving::take(Now now, const FetchEnded& ended) {
+  const crdt::Outgoing found = store_.serves(ended.record, now.wall) ? ended.record : crdt::Outgoing{};
+  const auto flight = flights_.find(ended.hash);
+  if (flight == flights_.end() || flight->second.fetch.id != ended.id)
+    return answer_with_value(now, static_cast<std::uint64_t>(ended.id), CallOutcome::kept, found);
+  if (serve_claimants(now, flight, found)) grant_first(now, flight);
+}
+
+void Serving::settle(Now now) {
+  if (timers_.is_due(Timer::grants, now.steady)) review_flights(now);
+  do {
+    for (const Output& output : outbox_.take_for_followers()) {
+      if (const auto* decision = std::get_if<Decision>(&output)) take(now, *decision);
+      if (const auto* ended = std::get_if<FetchEnded>(&output)) take(now, *ended);
+      if (const auto* claimed = std::get_if<Claimed>(&output)) take(now, *claimed);
+      if (const auto* confirmed = std::get_if<Confirmed>(&output))
+        answer(now, static_cast<std::uint64_t>(confirmed->id),
+               confirmed->is_everywhere ? CallOutcome::written : CallOutcome::declined);
+    }
+    const std::uint64_t settled = barrier_.settled();
+    followers_.settle(now);
+    for (const LinkId link : followers_.take_closed()) forget(now, link);
+    if (barrier_.settled() != settled) deciding_.settle(now);
+  } while (outbox_.has_for_followers());
+}
+
+void Serving::forget(Now now, LinkId link) {
+  postponed_.erase(link);
+  for (auto each = running_.begin(); each != running_.end();) {
+    if (const auto call = each++; call->second.asker.link == link) static_cast<void>(end(call->first));
+  }
+  std::erase_if(grants_, [&](const auto& each) { return each.second.link == link; });
+  review_flights(now);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,103 @@
+// gossip/follow/serving.hpp – executes the calls of followers as this node's own. Not thread-safe: the engine
+// serialises all calls.
+//
+// A call that must wait passes through the same components as a call of the application. Its id has
+// Outbox::follower_bit, so its result comes back here. serving_loads.cpp has the loads.
+#pragma once
+
+#include "crdt/store/store.hpp"
+#include "gossip/decide/deciding.hpp"
+#include "gossip/fetch/read_reports.hpp"
+#include "gossip/follow/follower_links.hpp"
+
+namespace geolru::gossip {
+
+class Serving : Component {
+ public:
+  using Follower = FollowerLinks::Follower;
+
+  Serving(Context& context, crdt::CallerStore& store, FollowerLinks& followers, Leases& leases,
+          Fetcher& fetcher, Deciding& deciding, ReadReports& read_reports)
+      : Component{context},
+        caller_store_{store},
+        followers_{followers},
+        leases_{leases},
+        fetcher_{fetcher},
+        deciding_{deciding},
+        read_reports_{read_reports} {}
+
+  void on_call(Now now, Follower& follower, const FollowerCall& call);
+  /// Called when the follower has read some of its answers.
+  void resume(Now now, Follower& follower);
+  /// Called after every input. Answers the calls that have ended.
+  void settle(Now now);
+
+ private:
+  /// A call without an answer.
+  struct Running {
+    Asker asker;
+    crdt::KeyHash hash{};
+    bool is_write = false;  // A goodbye waits for the call.
+    bool is_listed = false, keeps_entry = false;
+    std::size_t bytes = 0;
+  };
+  struct Claimant {
+    std::uint64_t call = 0;
+    std::uint64_t seen = 0;  // The follower has no use for the entry with this identity.
+    Hlc floor = {};
+    SteadyMs patient_until{}, alone_at{};
+    bool may_share = true;  // No write had overtaken the running load when the call began.
+  };
+  /// All followers that miss a key share one claim, one fetch and one grant.
+  struct Flight {
+    std::string key;
+    FetchRequest fetch;  // Its id is also that of the claim.
+    std::vector<Claimant> claimants = {};
+    bool is_loading = false;  // A loader runs, on a follower of this node or elsewhere.
+    std::uint64_t grant = 0;
+    SteadyMs grant_until = SteadyMs::max();
+  };
+  struct Grant {
+    LinkId link{};
+    crdt::Load load;
+  };
+  using Flights = std::map<crdt::KeyHash, Flight>;
+
+  [[nodiscard]] static std::uint64_t number_of(LinkId link, std::uint64_t id);
+  [[nodiscard]] bool begin(Now now, Follower& follower, std::uint64_t number, const Running& call);
+  [[nodiscard]] std::pair<Follower*, Running> end(std::uint64_t number);
+  void write(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number);
+  void read(Now now, const FollowerCall& call, std::uint64_t number);
+  void answer(Now now, std::uint64_t number, CallOutcome outcome);
+  void answer_with_value(Now now, std::uint64_t number, CallOutcome outcome = CallOutcome::kept,
+                         const crdt::Outgoing& found = {});
+  void take(Now now, const Decision& decision);
+  void take(Now now, const FetchEnded& ended);
+  void forget(Now now, LinkId link);
+
+  void on_load(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number);
+  void on_loaded(Now now, Follower& follower, const FollowerCall& call);
+  void claim(Now now, Flights::iterator flight);
+  void take(Now now, const Claimed& claimed);
+  void grant_first(Now now, Flights::iterator flight);
+  void grant(Now now, std::string_view key, const Claimant& claimant);
+  [[nodiscard]] bool serve_claimants(Now now, Flights::iterator flight, const crdt::Outgoing& found = {});
+  void land(Now now, Flights::iterator flight, const LoadResult& result);
+  void review_flights(Now now);
+
+  crdt::CallerStore& caller_store_;
+  FollowerLinks& followers_;
+  Leases& leases_;
+  Fetcher& fetcher_;
+  Deciding& deciding_;
+  ReadReports& read_reports_;
+  std::map<std::uint64_t, Running> running_;
+  std::size_t running_bytes_ = 0;
+  /// These calls wait for room in their link, each with a value that the store may evict meanwhile.
+  std::map<LinkId, std::deque<std::pair<std::uint64_t, crdt::Outgoing>>> postponed_;
+  Flights flights_;
+  std::map<std::uint64_t, Grant> grants_;
+  std::uint64_t last_claim_ = 0;
+};
+
+}  // namespace geolru::gossip

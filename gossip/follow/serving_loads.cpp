@@ -1,0 +1,170 @@
+// gossip/follow/serving_loads.cpp – the part of Serving that runs the loads of followers. This node claims the lease,
+// fetches, and begins the load in its own store. Only then does a grant let one follower run its loader.
+#include "gossip/follow/serving.hpp"
+
+namespace geolru::gossip {
+
+void Serving::on_load(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number) {
+  const std::string_view key = call.operation.key;
+  const crdt::KeyHash hash = store_.hash(key);
+  Claimant claimant{number, call.operation.seen, std::min(call.time, store_.clock().last()),
+                    now.steady + call.terms.timeout, now.steady + options_.load_wait};
+  if (call.errand.kind == Errand::Kind::reload) caller_store_.supersede_loads(hash);
+  if (call.errand.kind != Errand::Kind::load) return grant(now, key, claimant);
+  followers_.watch(now, follower,
+                   hash);  // After a notice, the follower lets no further caller join this call.
+  const FetchRequest fetch{.hash = hash,
+                           .reach = call.terms.reach,
+                           .purpose = FetchRequest::Purpose::load,
+                           .load_time = call.errand.load_time,
+                           .kind = kind_of_key(key)};
+  const auto [flight, is_new] = flights_.try_emplace(hash, Flight{std::string{key}, fetch});
+  const auto running = grants_.find(flight->second.grant);
+  claimant.may_share =
+      is_new || (running != grants_.end() && caller_store_.is_current(running->second.load.begun()));
+  flight->second.claimants.push_back(claimant);
+  if (flight->second.is_loading)
+    timers_.schedule_by(Timer::grants, std::min(claimant.patient_until, claimant.alone_at));
+  if (serve_claimants(now, flight) && is_new) claim(now, flight);
+}
+
+/// Answers the claimants for whom there is a fresh value. Returns false if that has ended the flight.
+bool Serving::serve_claimants(Now now, Flights::iterator flight, const crdt::Outgoing& found) {
+  const crdt::Outgoing held = store_.give(flight->first, now.wall).value_or(found);
+  const bool is_fresh =
+      held.block && !held.block->is_hash() && held.block->fresh_until() > store_.clock().now(now.wall);
+  std::erase_if(flight->second.claimants, [&](const Claimant& each) {
+    const bool is_served =
+        is_fresh && (each.seen == 0 || each.seen != crdt::identify_entry(held.block.get()));
+    if (is_served) answer_with_value(now, each.call, CallOutcome::kept, held);
+    return is_served || !running_.contains(each.call);
+  });
+  if (!flight->second.claimants.empty() || flight->second.grant != 0) return true;
+  leases_.end_claim(now, flight->first, static_cast<ClaimId>(flight->second.fetch.id), {});
+  flights_.erase(flight);
+  return false;
+}
+
+void Serving::claim(Now now, Flights::iterator flight) {
+  for (Claimant& each : flight->second.claimants) each.may_share = true;
+  flight->second.fetch.id = FetchId{number_of({}, ++last_claim_)};
+  leases_.claim(now, flight->first, static_cast<ClaimId>(flight->second.fetch.id), true);
+  if (leases_.awaits_owner(flight->first)) fetcher_.ask_ahead(now, flight->first);
+}
+
+void Serving::take(Now now, const Claimed& claimed) {
+  const auto flight = flights_.find(claimed.hash);
+  if (flight == flights_.end() || static_cast<ClaimId>(flight->second.fetch.id) != claimed.id) return;
+  flight->second.is_loading = claimed.answer == Claimed::Answer::taken;
+  if (flight->second.is_loading) return timers_.now(Timer::grants);
+  if (!serve_claimants(now, flight)) return;
+  if (claimed.answer == Claimed::Answer::shared)
+    return land(now, flight,
+                {claimed.value ? LoadResult::Kind::value : LoadResult::Kind::nothing, claimed.value});
+  if (links_.empty() || options_.fetch_timeout == Ms::zero()) return grant_first(now, flight);
+  fetcher_.fetch(now, {&flight->second.fetch, 1});
+}
+
+void Serving::grant_first(Now now, Flights::iterator flight) {
+  auto& [key, fetch, claimants, is_loading, granted, grant_until] = flight->second;
+  grant(now, key, claimants.front());
+  granted = claimants.front().call;
+  grant_until = now.steady + options_.load_wait;
+  is_loading = true;
+  claimants.erase(claimants.begin());
+  for (Claimant& each : claimants) each.may_share = true;
+  timers_.schedule_by(Timer::grants, claimants.empty() ? grant_until : now.steady);
+}
+
+void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
+  const auto call = running_.find(claimant.call);
+  Follower* const follower = call == running_.end() ? nullptr : followers_.find(call->second.asker.link);
+  if (follower == nullptr) return;
+  if (grants_
+          .emplace(claimant.call,
+                   Grant{follower->link, caller_store_.begin_load(key, now.wall, claimant.floor)})
+          .second)
+    ++follower->calls;
+  answer_with_value(now, claimant.call, CallOutcome::granted);  // The value may serve as a stale one.
+}
+
+void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
+  using Action = crdt::Operation::Action;
+  const crdt::Operation& operation = call.operation;
+  const crdt::KeyHash hash = store_.hash(operation.key);
+  const std::uint64_t number = number_of(follower.link, call.errand.number);
+  auto granted = grants_.extract(number);
+  if (!granted.empty()) --follower.calls;
+  answer(now, number, CallOutcome::declined);
+  if (granted.empty() || granted.mapped().load.hash() != hash)
+    return followers_.send(now, follower, {.id = call.id, .outcome = CallOutcome::unreachable});
+  crdt::Load& load = granted.mapped().load;
+  const std::optional<WallMs> source = call.errand.source;
+  const bool is_behind = source && caller_store_.is_behind(load.begun(), operation.entry.tags, *source);
+  const bool is_tag_erased = caller_store_.is_tag_erased_since(load.begun(), operation.entry.tags);
+  std::optional<crdt::Loaded> stored;
+  if (operation.action == Action::set) {
+    stored = caller_store_.finish_load(std::move(load), operation.key, operation.value, operation.ttl,
+                                       now.wall, operation.entry, source);
+  } else if (operation.action == Action::erase) {
+    caller_store_.finish_load_empty(std::move(load), operation.key, now.wall, source);
+  }
+  timers_.now(Timer::pump);
+  // A result with a row is the follower's copy. One that would exceed the link's window is fetched when it is needed.
+  const bool has_row = stored && follower.unsent < limits::link_window_bytes;
+  const CallOutcome outcome = stored      ? CallOutcome::written
+                              : is_behind ? CallOutcome::conflict
+                                          : CallOutcome::declined;
+  followers_.send(now, follower, {.id = call.id, .outcome = outcome, .has_row = has_row},
+                  has_row ? followers_.watch(now, follower, hash) : std::nullopt);
+  const auto flight = flights_.find(hash);
+  if (flight == flights_.end() || flight->second.grant != number) return;
+  for (Claimant& each : flight->second.claimants) each.may_share = each.may_share && !is_tag_erased;
+  LoadResult result{.kind = LoadResult::Kind{call.errand.detail}};
+  if (result.kind == LoadResult::Kind::value)
+    result.value = stored && stored->block ? stored->block : LoadResult::of(operation.value).value;
+  land(now, flight, result);
+}
+
+/// Ends a flight's load. The claimants that cannot take its result begin again.
+void Serving::land(Now now, Flights::iterator flight, const LoadResult& result) {
+  Flight& landed = flight->second;
+  fetcher_.end_ahead(flight->first);
+  leases_.end_claim(now, flight->first, static_cast<ClaimId>(landed.fetch.id), result);
+  landed.grant = 0;
+  landed.grant_until = SteadyMs::max();
+  landed.is_loading = false;
+  if (!serve_claimants(now, flight)) return;
+  std::erase_if(landed.claimants, [&](const Claimant& each) {
+    if (result.kind == LoadResult::Kind::failed) grant(now, landed.key, each);
+    if (!result.is_answer() || !each.may_share) return false;
+    result.value
+        ? answer_with_value(now, each.call, CallOutcome::kept, {{.hash = flight->first}, result.value})
+        : answer(now, each.call, CallOutcome::kept);
+    return true;
+  });
+  if (serve_claimants(now, flight)) claim(now, flight);
+}
+
+/// Passes on the grants that are lost or overdue, and releases the claimants that have waited long enough.
+void Serving::review_flights(Now now) {
+  timers_.stop(Timer::grants);
+  for (auto each = flights_.begin(); each != flights_.end();) {
+    const auto entry = each++;  // Advances first, because the flight may end below.
+    Flight& flight = entry->second;
+    if (!flight.is_loading) continue;
+    if (flight.grant != 0 && (now.steady >= flight.grant_until || !grants_.contains(flight.grant))) {
+      land(now, entry, {});
+      continue;
+    }
+    for (const Claimant& claimant : flight.claimants) {
+      if (now.steady >= claimant.patient_until) answer_with_value(now, claimant.call, CallOutcome::declined);
+      if (now.steady >= claimant.alone_at) grant(now, flight.key, claimant);
+      if (running_.contains(claimant.call))
+        timers_.schedule_by(Timer::grants, std::min(claimant.patient_until, claimant.alone_at));
+    }
+    if (serve_claimants(now, entry)) timers_.schedule_by(Timer::grants, flight.grant_until);
+  }
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,161 @@
+// gossip/wire/follower_fields.cpp – encodes and decodes the fields of the messages of follower_messages.hpp.
+#include <algorithm>
+
+#include "gossip/wire/columns.hpp"
+#include "gossip/wire/decide_fields.hpp"
+#include "gossip/wire/decoding.hpp"
+#include "gossip/wire/rows.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+void fill_stub(const crdt::Meta& from, schema::FollowerUpdate::Stub::Builder to) {
+  to.setHash(static_cast<std::uint64_t>(from.hash));
+  to.setStamp(from.stamp.hlc.raw);
+  to.setOrigin(static_cast<std::uint64_t>(from.stamp.origin));
+  to.setAsOf(from.as_of.raw);
+  to.setTtlMs(from.ttl_ms);
+  to.setDeleted(from.deleted);
+}
+
+crdt::Meta read_stub(schema::FollowerUpdate::Stub::Reader from, const DecodeRules& rules) {
+  const crdt::Meta to{crdt::KeyHash{from.getHash()},
+                      {Hlc{from.getStamp()}, Origin{from.getOrigin()}},
+                      Hlc{from.getAsOf()},
+                      from.getTtlMs(),
+                      from.getDeleted()};
+  decoding::require(to.as_of <= to.stamp.hlc && Ms{to.ttl_ms} <= rules.max_ttl, "a stub that makes no sense");
+  return to;
+}
+
+}  // namespace
+
+std::size_t words_of(const FollowerCall& call) {
+  return capnp::sizeInWords<schema::FollowerCall>() +
+         words_beside_records(DecideRequest{.operation = call.operation}) + call.errand.hashes.size();
+}
+
+void fill_fields(const FollowerCall& from, schema::FollowerCall::Builder to) {
+  const Errand& errand = from.errand;
+  DecideRequest request{from.id, from.operation, from.terms.confirms};
+  to.setValue(data_of(std::exchange(request.operation.value, "")));
+  fill_fields(request, to.initRequest());
+  auto hashes = to.initHashes(static_cast<unsigned>(errand.hashes.size()));
+  for (unsigned i = 0; i < hashes.size(); ++i) hashes.set(i, static_cast<std::uint64_t>(errand.hashes[i]));
+  to.setKind(static_cast<std::uint8_t>(errand.kind));
+  to.setDetail(errand.detail);
+  to.setReach(static_cast<std::uint8_t>(from.terms.reach));
+  to.setAloneIfUnreachable(from.terms.alone_if_unreachable);
+  to.setIsAlone(from.terms.is_alone);
+  to.setHasFetched(from.terms.has_fetched);
+  to.setTimeoutMs(static_cast<std::uint64_t>(std::max(from.terms.timeout, Ms{0}).count()));
+  to.setNumber(errand.number);
+  to.setTime(from.time.raw);
+  if (errand.load_time) to.setLoadTimeUs(errand.load_time->count());
+  if (errand.source) to.setSourceMs(std::max(errand.source->time_since_epoch(), Ms{0}).count());
+  to.setGoal(static_cast<std::uint8_t>(errand.wait.goal));
+  to.setRegions(static_cast<std::uint16_t>(std::min(errand.wait.wanted.regions, limits::members_max)));
+  to.setNeighbours(static_cast<std::uint16_t>(std::min(errand.wait.wanted.neighbours, limits::members_max)));
+  to.setAwaited(errand.wait.write.hlc.raw);
+  to.setWriter(static_cast<std::uint64_t>(errand.wait.write.origin));
+}
+
+FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& rules) {
+  using decoding::require;
+  const ReceivedDecideRequest request = read_fields(from.getRequest(), rules);
+  require(std::max(from.getLoadTimeUs(), from.getSourceMs()) >> 48 <= 0 && from.getTimeoutMs() >> 48 == 0,
+          "a time out of bounds");
+  const CallTerms terms{.timeout = Ms{static_cast<Ms::rep>(from.getTimeoutMs())},
+                        .reach = enumerator_up_to(Reach{2}, from.getReach()),
+                        .alone_if_unreachable = from.getAloneIfUnreachable(),
+                        .is_alone = from.getIsAlone(),
+                        .has_fetched = from.getHasFetched(),
+                        .confirms = request.confirms};
+  FollowerCall to{request.id, request.operation, terms, {}, Hlc{from.getTime()}};
+  to.operation.value =
+      bytes_up_to(to.operation.entry.is_absent ? 0 : limits::value_bytes_max, from.getValue());
+  Errand& errand = to.errand;
+  errand.kind = enumerator_up_to(Errand::Kind::leave, from.getKind());
+  const auto hashes = from.getHashes();
+  const bool needs_hash = errand.kind >= Errand::Kind::erase && errand.kind <= Errand::Kind::fetch;
+  require(hashes.size() <= limits::records_per_frame_max && (hashes.size() != 0 || !needs_hash),
+          "a wrong number of keys");
+  for (const std::uint64_t hash : hashes) errand.hashes.push_back(crdt::KeyHash{hash});
+  errand.number = from.getNumber();
+  errand.detail =
+      enumerator_up_to<std::uint8_t>(errand.kind == Errand::Kind::loaded ? 3 : 2, from.getDetail());
+  if (from.getLoadTimeUs() >= 0) errand.load_time.emplace(from.getLoadTimeUs());
+  if (from.getSourceMs() >= 0) errand.source.emplace(Ms{from.getSourceMs()});
+  errand.wait = {{Hlc{from.getAwaited()}, Origin{from.getWriter()}},
+                 enumerator_up_to(Wait::Goal::applied, from.getGoal()),
+                 {from.getRegions(), from.getNeighbours()},
+                 terms.timeout};
+  return to;
+}
+
+std::size_t words_of(const FollowerUpdate& update) {
+  const crdt::Incoming record = update.record.value_or(crdt::Incoming{});
+  return capnp::sizeInWords<schema::FollowerUpdate>() + words(pack(update.watermarks).size()) + 1 +
+         (update.notices.size() + 1) * capnp::sizeInWords<schema::FollowerUpdate::Stub>() +
+         words(record.key.size()) + words(record.value.size()) + words(record.attributes.size());
+}
+
+void fill_fields(const FollowerUpdate& from, schema::FollowerUpdate::Builder to) {
+  to.setNow(from.now.raw);
+  to.setReleased(from.released.raw);
+  if (const auto packed = pack(from.watermarks); !packed.empty())
+    to.setWatermarks(kj::arrayPtr(packed.data(), packed.size()).asBytes());
+  auto notices = to.initNotices(static_cast<unsigned>(from.notices.size()));
+  for (unsigned i = 0; i < notices.size(); ++i) fill_stub(from.notices[i], notices[i]);
+  to.setEpoch(from.epoch);
+  to.setDropsAll(from.drops_all);
+  to.setWantsReads(from.wants_reads);
+  to.setId(static_cast<std::uint64_t>(from.id));
+  to.setOutcome(static_cast<std::uint8_t>(from.outcome));
+  to.setIsConfirming(from.is_confirming);
+  to.setWasAlone(from.was_alone);
+  to.setIsTaken(from.is_taken);
+  to.setHasRow(from.has_row);
+  to.setWrite(from.write.hlc.raw);
+  to.setWriter(static_cast<std::uint64_t>(from.write.origin));
+  if (!from.record) return;
+  fill_stub(from.record->meta, to.initRecord());
+  to.setIsValued(from.record->has_value);
+  to.setKey(data_of(from.record->key));
+  to.setValue(data_of(from.record->value));
+  to.setAttributes(data_of(from.record->attributes));
+}
+
+FollowerUpdate read_fields(schema::FollowerUpdate::Reader from, const DecodeRules& rules) {
+  std::optional<Stamps> watermarks = unpack_stamps(decoding::bytes(from.getWatermarks()));
+  decoding::require(watermarks.has_value(), "stamps that make no sense");
+  FollowerUpdate to{.now = Hlc{from.getNow()},
+                    .released = Hlc{from.getReleased()},
+                    .watermarks = *std::move(watermarks),
+                    .epoch = from.getEpoch(),
+                    .drops_all = from.getDropsAll(),
+                    .wants_reads = from.getWantsReads(),
+                    .id = CallId{from.getId()},
+                    .outcome = enumerator_up_to(CallOutcome::granted, from.getOutcome()),
+                    .is_confirming = from.getIsConfirming(),
+                    .was_alone = from.getWasAlone(),
+                    .is_taken = from.getIsTaken(),
+                    .has_row = from.getHasRow(),
+                    .write = {Hlc{from.getWrite()}, Origin{from.getWriter()}}};
+  const auto notices = from.getNotices();
+  decoding::require(notices.size() <= 2 * limits::notices_max, "too many notices");
+  for (const auto notice : notices) to.notices.push_back(read_stub(notice, rules));
+  if (!from.hasRecord()) return to;
+  const crdt::Incoming record{.meta = read_stub(from.getRecord(), rules),
+                              .has_value = from.getIsValued(),
+                              .key = bytes_up_to(limits::key_bytes_max, from.getKey()),
+                              .value = bytes_up_to(limits::value_bytes_max, from.getValue()),
+                              .attributes = decoding::chars(from.getAttributes())};
+  decoding::require(crdt::are_valid_attributes(record.attributes, record.value.size()) &&
+                        !(record.has_value && record.meta.deleted),
+                    "an invalid record");
+  to.record = record;
+  return to;
+}
+
+}  // namespace geolru::gossip

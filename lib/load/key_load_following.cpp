@@ -1,0 +1,89 @@
+// lib/load/key_load_following.cpp – the steps of KeyLoad on a follower, whose member holds the lease and stores the
+// result. The load in the follower's own store only tells whether further callers may join the flight.
+#include "lib/load/key_load.hpp"
+
+namespace geolru {
+
+Poll KeyLoad::ask_member(bool shares) {
+  using Kind = gossip::Errand::Kind;
+  using enum gossip::CallOutcome;
+  if (!leads() || is_verification()) return finished;
+  if (phase_ == Phase::joined)
+    request_grant(is_forced_ ? Kind::reload : shares ? Kind::load : Kind::load_alone);
+  while (asking_) {
+    if (const Poll until = asking_->poll(waker_)) return until;
+    const gossip::Decision answer = asking_->result();
+    asking_.reset();
+    context_.peers.note_wait(*step_);
+    if (answer.outcome == granted) break;
+    grant_.reset();
+    const bool is_answered = answer.outcome == kept && (!answer.entry || miss_.accepts(*answer.entry));
+    if (is_answered) {
+      miss_.value->reset();
+      if (answer.entry) miss_.fill(*answer.entry);
+      shortfall_.reset();
+      complete();
+    } else if (answer.outcome == declined) {
+      if (!refresh_) stop_waiting();
+      leave_flight();
+    } else if (answer.outcome == kept || answer.outcome == conflict) {
+      request_grant(Kind::load_alone);  // This caller has no use for the member's value.
+    }
+  }
+  return finished;
+}
+
+void KeyLoad::request_grant(gossip::Errand::Kind kind) {
+  const gossip::FetchRequest fetch = context_.peers.request_for(miss_, true);
+  const crdt::Ms patience =
+      refresh_ ? crdt::Ms::zero() : std::min(deadline_ - gossip::steady_now(), wait_max);
+  phase_ = Phase::asking;
+  step_.emplace();
+  grant_ = context_.calls.next_id();
+  asking_.emplace(
+      context_.calls,
+      gossip::CallRequest{
+          .id = *grant_,
+          .operation = {.key = miss_.key, .seen = refresh_ ? crdt::identify_entry(&refresh_->held()) : 0},
+          .terms = {.timeout = patience, .reach = fetch.reach},
+          .errand = {.kind = kind, .load_time = fetch.load_time}});
+}
+
+/// Nothing waits for the answer, because the link keeps this node's later calls behind the result.
+void KeyLoad::return_grant(const gossip::LoadResult& result) noexcept {
+  asking_.reset();
+  if (!grant_) return;
+  try {
+    const bool has_loaded = result.is_answer();
+    gossip::CallRequest request{
+        .id = context_.calls.next_id(),
+        .operation = has_loaded ? to_store_ : crdt::Operation{},
+        .errand = {.kind = gossip::Errand::Kind::loaded,
+                   .number = static_cast<std::uint64_t>(*std::exchange(grant_, std::nullopt)),
+                   .detail = static_cast<std::uint8_t>(result.kind),
+                   .source = source_}};
+    request.operation.key = miss_.key;
+    if (result.value) request.operation.value = result.value->value();
+    static_cast<void>(context_.loop.decide(request));
+  } catch (const std::
+               bad_alloc&) {  // NOLINT(bugprone-empty-catch): the loop drops the link, which ends the grant.
+  }
+}
+
+void KeyLoad::store_at_member(const EntryTerms& terms) {
+  using Action = crdt::Operation::Action;
+  const bool stores = loaded_ ? loaded_->store : terms.ttl != crdt::Ms::zero();
+  if (stores) to_store_ = {.action = Action::set, .ttl = terms.ttl, .entry = terms.attributes};
+  to_store_.entry.tags = terms.attributes.tags;
+  if (!loaded_ && !stores && (refresh_ || is_forced_ || is_held_stale())) to_store_.action = Action::erase;
+  source_ = source_time();
+  const gossip::LoadResult result = loaded_ ? gossip::LoadResult::of(loaded_->value)
+                                            : gossip::LoadResult{gossip::LoadResult::Kind::nothing};
+  if (!loaded_ || !grant_)
+    context_.counts.count(loaded_ ? &LoadCounters::loads_not_stored : &LoadCounters::loads_empty);
+  miss_.value->reset();
+  if (result.value) miss_.fill(*result.value);
+  complete(result, terms.attributes.tags);
+}
+
+}  // namespace geolru
