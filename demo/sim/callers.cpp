@@ -24,11 +24,15 @@ bool Callers::may_call(NodeId node) {
 
 void Callers::call(NodeId node, const crdt::Operation& operation, const gossip::CallTerms& terms, Then then,
                    gossip::CallId id) {
-  if (id == gossip::CallId{}) id = gossip::CallId{++last_id_};
-  calls_[id] = std::move(then);
+  call(node, {.id = id, .operation = operation, .terms = terms}, std::move(then));
+}
+
+void Callers::call(NodeId node, const gossip::CallRequest& request, Then then) {
+  gossip::CallRequest numbered = request;
+  if (numbered.id == gossip::CallId{}) numbered.id = next_id();
+  calls_[numbered.id] = std::move(then);
   std::optional<gossip::Decision> decision;
-  const gossip::CallRequest request{.id = id, .operation = operation, .terms = terms};
-  world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { decision = engine.decide(now, request); });
+  world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { decision = engine.decide(now, numbered); });
   if (decision) decided(node, *decision);
 }
 
@@ -64,7 +68,8 @@ void Callers::decided(NodeId node, const gossip::Output& output) {
   } else if (const auto* confirmed = std::get_if<gossip::Confirmed>(&output)) {
     confirmations_.extract(confirmed->id).mapped()(confirmed->is_everywhere);
   } else if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
-    const bool is_served = world_.store(node).serves(ended->record, world_.wall(node));
+    const bool is_served =
+        world_.spec(node).follows || world_.store(node).serves(ended->record, world_.wall(node));
     fetches_.extract(ended->id).mapped()(is_served ? ended->record.block : crdt::BlockRef{});
   }
 }

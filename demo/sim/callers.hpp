@@ -32,6 +32,11 @@ class Callers final : public Watcher {
   /// Calls `then` in an event of its own, which may change the world. A zero `id` stands for a new one.
   void call(NodeId node, const crdt::Operation& operation, const gossip::CallTerms& terms, Then then,
             gossip::CallId id = {});
+  void call(NodeId node, const gossip::CallRequest& request, Then then);
+  [[nodiscard]] gossip::CallId next_id() { return gossip::CallId{++last_id_}; }
+  [[nodiscard]] bool has_open_calls() const {
+    return !calls_.empty() || !confirmations_.empty() || !fetches_.empty();
+  }
   /// Calls `then` at the moment of the result, so it must not change the world.
   void confirm(NodeId node, const Stamp& write, std::function<void(bool is_everywhere)> then);
   /// Reads a key like Cache::fetch. `then` gets null for a miss, and must not change the world.

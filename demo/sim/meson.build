@@ -19,6 +19,8 @@ sim_sources = files(
   'entry_checker.cpp',
   'entry_load.cpp',
   'faults.cpp',
+  'follower_check.cpp',
+  'follower_users.cpp',
   'freeze_check.cpp',
   'history.cpp',
   'keepers.cpp',

@@ -17,6 +17,7 @@
 #include "demo/sim/cluster.hpp"
 #include "demo/sim/database_check.hpp"
 #include "demo/sim/drain_check.hpp"
+#include "demo/sim/follower_check.hpp"
 #include "demo/sim/freeze_check.hpp"
 #include "demo/sim/late_joiner.hpp"
 #include "demo/sim/room_check.hpp"
@@ -273,6 +274,7 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
       outcome.transcript = check_late_joiner(faults, options.transcript);
     calls = check_calls(faults.seed, options.transcript);
     outcome.transcript ^= check_freeze(faults.seed, options.transcript);
+    outcome.transcript ^= check_followers(faults.seed, options.transcript);
     if (faults.seed % 2 == 0) use = check_use(faults.seed, options.transcript);
     database = check_database(faults.seed, options.transcript);
     if (faults.seed % 8 == 3) room = check_room(faults, options.transcript);

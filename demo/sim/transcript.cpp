@@ -271,6 +271,19 @@ std::string Transcript::describe(const gossip::Received& received) const {
     return m->awaited.is_zero() ? "reports " + std::to_string(m->by_peer.size()) + " acknowledgements"
                                 : "asks who has acknowledged " + short_stamp(m->awaited);
   }
+  if (const auto* m = std::get_if<gossip::FollowerCall>(&received)) {
+    constexpr std::array kinds{"decide", "set",    "erase", "look",   "fetch",   "load", "load alone",
+                               "reload", "loaded", "wait",  "attach", "noticed", "read", "leave"};
+    return "call " + std::to_string(static_cast<std::uint32_t>(m->id)) + ": " +
+           kinds.at(static_cast<std::size_t>(m->errand.kind)) + ' ' + std::string{m->operation.key} + ' ' +
+           std::string{m->operation.value.substr(0, 20)};
+  }
+  if (const auto* m = std::get_if<gossip::FollowerUpdate>(&received)) {
+    return "update with " + std::to_string(m->notices.size()) + " notices, answers " +
+           std::to_string(static_cast<std::uint32_t>(m->id)) +
+           (m->record ? ' ' + std::string{m->record->key} + ' ' + std::string{m->record->value.substr(0, 20)}
+                      : "");
+  }
   if (const auto* m = std::get_if<gossip::ReadReport>(&received))
     return "has read " + std::to_string(m->hashes.size()) + " copies";
   if (const auto* m = std::get_if<gossip::Members>(&received)) {

@@ -20,8 +20,8 @@ bool are_regions_whole(World& world) {
       const auto leads_there = [&](const gossip::Engine::LinkView& link) {
         return link.origin == world.store(other).self() && (link.live_in || !world.spec(other).dialable);
       };
-      if (other != node && world.region(other) == world.region(node) &&
-          std::ranges::none_of(links, leads_there))
+      if (other != node && !world.spec(node).follows && !world.spec(other).follows &&
+          world.region(other) == world.region(node) && std::ranges::none_of(links, leads_there))
         return false;
     }
   }

@@ -62,6 +62,8 @@ WallMs World::wall_at(Us error) const { return epoch + std::chrono::floor<Ms>(no
 
 WallMs World::wall(NodeId id) const {
   const Node& node = *nodes_[id];
+  if (const auto offset = node.spec.follows && node.engine ? node.engine->member_clock() : std::nullopt)
+    return WallMs{steady(id).time_since_epoch() + *offset};
   return node.wall_time ? node.wall_time->at(steady(id)) : system_wall(id);
 }
 
@@ -104,6 +106,9 @@ void World::start(NodeId id) {
   options.gossip_interval = options_.gossip_interval;
   options.copies = options_.copies;
   options.identity = node.spec.identity;
+  options.serves_followers = node.spec.serves_followers;
+  options.follows = node.spec.follows;
+  options.preferred_member = node.spec.preferred_member;
   options.seed = random_.next();
   ++node.incarnation;
   node.frozen = node.frozen_from = node.frozen_until = Us{0};

@@ -38,6 +38,8 @@ struct NodeSpec {
   bool is_protocol_5 = false;    ///< Its links use protocol 5.
   std::uint64_t identity = 0;    ///< See gossip::EngineOptions::identity.
   bool saves_snapshots = false;  ///< The node saves a snapshot when it leaves, and starts from it.
+  bool serves_followers = false, follows = false;
+  std::string preferred_member = {};
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.

@@ -1,0 +1,22 @@
+// demo/sim/follower_check.hpp – runs followers in a random cluster, first through faults and then through a deploy of
+// the members. follower_users.hpp lists the promises that are checked.
+#pragma once
+
+#include <cstdint>
+#include <ostream>
+
+namespace geolru::sim {
+
+/// Returns the hash of the transcript. Throws Violation.
+std::uint64_t check_followers(std::uint64_t seed, std::ostream* out);
+
+struct Fleet {
+  unsigned regions = 1;
+  unsigned members = 3, followers = 0;  ///< Each region has these many.
+};
+
+/// Returns the messages that one confirmed write adds to the fleet's idle traffic, on average. If there are followers,
+/// one of them writes, and two others hold the key.
+[[nodiscard]] double messages_per_confirmed_write(const Fleet& fleet);
+
+}  // namespace geolru::sim
