@@ -51,6 +51,10 @@ class Session {
 
   /// The session waits for other nodes or for a job, and will wake its transport.
   [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || is_held_; }
+  /// The client is in WAIT or in a command that takes a thread.
+  [[nodiscard]] bool is_blocked() const {
+    return has_job_ || (is_waiting() && client.last_command == "wait");
+  }
   /// The connection should be closed once the output is sent.
   [[nodiscard]] bool has_ended() const { return has_ended_ && confirmations_ == 0; }
   /// The violation of the protocol that ended the session, if any.

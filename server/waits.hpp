@@ -29,8 +29,7 @@ class Waits {
         if (node.find_session(id) == nullptr) return;
         --pending_;
         take(std::move(late));
-        if (pending_ == 0)
-          transport_.wake();  // The clients for which `take` has released keys are served first.
+        transport_.wake();  // The clients for which `take` has released keys are served first.
       });
     };
     const Starting starting{node_, &is_answered};

@@ -66,3 +66,12 @@ def test_a_blocked_wait_takes_no_thread(region):  # noqa: F811
     eventually(lambda: region[0].connect()("CLIENT", "LIST").count(b"cmd=wait") == len(clients))
     assert len(os.listdir(f"/proc/{region[0].process.pid}/task")) == before
     assert [client.read() for client in clients] == [0] * len(clients)
+
+
+@pytest.mark.parametrize("write", [["SET", "early", 1], ["INCR", "early"]])
+def test_a_blocked_wait_holds_back_no_earlier_reply(region, write):  # noqa: F811
+    client = region[0].connect()
+    client.send(encode(*write) + encode("WAIT", 1, 0))
+    eventually(client.has_reply)
+    assert not isinstance(client.read(), Error)
+    client.close()
