@@ -161,6 +161,19 @@ bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit) {
       });
 }
 
+bool Cache::read_or_wait(std::string_view key, ReaderRef reader, ReaderRef before_wait) {
+  const auto on_hit = [&](const crdt::Block& block) {
+    reader(block.value());
+    return true;
+  };
+  return get_with(key, on_hit, [&] {
+    if (impl().peers.follows() || impl().default_loader) before_wait(key);
+    const std::optional<Value> value = impl().get_missed(key);
+    if (value) reader(value->view());
+    return value.has_value();
+  });
+}
+
 std::optional<Value> Cache::fetch(std::string_view key) { return fetch(key, {}); }
 
 std::optional<Value> Cache::fetch(std::string_view key, FetchOptions options) {

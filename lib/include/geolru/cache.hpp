@@ -81,6 +81,13 @@ class GEOLRU_API Cache {
     bool hit = false;
     return read_in_place(key, ReaderRef::to(call), hit);
   }
+  /// For bindings that hold an interpreter's lock. Like `read`, but a miss calls `before_wait()` before it blocks.
+  template <std::invocable<std::string_view> Reader, std::invocable BeforeWait>
+  bool read(std::string_view key, Reader&& reader, BeforeWait&& before_wait) {
+    auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
+    auto warn = [&before_wait](std::string_view) { std::invoke(before_wait); };
+    return read_or_wait(key, ReaderRef::to(call), ReaderRef::to(warn));
+  }
 
   /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not
   /// fit the processor's caches, since the cache misses of several keys overlap. Not a snapshot: other
@@ -600,6 +607,7 @@ class GEOLRU_API Cache {
   // Pointers may be null.
   enum class Reading : std::uint8_t { get, fetch };
   bool read_in_place(std::string_view key, ReaderRef reader, bool& hit);
+  bool read_or_wait(std::string_view key, ReaderRef reader, ReaderRef before_wait);
   /// Like `fetch`.
   std::optional<Value> look_up(std::string_view key, bool& hit, FetchOptions options);
   std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,
