@@ -90,7 +90,9 @@ void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
 
 void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   using Action = crdt::Operation::Action;
-  const crdt::Operation& operation = call.operation;
+  crdt::Operation operation = call.operation;
+  operation.entry.is_absent = LoadResult::Kind{call.errand.detail} == LoadResult::Kind::nothing &&
+                              operation.value.empty() && !operation.entry.is_hash;
   const crdt::KeyHash hash = store_.hash(operation.key);
   const std::uint64_t number = number_of(follower.link, call.errand.number);
   auto granted = grants_.extract(number);

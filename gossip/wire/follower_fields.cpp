@@ -54,8 +54,9 @@ void fill_fields(const FollowerCall& from, schema::FollowerCall::Builder to) {
   if (errand.load_time) to.setLoadTimeUs(errand.load_time->count());
   if (errand.source) to.setSourceMs(std::max(errand.source->time_since_epoch(), Ms{0}).count());
   to.setGoal(static_cast<std::uint8_t>(errand.wait.goal));
-  to.setRegions(static_cast<std::uint16_t>(std::min(errand.wait.wanted.regions, limits::members_max)));
-  to.setNeighbours(static_cast<std::uint16_t>(std::min(errand.wait.wanted.neighbours, limits::members_max)));
+  to.setRegions(static_cast<std::uint16_t>(std::min(errand.wait.wanted.regions, std::size_t{UINT16_MAX})));
+  to.setNeighbours(
+      static_cast<std::uint16_t>(std::min(errand.wait.wanted.neighbours, std::size_t{UINT16_MAX})));
   to.setAwaited(errand.wait.write.hlc.raw);
   to.setWriter(static_cast<std::uint64_t>(errand.wait.write.origin));
 }
@@ -72,8 +73,7 @@ FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& r
                         .has_fetched = from.getHasFetched(),
                         .confirms = request.confirms};
   FollowerCall to{request.id, request.operation, terms, {}, Hlc{from.getTime()}};
-  to.operation.value =
-      bytes_up_to(to.operation.entry.is_absent ? 0 : limits::value_bytes_max, from.getValue());
+  to.operation.value = bytes_up_to(limits::value_bytes_max, from.getValue());
   Errand& errand = to.errand;
   errand.kind = enumerator_up_to(Errand::Kind::leave, from.getKind());
   const auto hashes = from.getHashes();
