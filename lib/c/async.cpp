@@ -19,6 +19,15 @@ void report_outcome(geolru_done done, void* context, std::optional<Value> value,
   done(context, GEOLRU_OK, &handle);
 }
 
+WriteCallback report_write(geolru_write_done done, void* context) {
+  required(done, "done");
+  return [done, context](WriteToken written) {
+    geolru_token token{};
+    store_token(written, &token);
+    done(context, token);
+  };
+}
+
 /// The arguments of a geolru_many_done. They are allocated before the call begins, so that reporting its
 /// outcome cannot fail.
 class ManyOutcomes {
@@ -91,6 +100,24 @@ geolru_status geolru_fetch_many_async_with(geolru_cache* cache, const geolru_byt
       outcomes.report(done, context, std::move(values));
     };
     c_api::cache_of(cache).fetch_many_async(wanted, std::move(report), c_api::fetch_options_of(options));
+  });
+}
+
+geolru_status geolru_set_async(geolru_cache* cache, const char* key, size_t key_size, const char* value,
+                               size_t value_size, const geolru_entry_options* options, geolru_write_done done,
+                               void* context) {
+  return c_api::guarded([&] {
+    c_api::cache_of(cache).set_async(c_api::bytes_of(key, key_size, "key"),
+                                     c_api::bytes_of(value, value_size, "value"),
+                                     c_api::report_write(done, context), c_api::options_of(options));
+  });
+}
+
+geolru_status geolru_erase_async(geolru_cache* cache, const char* key, size_t key_size,
+                                 geolru_write_done done, void* context) {
+  return c_api::guarded([&] {
+    c_api::cache_of(cache).erase_async(c_api::bytes_of(key, key_size, "key"),
+                                       c_api::report_write(done, context));
   });
 }
 

@@ -137,6 +137,8 @@ geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out) 
     report.caught_up = health.caught_up;
     report.warm = health.warm;
     report.joining = health.joining;
+    report.followers = health.followers;
+    report.member = report.keep(health.member);
     for (const geolru::Problem& problem : health.problems)
       report.append({report.keep(problem.code), report.keep(problem.text)}, report.problems,
                     report.problem_count);

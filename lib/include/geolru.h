@@ -331,6 +331,16 @@ GEOLRU_API geolru_status geolru_erase_tag(geolru_cache* cache, const char* tag, 
                                           geolru_token* out);
 GEOLRU_API geolru_status geolru_clear(geolru_cache* cache, geolru_token* out);
 
+/// Receives the token of a write. It is called like a geolru_done.
+typedef void (*geolru_write_done)(void* context, geolru_token token);
+/// These return at once, also on a follower and with `confirm_writes`. The writes keep the order of the calls.
+GEOLRU_API geolru_status geolru_set_async(geolru_cache* cache, const char* key, size_t key_size,
+                                          const char* value, size_t value_size,
+                                          const geolru_entry_options* options, geolru_write_done done,
+                                          void* context);
+GEOLRU_API geolru_status geolru_erase_async(geolru_cache* cache, const char* key, size_t key_size,
+                                            geolru_write_done done, void* context);
+
 // -- Sliding expiry, confirmations, atomic calls and counters ----------------------------------------
 
 /// geolru::TouchOptions. NULL means a slack of 1/16 without renewal.
@@ -497,6 +507,8 @@ typedef struct geolru_health {
   bool caught_up;
   bool warm;
   bool joining;
+  size_t followers;
+  const char* member;  ///< The name of this follower's member, or "".
 } geolru_health;
 
 GEOLRU_API geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out);

@@ -1,6 +1,7 @@
 // tests/lib/c_api_test.cpp – the options, errors, reads, writes and reports of <geolru.h>.
 #include <array>
 #include <atomic>
+#include <future>
 #include <limits>
 #include <thread>
 
@@ -241,4 +242,33 @@ TEST_CASE("C: health lists problems, and statistics are found by name", "[lib][n
   REQUIRE(geolru_prometheus_text(cache.get(), &text) == GEOLRU_OK);
   CHECK_THAT(text, Catch::Matchers::ContainsSubstring("\ngeolru_misses_total 1\n"));
   geolru_text_free(text);
+}
+
+TEST_CASE("C: a follower writes asynchronously, and health shows both ends of its link", "[lib][net]") {
+  std::promise<geolru_token> set, erased;
+  const auto member =
+      c::open(c::options({{"listen", "127.0.0.1:0"}, {"name", "lasting"}, {"serve_followers", "true"}}));
+  const auto follower =
+      c::open(c::options({{"seeds", address_of(member.get()).c_str()}, {"follow", "true"}}));
+  const auto link_of = [](const geolru_cache* cache) {
+    geolru_health* health = nullptr;
+    REQUIRE(geolru_health_get(cache, &health) == GEOLRU_OK);
+    const c::Owned<geolru_health> owned{health, geolru_health_free};
+    return std::to_string(health->followers) + health->member;
+  };
+  REQUIRE(eventually([&] { return link_of(follower.get()) == "0lasting" && link_of(member.get()) == "1"; }));
+
+  const geolru_write_done done = [](void* promise, geolru_token token) {
+    static_cast<std::promise<geolru_token>*>(promise)->set_value(token);
+  };
+  REQUIRE(geolru_set_async(follower.get(), "k", 1, "v", 1, c::entry_options("ttl", "2m").get(), done, &set) ==
+          GEOLRU_OK);
+  const geolru_token first = set.get_future().get();
+  CHECK(c::get(member, "k") == "v");
+  CHECK(c::ttl(member, "k") <= 120'000);
+  REQUIRE(geolru_erase_async(follower.get(), "k", 1, done, &erased) == GEOLRU_OK);
+  CHECK(geolru_token_compare(first, erased.get_future().get()) < 0);
+  CHECK(c::get(member, "k") == "(miss)");
+  CHECK(
+      c::failed(geolru_erase_async(follower.get(), "k", 1, nullptr, nullptr), GEOLRU_ERROR_ARGUMENT, "done"));
 }
