@@ -22,6 +22,7 @@ struct CallResult {
   std::optional<Value> value = std::nullopt;
   std::optional<FetchedEntry> entry = std::nullopt;
   std::int64_t number = 0;  ///< The sum of a count, or the turn of a swap.
+  WriteToken token = {};    ///< The result of a set or erase.
 };
 
 /// The meeting point of the library's callback and the Python caller. Thread-safe.
@@ -119,6 +120,8 @@ Ref pending_listen(SharedPending& pending, Arguments arguments) {
   return Ref::none();
 }
 
+Ref pending_token(SharedPending& pending, Arguments) { return to_python(pending->result().token); }
+
 Ref pending_result(SharedPending& pending, Arguments) {
   CallResult result = pending->result();
   return tuple_of(static_cast<int>(result.outcome), result.value, wrap_entry(std::move(result.entry)),
@@ -128,17 +131,22 @@ Ref pending_result(SharedPending& pending, Arguments) {
 }  // namespace
 
 Ref Node::confirmed(WriteToken token) {
-  if (confirms_writes_) without_gil([&] { return cache_->confirm(token); });
+  if (confirms_writes_ && !follows_) without_gil([&] { return cache_->confirm(token); });
   return to_python(token);
 }
 
-/// Arguments: the key; the value, or None to erase the key; and the entry's options.
-Ref node_write_unconfirmed(Node& node, Arguments arguments) {
+/// Arguments: the key; the value, or None to erase the key; and the entry's options. On a member, the call has
+/// ended when it returns, and is not confirmed.
+Ref node_begin_write(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
-  if (arguments[1] == Py_None) return to_python(node.cache().erase(key));
-  const std::string_view value = bytes_of(arguments[1]);
+  const bool erases = arguments[1] == Py_None;
+  const std::string_view value = erases ? std::string_view{} : bytes_of(arguments[1]);
   SetOptions options = set_options_of(arguments[2]);
-  return to_python(run_write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); }));
+  return begin_pending(value.size(), [&](const SharedPending& pending) {
+    const auto finish = [pending](WriteToken token) { pending->finish({.token = token}); };
+    erases ? node.cache().erase_async(key, finish)
+           : node.cache().set_async(key, value, finish, std::move(options));
+  });
 }
 
 Ref node_confirm(Node& node, Arguments arguments) {
@@ -154,7 +162,10 @@ Ref node_touch(Node& node, Arguments arguments) {
   const double slack = PyFloat_AsDouble(arguments[2]);
   if (PyErr_Occurred() != nullptr) throw ErrorIsSet{};
   const TouchOptions options{.slack = slack, .renews = flag_of(arguments[3])};
-  return to_python(node.cache().touch(key_of(arguments[0]), duration_of(arguments[1]), options).has_value());
+  const std::string_view key = key_of(arguments[0]);
+  const Ms ttl = duration_of(arguments[1]);
+  return to_python(
+      without_gil_if(node.follows(), [&] { return node.cache().touch(key, ttl, options).has_value(); }));
 }
 
 Ref node_add(Node& node, Arguments arguments) {
@@ -218,11 +229,9 @@ Ref node_count(Node& node, Arguments arguments) {
 }
 
 void define_atomic(PyObject* module) {
-  static PyMethodDef of_pending[] = {entry<pending_has_ended>("has_ended"),
-                                     entry<pending_wait>("wait"),
-                                     entry<pending_listen>("listen"),
-                                     entry<pending_result>("result"),
-                                     {}};
+  static PyMethodDef of_pending[] = {entry<pending_has_ended>("has_ended"), entry<pending_wait>("wait"),
+                                     entry<pending_listen>("listen"),       entry<pending_result>("result"),
+                                     entry<pending_token>("token"),         {}};
   static PyMethodDef of_entry[] = {entry<entry_data>("data"), {}};
   Box<SharedPending>::define(module, "geolru._core.Pending", of_pending);
   Box<FetchedEntry>::define(module, "geolru._core.Entry", of_entry);

@@ -88,7 +88,11 @@ Ref node_update(Node& node, Arguments arguments) {
     if (changed.get() == Py_None) return std::nullopt;
     return std::string{bytes_of(changed.get())};
   };
-  const std::optional<WriteToken> token = node.cache().update(key, change, options);
+  const auto change_with_gil = [&, state = PyThreadState_Get()](std::optional<std::string_view> held) {
+    return node.follows() ? with_gil(state, [&] { return change(held); }) : change(held);
+  };
+  const std::optional<WriteToken> token =
+      without_gil_if(node.follows(), [&] { return node.cache().update(key, change_with_gil, options); });
   return token ? node.confirmed(*token) : Ref::none();
 }
 

@@ -116,6 +116,11 @@ auto without_gil(Body body) {
   return body();
 }
 
+template <typename Body>
+auto without_gil_if(bool may_wait, Body body) {
+  return may_wait ? without_gil(body) : body();
+}
+
 /// Calls `body` with the GIL, from inside without_gil() on the same thread, whose state is `state`.
 template <typename Body>
 auto with_gil(PyThreadState* state, Body body) {

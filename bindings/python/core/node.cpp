@@ -35,7 +35,9 @@ Ref wait_in_slices(Ms timeout, Wait wait) {
 }
 
 Ref node_get_many(Node& node, Arguments arguments) {
-  return list_of(node.cache().get_many(keys_of(arguments[0])),
+  const std::vector<std::string_view> keys = keys_of(arguments[0]);
+  const bool asks = std::ranges::any_of(keys, [&](std::string_view key) { return node.must_ask(key); });
+  return list_of(without_gil_if(asks, [&] { return node.cache().get_many(keys); }),
                  [](const std::optional<Value>& value) { return to_python(value); });
 }
 
@@ -44,10 +46,14 @@ Ref node_fetch(Node& node, Arguments arguments) {
 }
 
 Ref node_contains(Node& node, Arguments arguments) {
-  return to_python(node.cache().contains(key_of(arguments[0])));
+  const std::string_view key = key_of(arguments[0]);
+  return to_python(without_gil_if(node.must_ask(key), [&] { return node.cache().contains(key); }));
 }
 
-Ref node_ttl(Node& node, Arguments arguments) { return to_python(node.cache().ttl(key_of(arguments[0]))); }
+Ref node_ttl(Node& node, Arguments arguments) {
+  const std::string_view key = key_of(arguments[0]);
+  return to_python(without_gil_if(node.must_ask(key), [&] { return node.cache().ttl(key); }));
+}
 
 /// Returns None if the key has no entry with tags.
 Ref node_has_tag(Node& node, Arguments arguments) {
@@ -69,8 +75,7 @@ Ref node_set(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   const std::string_view value = bytes_of(arguments[1]);
   SetOptions options = set_options_of(arguments[2]);
-  return node.confirmed(
-      run_write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); }));
+  return node.write(value.size(), [&] { return node.cache().set(key, value, std::move(options)); });
 }
 
 Ref node_set_many(Node& node, Arguments arguments) {
@@ -80,17 +85,18 @@ Ref node_set_many(Node& node, Arguments arguments) {
   std::vector<std::pair<std::string_view, std::string_view>> entries;
   entries.reserve(keys.size());
   for (std::size_t i = 0; i < keys.size(); ++i) entries.emplace_back(keys[i], values.at(i));
-  return node.confirmed(run_write(total_size(keys) + total_size(values),
-                                  [&] { return node.cache().set_many(entries, options); }));
+  return node.write(total_size(keys) + total_size(values),
+                    [&] { return node.cache().set_many(entries, options); });
 }
 
 Ref node_erase(Node& node, Arguments arguments) {
-  return node.confirmed(node.cache().erase(key_of(arguments[0])));
+  const std::string_view key = key_of(arguments[0]);
+  return node.write(0, [&] { return node.cache().erase(key); });
 }
 
 Ref node_erase_many(Node& node, Arguments arguments) {
   const std::vector<std::string_view> keys = keys_of(arguments[0]);
-  return node.confirmed(run_write(total_size(keys), [&] { return node.cache().erase_many(keys); }));
+  return node.write(total_size(keys), [&] { return node.cache().erase_many(keys); });
 }
 
 Ref node_erase_tag(Node& node, Arguments arguments) {
@@ -147,7 +153,7 @@ void define_node(PyObject* module) {
       entry<node_erase_many>("erase_many"),
       entry<node_erase_tag>("erase_tag"),
       entry<node_clear>("clear"),
-      entry<node_write_unconfirmed>("write_unconfirmed"),
+      entry<node_begin_write>("begin_write"),
       entry<node_confirm>("confirm"),
       entry<node_touch>("touch"),
       entry<node_add>("add"),

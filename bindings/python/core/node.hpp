@@ -9,15 +9,18 @@
 #include <geolru/cache.hpp>
 
 #include "bindings/python/core/box.hpp"
+#include "bindings/python/core/call.hpp"
 
 namespace geolru::python {
 
 /// The content of a `_core.Node`: an open cache whose values are bytes.
 class Node {
  public:
-  /// The node confirms writes itself, so that it can release the GIL meanwhile, and `aset` need not block.
+  /// A member confirms writes here, so that it can release the GIL meanwhile, and `aset` need not block.
+  /// A follower leaves that to the library, which needs no second request for it.
   explicit Node(Options options)
-      : confirms_writes_{std::exchange(options.confirm_writes, false) &&
+      : follows_{options.follow},
+        confirms_writes_{std::exchange(options.confirm_writes, follows_ && options.confirm_writes) &&
                          !(options.listen.empty() && options.seeds.empty())},
         cache_{without_gil([&] { return std::make_unique<Cache>(std::move(options)); })} {}
   ~Node() {
@@ -31,7 +34,19 @@ class Node {
   /// Returns the token of a write to Python, after applying `Options::confirm_writes`.
   [[nodiscard]] Ref confirmed(WriteToken token);
 
+  [[nodiscard]] bool follows() const { return follows_; }
+  /// Returns true if a read of `key` would wait for this follower's member.
+  [[nodiscard]] bool must_ask(std::string_view key) const {
+    return follows_ && cache_->presence(key) != KeyPresence::held;
+  }
+  /// Calls `body`, which writes about `bytes` bytes, and returns its token as `confirmed` does.
+  template <typename Body>
+  [[nodiscard]] Ref write(std::size_t bytes, Body body) {
+    return confirmed(follows_ ? without_gil(body) : run_write(bytes, body));
+  }
+
  private:
+  const bool follows_;
   const bool confirms_writes_;
   std::unique_ptr<Cache> cache_;
 };
@@ -55,7 +70,7 @@ Ref node_update(Node& node, Arguments arguments);
 Ref node_watch(Node& node, Arguments arguments);
 
 // The methods of `_core.Node` in atomic.cpp.
-Ref node_write_unconfirmed(Node& node, Arguments arguments);
+Ref node_begin_write(Node& node, Arguments arguments);
 Ref node_confirm(Node& node, Arguments arguments);
 Ref node_touch(Node& node, Arguments arguments);
 Ref node_add(Node& node, Arguments arguments);

@@ -1,6 +1,7 @@
 // bindings/python/core/options.cpp – `_core.Options`, from which each process opens its node.
 #include "bindings/python/core/node.hpp"
 
+#include <algorithm>
 #include <string>
 
 #include <geolru/config.hpp>
@@ -89,6 +90,7 @@ Ref options_check(Options& options, Arguments) {
 Ref options_summary(Options& options, Arguments) {
   return Fields{}
       .add("replicated", !options.listen.empty() || !options.seeds.empty())
+      .add("follow", options.follow)
       .add("connect_timeout", options.connect_timeout)
       .add("confirm_writes", options.confirm_writes)
       .add("max_ttl", options.max_ttl)
@@ -100,6 +102,25 @@ Ref options_summary(Options& options, Arguments) {
       .take();
 }
 
+/// Returns the name of a setting that keeps this follower from a member with the given options, or None.
+Ref options_mismatch(Options& own, Arguments arguments) {
+  const Options& member = Box<Options>::unwrap(arguments[0]);
+  const std::pair<std::string_view, bool> agreements[] = {
+      {"cluster", own.cluster == member.cluster},
+      {"region", own.region == member.region},
+      {"listen", own.listen == member.listen},
+      {"max_ttl", own.max_ttl == member.max_ttl},
+      {"max_drift", own.max_drift == member.max_drift},
+      {"secret", own.secrets.empty() || std::ranges::count(member.secrets, own.secrets.front()) != 0},
+      {"secret_file", own.secret_file == member.secret_file},
+      {"tls_certificate", own.tls.certificate.empty() == member.tls.certificate.empty()},
+  };
+  for (const auto& [name, agrees] : agreements) {
+    if (!agrees) return to_text(name);
+  }
+  return Ref::none();
+}
+
 /// Arguments: the mailbox for the log, or None for standard error; the log function; whether to stay local;
 /// and this node's directory for snapshots, which may be empty.
 Ref options_open(Options& given, Arguments arguments) {
@@ -109,6 +130,7 @@ Ref options_open(Options& given, Arguments arguments) {
   if (arguments[0] != Py_None)
     options.log = log_into(Box<SharedMailbox>::unwrap(arguments[0]), Kept{arguments[1]});
   if (flag_of(arguments[2])) {
+    options.follow = false;
     options.listen.clear();
     options.advertise.clear();
     options.seeds.clear();
@@ -126,6 +148,7 @@ void define_options(PyObject* module) {
       entry<options_read_environment>("read_environment"),
       entry<options_check>("check"),
       entry<options_summary>("summary"),
+      entry<options_mismatch>("mismatch"),
       entry<options_open>("open"),
       {},
   };

@@ -74,13 +74,13 @@ Copy copy_of(const Reader& reader, std::string_view bytes) {
   return {to_bytes(bytes), reader.decode == nullptr};
 }
 
-/// Returns the value of a hit, or `missing` if the codec refuses it.
-Ref decoded(PyObject* decode, Node& node, Copy copy) {
+/// Returns the value, or `missing` if the codec refuses it.
+Ref decoded(PyObject* decode, Node& node, Copy copy, bool was_hit = true) {
   if (copy.is_decoded) return std::move(copy.object);
   if (PyObject* const value = call_function(decode, copy.object.get())) return Ref{value};
   if (PyErr_ExceptionMatches(PyExc_Exception) == 0) throw ErrorIsSet{};
   PyErr_Clear();
-  node.cache().note_decode_miss(true);
+  node.cache().note_decode_miss(was_hit);
   return Ref::share(missing);
 }
 
@@ -89,8 +89,13 @@ Ref look_up(PyObject* self, PyObject* key) {
   const Reader& reader = reader_of(self);
   if (reader.has_loader) return Ref{PyObject_CallMethod(self, "_load", "(O)", key)};
   Node& node = node_of(self);
+  const std::string_view name = key_of(key);
+  if (node.must_ask(name)) {
+    const std::optional<Value> value = without_gil([&] { return node.cache().get(name); });
+    return value ? decoded(reader.decode, node, copy_of(reader, value->view()), false) : Ref::share(missing);
+  }
   std::optional<Copy> found;
-  node.cache().read(key_of(key), [&](std::string_view bytes) { found = copy_of(reader, bytes); });
+  node.cache().read(name, [&](std::string_view bytes) { found = copy_of(reader, bytes); });
   return found ? decoded(reader.decode, node, *std::move(found)) : Ref::share(missing);
 }
 
@@ -136,8 +141,11 @@ PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t c
     const Reader& reader = reader_of(self);
     Node& node = node_of(self);
     const std::string_view key = key_of(arguments[0]);
-    if (arguments[3] != Py_None && node.cache().predates_erase(key, key_of(arguments[3])))
+    if (arguments[3] != Py_None && node.cache().predates_erase(key, key_of(arguments[3]))) {
+      if (node.follows())
+        return Ref::share(missing);  // The caller erases the key, and may have to await that.
       node.cache().erase(key);
+    }
     auto begun = begin_load(node.cache(), key, set_options_of(arguments[1]),
                             flag_of(arguments[4]) ? RefreshMode::now : RefreshMode::background);
     const Value* const hit = std::get_if<Value>(&begun);
@@ -203,7 +211,8 @@ void define_reader(PyObject* module) {
       {"get", as_c_function(&reader_get), METH_FASTCALL | METH_KEYWORDS,
        "get($self, key, default=None, *, type=None)\n--\n\n"
        "Returns the value of `key` on this node, or `default`.\n\n"
-       "Never waits: after a miss, the value is fetched in the background if another node holds it. If the\n"
+       "On a follower, a miss asks the member. A member never waits: after a miss,\n"
+       "the value is fetched in the background if another node holds it. If the\n"
        "cache has a `loader`, a miss is loaded instead, as by `get_or_load`. `default` is then\n"
        "returned if the loader finds no value, which is what its None means with `empty_ttl` or the raw "
        "codec.\n`type` rebuilds the value, as for `get_or_load`."},

@@ -86,6 +86,8 @@ Ref node_health(Node& node, Arguments) {
       .add("caught_up", health.caught_up)
       .add("warm", health.warm)
       .add("joining", health.joining)
+      .add("followers", health.followers)
+      .add("member", health.member)
       .add("problems", list_of(health.problems, problem_fields))
       .take();
 }

@@ -1,4 +1,5 @@
 """The calls of Cache for sliding expiry, confirmed writes, atomic calls and counters."""
+import asyncio
 from collections.abc import Callable
 from typing import Any
 
@@ -27,7 +28,7 @@ class Atomic(Base):
         return replica
 
     def touch(self, key: Key, ttl: Duration, *, slack: float = 1 / 16, renews: bool = False) -> bool:
-        """Makes `key` expire `ttl` from now. Returns False if this node has no value. Never waits.
+        """Makes `key` expire `ttl` from now. Returns False if this node has no value. A follower may wait.
 
         Unlike a `set` of the same value, it never undoes another node's erase. It writes nothing if it would
         add less than `slack` times the TTL. The entry ends at most `max_ttl` after its value was set. With
@@ -37,6 +38,8 @@ class Atomic(Base):
 
     async def atouch(self, key: Key, ttl: Duration, *, slack: float = 1 / 16, renews: bool = False) -> bool:
         """`touch` for asyncio."""
+        if self._own().follows:
+            return await asyncio.to_thread(self.touch, key, ttl, slack=slack, renews=renews)
         return self.touch(key, ttl, slack=slack, renews=renews)
 
     # -- Confirmed writes ----------------------------------------------------------------------------------
@@ -57,15 +60,13 @@ class Atomic(Base):
                    type: Any = None) -> WriteToken:
         """Sets `key`, and awaits the write's confirmation, whether or not `confirm_writes` is set."""
         options = entry_options(ttl, tags, refresh_after, stale_if_error)
-        token = self._node().write_unconfirmed(key, (self._typed(type) or self._codec).encode(value), options)
-        await self.aconfirm(token)
-        return token
+        write = self._node().begin_write(key, (self._typed(type) or self._codec).encode(value), options)
+        return await arun(self._own(), _decisions.written(self._own(), [write], confirms=True))
 
     async def aerase(self, key: Key) -> WriteToken:
         """Erases `key`, and awaits the write's confirmation, whether or not `confirm_writes` is set."""
-        token = self._node().write_unconfirmed(key, None, None)
-        await self.aconfirm(token)
-        return token
+        write = self._node().begin_write(key, None, None)
+        return await arun(self._own(), _decisions.written(self._own(), [write], confirms=True))
 
     # -- Atomic calls and counters -------------------------------------------------------------------------
 

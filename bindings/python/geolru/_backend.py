@@ -93,7 +93,7 @@ class Backend:
             if (place := self._place_of(key, found)) not in found:
                 continue
             if node.predates_erase(place, self._tag):
-                node.write_unconfirmed(place, None, None)
+                node.begin_write(place, None, None)
             else:
                 values[key] = found[place]
         return values
@@ -142,18 +142,18 @@ class Backend:
         if ttl <= 0:
             yield from self.delete_many(list(entries))
             return []
-        refused, token, replica = [], None, self._cache._own()
+        refused, writes, replica = [], [], self._cache._own()
         options = entry_options(self._checked(ttl), self._tag)
         for (key, value), place in zip(entries.items(), (yield from self._places(list(entries)))):
             try:
-                token = replica.node.write_unconfirmed(place, replica.codec.encode(value), options)
+                writes.append(replica.node.begin_write(place, replica.codec.encode(value), options))
             except ValueError as error:  # A page that is too large to cache must still be served.
                 empty = replica.codec.encode({}) if is_session else None
-                token = replica.node.write_unconfirmed(place, empty, options)
+                writes.append(replica.node.begin_write(place, empty, options))
                 self._note_refused(key, error, is_session)
                 refused.append(key)
-        if token and replica.confirms_writes:
-            yield from _decisions.confirm(replica, token)
+        if writes:
+            yield from _decisions.written(replica, writes)
         return refused
 
     def add(self, key: str, value: Any, ttl: float, is_session: bool = False) -> Steps[bool]:
@@ -256,11 +256,15 @@ class Backend:
     # -- Erasing -------------------------------------------------------------------------------------------
 
     def delete_many(self, keys: list[str]) -> Steps[bool]:
-        """Erases the keys on every node, and returns whether this one held any."""
+        """Erases the keys on every node, and returns whether this one, or its member, held any."""
         if self._suffix:
             yield from self._fetch(keys)
         places = [place for place in self._candidates(keys) if not self._is_rivals(place)]
-        was_held = any(place in self._cache for place in places)
+        if self._cache._own().follows:
+            yield (fetch := Fetch(self._cache, places, "region"))
+            was_held = bool(fetch.found)
+        else:
+            was_held = any(place in self._cache for place in places)
         if places:
             yield from _decisions.erase(self._cache._own(), places)
         return was_held
@@ -270,5 +274,5 @@ class Backend:
         if not self._is_replicated:  # No other namespace uses this cache.
             self._cache.clear()
             return
-        node = self._cache._node()
-        _namespaces.erase(node, self._tag, prefixes, lambda key: node.has_tag(key, self._tag) is None)
+        replica, node = self._cache._own(), self._cache._node()
+        _namespaces.erase(replica, self._tag, prefixes, lambda key: node.has_tag(key, self._tag) is None)

@@ -27,6 +27,9 @@ class Cache(Constructible, Reading, Loading, Atomic):
     The constructor only checks the options. Each process opens its own node at its first call, so a cache may
     be made at import, before a server forks its workers. Workers share the port of `listen`.
 
+    With `follow`, the process keeps only the entries that it reads, and a member executes its other calls.
+    Misses and writes then wait for that member, and `scan` and `watch` raise RuntimeError.
+
     Args:
         codec: "msgpack", "raw", "json", "pickle", or an object with `encode` and `decode`.
         loader: Makes `get` and `cache[key]` load a missed key, as `get_or_load` does. With `empty_ttl` or the

@@ -108,12 +108,19 @@ def confirm(replica: Replica, token: str) -> Steps[bool]:
     return (yield from _result(replica.node.confirm(token))).is_written
 
 
+def written(replica: Replica, writes: list[_core.Pending], confirms: bool = False) -> Steps[WriteToken]:
+    """Waits for one write or more, and with `confirms` or `confirm_writes` for their confirmation."""
+    yield from (write for write in writes if not write.has_ended())
+    token = writes[-1].token()
+    is_confirmed = replica.follows and replica.confirms_writes  # The member has done that before it answered.
+    if (confirms or replica.confirms_writes) and not is_confirmed:
+        yield from confirm(replica, token)
+    return token
+
+
 def erase(replica: Replica, keys: Iterable[Key]) -> Steps[WriteToken]:
     """Erases one key or more, and waits for the confirmation if `confirm_writes` is set."""
-    tokens = [replica.node.write_unconfirmed(key, None, None) for key in keys]
-    if replica.confirms_writes:
-        yield from confirm(replica, tokens[-1])
-    return tokens[-1]
+    return (yield from written(replica, [replica.node.begin_write(key, None, None) for key in keys]))
 
 
 def add(replica: Replica, key: Key, value: Any, terms: CallTerms) -> Steps[bool]:

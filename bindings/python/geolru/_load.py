@@ -75,7 +75,7 @@ class Load:
         except _terms.Unstorable:
             self._declined = _terms.bare(result)
             if self.terms.reloads or self.hit is not None:  # The held result is out of date.
-                self.replica.node.erase(self.key)
+                self.replica.discard(self.key)
             if _terms.refuses_unshared(self.replica):
                 promise.fulfil(_terms.UNSHARED, None, False)
             else:

@@ -6,8 +6,8 @@ therefore also ask whether the entry predates the tag's last erase, and erase it
 """
 from collections.abc import Callable, Iterable
 
-from . import _core
 from ._options import Key, WriteToken
+from ._replica import Replica
 
 _SCAN_STEP = 1000
 
@@ -16,14 +16,16 @@ def tag_of(kind: str, name: str) -> str:
     return f"geolru.ns:{kind}:{name}"
 
 
-def erase(node: _core.Node, tag: str, prefixes: Iterable[str],
+def erase(replica: Replica, tag: str, prefixes: Iterable[str],
           belongs: Callable[[Key], bool] = lambda key: True) -> WriteToken:
     """Erases the tag, and this node's older entries that have one of the prefixes.
 
     The second step is for the readers that do not know the namespace, such as workers of release 0.2.
+    A follower cannot scan, and skips that step.
     """
+    node = replica.node
     token = node.erase_tag(tag)
-    for prefix in prefixes:
+    for prefix in () if replica.follows else prefixes:
         position: int | None = 0
         while position is not None:
             found, position = node.scan(position, _SCAN_STEP, prefix)

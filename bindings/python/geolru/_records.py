@@ -35,6 +35,7 @@ class Stats(Record):
     entries: int
     bytes: int
     members: int
+    followers: int
 
 
 class Member(Record):
@@ -67,12 +68,14 @@ class Problem(Record):
 
 
 class Health(Record):
-    """`ready` suits a readiness probe. `problems` is empty in health."""
+    """`ready` suits a readiness probe. `problems` is empty in health. `member` is that of a follower."""
 
     ready: bool
     caught_up: bool
     warm: bool
     joining: bool
+    followers: int
+    member: str
     problems: list[Problem]
 
 

@@ -73,6 +73,7 @@ class Replica:
         self.codec = codec
         self.mailbox = self.process.calls.mailbox
         summary = options.summary()
+        self.follows: bool = summary["follow"] and not local
         self.serves_stale: bool = summary["stale_if_error"] > 0
         self.confirms_writes: bool = summary["confirm_writes"] and summary["replicated"]
         self.empty_ttl = milliseconds("empty_ttl", summary["empty_ttl"])
@@ -89,12 +90,20 @@ class Replica:
         if self.has_threads:
             self.process.log.start()
             self.process.calls.start()
-        self.is_joining = summary["replicated"] and not local
+        # A follower's calls wait for its first link by themselves.
+        self.is_joining = summary["replicated"] and not local and not self.follows
         self._joined_by = time.monotonic() + min(_JOINING_MAX, summary["connect_timeout"])
 
     def close(self) -> None:
         self.node.close()
         self.process.log.flush(timeout=1)
+
+    def discard(self, key: Key) -> None:
+        """Erases a key. A follower does not wait, since its link keeps later calls behind the erase."""
+        if self.follows:
+            self.node.begin_write(key, None, None)
+        else:
+            self.node.erase(key)
 
     def decode(self, data: bytes | None, was_hit: bool, codec: Codec | None = None) -> Any:
         """Returns MISSING for None, and for bytes that the codec refuses."""

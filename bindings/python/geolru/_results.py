@@ -44,7 +44,7 @@ class Results:
 
     def erase_key_of_0_2(self, key: Key, call: Arguments) -> None:
         for old in self._keys_of_0_2(key, call):
-            self._cache._node().erase(old)
+            self._cache._own().discard(old)
 
     def cache_key(self, /, *args: Any, **kwargs: Any) -> Key:
         return next(self._calls(args, kwargs))[0]
@@ -67,7 +67,7 @@ class Results:
     def invalidate_all(self) -> WriteToken:
         assert self._terms.namespace
         self._on_replaced(None)
-        return _namespaces.erase(self._cache._node(), self._terms.namespace, self._prefixes)
+        return _namespaces.erase(self._cache._own(), self._terms.namespace, self._prefixes)
 
     def set(self, value: Any, /, *args: Any, **kwargs: Any) -> WriteToken:
         key, call = next(self._calls(args, kwargs))

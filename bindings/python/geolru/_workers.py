@@ -21,6 +21,13 @@ def _make_caches_of_django() -> None:
         django.make_configured_caches()
 
 
+def all_caches() -> list[_base.Base]:
+    """Returns the caches that this process has not closed, also those in Django's settings."""
+    _make_caches_of_django()
+    process = _process.current()
+    return [cache for cache in list(_base.caches.values()) if cache._closed_in is not process]
+
+
 def open_all(timeout: Duration | None = 5) -> bool:
     """Opens this process's caches, also those in Django's settings, and waits until they are warm.
 
@@ -28,9 +35,7 @@ def open_all(timeout: Duration | None = 5) -> bool:
     False after the timeout; the caches then go on copying. Caches that this process has closed stay closed.
     """
     deadline = time.monotonic() + _options.timeout_of(timeout) / 1000
-    _make_caches_of_django()
-    process = _process.current()
-    cold = [cache._node() for cache in list(_base.caches.values()) if cache._closed_in is not process]
+    cold = [cache._node() for cache in all_caches()]
     while cold := [node for node in cold if not node.health()["warm"]]:
         if time.monotonic() >= deadline:
             return False

@@ -2,6 +2,8 @@
 
     gunicorn -c python:geolru.gunicorn app:application
 
+With GEOLRU_FOLLOW and GEOLRU_LISTEN, the master runs a lasting member, which the workers follow.
+
 A configuration file of your own can begin with `from geolru.gunicorn import *`. If it defines one of these
 hooks again, it must also call the one here.
 """
@@ -12,7 +14,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from . import _workers
+from . import _member, _workers
 
 __all__ = ["post_worker_init", "pre_fork", "worker_exit"]
 
@@ -27,6 +29,8 @@ def _is_booting(worker: Any) -> bool:
 
 def _manage_workers(server: Any, manage: Callable[[], object]) -> None:
     """Runs in place of the master's method, which stops the oldest workers as soon as there are too many."""
+    if server.geolru_member:
+        server.geolru_member.keep_running()
     workers = sorted(server.WORKERS.values(), key=lambda worker: int(worker.age), reverse=True)
     if len(workers) <= server.num_workers or not any(map(_is_booting, workers[:server.num_workers])):
         manage()
@@ -48,16 +52,32 @@ def _reload(server: Any, reload: Callable[[], object]) -> None:
 
 
 def pre_fork(server: Any, worker: Any) -> None:
-    """Makes old workers serve until the new ones are warm."""
+    """Starts the member if one is wanted, and makes old workers serve until the new ones are warm."""
     worker.geolru_has_booted = mmap.mmap(-1, 1)  # The master and the worker share this byte.
     worker.geolru_forked_at = time.monotonic()
     if "manage_workers" not in vars(server):
         server.manage_workers = functools.partial(_manage_workers, server, server.manage_workers)
         server.reload = functools.partial(_reload, server, server.reload)
+        server.geolru_member = None
+    if not server.geolru_member and _member.is_wanted():
+        server.geolru_member = _member.MemberProcess(server.log.warning)
+    worker.geolru_member = server.geolru_member
+
+
+def _check_caches(worker: Any) -> None:
+    options = [cache._options for cache in _workers.all_caches()]
+    if member := getattr(worker, "geolru_member", None):
+        for each in options:
+            member.check_follower(each)
+    elif worker.cfg.max_requests and worker.age == 1 and not any(
+            each.summary()["follow"] or each.summary()["snapshot_dir"] for each in options):
+        worker.log.warning("geolru: max_requests may replace all workers at once, which empties the cache; "
+                           "set GEOLRU_FOLLOW=true and GEOLRU_LISTEN, or GEOLRU_SNAPSHOT_DIR")
 
 
 def post_worker_init(worker: Any) -> None:
     """Opens the worker's caches, and waits until they are warm."""
+    _check_caches(worker)
     deadline = time.monotonic() + _workers.WARMING_SECONDS_MAX
     while worker.alive and not _workers.open_all(0.25):
         worker.notify()  # Otherwise the master would kill the worker after its `timeout`.

@@ -9,6 +9,7 @@ python_files += shared_module('_core', core_sources,
 
 modules = [
   '__init__.py',
+  '__main__.py',
   '_arguments.py',
   '_atomic.py',
   '_backend.py',
@@ -29,6 +30,7 @@ modules = [
   '_keys_0_2.py',
   '_load.py',
   '_loading.py',
+  '_member.py',
   '_methods.py',
   '_namespaces.py',
   '_objects.py',

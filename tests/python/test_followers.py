@@ -1,0 +1,245 @@
+"""Followers: their calls, the frameworks on them, and the member that gunicorn runs."""
+import asyncio
+import itertools
+import os
+import pathlib
+import signal
+import sys
+import threading
+import time
+
+import pytest
+
+import geolru
+import geolru.flask
+from lru_cache.lru_cache_distributed import LRUCacheDistributed
+from rig import PATIENCE, Process, eventually, reserved_port, run
+from support import HERE, never
+from test_frameworks import address_of, caches, django_caches
+from test_reloads import GUNICORN, have_ended
+from test_servers import Server, stack  # noqa: F401
+
+
+@pytest.fixture
+def member(node):
+    return node(serve_followers=True, name="lasting", codec="pickle")
+
+
+@pytest.fixture(params=[False, True], ids=["plain", "confirming"])
+def follower(member, request):
+    with geolru.Cache(follow=True, seeds=address_of(member), follower_bytes="2MiB", codec="pickle",
+                      confirm_writes=request.param) as cache:
+        assert cache.wait_ready(PATIENCE)
+        yield cache
+
+
+def forbid_blocking(cache):
+    """Fails the calls that wait for the member, if they are made in an event loop."""
+    class Guard:
+        def __getattr__(self, name):
+            waits = name.startswith(("get", "set", "erase", "contains", "ttl", "touch", "clear", "update"))
+            assert not (waits and asyncio._get_running_loop()), f"{name} blocks the event loop"
+            return getattr(real, name)
+
+    real = cache._node()
+    cache._own().node, cache._node = Guard(), Guard
+
+
+def test_the_member_executes_the_calls(member, follower):
+    assert follower.health().member == "lasting"
+    assert member.health().followers == member.stats().followers == 1
+    assert follower.stats().capacity_bytes == 2 << 20
+    follower.set_many(dict.fromkeys("abcde", 1), ttl=500)
+    assert follower["a"] == follower["a"] == member["a"] == 1
+    assert (follower.stats().hits, follower.stats().misses) == (1, 1)
+    assert "b" in follower and follower.ttl("c") <= 500 and follower.get_many(["d", "z"]) == {"d": 1}
+    assert follower.touch("e", 900) and member.ttl("e") > 500
+    follower.update("a", lambda old: old + 1)
+    assert follower.increment("a") == member["a"] == 3
+    assert follower.get_or_load_many(["a", "z"], lambda keys: dict.fromkeys(keys, 0)) == {"a": 3, "z": 0}
+    member.erase("a")
+    eventually(lambda: follower.get("a") is None)
+    with pytest.raises(ZeroDivisionError):
+        follower.update("b", lambda old: old / 0)
+    for call in (lambda: list(follower), lambda: follower.watch(print)):
+        with pytest.raises(RuntimeError, match="call this on a member"):
+            call()
+
+
+def test_a_follower_that_was_closed_unused_is_local(member):
+    cache = geolru.Cache(follow=True, seeds=address_of(member))
+    cache.close()
+    cache["key"] = 1
+    assert list(cache) == ["key"]
+
+
+@pytest.mark.parametrize("call, arguments", {
+    "get": ["k"], "get_many": [["k"]], "__contains__": ["k"], "ttl": ["k"], "touch": ["k", 9], "erase": ["k"],
+    "set": ["k", 1], "set_many": [{"k": 1}], "erase_many": [["k"]], "update": ["k", bool]}.items())
+@pytest.mark.parametrize("follower", [False], indirect=True)
+def test_a_wait_for_the_member_releases_the_gil(follower, call, arguments):
+    go, interval, deadline = threading.Event(), sys.getswitchinterval(), time.monotonic() + PATIENCE
+    other = threading.Thread(target=go.wait)
+    sys.setswitchinterval(1000)  # The other thread can end only if this one releases the GIL.
+    try:
+        other.start()
+        go.set()
+        while other.is_alive():
+            assert time.monotonic() < deadline
+            getattr(follower, call)(*arguments)
+    finally:
+        sys.setswitchinterval(interval)
+
+
+@pytest.mark.parametrize("copy", [True, False])
+def test_a_cached_function(follower, copy):
+    versions = itertools.count()
+    page = follower.cached(key="page", copy=copy)(lambda: [next(versions)])
+    assert page() == page() == [0]
+    eventually(lambda: (page() is page()) != copy)
+    for version, change in enumerate((page.invalidate, page.invalidate_all, page.refresh), 1):
+        change()
+        assert page() == page() == [version]
+    page.set([9])
+    assert page() == [9]
+
+
+def test_a_refresh_in_the_caller_returns_the_new_value(follower):
+    def load(key):
+        loads.append(key)
+        return len(loads)
+
+    loads = []
+    while len(loads) < 20:
+        assert follower.get_or_load("key", load, refresh_after=0.002, refresh="caller") == len(loads)
+
+
+def test_no_asynchronous_call_blocks_the_event_loop(member, follower):
+    @follower.cached(key="page", tags=list("12345678"))  # There is no room for the namespace's tag.
+    async def page():
+        return next(versions)
+
+    async def main():
+        token = await follower.aset("key", 1)
+        assert await follower.aconfirm(token) and await follower.atouch("key", 900)
+        assert await follower.aincrement("key") == await follower.afetch("key") == member["key"] == 2
+        assert await follower.aerase("key") != token and "key" not in member
+        assert await page() == await page() == 0
+        await page.ainvalidate()
+        assert await page() == 1
+        assert await page.refresh() == await page() == 2
+        await asyncio.to_thread(page.invalidate_all)
+        assert await page() == 3
+
+    versions = itertools.count()
+    forbid_blocking(follower)
+    asyncio.run(main())
+
+
+def test_django(member):
+    async def main():
+        await back.aset_many({"a": 1, "b": 2})
+        assert [await back.adelete("b"), await back.adelete("b"), await back.aincr("a")] == [True, False, 2]
+        assert await back.aget_or_set("a", never) == 2 and not await back.aadd("a", 0)
+        assert await back.atouch("a") and await back.areplace("a", 3) and member[":1:a"] == 3
+        await back.aclear()
+        assert await back.aget("a") is None
+
+    with django_caches("followers", FOLLOW=True, SEEDS=address_of(member)), (back := caches["default"]).cache:
+        assert back.cache.wait_ready(PATIENCE)
+        forbid_blocking(back.cache)
+        asyncio.run(main())
+
+
+def test_flask(member):
+    back = geolru.flask.GeolruCache(follow=True, seeds=address_of(member))
+    with back.cache:
+        assert back.cache.wait_ready(PATIENCE) and back.set("a", 1) and back.delete("a")
+        assert back.add("a", 1) and back.inc("a") == back.get("a") == member["a"] == 2
+        assert back.clear() and not back.has("a")
+
+
+def test_lru_cache_with_and_without_a_member(node):
+    member = node(serve_followers=True, max_ttl=49 * 86400)
+    with LRUCacheDistributed(str.upper, None, None, 60_000, address_of(member), follow=True) as cache:
+        assert cache.get("a") == eventually(lambda: member.get("a")) == "A"
+    with reserved_port() as port, LRUCacheDistributed(str.upper, None, None, 10, ("127.0.0.1", port),
+                                                      follow=True) as cache:
+        assert cache.get("a") == "A" and "a" not in cache
+
+
+@pytest.fixture
+def variables():
+    with reserved_port() as port:
+        yield {"GEOLRU_LISTEN": f"127.0.0.1:{port}", "GEOLRU_FOLLOW": "true"}
+
+
+def test_a_lasting_member_outlives_an_asgi_application(variables):
+    source = """if True:
+        import asyncio, geolru.asgi
+        cache = geolru.Cache.from_env()
+        async def main():
+            async with geolru.asgi.lifespan():
+                print(await cache.aincrement("starts"))
+        asyncio.run(main())"""
+    assert "set GEOLRU_LISTEN" in run([sys.executable, "-m", "geolru"])[2]
+    with Process([sys.executable, "-m", "geolru"], variables) as lasting:
+        assert [run([sys.executable, "-c", source], variables)[1] for _ in range(2)] == ["1\n", "2\n"]
+        lasting.stop()
+
+
+@pytest.fixture
+def gunicorn(stack, variables, tmp_path):  # noqa: F811
+    def start(*flags, app="django_app:application"):
+        port = stack.enter_context(reserved_port())
+        return Server(port, 2), stack.enter_context(Process(
+            [*GUNICORN, f"--bind=127.0.0.1:{port}", *flags, app], variables, tmp_path / "log",
+            forks=True, cwd=HERE))
+    return start
+
+
+def member_of(master):
+    for path in pathlib.Path("/proc").glob("[0-9]*"):
+        try:
+            if (path / "cmdline").read_bytes().endswith(b"\0geolru\0--parent=%d\0" % master.pid):
+                return int(path.name)
+        except OSError:
+            continue
+
+
+def test_no_session_is_lost_by_recycling_reloading_or_killing_all_workers(gunicorn):
+    server, master = gunicorn("--max-requests=50")
+    server.ask("/login")
+    for end in (lambda: eventually(lambda: server.ask_all("/") and have_ended(old)),
+                lambda: master.send_signal(signal.SIGHUP),
+                lambda: [os.kill(pid, signal.SIGKILL) for pid in old if not have_ended([pid])]):
+        old = server.ask_all("/")
+        end()
+        eventually(lambda: have_ended(old))
+        assert {answer["sessions"] for answer in server.ask_all("/").values()} == {100}
+    master.stop()
+    assert not member_of(master) and "max_requests" not in master.log()
+
+
+def test_the_member_is_restarted_and_ends_with_a_killed_master(gunicorn):
+    server, master = gunicorn("--preload")
+    server.ask("/login")
+    os.kill(member_of(master), signal.SIGKILL)
+    eventually(lambda: server.ask("/")["sessions"] == 0)
+    eventually(lambda: server.ask("/login")["sessions"] == 100)
+    master.kill()
+    eventually(lambda: not member_of(master))
+
+
+@pytest.mark.parametrize("option, name", [("max_ttl=7200", "MAX_TTL"), ("secrets='s' * 32", "SECRET")])
+def test_a_worker_that_disagrees_with_the_member_names_the_variable(gunicorn, tmp_path, option, name):
+    (tmp_path / "other.py").write_text(f"import geolru\ncache, app = geolru.Cache.from_env({option}), print")
+    _, master = gunicorn(f"--chdir={tmp_path}", "--workers=1", app="other:app")
+    assert master.wait(PATIENCE) == 3 and f"set GEOLRU_{name} " in master.log()
+
+
+def test_max_requests_without_followers_is_warned_of(gunicorn, variables):
+    variables["GEOLRU_FOLLOW"] = "false"
+    _, master = gunicorn("--max-requests=50")
+    eventually(lambda: "max_requests may replace" in master.log())
+    assert not member_of(master)
