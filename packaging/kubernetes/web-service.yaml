@@ -1,4 +1,5 @@
-# The web service of demo/examples in one region: three pods, whose caches find each other by a headless service.
+# The web service of demo/examples in one region: three members, which find each other by a headless service, and a
+# Deployment of followers. Scale the followers: they hold only what they read, and can come and go without losing entries.
 #
 #   docker build -f packaging/kubernetes/Dockerfile -t registry.example/web-service:1 .
 #   kubectl create secret generic web-service --from-literal=secret="$(openssl rand -base64 32)"
@@ -7,14 +8,14 @@
 # For another region: another name than eu-west, the same secret, and one more seed, an address in this region that its
 # pods can reach. That seed may be a load balancer, but pods of both regions have to reach each other at port 7400.
 #
-# Each pod keeps a snapshot of its cache on a volume of its own, so a restarted pod is warm. A Deployment works too, without
+# Each member keeps a snapshot of its cache on a volume of its own, so a restarted pod is warm. A Deployment works too, without
 # that volume and GEOLRU_SNAPSHOT_DIR: its pods start empty and get their entries from the others.
 apiVersion: v1
 kind: Service
 metadata:
   name: web-service-cache
 spec:
-  clusterIP: None  # the name leads to all pods
+  clusterIP: None  # the name leads to all members
   publishNotReadyAddresses: true  # pods find each other before they are ready
   selector:
     app: web-service
@@ -28,7 +29,7 @@ metadata:
   name: web-service
 spec:
   selector:
-    app: web-service
+    serves: web-service  # members and followers
   ports:
     - name: http
       port: 80
@@ -60,6 +61,7 @@ spec:
     metadata:
       labels:
         app: web-service
+        serves: web-service
     spec:
       terminationGracePeriodSeconds: 30  # the node leaves the cluster, and then writes its snapshot
       securityContext:
@@ -73,7 +75,7 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels:
-                  app: web-service
+                  serves: web-service
       containers:
         - name: web-service
           image: registry.example/web-service:1
@@ -98,6 +100,8 @@ spec:
               value: /cache/snapshot
             - name: GEOLRU_CAPACITY_BYTES
               value: 128MiB
+            - name: GEOLRU_SERVE_FOLLOWERS
+              value: "true"
           ports:
             - name: http
               containerPort: 8080
@@ -143,3 +147,79 @@ spec:
         resources:
           requests:
             storage: 1Gi  # at least twice GEOLRU_CAPACITY_BYTES
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web-service-follower
+spec:
+  replicas: 6
+  selector:
+    matchLabels:
+      app: web-service-follower
+  template:
+    metadata:
+      labels:
+        app: web-service-follower
+        serves: web-service
+    spec:
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65534
+        fsGroup: 65534
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  serves: web-service
+      containers:
+        - name: web-service
+          image: registry.example/web-service:1
+          # Port, database, region, seeds.
+          args: ["8080", /data/users.db, eu-west, "web-service-cache:7400"]
+          env:
+            - name: GEOLRU_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: web-service
+                  key: secret
+            - name: GEOLRU_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: GEOLRU_FOLLOW
+              value: "true"
+            - name: GEOLRU_FOLLOWER_BYTES
+              value: 16MiB
+          ports:
+            - name: http
+              containerPort: 8080
+          # /ready fails while a follower has no member, so it would take all pods out of service at once. Such a
+          # follower still answers from the database.
+          readinessProbe:
+            tcpSocket:
+              port: http
+            periodSeconds: 5
+          livenessProbe:
+            tcpSocket:
+              port: http
+          resources:
+            requests:
+              cpu: 100m
+              memory: 128Mi
+            limits:
+              memory: 256Mi  # up to 128 MiB of calls may wait for a slow member
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: database
+              mountPath: /data
+      volumes:
+        - name: database
+          persistentVolumeClaim:
+            claimName: web-service-database
