@@ -109,10 +109,12 @@ PyObject* guarded(Body body) {
 /// Takes the GIL back.
 void restore_gil(PyThreadState* state) noexcept;
 
+using ReleasedGil = std::unique_ptr<PyThreadState, decltype(&restore_gil)>;
+
 /// Calls `body` with the GIL released.
 template <typename Body>
 auto without_gil(Body body) {
-  const std::unique_ptr<PyThreadState, decltype(&restore_gil)> released{PyEval_SaveThread(), &restore_gil};
+  const ReleasedGil released{PyEval_SaveThread(), &restore_gil};
   return body();
 }
 

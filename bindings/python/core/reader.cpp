@@ -89,14 +89,17 @@ Ref look_up(PyObject* self, PyObject* key) {
   const Reader& reader = reader_of(self);
   if (reader.has_loader) return Ref{PyObject_CallMethod(self, "_load", "(O)", key)};
   Node& node = node_of(self);
-  const std::string_view name = key_of(key);
-  if (node.must_ask(name)) {
-    const std::optional<Value> value = without_gil([&] { return node.cache().get(name); });
-    return value ? decoded(reader.decode, node, copy_of(reader, value->view()), false) : Ref::share(missing);
-  }
   std::optional<Copy> found;
-  node.cache().read(name, [&](std::string_view bytes) { found = copy_of(reader, bytes); });
-  return found ? decoded(reader.decode, node, *std::move(found)) : Ref::share(missing);
+  bool was_hit = true;
+  ReleasedGil released{nullptr, &restore_gil};
+  const auto copy = [&](std::string_view bytes) {
+    was_hit = !released;
+    released.reset();
+    found = copy_of(reader, bytes);
+  };
+  node.cache().read(key_of(key), copy, [&] { released.reset(PyEval_SaveThread()); });
+  released.reset();
+  return found ? decoded(reader.decode, node, *std::move(found), was_hit) : Ref::share(missing);
 }
 
 /// Returns the arguments `key`, `default` and `type` of `get`.
