@@ -33,6 +33,9 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   if (update.drops_all) store_.drop_copies(crdt::clear_hash);
   for (const crdt::Meta& notice : update.notices) {
     merge(now, {.meta = notice});
+    // A result may lack its namespace's tag. Only a caller that gets it with a copy can ask `predates_erase`.
+    if (crdt::is_tag_erase(notice) && crdt::is_namespace(crdt::tag_of(notice.hash)))
+      store_.void_loads({.hash = crdt::clear_hash});
     if (notice.hash != crdt::clear_hash || notice.stamp.hlc.is_zero()) store_.drop_copies(notice.hash);
   }
   if (update.watermarks.empty()) return;

@@ -96,7 +96,8 @@ FollowerCall read_fields(schema::FollowerCall::Reader from, const DecodeRules& r
 std::size_t words_of(const FollowerUpdate& update) {
   const crdt::Incoming record = update.record.value_or(crdt::Incoming{});
   return capnp::sizeInWords<schema::FollowerUpdate>() + words(pack(update.watermarks).size()) + 1 +
-         (update.notices.size() + 1) * capnp::sizeInWords<schema::FollowerUpdate::Stub>() +
+         (update.notices.size() + (update.record ? 1 : 0)) *
+             capnp::sizeInWords<schema::FollowerUpdate::Stub>() +
          words(record.key.size()) + words(record.value.size()) + words(record.attributes.size());
 }
 
