@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 #include <fstream>
 #include <iomanip>
@@ -17,6 +18,7 @@
 #include "demo/report/print.hpp"
 #include "demo/report/run_page.hpp"
 #include "demo/sim/faults.hpp"
+#include "demo/sim/follower_check.hpp"
 #include "demo/sim/plan.hpp"
 #include "demo/sim/recorder.hpp"
 #include "demo/sim/regions.hpp"
@@ -430,7 +432,18 @@ int run(int argc, char** argv) {
       ->capture_default_str();
   swarm->add_flag("--hashes", arguments.prints_hashes,
                   "Print each seed's transcript hash: a refactoring changes none");
+  Fleet fleet;
+  auto* fleet_command = app.add_subcommand("fleet", "Count the messages of a confirmed write in a fleet");
+  fleet_command->add_option("regions", fleet.regions)->required()->check(CLI::Range(1, 5));
+  fleet_command->add_option("members", fleet.members, "In each region")->required()->check(CLI::Range(1, 50));
+  fleet_command->add_option("followers", fleet.followers, "In each region")
+      ->required()
+      ->check(CLI::Range(0, 1'000));
   CLI11_PARSE(app, argc, argv);
+  if (*fleet_command) {
+    std::cout << std::lround(messages_per_confirmed_write(fleet)) << " messages for a confirmed write\n";
+    return 0;
+  }
 
   if (list) {
     for (const auto& name : known_regions()) std::cout << name << '\n';

@@ -42,6 +42,7 @@ class Siege {
     setup.store.capacity_bytes = capacity_bytes;
     setup.store.max_ttl = hour;
     setup.store.shards = 1;
+    setup.engine.serves_followers = true;
     return setup;
   }
 
@@ -52,10 +53,12 @@ class Siege {
       hello.member_stamp = input_.flag() ? hlc() : Hlc{};
       hello.lifetime = Ms{number()};
       hello.origins_hash = number();
+      hello.follows = is_follower_ = hello.origin == Origin{80};
       wires_.say(*liar_, hello);
+      if (is_follower_) wires_.say(*liar_, FollowerCall{.errand = {.kind = Errand::Kind::attach}});
     }
     liar_->reads = input_.flag();
-    const Frame frame = encode(message());
+    const Frame frame = encode(is_follower_ ? follower_message() : message());
     for (int times = 1 << (input_.next() & 3); times > 0 && !liar_->hung_up; --times)
       wires_.say_bytes(*liar_, payload_of(frame));
     if (input_.flag()) wires_.run(Ms{4} * input_.next());
@@ -293,6 +296,23 @@ class Siege {
     }
   }
 
+  Message follower_message() {
+    const auto kind = static_cast<Errand::Kind>(input_.next() % 15);
+    if (kind > Errand::Kind::leave)
+      return FollowerUpdate{.now = hlc(), .watermarks = stamps(), .epoch = number()};
+    const DecideRequest request = std::get<DecideRequest>(Message{decide_request()});
+    const CallTerms terms{.timeout = Ms{number()}, .is_alone = input_.flag(), .confirms = request.confirms};
+    const Errand errand{
+        .kind = kind,
+        .hashes = {input_.flag() ? victim_.store->hash(request.operation.key) : wanted().hash},
+        .number = input_.next() & 3U,
+        .detail = static_cast<std::uint8_t>(input_.next() & 3),
+        .source = input_.flag() ? std::optional{hlc().ms()} : std::nullopt,
+        .wait = {
+            {hlc(), origin()}, static_cast<Wait::Goal>(input_.next() % 3), {number() & 1, number() & 1}}};
+    return FollowerCall{request.id, request.operation, terms, errand, hlc()};
+  }
+
   void check_bounds() {
     const crdt::StoreStats stats = victim_.store->stats();
     CHECK(stats.bytes <= capacity_bytes);
@@ -318,6 +338,7 @@ class Siege {
   Wires::Node& victim_;
   Wires::Node& honest_;
   Wires::Stranger* liar_ = nullptr;
+  bool is_follower_ = false;
   std::uint64_t next_member_ = 1'000'000;
 };
 

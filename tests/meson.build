@@ -117,6 +117,7 @@ wire_tests = files(
 gossip_tests = files(
   'gossip/acknowledgement_test.cpp',
   'gossip/ended_origins_test.cpp',
+  'gossip/serving_test.cpp',
   'gossip/address_test.cpp',
   'gossip/attributes_test.cpp',
   'gossip/audit_test.cpp',
@@ -211,6 +212,7 @@ lib_tests = files(
   'lib/region_test.cpp',
   'lib/shared_port_test.cpp',
   'lib/replication_test.cpp',
+  'lib/follower_test.cpp',
   'lib/tags_test.cpp',
   'lib/scan_test.cpp',
   'lib/snapshot_test.cpp',

@@ -51,7 +51,14 @@ void make_fault(World& world, Random& random, const Faults& faults, bool& may_cr
   } else if (choice == 4) {
     world.network().reset_one(random.next());
   } else {
-    cut(member, random.below(faults.nodes));
+    // The member's writes reach no other member, and its followers soon move to those.
+    for (NodeId other = 0; other < faults.nodes; ++other) cut(member, other);
+    world.events().after(length / 8, [&world, member, length, first = faults.nodes] {
+      for (NodeId each = first; each < world.size(); ++each) {
+        world.network().cut(member, each);
+        world.events().after(length, [&world, member, each] { world.network().heal(member, each); });
+      }
+    });
   }
 }
 
@@ -87,6 +94,9 @@ std::uint64_t check_followers(std::uint64_t seed, std::ostream* out) {
   });
   for (NodeId node = 0; node < faults.nodes; ++node) world.set_wall(node, Us{random.between(0, skew)}, 0);
 
+  // One follower is slow, so that confirmations could overtake its notices.
+  for (NodeId node = 0; node < faults.nodes; ++node) world.network().set_lag(node, faults.nodes, 20ms);
+
   FollowerUsers users{world, callers, seed, Us{skew} + 3ms};
   const auto pass = [&](Us time) { world.events().run_until(world.now() + time); };
   const auto use = [&](Us time) {
@@ -100,7 +110,7 @@ std::uint64_t check_followers(std::uint64_t seed, std::ostream* out) {
     use(Us{random.between(0, 1'000'000)});
     make_fault(world, random, faults, may_crash);
   }
-  use(Us{random.between(0, 1'000'000)});
+  use(Us{random.pick({0, 500'000, 4'000'000})});
   pass(12s);
   await_whole_regions(world, seed);
   pass(6s);

@@ -12,6 +12,10 @@ constexpr unsigned followed_keys = 6;
 void FollowerUsers::act(NodeId node) {
   const std::string number = std::to_string(random_.below(followed_keys));
   const auto choice = random_.below(100);
+  // No follower lists a member's own write, so the next member may lack it.
+  if (const NodeId member = random_.below(3); choice < 8 && callers_.may_call(member))
+    world_.set(member, "m", copy_ttl);
+  if (choice < 18) return read(node, "m");
   if (choice < 40) return read(node, 'k' + number);
   if (choice < 52) return write(node, 'k' + number, random_.chance(700), random_.chance(300));
   if (choice < 72) return load(node, 'r' + number);
@@ -60,6 +64,7 @@ void FollowerUsers::check_served(NodeId node, const std::string& key, const crdt
   const std::string what = key + " has the value " + std::string{entry->value()};
   if (entry->as_of() < floor) callers_.fail("Returns", node, what + ", although a later version was known");
   known_[{node, key}] = std::max(known_[{node, key}], entry->as_of());
+  if (key == "m") return;
   const auto index = static_cast<std::size_t>(number_in(entry));
   const Made& served = writes_.at(index);
   for (const Made& later : std::span{writes_}.subspan(index + 1)) {
@@ -126,7 +131,9 @@ void FollowerUsers::commit(NodeId node, const std::string& key) {
 }
 
 void FollowerUsers::increment(NodeId node) {
-  const std::string key = (is_calm_ ? "exact" : "count") + std::to_string(world_.region(node));
+  // During faults each call has its own key, so that a lost increment cannot hide a repeated one.
+  const std::string key =
+      is_calm_ ? "exact" + std::to_string(world_.region(node)) : "once" + std::to_string(increments_.size());
   ++increments_[key];
   const crdt::Operation plus_one{.key = key,
                                  .action = crdt::Operation::Action::increment,

@@ -38,6 +38,8 @@ def main() -> None:
     parser.add_argument("build", type=pathlib.Path)
     parser.add_argument("--workers", type=int, default=3000)
     parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--rest", type=int, default=310,
+                        help="seconds before the measurement; a worker's membership record lasts 300")
     arguments = parser.parse_args()
     build = arguments.build.resolve()
     sys.path.insert(0, str(build / "bindings/python"))
@@ -64,7 +66,7 @@ def main() -> None:
             list(pool.map(work, range(arguments.workers)))
         for writer, _, _ in regions:
             write(writer, 300_000, 100)
-        time.sleep(12)
+        time.sleep(arguments.rest)
         times: list[list[float]] = [[], []]
         for _ in range(arguments.rounds):
             for (writer, http, measured), results in zip(regions, times):

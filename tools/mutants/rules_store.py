@@ -120,9 +120,9 @@ MUTANTS: list[tuple[str, str, str, str]] = [
     ("loads: by the wall clock, which nobody else lifts", "crdt/store/caller_loads.cpp",
      ".began = wall,", ".began = clock_.now(wall),"),
     ("loads: above what is held", "crdt/store/caller_loads.cpp",
-     "std::max(held.as_of, locked.shard.cleared().as_of)", "locked.shard.cleared().as_of"),
+     "held.as_of, locked.shard.cleared().as_of", "locked.shard.cleared().as_of"),
     ("loads: above the last clear", "crdt/store/caller_loads.cpp",
-     "std::max(held.as_of, locked.shard.cleared().as_of)", "held.as_of"),
+     "held.as_of, locked.shard.cleared().as_of", "held.as_of"),
     ("loads: of a version that others may not know they end soon", "crdt/store/caller_loads.cpp",
      "if (load.is_cut()) load.ends_by", "if (false) load.ends_by"),
     ("loads: below the oldest watermark", "crdt/store/caller_loads.cpp",
@@ -139,11 +139,11 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "it->second.held == held ? std::next(it) : good_.erase(it);",
      "std::next(it);\n  static_cast<void>(held);"),
     ("loads: also one that lost", "crdt/store/engine_store.cpp",
-     "    shard.loads.record_came(meta.hash, meta.version());\n    if (is_outdated",
+     "    shard.loads.record_came(meta.hash, meta.version());\n    follower_rows_",
      "    const Known old = shard.find(key);\n"
      "    if (!old || shard.meta_of(key, old).version() < meta.version())\n"
      "      shard.loads.record_came(meta.hash, meta.version());\n"
-     "    if (is_outdated"),
+     "    follower_rows_"),
     ("loads: and a clear that lost", "crdt/shard/shard.cpp",
      "  loads.all_keys_came();\n  if (version < cleared_) return false;\n",
      "  if (version < cleared_) return false;\n  loads.all_keys_came();\n"),

@@ -246,6 +246,32 @@ inline std::vector<Message> all() {
                     .large_bytes = 300'000,
                     .offset = 299'996},
       DecideAnswer{.ruling = Ruling::more},
+      Members{.members = {{.origin = origin(3), .left = true, .never_wrote = true, .serves = true}}},
+      Heartbeat{.noticed = hlc(5), .skips_follower = true},
+      FollowerCall{},
+      FollowerCall{CallId{7},
+                   {.key = "k", .value = "v"},
+                   {.timeout = Ms{9}, .is_alone = true, .confirms = true},
+                   {Errand::Kind::loaded,
+                    {crdt::KeyHash{3}},
+                    4,
+                    2,
+                    std::chrono::microseconds{5},
+                    WallMs{Ms{6}},
+                    {{hlc(1), origin(2)}, Wait::Goal::applied, {1, 2}}},
+                   hlc(8)},
+      FollowerUpdate{},
+      FollowerUpdate{.now = hlc(9),
+                     .released = hlc(8),
+                     .watermarks = {{origin(2), hlc(7)}},
+                     .notices = {{crdt::KeyHash{3}, {hlc(6), origin(2)}, hlc(6), 5, true}},
+                     .epoch = 4,
+                     .drops_all = true,
+                     .id = CallId{7},
+                     .outcome = CallOutcome::granted,
+                     .has_row = true,
+                     .write = {hlc(2), origin(1)},
+                     .record = crdt::Incoming{{}, true, "k", "v"}},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -388,6 +414,7 @@ class Text {
     line("members");
     for (const Member& one : m.members) {
       line(n(one.origin), one.stamp.raw, one.lifetime.count(), one.left, one.returns, n(one.began));
+      if (one.never_wrote || one.serves) line(one.never_wrote, one.serves);
       line(one.region, '|', one.name, '|', one.address, '|', one.capacity);
     }
   }
@@ -427,6 +454,7 @@ class Text {
     }
   }
   void add(const Heartbeat& m) {
+    if (!m.noticed.is_zero() || m.skips_follower) line(m.noticed.raw, m.skips_follower);
     line("close", m.stream, m.complete, m.resync, m.answer, n(m.wall), m.ping, m.pong, m.held_ms);
     line(m.lacks_values);
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
@@ -518,6 +546,28 @@ class Text {
   void add(const Acknowledgements& m) {
     line("acknowledgements", m.awaited.raw);
     for (const auto& [origin, stamp] : m.by_peer) line(n(origin), stamp.raw);
+  }
+  void add(const FollowerCall& m) {
+    const Errand& e = m.errand;
+    add(DecideRequest{m.id, m.operation, m.terms.confirms});
+    line("followerCall", static_cast<int>(e.kind), e.number, int{e.detail}, m.time.raw,
+         m.terms.timeout.count());
+    line(static_cast<int>(m.terms.reach), m.terms.alone_if_unreachable, m.terms.is_alone,
+         m.terms.has_fetched);
+    line(e.load_time ? e.load_time->count() : -1, e.source ? e.source->time_since_epoch().count() : -1);
+    line(e.wait.write.hlc.raw, n(e.wait.write.origin), static_cast<int>(e.wait.goal), e.wait.wanted.regions,
+         e.wait.wanted.neighbours);
+    add(ReadReport{e.hashes});
+  }
+  void add(const FollowerUpdate& m) {
+    line("followerUpdate", m.now.raw, m.released.raw, m.epoch, m.drops_all, m.wants_reads);
+    line(static_cast<std::uint64_t>(m.id), static_cast<int>(m.outcome), m.write.hlc.raw, n(m.write.origin));
+    line(m.is_confirming, m.was_alone, m.is_taken, m.has_row);
+    for (const auto& [origin, stamp] : m.watermarks) line(n(origin), stamp.raw);
+    for (const crdt::Meta& s : m.notices)
+      line(static_cast<std::uint64_t>(s.hash), s.stamp.hlc.raw, n(s.stamp.origin), s.as_of.raw, s.ttl_ms,
+           s.deleted);
+    if (m.record) line(m.record->has_value, m.record->key, '|', m.record->value, '|', m.record->attributes);
   }
   void add(const ReadReport& m) {
     line("readReport");

@@ -1,0 +1,105 @@
+// tests/gossip/serving_test.cpp – what a slow, silent or faulty follower costs its member.
+#include "tests/gossip/regions.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// A member with a neighbour, a real follower, and a follower for which the test speaks.
+struct Served {
+  static Setup serving() {
+    Setup setup;
+    setup.engine.serves_followers = true;
+    setup.store.capacity_entries = 100;
+    return setup;
+  }
+  Setup following() {
+    Setup setup = joining({&member});
+    setup.engine.follows = true;
+    return setup;
+  }
+  Served() {
+    wires.run(2s);
+    Hello hello = hello_of(wires, member);
+    hello.follows = true;
+    wires.say(odd, hello);
+    wires.say(odd, FollowerCall{.errand = {.kind = Errand::Kind::attach}});
+    wires.run(10ms);
+    REQUIRE(member.engine->followers() == 2);
+  }
+  void look(std::uint64_t id) {
+    wires.say(odd, FollowerCall{.id = CallId{id}, .errand = {Errand::Kind::look, {member.store->hash("k")}}});
+  }
+  bool confirms(Wires::Node& writer) {
+    writer.confirmed.clear();
+    REQUIRE_FALSE(wires.wait(writer, {wires.set(writer, "k", "new")}));
+    REQUIRE(wires.run_until([&] { return !writer.confirmed.empty(); }));
+    return writer.confirmed.front().is_everywhere;
+  }
+
+  Wires wires;
+  Wires::Node &member = wires.add(serving()), &neighbour = wires.add(joining({&member}));
+  Wires::Node& follower = wires.add(following(), Wires::Listens::no);
+  Wires::Stranger& odd = wires.stranger(member);
+};
+
+TEST_CASE("serving: a silent holder delays one confirmation, and is skipped until it answers", "[follow]") {
+  Served fleet;
+  Wires::Node& writer = GENERATE(true, false) ? fleet.member : fleet.neighbour;
+  CHECK(fleet.confirms(writer));
+  fleet.look(1);
+  const SteadyMs began = fleet.wires.steady;
+  for (int i = 0; i < 3; ++i) CHECK_FALSE(fleet.confirms(writer));
+  CHECK(fleet.wires.steady - began >= 125ms);
+  CHECK(fleet.wires.steady - began < 140ms);
+  CHECK(fleet.member.engine->health(fleet.wires.now(fleet.member)).problems.at(0).code == "follower_slow");
+  fleet.wires.say(fleet.odd, FollowerCall{.errand = {.kind = Errand::Kind::noticed, .number = 1}});
+  CHECK(fleet.confirms(writer));
+}
+
+TEST_CASE("serving: a faulty follower loses only its own link", "[follow]") {
+  Served fleet;
+  SECTION("garbage") { fleet.wires.say_bytes(fleet.odd, std::vector<std::byte>(64, std::byte{0xff})); }
+  SECTION("a member's message") { fleet.wires.say(fleet.odd, Heartbeat{}); }
+  SECTION("silence") { fleet.wires.run(11s); }
+  SECTION("a late write") {
+    fleet.wires.say(fleet.odd, FollowerCall{.id = CallId{1},
+                                            .operation = {.key = "k", .ttl = hour},
+                                            .errand = {.kind = Errand::Kind::set},
+                                            .time = Hlc::at(fleet.wires.wall(fleet.member) - 1ms)});
+    CHECK(fleet.wires.get(fleet.member, "k") == "-");
+  }
+  CHECK(fleet.odd.hung_up);
+  CHECK(fleet.member.engine->followers() == 1);
+  CHECK(fleet.follower.stats().links_lost == 0);
+}
+
+TEST_CASE("serving: a follower that reads nothing is sent few values, and its waiting calls are bounded",
+          "[follow]") {
+  Served fleet;
+  fleet.wires.set(fleet.member, "k", std::string(100'000, 'v'));
+  fleet.odd.reads = false;
+  for (std::uint64_t id = 1; id < 8'300; ++id) fleet.look(id);
+  CHECK(fleet.member.stats().bytes_out < 2 * limits::link_window_bytes);
+  CHECK(std::get<FollowerUpdate>(decoded(fleet.odd.heard.back())).outcome == CallOutcome::unreachable);
+}
+
+TEST_CASE("serving: a follower's hits keep their key in a full member, whatever the follower's clock",
+          "[follow]") {
+  Served fleet;
+  Wires& wires = fleet.wires;
+  wires.cut(fleet.member, fleet.neighbour);
+  wires.set(fleet.member, "hot", "v");
+  wires.fetch(fleet.follower, "hot");
+  fleet.follower.wall_offset = 2 * hour;
+  for (int i = 0; i < 500; ++i) {
+    wires.set(fleet.member, "new" + std::to_string(i), "v");
+    wires.run(10ms);
+    const WallMs time{wires.steady.time_since_epoch() + fleet.follower.engine->member_clock().value()};
+    REQUIRE(fleet.follower.store->get("hot", time));
+  }
+  CHECK(wires.get(fleet.member, "hot") == "v");
+}
+
+}  // namespace
+}  // namespace geolru::gossip

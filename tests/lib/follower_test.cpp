@@ -1,0 +1,219 @@
+// tests/lib/follower_test.cpp – the calls of a Cache on followers, over loopback.
+#include <geolru/cache.hpp>
+#include <geolru/metrics.hpp>
+#include <geolru/typed.hpp>
+
+#include <atomic>
+#include <future>
+#include <map>
+#include <thread>
+
+#include "tests/lib/support.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::test {
+namespace {
+
+/// A member with two followers.
+struct Followed {
+  explicit Followed(Options given = {}) : options{std::move(given)} {
+    REQUIRE(one.wait_ready(60s));
+    REQUIRE(two.wait_ready(60s));
+  }
+  [[nodiscard]] Options of_member(const std::string& listen) const {
+    Options member_options = options;
+    member_options.name = "member";
+    member_options.listen = listen;
+    member_options.fetch_timeout = member_options.load_wait = 30s;
+    member_options.serve_followers = member_options.confirm_writes = true;
+    return member_options;
+  }
+  [[nodiscard]] Options of_follower() const {
+    Options follower_options = options;
+    follower_options.listen = address;
+    follower_options.follow = follower_options.confirm_writes = true;
+    return follower_options;
+  }
+
+  Options options;
+  std::optional<Cache> member{std::in_place, of_member("127.0.0.1:0")};
+  std::string address = "127.0.0.1:" + std::to_string(Inspector::loop(*member).port());
+  Cache one{of_follower()}, two{of_follower()};
+};
+
+std::string text_of_read(const std::optional<Value>& value) {
+  return value ? std::string{value->view()} : "-";
+}
+
+TEST_CASE("follower: it keeps what it reads, and every confirmed write reaches that copy", "[lib][net]") {
+  Followed fleet{GENERATE(Options{}, Options{.secrets = {"a secret of the followers' test"}})};
+  for (Cache* writer : {&fleet.one, &fleet.two, &*fleet.member}) {
+    const std::vector<std::pair<std::function<void()>, std::string>> writes{
+        {[&] { writer->set("k", "2"); }, "2"},
+        {[&] {
+           writer->set_many({{"k", "3"}, {"l", "4"}});
+         },
+         "3"},
+        {[&] { writer->erase("k"); }, "-"},
+        {[&] {
+           writer->erase_many({"l", "k"});
+         },
+         "-"},
+        {[&] { writer->erase_tag("t"); }, "-"},
+        {[&] { writer->clear(); }, "-"},
+        {[&] { CHECK(text_of_read(writer->take("k").value) == "1"); }, "-"},
+        {[&] { CHECK(text_of_read(writer->add("k", "9").value) == "1"); }, "1"},
+        {[&] { CHECK(text_of_read(writer->increment("k", 5).value) == "6"); }, "6"},
+        {[&] { writer->modify("k", [](auto held) { return std::string{held.value_or("")} + "m"; }); }, "1m"},
+        {[&] { writer->update("k", [](auto held) { return std::string{held.value_or("")} + "u"; }); }, "1u"}};
+    for (const auto& [write, expected] : writes) {
+      writer->set("k", "1", {.tags = {"t"}});
+      CHECK(fleet.two.presence("k") == KeyPresence::unknown);
+      REQUIRE(text_of_read(fleet.two.get("k")) == "1");
+      REQUIRE(fleet.two.peek("k"));
+      write();
+      CHECK(text_of_read(fleet.two.get("k")) == expected);
+    }
+  }
+  CHECK(fleet.member->stats().followers == 2);
+  CHECK(fleet.member->members().size() == 1);
+  CHECK(fleet.one.health().member == "member");
+  CHECK(prometheus_text(fleet.one).find("geolru_following{member=\"member\"} 1") != std::string::npos);
+}
+
+TEST_CASE("follower: its other calls have the results of a member's", "[lib][net]") {
+  Followed fleet;
+  Cache& cache = fleet.one;
+  const WriteToken token = fleet.two.set("k", "v", 100s);
+  CHECK(cache.wait_applied(token, 10s));
+  CHECK(cache.confirm(token));
+  CHECK_FALSE(cache.wait(token, {.neighbours = 1}, 20ms));
+  CHECK(cache.ttl("k") > 50s);
+  CHECK(cache.touch("k", 1000s) > 900s);
+  CHECK(fleet.member->ttl("k") > 900s);
+  CHECK_FALSE(cache.touch("none", 10s));
+  CHECK_FALSE(cache.contains("none"));
+  CHECK(cache.count("rate", 2, 24h) == 2);
+  const std::string large(600'000, 'x');
+  fleet.two.set_many({{"a", large}, {"b", large}, {"c", large}, {"d", large}, {"", ""}});
+  for (const auto& value : cache.get_many({"a", "b", "c", "d"})) CHECK((text_of_read(value) == large));
+  CHECK(text_of_read(cache.fetch("")).empty());
+  Cursor cursor;
+  CHECK_THROWS_AS(cache.scan(cursor, 1), std::logic_error);
+  CHECK_THROWS_AS(cache.watch({}, [](const Event&) {}), std::logic_error);
+  CHECK(cache.drain(10s));
+  cache.close();
+  CHECK_FALSE(cache.get("k"));
+  cache.set("k", "local");
+  CHECK(text_of_read(cache.get("k")) == "local");
+}
+
+TEST_CASE("follower: asynchronous writes keep their order in both roles", "[lib][net]") {
+  std::promise<WriteToken> last;
+  Followed fleet;
+  TypedCache<int> numbers{GENERATE(true, false) ? fleet.one : *fleet.member, "n:"};
+  for (int i = 0; i < 20; ++i) numbers.set_async(i % 2 == 0 ? "even" : "odd", i, {});
+  numbers.erase_async("even", [&](WriteToken token) { last.set_value(token); });
+  CHECK(fleet.two.wait_applied(last.get_future().get(), 10s));
+  CHECK(numbers.get("odd") == 19);
+  CHECK_FALSE(numbers.get("even"));
+}
+
+TEST_CASE("follower: followers share one load, which loses to a write during it", "[lib][net]") {
+  Followed fleet;
+  const auto never = [](std::string_view) -> std::optional<std::string> {
+    throw std::runtime_error{"loads"};
+  };
+  std::future<std::optional<Value>> waiter;
+  fleet.one.get_or_load("k", [&](std::string_view) {
+    CHECK_FALSE(fleet.two.get_or_load("k", never, {.wait_at_most = 10ms}));
+    waiter = std::async(std::launch::async, [&] { return fleet.two.get_or_load("k", never); });
+    return std::string{"row"};
+  });
+  CHECK(text_of_read(waiter.get()) == "row");
+  CHECK(text_of_read(fleet.one.get_or_load("k", never)) == "row");
+
+  const auto overtaken = [&](std::string_view key) {
+    fleet.two.erase(key);
+    return std::string{"old"};
+  };
+  CHECK(text_of_read(fleet.one.get_or_load("l", overtaken)) == "old");
+  CHECK_FALSE(fleet.one.get("l"));
+  CHECK(fleet.one.stats().loads_not_stored == 1);
+
+  CHECK_THROWS_AS(fleet.one.get_or_load("m", never), std::runtime_error);
+  const auto nothing = [](std::string_view) { return std::optional<std::string>{}; };
+  CHECK_FALSE(fleet.two.get_or_load("m", nothing, {.empty_ttl = 100s}));
+  CHECK_FALSE(fleet.two.get_or_load("m", never));
+  fleet.one.get_or_load_many({"k", "n"}, [](auto keys) {
+    CHECK(keys.size() == 1);
+    return std::map<std::string, std::string>{{"n", "many"}};
+  });
+  CHECK(text_of_read(fleet.one.get("n")) == "many");
+}
+
+TEST_CASE("follower: a refresh replaces the member's value, and a stale one stands in for an error",
+          "[lib][net]") {
+  Followed fleet;
+  int loads = 0;
+  const auto count = [&](std::string_view) { return std::to_string(++loads); };
+  CHECK(eventually(
+      [&] { return text_of_read(fleet.one.get_or_load("k", count, {.refresh_after = 20ms})) == "3"; }));
+  CHECK(text_of_read(fleet.one.get("k")) == "3");
+  fleet.one.set("stale", "old", {.ttl = 10ms, .stale_if_error = 100s});
+  REQUIRE(eventually([&] { return !fleet.member->contains("stale"); }));
+  const auto fail = [](std::string_view) -> std::string { throw std::runtime_error{"down"}; };
+  CHECK(text_of_read(fleet.two.get_or_load("stale", fail, {.stale_if_error = 100s})) == "old");
+}
+
+TEST_CASE("follower: a new one learns which namespaces were erased", "[lib][net]") {
+  Followed fleet;
+  fleet.one.set("k", "v");
+  for (int i = 0; i < 50; ++i) fleet.one.erase_tag("geolru.ns:" + std::to_string(i));
+  Cache late{fleet.of_follower()};
+  REQUIRE(late.wait_ready(60s));
+  REQUIRE(late.get("k"));
+  for (int i = 0; i < 60; ++i) CHECK(late.predates_erase("k", "geolru.ns:" + std::to_string(i)) == (i < 50));
+}
+
+TEST_CASE("follower: without a member it caches nothing, and its writes become erases", "[lib][net]") {
+  Followed fleet;
+  Cache keeper{{.listen = "127.0.0.1:0", .seeds = {fleet.address}}};
+  REQUIRE(keeper.wait_ready(60s));
+  fleet.one.set_many({{"k", "old"}, {"l", "kept"}});
+  REQUIRE(fleet.one.get("l"));
+  fleet.member.reset();
+  REQUIRE(eventually([&] { return !fleet.one.health().ready; }));
+  CHECK(fleet.one.health().problems.back().code == "no_member");
+  CHECK_FALSE(fleet.one.get("l"));
+  const WriteToken token = fleet.one.set("k", "new");
+  CHECK(fleet.one.increment("n", 1).outcome == Decided::Outcome::unreachable);
+  CHECK(text_of_read(fleet.one.get_or_load("m", [](std::string_view) { return std::string{"row"}; })) ==
+        "row");
+  CHECK_FALSE(fleet.one.peek("m"));
+  CHECK_FALSE(fleet.one.drain(0ms));
+  fleet.options.seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(keeper).port())};
+  fleet.member.emplace(fleet.of_member(fleet.address));
+  REQUIRE(fleet.one.drain(60s));
+  CHECK_FALSE(keeper.get("k"));
+  CHECK(text_of_read(fleet.one.fetch("l")) == "kept");
+  CHECK_FALSE(fleet.one.confirm(token));
+}
+
+TEST_CASE("follower: its health names why a node refuses it", "[lib][net]") {
+  const auto [options, cause] = GENERATE(table<Options, std::string>(
+      {{Options{.listen = "127.0.0.1:0"}, "serve_followers"},
+       {Options{.max_ttl = 5s, .listen = "127.0.0.1:0", .serve_followers = true}, "max_ttl differs"},
+       {Options{.region = "far", .listen = "127.0.0.1:0", .serve_followers = true}, "region differs"}}));
+  Cache node{options};
+  Cache follower{{.seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(node).port())}, .follow = true}};
+  CHECK(eventually([&, wanted = cause] {
+    const Problem first = follower.health().problems.at(0);
+    return first.code == "refused" && first.text.find(wanted) != std::string::npos;
+  }));
+  CHECK_THROWS_AS((Cache{{.follow = true}}), std::invalid_argument);
+  CHECK_THROWS_AS((Cache{{.listen = "127.0.0.1:0", .follow = true}}), std::invalid_argument);
+}
+
+}  // namespace
+}  // namespace geolru::test
