@@ -28,6 +28,7 @@ nav:
       - Getting started: getting-started.md
       - Guide: guide.md
       - Sessions and counters: atomic.md
+      - Followers: followers.md
       - Python: python.md
       - Python's decorator: python-decorator.md
       - C: c.md
