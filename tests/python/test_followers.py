@@ -1,5 +1,6 @@
 """Followers: their calls, the frameworks on them, and the member that gunicorn runs."""
 import asyncio
+import gc
 import itertools
 import os
 import pathlib
@@ -80,6 +81,7 @@ def test_a_follower_that_was_closed_unused_is_local(member):
 def test_a_wait_for_the_member_releases_the_gil(follower, call, arguments):
     go, interval, deadline = threading.Event(), sys.getswitchinterval(), time.monotonic() + PATIENCE
     other = threading.Thread(target=go.wait)
+    gc.collect()  # Freeing an earlier cache would release the GIL, too.
     sys.setswitchinterval(1000)  # The other thread can end only if this one releases the GIL.
     try:
         other.start()
@@ -93,8 +95,10 @@ def test_a_wait_for_the_member_releases_the_gil(follower, call, arguments):
 
 @pytest.mark.parametrize("copy", [True, False])
 def test_a_cached_function(follower, copy):
-    versions = itertools.count()
-    page = follower.cached(key="page", copy=copy)(lambda: [next(versions)])
+    @follower.cached(ignore="versions", copy=copy)
+    def page(versions=itertools.count()):
+        return [next(versions)]
+
     assert page() == page() == [0]
     eventually(lambda: (page() is page()) != copy)
     for version, change in enumerate((page.invalidate, page.invalidate_all, page.refresh), 1):
