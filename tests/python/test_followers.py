@@ -15,8 +15,9 @@ import geolru
 import geolru.flask
 from lru_cache.lru_cache_distributed import LRUCacheDistributed
 from rig import PATIENCE, Process, eventually, reserved_port, run
-from support import HERE, never
+from support import HERE, in_thread, never
 from test_frameworks import address_of, caches, django_caches
+from test_loads import Gate
 from test_reloads import GUNICORN, have_ended
 from test_servers import Server, stack  # noqa: F401
 
@@ -106,6 +107,17 @@ def test_a_cached_function(follower, copy):
         assert page() == page() == [version]
     page.set([9])
     assert page() == [9]
+
+
+def test_a_caller_after_invalidate_all_gets_no_older_empty_result(follower):
+    page, gate = follower.cached(key="page", empty_ttl=600)(lambda source: source("page")), Gate(None)
+    leader = in_thread(page, gate)
+    assert gate.entered.wait(PATIENCE)
+    page.invalidate_all()
+    late = in_thread(page, lambda key: "new")
+    eventually(lambda: follower.stats().misses >= 2)
+    gate.opened.set()
+    assert (leader.result(PATIENCE), late.result(PATIENCE)) == (None, "new")
 
 
 def test_a_refresh_in_the_caller_returns_the_new_value(follower):
