@@ -13,7 +13,7 @@ import pytest
 
 import geolru
 from rig import eventually, reserved_port
-from support import BUILD, TOP, never
+from support import BUILD, TOP, in_thread, never
 
 sys.path.append(str(TOP / "demo"))
 import processes  # noqa: E402
@@ -255,3 +255,12 @@ def test_s3fifo_keeps_hot_keys_through_a_scan(eviction, kept):
     for i in range(1000):
         cache.get_or_load(f"scan:{i}", str)
     assert sum(key in cache for key in hot) == kept and cache.stats().entries == 100
+
+
+def test_a_wait_goes_on_until_its_region_appears(node):
+    eu = node(region="eu")
+    waits = [in_thread(eu.wait, eu.set("key", number), 1, None) for number in range(20)]
+    for number in range(300):  # The engine stays awake, and so ends each slice of a wait as early as it may.
+        eu.wait(eu.set("other", number), 1, 0.001)
+    node(region="us")
+    assert all(wait.result(60) for wait in waits)
