@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/decide/admission.hpp"
 #include "gossip/decide/calls.hpp"
+#include "gossip/elect/admission.hpp"
 
 namespace geolru::gossip {
 

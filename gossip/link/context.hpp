@@ -5,7 +5,7 @@
 #include "gossip/core/random.hpp"
 #include "gossip/core/timers.hpp"
 #include "gossip/core/timing.hpp"
-#include "gossip/follow/barrier.hpp"
+#include "gossip/link/barrier.hpp"
 #include "gossip/link/outbox.hpp"
 
 namespace geolru::gossip {

@@ -8,7 +8,7 @@
 #include <array>
 #include <optional>
 
-#include "gossip/decide/admission.hpp"
+#include "gossip/elect/admission.hpp"
 
 namespace geolru::gossip {
 

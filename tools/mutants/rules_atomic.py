@@ -4,7 +4,7 @@ Each entry is the rule, the file, the text to replace, and its replacement.
 """
 
 AMENDMENT = "crdt/amendment.cpp"
-ELECTION = "gossip/decide/election.cpp"
+ELECTION = "gossip/elect/election.cpp"
 DECIDER = "gossip/decide/decider.cpp"
 CALLS = "gossip/decide/calls.cpp"
 CONFIRMATIONS = "gossip/wait/confirmations.cpp"

@@ -1,4 +1,4 @@
-#include "gossip/decide/election.hpp"
+#include "gossip/elect/election.hpp"
 
 #include <algorithm>
 #include <utility>

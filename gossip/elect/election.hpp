@@ -1,4 +1,4 @@
-// gossip/decide/election.hpp – determines which node of the region decides each key's atomic calls.
+// gossip/elect/election.hpp – determines which node of the region decides each key's atomic calls.
 // Not thread-safe: the engine serialises all calls.
 //
 // A key's decider is the first in rendezvous order among the live neighbours of the highest rank. While links

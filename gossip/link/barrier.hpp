@@ -1,4 +1,4 @@
-// gossip/follow/barrier.hpp – holds confirmations back until this node's followers have applied the earlier notices.
+// gossip/link/barrier.hpp – holds confirmations back until this node's followers have applied the earlier notices.
 // Not thread-safe: the engine serialises all calls.
 //
 // Notices leave in numbered batches, called epochs. An epoch is settled once every follower that got a part of it or

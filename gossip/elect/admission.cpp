@@ -1,4 +1,4 @@
-#include "gossip/decide/admission.hpp"
+#include "gossip/elect/admission.hpp"
 
 #include <algorithm>
 

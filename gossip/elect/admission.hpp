@@ -1,4 +1,4 @@
-// gossip/decide/admission.hpp – the steps by which a new node becomes one that its neighbours confirm their
+// gossip/elect/admission.hpp – the steps by which a new node becomes one that its neighbours confirm their
 // writes with. Not thread-safe: the engine serialises all calls.
 //
 //   1. While the node copies, its Candidacy says that it is joining. Its neighbours do not wait for it, and it
@@ -11,7 +11,7 @@
 // waits for the link between them. When Health::joining ends for another reason, the node serves all the same.
 #pragma once
 
-#include "gossip/decide/election.hpp"
+#include "gossip/elect/election.hpp"
 #include "gossip/session/sessions.hpp"
 
 namespace geolru::gossip {
