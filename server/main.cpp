@@ -12,7 +12,7 @@
 
 #include <geolru/version.hpp>
 
-#include "server/command_line.hpp"
+#include "server/config/command_line.hpp"
 #include "server/log.hpp"
 #include "server/net/http.hpp"
 #include "server/net/server.hpp"

@@ -8,7 +8,7 @@ if not (server_cli_dep.found() and server_toml_dep.found() and server_http_dep.f
 endif
 
 # CLI11 and toml++ take longer to compile than the rest of the server, and run once at its start.
-server_command_line = static_library('server_command_line', 'command_line.cpp',
+server_command_line = static_library('server_command_line', 'config/command_line.cpp',
   dependencies : [server_cli_dep, server_toml_dep, front_end],
   include_directories : [root_inc, lib_inc], implicit_include_directories : false)
 
@@ -34,11 +34,12 @@ server_sources = files(
   'commands/strings.cpp',
   'commands/subscription.cpp',
   'commands/table.cpp',
-  'decision.cpp',
-  'draft.cpp',
-  'environment.cpp',
-  'fetches.cpp',
-  'keyspace.cpp',
+  'config/environment.cpp',
+  'config/settings.cpp',
+  'keys/draft.cpp',
+  'keys/keyspace.cpp',
+  'keys/scans.cpp',
+  'keys/tracking.cpp',
   'log.cpp',
   'main.cpp',
   'net/connection.cpp',
@@ -47,14 +48,13 @@ server_sources = files(
   'net/socket.cpp',
   'net/tls.cpp',
   'node.cpp',
-  'overlap.cpp',
-  'pipeline.cpp',
   'resp/parser.cpp',
-  'scans.cpp',
-  'session.cpp',
-  'session_batches.cpp',
-  'settings.cpp',
-  'tracking.cpp',
+  'session/decision.cpp',
+  'session/fetches.cpp',
+  'session/overlap.cpp',
+  'session/pipeline.cpp',
+  'session/session.cpp',
+  'session/session_batches.cpp',
 )
 
 # The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to

@@ -1,6 +1,6 @@
 #include "server/node.hpp"
 
-#include "server/session.hpp"
+#include "server/session/session.hpp"
 
 namespace geolru::server {
 namespace {

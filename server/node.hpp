@@ -13,14 +13,14 @@
 
 #include <geolru/cache.hpp>
 
-#include "server/key_locks.hpp"
-#include "server/keyspace.hpp"
+#include "server/config/settings.hpp"
+#include "server/keys/key_locks.hpp"
+#include "server/keys/keyspace.hpp"
+#include "server/keys/scans.hpp"
+#include "server/keys/tracking.hpp"
 #include "server/mailbox.hpp"
 #include "server/resp/parser.hpp"
-#include "server/scans.hpp"
 #include "server/script/interpreter.hpp"
-#include "server/settings.hpp"
-#include "server/tracking.hpp"
 
 namespace geolru::server {
 

@@ -9,7 +9,7 @@
 #include <geolru/version.hpp>
 
 #include "server/commands/table.hpp"
-#include "server/databases.hpp"
+#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

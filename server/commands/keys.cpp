@@ -3,7 +3,7 @@
 #include <array>
 
 #include "server/commands/table.hpp"
-#include "server/databases.hpp"
+#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "server/commands/scan_options.hpp"
 #include "server/commands/table.hpp"
-#include "server/databases.hpp"
+#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

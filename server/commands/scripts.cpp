@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "server/commands/table.hpp"
-#include "server/databases.hpp"
+#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "server/databases.hpp"
+#include "server/keys/databases.hpp"
 
 namespace geolru::server {
 namespace {

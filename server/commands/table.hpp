@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "server/drafts.hpp"
+#include "server/keys/drafts.hpp"
 #include "server/resp/words.hpp"
-#include "server/session.hpp"
+#include "server/session/session.hpp"
 
 namespace geolru::server {
 

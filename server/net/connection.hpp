@@ -11,7 +11,7 @@
 
 #include "server/net/tls.hpp"
 #include "server/resp/buffer.hpp"
-#include "server/session.hpp"
+#include "server/session/session.hpp"
 
 namespace geolru::server {
 

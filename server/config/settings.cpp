@@ -1,0 +1,261 @@
+#include "server/config/settings.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <limits>
+#include <stdexcept>
+
+#include <geolru/config.hpp>
+
+#include "server/config/setting_names.hpp"
+#include "server/log.hpp"
+#include "server/net/socket.hpp"
+#include "server/resp/words.hpp"
+
+namespace geolru::server {
+namespace {
+
+using Text = std::string_view;
+
+[[noreturn]] void refuse_value(Text text, Text wanted) {
+  throw std::invalid_argument{in_quotes(text) + " is not " + std::string{wanted}};
+}
+
+unsigned read_number(Text text, unsigned least, unsigned most, Text wanted, int base = 10) {
+  unsigned number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(text.data(), end, number, base);
+  if (error != std::errc{} || stop != end || number < least || number > most) refuse_value(text, wanted);
+  return number;
+}
+
+Port read_port(Text text) {
+  if (text == "0" || is_word(text, "off")) return std::nullopt;
+  if (is_word(text, "any")) return std::uint16_t{0};
+  return static_cast<std::uint16_t>(read_number(text, 1, 65535, R"(a port from 1 to 65535, "any" or "off")"));
+}
+
+std::optional<HostPort> read_http(Text text) {
+  const std::size_t colon = text.rfind(':');
+  const Port port = read_port(text.substr(colon + 1));
+  if (!port) return std::nullopt;
+  const Text host = colon == Text::npos ? "127.0.0.1" : colon == 0 ? "0.0.0.0" : text.substr(0, colon);
+  check_host(std::string{host});
+  return HostPort{std::string{host}, *port};
+}
+
+std::vector<std::string> read_hosts(Text text) {
+  std::vector<std::string> hosts = parse_address_list(text);
+  if (hosts.empty()) refuse_value(text, "a list of addresses");
+  for (const std::string& host : hosts) check_host(host);
+  return hosts;
+}
+
+std::size_t read_limit(Text text) {
+  const std::size_t bytes = parse_size(text);
+  if (bytes < (std::size_t{64} << 10)) refuse_value(text, "a size of at least 64KiB");
+  return bytes;
+}
+
+LogLevel read_level(Text text) {
+  if (is_word(text, "warn")) return LogLevel::warning;
+  constexpr std::array names{"debug", "info", "warning", "error"};
+  for (std::size_t i = 0; i < names.size(); ++i)
+    if (is_word(text, names.at(i))) return static_cast<LogLevel>(i);
+  refuse_value(text, "debug, info, warning or error");
+}
+
+struct OwnSetting {
+  SettingInfo info;
+  void (*set)(Settings&, Text);
+};
+
+constexpr auto own_settings = std::to_array<OwnSetting>({
+    {{"bind", "LIST", "Addresses for clients: IP addresses, localhost (the default), or * for all"},
+     [](Settings& s, Text t) { s.bind = read_hosts(t); }},
+    {{"port", "PORT", "Port for clients without TLS (6379); any picks a free one, and off or 0 opens none"},
+     [](Settings& s, Text t) { s.port = read_port(t); }},
+    {{"tls_port", "PORT", "Port for clients with TLS (off)"},
+     [](Settings& s, Text t) { s.tls_port = read_port(t); }},
+    {{"unix_socket", "PATH", "Unix socket for clients"}, [](Settings& s, Text t) { s.unix_socket = t; }},
+    {{"unix_socket_mode", "OCTAL", "Permissions of the Unix socket (660)"},
+     [](Settings& s, Text t) { s.unix_socket_mode = read_number(t, 0, 0777, "a mode such as 660", 8); }},
+    {{"http", "ADDRESS", "PORT on loopback, or HOST:PORT, for /metrics, /healthz and /readyz (off)"},
+     [](Settings& s, Text t) { s.http = read_http(t); }},
+    {{"password", "TEXT", "Password of clients; other users of the machine can see a flag"},
+     [](Settings& s, Text t) {
+       // An unset shell variable must not turn authentication off.
+       if (t.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
+       s.password = t;
+     }},
+    {{"password_file", "PATH", "File whose first line is the password of clients"},
+     [](Settings& s, Text t) {
+       if (t.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
+       s.password_file = t;
+     }},
+    {{"auth_timeout", "TIME", "Time that a client has to send the password; 0 is no limit (10s)"},
+     [](Settings& s, Text t) { s.auth_timeout = parse_duration(t); }},
+    {{"client_tls_certificate", "PATH", "Certificate chain that the TLS port presents; SIGHUP reloads it"},
+     [](Settings& s, Text t) { s.client_tls.certificate = t; }},
+    {{"client_tls_key", "PATH", "Key of that certificate"},
+     [](Settings& s, Text t) { s.client_tls.key = t; }},
+    {{"client_tls_ca", "PATH", "If set, clients of the TLS port need a certificate from one of these CAs"},
+     [](Settings& s, Text t) { s.client_tls.ca = t; }},
+    {{"max_clients", "NUMBER", "Maximum number of connected clients (10000)"},
+     [](Settings& s, Text t) { s.max_clients = read_number(t, 1, 1'000'000, "a number from 1 to 1000000"); }},
+    {{"max_request_bytes", "SIZE", "Maximum size of a request (32MiB)"},
+     [](Settings& s, Text t) { s.max_request_bytes = read_limit(t); }},
+    {{"max_buffer_bytes", "SIZE", "Maximum size of one client's waiting requests and unread replies (64MiB)"},
+     [](Settings& s, Text t) { s.max_buffer_bytes = read_limit(t); }},
+    {{"max_total_buffer_bytes", "SIZE",
+      "The same for all clients together (four times the larger limit above)"},
+     [](Settings& s, Text t) { s.max_total_buffer_bytes = read_limit(t); }},
+    {{"max_tracking_bytes", "SIZE", "Memory for the keys of CLIENT TRACKING (64MiB)"},
+     [](Settings& s, Text t) { s.max_tracking_bytes = read_limit(t); }},
+    {{"allow_flush", "BOOL", "Allow FLUSHDB and FLUSHALL, which reach the whole cluster (true)"},
+     [](Settings& s, Text t) { s.allow_flush = parse_boolean(t); }},
+    {{"allow_conditional", "BOOL",
+      "Allow INCR and conditional writes, which are atomic within one region only (true)"},
+     [](Settings& s, Text t) { s.allow_conditional = parse_boolean(t); }},
+    {{"decide_alone", "BOOL",
+      "If a key's decider does not answer, act alone instead of replying TRYAGAIN (true)"},
+     [](Settings& s, Text t) { s.decide_alone = parse_boolean(t); }},
+    {{"allow_scripts", "BOOL", "Allow EVAL and its relatives (true)"},
+     [](Settings& s, Text t) { s.allow_scripts = parse_boolean(t); }},
+    {{"script_timeout", "TIME", "Time that a script may run, while all other clients wait (1s)"},
+     [](Settings& s, Text t) {
+       s.script_timeout = parse_duration(t);
+       if (s.script_timeout.count() == 0) refuse_value(t, "a time of at least 1ms");
+     }},
+    {{"max_script_bytes", "SIZE", "Memory that a script may use (64MiB)"},
+     [](Settings& s, Text t) { s.max_script_bytes = read_limit(t); }},
+    {{"drain_timeout", "TIME", "Time for handing keys to the neighbours after SIGTERM (10s)"},
+     [](Settings& s, Text t) { s.drain_timeout = parse_duration(t); }},
+    {{"log_level", "LEVEL", "debug, info (the default), warning or error"},
+     [](Settings& s, Text t) { s.log_level = read_level(t); }},
+});
+
+SettingInfo find_setting(Text name) {
+  const std::vector<SettingInfo> all = all_settings();
+  const auto found = std::ranges::find(all, name, &SettingInfo::name);
+  if (found != all.end()) return *found;
+  throw std::invalid_argument{"there is no setting " + in_quotes(name) + "; " + advice_for(name)};
+}
+
+/// People put a secret where the path of its file belongs. So the error shows only a path whose folder exists.
+void check_readable(Text setting, const std::string& path) {
+  if (path.empty() || access(path.c_str(), R_OK) == 0) return;
+  const int cause = errno;
+  std::error_code ignored;
+  const bool is_path = cause == EACCES || is_directory(std::filesystem::path{path}.parent_path(), ignored);
+  throw std::invalid_argument{std::string{setting} + ": cannot read " +
+                              (is_path ? in_quotes(path) : "the file") + ": " + std::strerror(cause) +
+                              (is_path ? "" : " (the file is missing, or the value is not a path)")};
+}
+
+std::string read_password(const std::string& path) {
+  check_readable("password_file", path);
+  std::ifstream file{path};
+  std::string line;
+  std::getline(file, line);
+  constexpr Text byte_order_mark = "\xef\xbb\xbf";
+  const Text password = trimmed(Text{line}.substr(line.starts_with(byte_order_mark) ? 3 : 0));
+  if (password.empty() || password.find('\0') != Text::npos)
+    throw std::invalid_argument{"password_file: the first line of " + in_quotes(path) +
+                                " must be the password, in UTF-8"};
+  return std::string{password};
+}
+
+void check_tls(const Settings& settings) {
+  const TlsFiles& files = settings.client_tls;
+  if (settings.tls_port && (files.certificate.empty() || files.key.empty()))
+    throw std::invalid_argument{"tls_port needs client_tls_certificate and client_tls_key"};
+  if (!settings.tls_port && !(files.certificate.empty() && files.key.empty() && files.ca.empty()))
+    throw std::invalid_argument{"the client_tls settings have no effect without tls_port; set that too"};
+  check_readable("client_tls_key", files.key);
+}
+
+void check_exposure(const Settings& settings) {
+  const bool is_open =
+      settings.password.empty() && (settings.port || (settings.tls_port && settings.client_tls.ca.empty()));
+  for (const std::string& host : settings.bind) {
+    if (!is_loopback(host) && is_open)
+      throw std::invalid_argument{
+          "bind: everyone who reaches " + in_quotes(host) +
+          " could read and write all keys; set password or password_file, or serve only tls_port with "
+          "client_tls_ca and port = off"};
+  }
+}
+
+}  // namespace
+
+std::vector<SettingInfo> all_settings() {
+  std::vector<SettingInfo> all;
+  all.reserve(own_settings.size());
+  for (const OwnSetting& each : own_settings) all.push_back(each.info);
+  for (const OptionInfo& option : describe_options()) {
+    all.push_back({option.name, option.type_name(), option.help, true});
+    if (option.name == "serve_followers") all.back().help = "Let followers link to this server (true)";
+    if (option.name == "follow") all.back().help = "Must be false, because a server is always a member";
+    if (option.name == "confirm_writes")
+      all.back().help = "Reply to a write once the neighbours have applied it (true)";
+  }
+  return all;
+}
+
+void assign(Settings& settings, Text name, std::span<const std::string> values) {
+  const SettingInfo info = find_setting(name);
+  if (info.type != "LIST" && values.size() != 1)
+    throw std::invalid_argument{std::string{name} + " takes one value, not a list"};
+  if (name == "secrets") {  // A secret may contain the separators of a list.
+    if (std::ranges::any_of(values, [](Text secret) { return secret.find(',') != Text::npos; }))
+      log(LogLevel::warning,
+          "secrets: a value with a comma counts as one secret, unlike in GEOLRU_SECRETS; for several "
+          "secrets, "
+          "repeat the flag or write a TOML array");
+    settings.cache.secrets.assign(values.begin(), values.end());
+    return;
+  }
+  std::string lines;
+  for (const std::string& value : values) lines += value + '\n';
+  if (info.is_of_cache) return set_option(settings.cache, name, trimmed(lines));
+  try {
+    std::ranges::find(own_settings, name, [](const OwnSetting& each) {
+      return each.info.name;
+    })->set(settings, trimmed(lines));
+  } catch (const std::invalid_argument& problem) {
+    throw std::invalid_argument{std::string{name} + ": " + problem.what()};
+  }
+}
+
+void complete(Settings& settings) {
+  if (!settings.password_file.empty()) {
+    if (!settings.password.empty()) throw std::invalid_argument{"set password or password_file, not both"};
+    settings.password = read_password(settings.password_file);
+  }
+  if (!settings.port && !settings.tls_port && settings.unix_socket.empty())
+    throw std::invalid_argument{"no client could connect; set port, tls_port or unix_socket"};
+  if (settings.max_total_buffer_bytes == 0) {
+    const std::size_t each = std::max(settings.max_buffer_bytes, settings.max_request_bytes);
+    settings.max_total_buffer_bytes = 4 * std::min(each, std::numeric_limits<std::size_t>::max() / 4);
+  }
+  check_readable("secret_file", settings.cache.secret_file);
+  check_readable("tls_key", settings.cache.tls.key);
+  check_tls(settings);
+  check_exposure(settings);
+  if (!settings.unix_socket.empty()) check_socket_path(settings.unix_socket);
+  if (settings.cache.follow)
+    throw std::invalid_argument{
+        "follow is set, but a server is always a member; set it only for the workers that follow this "
+        "server"};
+  check_options(settings.cache);
+}
+
+}  // namespace geolru::server

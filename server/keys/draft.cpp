@@ -1,0 +1,103 @@
+#include "server/keys/draft.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/error.hpp"
+
+namespace geolru::server {
+
+Ms unix_time() { return std::chrono::floor<Ms>(std::chrono::system_clock::now().time_since_epoch()); }
+
+Expiry ExpiryRules::expiry_of(const FetchedEntry& entry) const {
+  return {.at = std::chrono::floor<Ms>(entry.expires.time_since_epoch()),
+          .left = entry.ttl,
+          .is_persistent = entry.expires - entry.written >= max_ttl};
+}
+
+Ms ExpiryRules::ttl_of(Lifetime lifetime) const {
+  if (lifetime.kind == Lifetime::Kind::limited)
+    return std::min(lifetime.ttl, std::max(max_ttl - Ms{1}, Ms{1}));
+  return lifetime.kind == Lifetime::Kind::persistent ? max_ttl : standard_ttl;
+}
+
+Draft::Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes)
+    : seen_{std::move(seen)},
+      rules_{rules},
+      total_bytes_{&total_bytes},
+      type_{!seen_           ? Type::none
+            : seen_->is_hash ? Type::hash
+                             : Type::string} {}
+
+std::optional<std::string_view> Draft::value(Type wanted) const {
+  if (!exists()) return std::nullopt;
+  if (type_ != wanted) throw CommandError{wrong_type};
+  return change_ == Change::none || change_ == Change::lifetime ? seen_->value.view() : value_;
+}
+
+std::optional<Expiry> Draft::expiry() const {
+  if (!exists()) return std::nullopt;
+  if (lifetime_.kind == Lifetime::Kind::kept) return rules_.expiry_of(*seen_);
+  const Ms ttl = rules_.ttl_of(lifetime_);
+  return Expiry{.at = lifetime_.ends_at && ttl == lifetime_.ttl ? *lifetime_.ends_at : unix_time() + ttl,
+                .left = ttl,
+                .is_persistent = ttl >= rules_.max_ttl};
+}
+
+/// Only an amendment can keep the tags and change the expiry, as SET KEEPTTL and EXPIRE do together.
+Draft::Change Draft::change() const {
+  const bool keeps_only_tags = !has_new_tags_ && lifetime_.kind != Lifetime::Kind::kept;
+  return change_ == Change::replaced && keeps_only_tags && !seen_->tags.empty() ? Change::amended : change_;
+}
+
+bool Draft::depends_on_seen() const {
+  return change_ != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
+}
+
+bool Draft::has_unnamed_tags(bool has_database_tag) const {
+  return seen_ && !has_new_tags_ && seen_->tags.size() > std::size_t{has_database_tag};
+}
+
+void Draft::replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags) {
+  if (lifetime.is_over()) return erase();
+  check_size("value", value.size(), value_bytes_max);
+  const bool is_kept = lifetime.kind == Lifetime::Kind::kept;
+  if (!is_kept || !exists()) {
+    lifetime_ = is_kept ? Lifetime{} : lifetime;
+    tags_ = std::move(tags);
+    has_new_tags_ = true;
+    amends_absent_ = false;
+  }
+  change_ = Change::replaced;
+  type_ = type;
+  *total_bytes_ += value.size() - value_.size();
+  value_.swap(value);
+}
+
+void Draft::amend(Type type, std::string value) {
+  const bool derives_from_seen = exists() && change_ != Change::replaced;
+  const bool is_absent = !seen_ && change_ == Change::none;
+  replace(type, std::move(value), {Lifetime::Kind::kept});
+  if (is_absent) amends_absent_ = true;
+  if (derives_from_seen) change_ = Change::amended;
+}
+
+void Draft::add(std::int64_t amount, std::int64_t sum) {
+  amend(Type::string, std::to_string(sum));
+  added_ = amount;
+}
+
+void Draft::set_lifetime(Lifetime lifetime) {
+  if (lifetime.is_over()) return erase();
+  lifetime_ = lifetime;
+  if (change_ == Change::none) change_ = Change::lifetime;
+}
+
+void Draft::erase() {
+  change_ = Change::erased;
+  type_ = Type::none;
+  *total_bytes_ -= value_.size();
+  std::string{}.swap(value_);
+}
+
+}  // namespace geolru::server

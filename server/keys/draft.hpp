@@ -1,0 +1,125 @@
+// server/keys/draft.hpp – keys as a command sees them, with the changes that it has not committed yet. Loop-bound.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <geolru/entry.hpp>
+
+namespace geolru::server {
+
+using Ms = std::chrono::milliseconds;
+
+/// Returns the time since the Unix epoch.
+[[nodiscard]] Ms unix_time();
+
+/// The lifetime that a command gives a key.
+struct Lifetime {
+  enum class Kind : std::uint8_t {
+    standard,    ///< The cache's default TTL.
+    limited,     ///< `ttl`. Zero or less erases the key.
+    persistent,  ///< As long as the cache allows.
+    kept,        ///< That of the replaced value, whose tags stay too.
+  };
+  Kind kind = Kind::standard;
+  Ms ttl{};
+  std::optional<Ms> ends_at =
+      std::nullopt;  ///< The end of `ttl` since the Unix epoch, if the client has named it.
+
+  friend bool operator==(const Lifetime&, const Lifetime&) = default;
+  [[nodiscard]] bool is_over() const { return kind == Kind::limited && ttl <= Ms::zero(); }
+};
+
+struct Expiry {
+  Ms at{};  ///< Since the Unix epoch.
+  Ms left{};
+  bool is_persistent = false;
+};
+
+/// Every entry of the cache expires, but clients rely on keys without a TTL: a rate limiter sends EXPIRE only
+/// if TTL answers -1. So an entry that was written with all of `max_ttl` counts as persistent, and a TTL that
+/// a client gives is kept below `max_ttl`.
+struct ExpiryRules {
+  Ms max_ttl{};
+  Ms standard_ttl{};
+
+  [[nodiscard]] Expiry expiry_of(const FetchedEntry& entry) const;
+  /// `lifetime` must not be `kept`.
+  [[nodiscard]] Ms ttl_of(Lifetime lifetime) const;
+};
+
+enum class Type : std::uint8_t { none, string, hash };
+
+[[nodiscard]] constexpr std::string_view name_of(Type type) {
+  return type == Type::none ? "none" : type == Type::string ? "string" : "hash";
+}
+
+inline constexpr std::size_t key_bytes_max = std::size_t{32} << 10;
+inline constexpr std::size_t value_bytes_max = std::size_t{8} << 20;
+
+/// One key. A command reads and edits drafts only, and the Keyspace then commits the net change. So a command
+/// that fails writes nothing, and one whose key has changed meanwhile can run again.
+class Draft {
+ public:
+  enum class Change : std::uint8_t {
+    none,
+    lifetime,  ///< Only the expiry differs from that of `seen()`.
+    amended,   ///< The value derives from that of `seen()`, and the tags stay.
+    replaced,
+    erased,
+  };
+
+  /// Each change updates `total_bytes` by the size of the new value, so it must outlive the changes.
+  Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes);
+
+  [[nodiscard]] Type type() const { return type_; }
+  [[nodiscard]] bool exists() const { return type_ != Type::none; }
+  /// Throws WRONGTYPE if the key has another type. The view is valid until the next change.
+  [[nodiscard]] std::optional<std::string_view> value(Type wanted) const;
+  [[nodiscard]] std::optional<Expiry> expiry() const;
+  /// Whether the key has a tag, other than that of its database, whose name this node does not know.
+  [[nodiscard]] bool has_unnamed_tags(bool has_database_tag) const;
+
+  void replace(Type type, std::string value, Lifetime lifetime, std::vector<std::string> tags = {});
+  /// Changes the value, and keeps the expiry and tags. Creates a missing key.
+  void amend(Type type, std::string value);
+  /// Like `amend` of a string, for a `sum` that is the old value plus `amount`.
+  void add(std::int64_t amount, std::int64_t sum);
+  /// The key must exist.
+  void set_lifetime(Lifetime lifetime);
+  void erase();
+
+  // -- For the commit ------------------------------------------------------------------------------------
+
+  [[nodiscard]] Change change() const;
+  /// Whether the change keeps something of `seen()`, or relies on its absence, so that it is no plain write.
+  [[nodiscard]] bool depends_on_seen() const;
+  [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
+  /// The amount of the last `add`.
+  [[nodiscard]] std::int64_t added() const { return added_; }
+  [[nodiscard]] Lifetime lifetime() const { return lifetime_; }
+  [[nodiscard]] const std::vector<std::string>& tags() const { return tags_; }
+
+ private:
+  std::optional<FetchedEntry> seen_;
+  ExpiryRules rules_;
+  std::size_t* total_bytes_;
+  Change change_ = Change::none;
+  Type type_ = Type::none;
+  std::string value_;  // Unless the change is `none` or `lifetime`.
+  Lifetime lifetime_{Lifetime::Kind::kept};
+  std::vector<std::string> tags_;
+  bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
+  bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
+  std::int64_t added_ = 0;
+};
+
+using DraftsByKey = std::map<std::string, Draft, std::less<>>;
+
+}  // namespace geolru::server

@@ -1,0 +1,55 @@
+// server/keys/drafts.hpp – the drafts of one command or script. Loop-bound.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/keys/draft.hpp"
+#include "server/session/fetches.hpp"
+
+namespace geolru::server {
+
+class Drafts {
+ public:
+  Drafts(Fetches& fetches, ExpiryRules rules) : fetches_{fetches}, rules_{rules} {}
+
+  /// Returns the draft of a stored key. `is_read` is false if the key's present value cannot matter.
+  [[nodiscard]] Draft& at(std::string_view key, bool is_read) {
+    if (const auto found = drafts_.find(key); found != drafts_.end()) return found->second;
+    if (is_read && !fetches_.knows(key)) unfetched_.emplace_back(key);
+    return insert(key, fetches_.entry(key));
+  }
+  /// Adds the draft of a key whose entry the caller knows.
+  Draft& insert(std::string_view key, std::optional<FetchedEntry> seen) {
+    bytes_ += 2 * (sizeof(Draft) + key.size());
+    return drafts_.try_emplace(std::string{key}, std::move(seen), rules_, bytes_).first->second;
+  }
+
+  [[nodiscard]] DraftsByKey& all() { return drafts_; }
+  /// Called after each command of a script, with each of its keys.
+  void note_use(std::string_view key) {
+    const auto found = first_written_ ? drafts_.end() : drafts_.find(key);
+    if (found != drafts_.end() && found->second.change() != Draft::Change::none)
+      first_written_ = found->first;
+  }
+  [[nodiscard]] std::optional<std::string_view> first_written() const { return first_written_; }
+
+  /// The keys that were read although they had not been gathered, and that another node may hold. If there are
+  /// any, the drafts are worthless, and the command must run again after a fetch.
+  [[nodiscard]] const std::vector<std::string>& unfetched() const { return unfetched_; }
+
+  /// The approximate memory of the drafts and their new values.
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+ private:
+  Fetches& fetches_;
+  ExpiryRules rules_;
+  std::size_t bytes_ = 0;
+  DraftsByKey drafts_;
+  std::optional<std::string_view> first_written_;
+  std::vector<std::string> unfetched_;
+};
+
+}  // namespace geolru::server

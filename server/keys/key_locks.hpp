@@ -1,0 +1,82 @@
+// server/keys/key_locks.hpp – the keys on which commands of this server wait for other nodes. Loop-bound.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/session/client.hpp"
+
+namespace geolru::server {
+
+/// Keeps a command with several keys atomic on its server, although it waits between its reads and its writes.
+/// Each key has a readers-writer lock. Proposals on a single key share it, because their decider orders them. A
+/// command with several keys owns it, and new proposals queue behind such a command, or a busy key would starve
+/// it. A client that is held back must release its keys, so there is no deadlock.
+class KeyLocks {
+ public:
+  enum class Access : std::uint8_t {
+    plain,     ///< A read, or a write that depends on nothing.
+    proposal,  ///< A change of one key through its decider.
+    exclusive,
+  };
+
+  /// `resume` is called for the clients that were held back, in the order in which they came.
+  explicit KeyLocks(std::function<void(ClientId)> resume) : resume_{std::move(resume)} {}
+
+  [[nodiscard]] bool has_owners() const { return !owned_.empty(); }
+  [[nodiscard]] bool is_owner(ClientId client) const { return owned_.contains(client); }
+
+  [[nodiscard]] bool allows(ClientId client, std::string_view key, Access access) const {
+    const auto found = keys_.find(key);
+    if (found == keys_.end() || found->second.owner == client) return true;
+    const Key& lock = found->second;
+    return lock.owner == 0 && (access == Access::plain || (access == Access::proposal && lock.queue.empty()));
+  }
+  /// Queues a client for a key that does not allow its access.
+  void enqueue(ClientId client, std::string_view key) { keys_.find(key)->second.queue.push_back(client); }
+
+  void share(const std::string& key) { ++keys_[key].proposals; }
+  void unshare(const std::string& key) {
+    --keys_.at(key).proposals;
+    open_if_free(key);
+  }
+
+  /// No other client may own the key.
+  void own(ClientId client, const std::string& key) {
+    if (keys_[key].owner == client) return;
+    owned_[client].push_back(key);
+    keys_[key].owner = client;
+  }
+  void release(ClientId client) {
+    const auto owned = owned_.extract(client);
+    if (owned.empty()) return;
+    for (const std::string& key : owned.mapped()) {
+      keys_.at(key).owner = 0;
+      open_if_free(key);
+    }
+  }
+
+ private:
+  struct Key {
+    ClientId owner = 0;
+    unsigned proposals = 0;
+    std::vector<ClientId> queue;
+  };
+
+  void open_if_free(const std::string& key) {
+    const auto found = keys_.find(key);
+    if (found->second.owner != 0 || found->second.proposals != 0) return;
+    for (const ClientId client : found->second.queue) resume_(client);
+    keys_.erase(found);
+  }
+
+  std::function<void(ClientId)> resume_;
+  std::map<std::string, Key, std::less<>> keys_;
+  std::map<ClientId, std::vector<std::string>> owned_;
+};
+
+}  // namespace geolru::server

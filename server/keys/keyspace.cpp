@@ -1,0 +1,106 @@
+#include "server/keys/keyspace.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "server/keys/databases.hpp"
+
+namespace geolru::server {
+
+namespace {
+
+/// A call whose answer is late may take effect twice, so a busy host must not make it late. And the successor of
+/// a silent decider takes over after 3 s, which the server must await before it decides alone.
+constexpr Ms decider_timeout_min{4'000};
+
+EntryChange::Kind kind_of(Draft::Change change) {
+  using Kind = EntryChange::Kind;
+  constexpr std::array kinds{Kind::keep, Kind::expire, Kind::amend, Kind::set, Kind::erase};
+  return kinds.at(static_cast<std::size_t>(change));
+}
+
+}  // namespace
+
+Keyspace::Keyspace(Cache& cache, Tracking& tracking, const Settings& settings)
+    : cache_{cache},
+      tracking_{tracking},
+      rules_{.max_ttl = settings.cache.max_ttl,
+             .standard_ttl = settings.cache.ttl.value_or(settings.cache.max_ttl)},
+      atomic_options_{.timeout = std::max(settings.cache.fetch_timeout, decider_timeout_min),
+                      .alone_if_unreachable = settings.decide_alone,
+                      .renews_fully = true,
+                      .has_fetched = true,
+                      .confirm = false},
+      confirms_writes_{settings.cache.confirm_writes} {}
+
+void Keyspace::check_keys(const DraftsByKey& drafts) {
+  for (const auto& [key, draft] : drafts)
+    if (draft.change() != Draft::Change::none) check_size("key", key.size(), key_bytes_max);
+}
+
+void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) {
+  if (draft.change() == Draft::Change::none) return;
+  if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
+  auto [change, options] = swap_for(key, draft);
+  note_write(writer, cache_.set(key, change.value, options.set), key);
+  // The TTL of a set counts from its stamp, so it may miss an exact time by a millisecond or so.
+  const std::optional<FetchedEntry> written = change.expires ? cache_.peek(key) : std::nullopt;
+  if (!written || written->expires == *change.expires || written->value.view() != change.value) return;
+  options.alone = true;
+  options.set.reach = Reach::region;
+  options.timeout = Ms{1};
+  note_token(writer, cache_.swap(key, written, change, options).token);
+}
+
+std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft) const {
+  constexpr std::size_t small_bytes_max = std::size_t{256} << 10;
+  EntryChange change{.kind = kind_of(draft.change()),
+                     .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept};
+  if (change.kind == EntryChange::Kind::amend || change.kind == EntryChange::Kind::set)
+    change.value = *draft.value(draft.type());
+  AtomicOptions options = atomic_options_;
+  options.set = options_for(database_of(key), draft.lifetime(), draft.tags());
+  options.set.is_hash = draft.type() == Type::hash;
+  if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == options.set.ttl)
+    change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
+  // A decider of version 0.3 takes no large value.
+  if (std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
+    options.alone_if_unreachable = true;
+  return {change, std::move(options)};
+}
+
+void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime) {
+  note_token(writer, cache_.set_many(entries, options_for(writer.database, lifetime, {})));
+  if (!tracking_.is_active()) return;
+  for (const Entry& entry : entries) tracking_.on_write(entry.first, writer);
+}
+
+void Keyspace::erase_tag(Client& writer, std::string_view tag) { note_token(writer, cache_.erase_tag(tag)); }
+
+void Keyspace::flush(Client& writer, unsigned database) {
+  note_token(writer, database == 0 ? cache_.clear() : cache_.erase_tag(database_tag(database)));
+  tracking_.invalidate_all();
+}
+
+SetOptions Keyspace::options_for(unsigned database, Lifetime lifetime, std::vector<std::string> tags) const {
+  SetOptions options;
+  options.stale_if_error = Ms::zero();  // Only loaders can use an expired value, and clients have none.
+  if (lifetime.kind == Lifetime::Kind::limited || lifetime.kind == Lifetime::Kind::persistent)
+    options.ttl = rules_.ttl_of(lifetime);
+  options.tags = std::move(tags);
+  if (database != 0) options.tags.push_back(database_tag(database));
+  return options;
+}
+
+void Keyspace::note_token(Client& writer, WriteToken token, bool is_confirmed) const {
+  if (std::exchange(writer.has_waited, false)) writer.writes.clear();
+  writer.writes.add(token);
+  if (confirms_writes_ && !is_confirmed) writer.unconfirmed_writes.add(token);
+}
+
+void Keyspace::note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed) {
+  note_token(writer, token, is_confirmed);
+  if (tracking_.is_active()) tracking_.on_write(key, writer);
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,61 @@
+// server/keys/keyspace.hpp – the writes of clients. Loop-bound.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <geolru/cache.hpp>
+
+#include "server/config/settings.hpp"
+#include "server/keys/draft.hpp"
+#include "server/keys/tracking.hpp"
+#include "server/session/client.hpp"
+
+namespace geolru::server {
+
+using Entry = std::pair<std::string_view, std::string_view>;
+
+/// Every write of a client goes through this class, which tags it with the client's database, notes it for
+/// WAIT and for its confirmation, and invalidates the caches of tracking clients. Keys are stored keys, with their database's prefix.
+class Keyspace {
+ public:
+  Keyspace(Cache& cache, Tracking& tracking, const Settings& settings);
+
+  [[nodiscard]] ExpiryRules rules() const { return rules_; }
+
+  /// Throws CommandError if a changed key is too long. Called before any of the changes is written.
+  static void check_keys(const DraftsByKey& drafts);
+  /// Writes a draft that does not depend on the entry that it saw, without asking a decider.
+  void commit(Client& writer, std::string_view key, const Draft& draft);
+
+  /// Returns the arguments of `Cache::swap_async` that commit a draft. They refer to the draft.
+  [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key,
+                                                               const Draft& draft) const;
+  [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
+  /// Called when a decider has written a key for the client.
+  void note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed = false);
+
+  /// Sets strings without reading them. `lifetime` must be neither over nor kept.
+  void set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime);
+
+  void erase_tag(Client& writer, std::string_view tag);
+
+  /// Flushing database 0 empties all databases.
+  void flush(Client& writer, unsigned database);
+
+ private:
+  [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
+                                       std::vector<std::string> tags) const;
+  void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;
+
+  Cache& cache_;
+  Tracking& tracking_;
+  ExpiryRules rules_;
+  AtomicOptions atomic_options_;
+  bool confirms_writes_;
+};
+
+}  // namespace geolru::server

@@ -1,0 +1,138 @@
+#include "server/session/decision.hpp"
+
+#include <utility>
+
+#include "server/commands/table.hpp"
+#include "server/session/session.hpp"
+
+namespace geolru::server {
+namespace {
+
+/// Reservations let a command succeed at its second try, unless plain writes of its key keep arriving.
+constexpr unsigned conflicts_max = 100;
+
+}  // namespace
+
+void check_outcome(Decided::Outcome outcome) {
+  if (outcome == Decided::Outcome::unreachable)
+    throw CommandError{
+        "TRYAGAIN the node that decides on this key is unreachable, or the key's value has not arrived; "
+        "nothing was changed"};
+  if (outcome == Decided::Outcome::unknown)
+    throw CommandError{
+        "TRYAGAIN the node that decides on this key did not answer; the command may have taken effect"};
+}
+
+void count_conflict(unsigned& conflicts) {
+  if (++conflicts == conflicts_max)
+    throw CommandError{"TRYAGAIN the key changes too often; nothing was changed"};
+}
+
+bool Decision::confirms_at_once(const Proposal& proposal) const {
+  return proposal.is_last && proposal.drafts.size() == 1 && node_.settings.cache.confirm_writes;
+}
+
+void Decision::propose(Proposal proposal) {
+  pending_ = std::make_unique<Pending>(Pending{std::move(proposal)});
+  const std::string& key = pending_->proposal.key;
+  const Draft& draft = pending_->proposal.drafts.at(key);
+  std::pair<EntryChange, AtomicOptions> swap = node_.keyspace.swap_for(key, draft);
+  swap.second.confirm = confirms_at_once(pending_->proposal);
+  if (reservation_ && reservation_->key == key)
+    swap.first.turn = std::exchange(reservation_, std::nullopt)->turn;
+  waits_.start<Swapped>(
+      [&](auto done) { node_.cache.swap_async(key, draft.seen(), swap.first, std::move(done), swap.second); },
+      [this](Swapped swapped) { on_answer(std::move(swapped)); });
+  if (!is_under_way()) return;
+  pending_->is_shared = pending_->proposal.drafts.size() == 1;
+  if (pending_->is_shared) return node_.locks.share(key);
+  for (const auto& [each, unused] : pending_->proposal.drafts) node_.locks.own(client_.id, each);
+}
+
+/// Runs a step from a callback, which no exception may leave. The keys stay locked if the command must run again.
+template <typename Step>
+void Decision::take_answer(Step step) {
+  try {
+    step();
+  } catch (const std::exception&) {
+    pending_->error = std::current_exception();
+  }
+  if (--pending_->unanswered != 0) return;
+  if (pending_->is_shared) node_.locks.unshare(pending_->proposal.key);
+  if (pending_->answer.outcome != Decided::Outcome::declined) node_.locks.release(client_.id);
+}
+
+void Decision::on_answer(Swapped answer) {
+  pending_->answer = std::move(answer);
+  take_answer([this, &proposal = pending_->proposal, &decided = pending_->answer] {
+    if (decided.outcome != Decided::Outcome::written) return;
+    if (decided.token != WriteToken{})
+      node_.keyspace.note_write(client_, decided.token, proposal.key, confirms_at_once(proposal));
+    for (const auto& [key, draft] : proposal.drafts) {
+      if (key == proposal.key) continue;
+      draft.depends_on_seen() ? write_further(key, draft.seen(), 0)
+                              : node_.keyspace.commit(client_, key, draft);
+    }
+  });
+}
+
+/// A further key goes to its decider too, because a concurrent EXPIRE could beat a change that this node made alone.
+void Decision::write_further(const std::string& key, const std::optional<FetchedEntry>& seen,
+                             std::uint64_t turn) {
+  std::pair<EntryChange, AtomicOptions> swap =
+      node_.keyspace.swap_for(key, pending_->proposal.drafts.at(key));
+  swap.first.turn = turn;
+  swap.second.alone_if_unreachable = true;  // It is too late for TRYAGAIN.
+  ++pending_->unanswered;
+  try {
+    waits_.start<Swapped>(
+        [&](auto done) { node_.cache.swap_async(key, seen, swap.first, std::move(done), swap.second); },
+        [this, &key](const Swapped& answer) { take_answer([&] { on_further_answer(key, answer); }); });
+  } catch (...) {
+    --pending_->unanswered;
+    throw;
+  }
+}
+
+void Decision::on_further_answer(const std::string& key, const Swapped& answer) {
+  if (answer.outcome == Decided::Outcome::written)
+    return node_.keyspace.note_write(client_, answer.token, key);
+  const DraftsByKey& drafts = pending_->proposal.drafts;
+  if (answer.outcome != Decided::Outcome::declined || ++conflicts_ >= conflicts_max * drafts.size())
+    throw CommandError{
+        "ERR the first key was written, but the value of another changes too often or has not arrived"};
+  const Draft& draft = drafts.at(key);
+  const bool still_applies =
+      answer.entry && draft.seen() &&
+      (draft.change() != Draft::Change::amended || answer.entry->value.view() == draft.seen()->value.view());
+  if (still_applies) return write_further(key, answer.entry, answer.turn);
+  // Another server's change counts as the later one. This call ends the reservation.
+  node_.cache.swap_async(key, answer.entry, {.turn = answer.turn}, {}, node_.keyspace.atomic_options());
+}
+
+bool Decision::conclude(Buffer& out) {
+  const std::unique_ptr<Pending> pending = std::move(pending_);
+  auto& [proposal, answer, unanswered, is_shared, error] = *pending;
+  if (error) std::rethrow_exception(error);
+  check_outcome(answer.outcome);
+  if (answer.outcome == Decided::Outcome::declined) {
+    if (answer.turn != 0) reservation_ = {proposal.key, answer.turn};
+    count_conflict(conflicts_);
+    fetches_.correct(proposal.key, std::move(answer.entry));
+    return false;
+  }
+  out.append(proposal.reply);
+  return true;
+}
+
+void Decision::end_request() {
+  conflicts_ = 0;
+  pending_.reset();
+  node_.locks.release(client_.id);
+  if (!reservation_) return;
+  const Reservation unused = *std::exchange(reservation_, std::nullopt);
+  node_.cache.swap_async(unused.key, fetches_.entry(unused.key), {.turn = unused.turn}, {},
+                         node_.keyspace.atomic_options());
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,86 @@
+// server/session/decision.hpp – commits a script or a command with several keys, through the decider of one of its keys.
+// Loop-bound.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <geolru/atomic.hpp>
+
+#include "server/keys/draft.hpp"
+#include "server/node.hpp"
+#include "server/session/client.hpp"
+#include "server/session/fetches.hpp"
+#include "server/session/waits.hpp"
+
+namespace geolru::server {
+
+/// Throws TRYAGAIN unless a decider has answered.
+void check_outcome(Decided::Outcome outcome);
+/// Throws TRYAGAIN if the command has had too many conflicts.
+void count_conflict(unsigned& conflicts);
+
+/// This is optimistic concurrency control. The command runs here, on the entry that this node has. The decider
+/// applies the draft if the key still has that entry, and only then does the client get the reply. Otherwise
+/// the decider returns its entry and reserves the key briefly, and the command runs again.
+///
+/// Once the decider has agreed, the command never runs again. Its further keys are then written, whether or not
+/// the client is still served.
+class Decision {
+ public:
+  Decision(Node& node, Waits& waits, Fetches& fetches, Client& client)
+      : node_{node}, waits_{waits}, fetches_{fetches}, client_{client} {}
+
+  struct Proposal {
+    std::string key;
+    DraftsByKey drafts;  ///< Those of other keys are committed once the decider agrees.
+    std::string reply;
+    /// No request follows, so the decider confirms the write itself, which saves a round trip.
+    bool is_last = false;
+  };
+  /// The answer may come during the call, or else the session waits for it.
+  void propose(Proposal proposal);
+  [[nodiscard]] bool is_proposed() const { return pending_ != nullptr; }
+  /// Whether a decider has yet to answer. The session must last until then.
+  [[nodiscard]] bool is_under_way() const { return pending_ && pending_->unanswered != 0; }
+
+  /// Called once the answer is there. Writes the reply, or returns false if the command must run again. Throws
+  /// CommandError if there was no decision.
+  [[nodiscard]] bool conclude(Buffer& out);
+
+  /// Called when the request is answered. Gives up the key's reservation, if it is unused.
+  void end_request();
+
+ private:
+  [[nodiscard]] bool confirms_at_once(const Proposal& proposal) const;
+  void on_answer(Swapped answer);
+  void write_further(const std::string& key, const std::optional<FetchedEntry>& seen, std::uint64_t turn);
+  void on_further_answer(const std::string& key, const Swapped& answer);
+  template <typename Step>
+  void take_answer(Step step);
+
+  Node& node_;
+  Waits& waits_;
+  Fetches& fetches_;
+  Client& client_;
+
+  struct Pending {
+    Proposal proposal;
+    Swapped answer = {};
+    std::size_t unanswered = 1;          ///< The number of calls of deciders that are under way.
+    bool is_shared = false;              ///< The proposal shares the lock of its key.
+    std::exception_ptr error = nullptr;  ///< Tells why a further key was not written.
+  };
+  struct Reservation {
+    std::string key;
+    std::uint64_t turn = 0;
+  };
+  std::unique_ptr<Pending> pending_;
+  std::optional<Reservation> reservation_;
+  unsigned conflicts_ = 0;  // Of the current request.
+};
+
+}  // namespace geolru::server

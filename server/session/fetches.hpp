@@ -1,0 +1,119 @@
+// server/session/fetches.hpp – brings the keys of one client's requests to this node. Loop-bound.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <limits>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <geolru/cache.hpp>
+
+#include "server/node.hpp"
+#include "server/session/pipeline.hpp"
+#include "server/session/waits.hpp"
+
+namespace geolru::server {
+
+/// Returns how many keys are fetched together. Their sizes are unknown, so the number follows recent values.
+[[nodiscard]] std::size_t keys_per_round(const Node& node);
+
+/// When a request has to wait for another node, the keys of the requests behind it are fetched in the same
+/// round. The results are kept until those requests are served, because a full node may evict them sooner.
+///
+/// A result holds for the request that waited for it, unless this node has since seen a newer write. A later request uses it only while it is still the
+/// key's latest write, so a client always sees its own writes. A round covers only requests that had arrived
+/// when it began, and keeps at most `max_buffer_bytes` for them.
+class Fetches {
+ public:
+  using Keys = std::span<const std::string_view>;
+  using Strings = std::span<const std::optional<Value>>;
+
+  Fetches(Node& node, Waits& waits) : node_{node}, waits_{waits} {}
+
+  /// Makes `entry` answer for the keys of the current request. Returns false if the session must wait, and
+  /// then call this again. Throws TRYAGAIN if a value that is to be rewritten exists, but does not arrive.
+  [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
+  /// Makes the next `gather` fetch these keys too, which the current request has turned out to need. Throws
+  /// CommandError if the request does this too often. From the third round on, the entry of the `decided` key stays
+  /// as it is. Other servers could otherwise keep changing it, whereas a conflict at its decider reserves it.
+  void gather_also(const std::vector<std::string>& keys, std::optional<std::string_view> decided);
+  /// Called when the request waits for something else, so that other clients may write its keys meanwhile.
+  void on_waiting() {
+    has_waited_ = true;
+    pinned_.reset();
+  }
+  /// Replaces the entry of a gathered key by that of its decider.
+  void correct(std::string_view key, std::optional<FetchedEntry> entry);
+  /// Returns whether the key was gathered, or this node can tell its state without a fetch.
+  [[nodiscard]] bool knows(std::string_view key);
+  /// Returns whether a round has fetched the key for a rewrite, with a result that still holds.
+  [[nodiscard]] bool has_result(std::string_view key) {
+    return results_.contains(key) && settle(key, Need::rewrite);
+  }
+  /// Begins a round for the later requests, unless one covers them, while the current request waits for its decider.
+  void fetch_ahead(const Pipeline& rest) {
+    if (!has_round_) look_ahead(rest);
+  }
+  /// Returns the entry of a gathered key, or else what this node holds.
+  [[nodiscard]] std::optional<FetchedEntry> entry(std::string_view key) const;
+
+  // A faster form for reads of strings, which needs no entries.
+  [[nodiscard]] bool can_read_strings() const { return !unread_strings().empty() || !has_round_; }
+  /// Maximum number of keys for the next `read_strings`, unless one request has more.
+  [[nodiscard]] std::size_t strings_max() const;
+  /// Returns the values of `keys`, or nullopt if the session must wait. Until `drop_strings` has dropped them
+  /// all, a call returns the remaining values.
+  [[nodiscard]] std::optional<Strings> read_strings(Keys keys, const Pipeline& rest);
+  void drop_strings(std::size_t count = std::numeric_limits<std::size_t>::max());
+
+  /// Whether a value may have been read for a reply that is not written yet.
+  [[nodiscard]] bool is_mid_read() const { return has_asked_ || !strings_.empty(); }
+
+  /// Called when requests are answered that took `input_bytes` of the client's bytes.
+  void on_served(std::size_t input_bytes, bool is_executing_transaction);
+
+ private:
+  struct Result {
+    std::optional<FetchedEntry> entry;
+    Need need = Need::nothing;                    ///< Of the fetch, if there was one.
+    KeyPresence presence = KeyPresence::unknown;  ///< When the fetch ended without an entry.
+    std::uint64_t request = 0;                    ///< The last request that gathered the key.
+    bool is_unused = false;                       ///< No request has used the fetch's hit or miss yet.
+    std::uint64_t proven_for = 0;  ///< The last request for which `prove_absences` has examined the key.
+  };
+  using Results = std::map<std::string, Result, std::less<>>;
+  enum class For : std::uint8_t { current_request, later_requests };
+
+  [[nodiscard]] Strings unread_strings() const { return Strings{strings_}.subspan(strings_read_); }
+  [[nodiscard]] bool settle(std::string_view key, Need need);
+  void catch_up_results();
+  [[nodiscard]] bool prove_absences();
+  [[nodiscard]] Results::iterator prepare(std::string_view key, Need need);
+  void ask(std::vector<Results::iterator> wanted, For whom);
+  void take(const std::vector<Results::iterator>& wanted, std::vector<std::optional<FetchedEntry>> entries,
+            For whom);
+  void look_ahead(const Pipeline& rest);
+
+  Node& node_;
+  Waits& waits_;
+  Results results_;
+  bool has_asked_ = false;     // For the current request.
+  bool has_waited_ = false;    // Since the current request's results were last brought up to date.
+  std::uint64_t request_ = 1;  // Numbers the current request.
+  std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
+  unsigned further_rounds_ = 0;
+  std::optional<std::string> pinned_;  // See `gather_also`.
+  bool is_unavailable_ = false;        // A value of the current request exists, but has not arrived.
+  bool has_round_ = false;
+  std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
+  Values strings_;
+  std::size_t strings_read_ = 0;
+};
+
+}  // namespace geolru::server

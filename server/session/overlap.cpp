@@ -1,0 +1,191 @@
+#include "server/session/overlap.hpp"
+
+#include <utility>
+
+#include "server/commands/table.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::size_t overlapped_commands_max = 512;
+constexpr std::size_t overlapped_bytes_max = std::size_t{512} << 10;
+/// For up to this many keys the deciders confirm their writes unasked, which saves a round trip but costs messages.
+constexpr std::size_t confirmed_at_once_max = 4;
+
+}  // namespace
+
+Overlap::~Overlap() {
+  for (const auto& [key, lane] : lanes_)
+    if (lane.is_shared) node_.locks.unshare(key);
+}
+
+bool Overlap::takes(const Command& command, Arguments arguments) {
+  return command.keys.last == 1 && command.need_of(arguments) == Need::rewrite;
+}
+
+bool Overlap::add(const Command& command, Arguments arguments, std::string_view key) {
+  if (!steps_.empty()) {
+    // GETDEL may release a lock, so it overtakes nothing, and nothing overtakes it.
+    if (command.name == "getdel" || steps_.front().command->name == "getdel") return false;
+    if (steps_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
+    if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
+  }
+  const auto [entry, is_new] = lanes_.try_emplace(std::string{key});
+  Lane& lane = entry->second;
+  if (is_new) {
+    lane.is_fetched = fetches_.has_result(key);
+    see(entry, lane.is_fetched ? fetches_.entry(key) : node_.cache.peek(key));
+    if (lane.draft->seen()) bytes_ += lane.draft->seen()->value.size();
+    has_guessed_ = has_guessed_ || (!lane.draft->seen() && !lane.is_fetched &&
+                                    node_.cache.presence(key) != KeyPresence::absent);
+  } else if (!lane.draft->seen() && command.name == "getex") {
+    return false;  // Each reply could turn out to be a large value.
+  }
+  Step& step = steps_.emplace_back(Step{&command, {arguments.begin(), arguments.end()}});
+  lane.steps.push_back(steps_.size() - 1);
+  run(entry, step);
+  bytes_ += step.reply.size() + lane.drafts->bytes() / lane.steps.size();
+  for (const std::string_view argument : arguments) bytes_ += argument.size();
+  return true;
+}
+
+void Overlap::see(Lanes::iterator entry, std::optional<FetchedEntry> seen) {
+  auto& [key, lane] = *entry;
+  lane.draft = &lane.drafts.emplace(fetches_, node_.keyspace.rules()).insert(key, std::move(seen));
+}
+
+void Overlap::run(Lanes::iterator entry, Step& step) {
+  const std::string_view key = entry->first;
+  Lane& lane = entry->second;
+  Client& client = session_.client;
+  std::vector<std::string_view>& arguments = node_.workspace.arguments;
+  arguments.assign(step.arguments.begin(), step.arguments.end());
+  Buffer& out = node_.workspace.reply;
+  out.truncate(0);
+  Call call{node_,     session_,     client, *step.command,         arguments,
+            {&key, 1}, *lane.drafts, out,    {out, client.protocol}};
+  try {
+    step.command->handler(call);
+    lane.has_succeeded = true;
+    const std::int64_t amount = lane.draft->added();
+    const bool adds = lane.added && step.command->has(Command::increments) &&
+                      (*lane.added == 0 || (*lane.added < 0) == (amount < 0));
+    lane.added = adds && !__builtin_add_overflow(*lane.added, amount, &step.added) ? std::optional{step.added}
+                                                                                   : std::nullopt;
+  } catch (const std::exception& problem) {
+    lane.added.reset();
+    out.truncate(0);
+    call.reply.error(error_text(problem));
+  }
+  step.reply = out.view();
+}
+
+/// Runs an action from a callback, which no exception may leave. An exception becomes the reply of the whole lane.
+template <typename Action>
+void Overlap::advance(Lanes::iterator entry, Action action) {
+  ++running_;
+  try {
+    action();
+  } catch (const std::exception& problem) {
+    Buffer out;
+    Reply{out, session_.client.protocol}.error(error_text(problem));
+    for (const std::size_t step : entry->second.steps) steps_[step].reply = out.view();
+    end(entry);
+  }
+  release();
+}
+
+void Overlap::start(bool is_last) {
+  confirms_at_once_ =
+      is_last && lanes_.size() <= confirmed_at_once_max && node_.settings.cache.confirm_writes;
+  running_ = lanes_.size() + 1;
+  for (auto entry = lanes_.begin(); entry != lanes_.end(); ++entry) {
+    const std::size_t running = running_;
+    const bool is_followed = std::next(entry) != lanes_.end() && std::next(entry)->second.has_succeeded;
+    advance(entry, [&] { entry->second.has_succeeded ? propose(entry, is_followed) : end(entry); });
+    if (running_ != running) continue;
+    node_.locks.share(entry->first);
+    entry->second.is_shared = true;
+  }
+  release();
+}
+
+void Overlap::propose(Lanes::iterator entry, bool is_followed) {
+  const std::string& key = entry->first;
+  const Lane& lane = entry->second;
+  Keyspace::check_keys(entry->second.drafts->all());
+  std::pair<EntryChange, AtomicOptions> swap = node_.keyspace.swap_for(key, *lane.draft);
+  swap.first.turn = lane.turn;
+  swap.second.is_followed = is_followed;
+  swap.second.confirm = confirms_at_once_;
+  swap.second.has_fetched = lane.is_fetched;
+  // Only a swap can carry an entry that this node has fetched and evicted again.
+  if (lane.added && !(lane.is_fetched && lane.draft->seen())) {
+    waits_.start<Decided>(
+        [&](auto done) { node_.cache.increment_async(key, *lane.added, std::move(done), swap.second); },
+        [this, entry](const Decided& answer) { advance(entry, [&] { on_sum(entry, answer); }); });
+  } else {
+    waits_.start<Swapped>(
+        [&](auto done) {
+          node_.cache.swap_async(key, lane.draft->seen(), swap.first, std::move(done), swap.second);
+        },
+        [this, entry](Swapped answer) { advance(entry, [&] { on_swapped(entry, std::move(answer)); }); });
+  }
+}
+
+void Overlap::on_sum(Lanes::iterator entry, const Decided& answer) {
+  Lane& lane = entry->second;
+  check_outcome(answer.outcome);
+  const std::int64_t added = *std::exchange(lane.added, std::nullopt);
+  if (!answer) return propose(entry);  // The conflict of a swap shows which steps fail, and why.
+  node_.keyspace.note_write(session_.client, answer.token, entry->first, confirms_at_once_);
+  const std::int64_t sum = to_integer(answer.value.value().view()).value();
+  for (const std::size_t step : lane.steps)
+    steps_[step].reply = ':' + std::to_string(sum - (added - steps_[step].added)) + "\r\n";
+  end(entry);
+}
+
+void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
+  auto& [key, lane] = *entry;
+  check_outcome(answer.outcome);
+  if (answer.outcome == Decided::Outcome::written) {
+    if (answer.token != WriteToken{})
+      node_.keyspace.note_write(session_.client, answer.token, key, confirms_at_once_);
+    return end(entry);
+  }
+  count_conflict(lane.conflicts);
+  lane.turn = answer.turn;
+  lane.added.reset();
+  lane.is_fetched = false;
+  see(entry, std::move(answer.entry));
+  std::size_t reply_bytes = 0;
+  for (const std::size_t step : lane.steps) {
+    run(entry, steps_[step]);
+    if ((reply_bytes += steps_[step].reply.size()) > node_.settings.max_buffer_bytes + 2 * value_bytes_max)
+      throw CommandError{"ERR the replies for this key exceed max_buffer_bytes; nothing was changed"};
+  }
+  if (lane.draft->change() != Draft::Change::none) return propose(entry);
+  // The replies hold for the decider's entry, so only the key's reservation has yet to end.
+  if (lane.turn != 0)
+    node_.cache.swap_async(key, lane.draft->seen(), {.turn = lane.turn}, {}, node_.keyspace.atomic_options());
+  end(entry);
+}
+
+void Overlap::end(Lanes::iterator entry) {
+  if (std::exchange(entry->second.is_shared, false)) node_.locks.unshare(entry->first);
+  entry->second.drafts.reset();
+  --running_;
+}
+
+void Overlap::release() {
+  if (--running_ != 0) return;
+  lanes_.clear();
+  bytes_ = 0;
+  has_guessed_ = false;
+  for (const Step& step : std::exchange(steps_, {})) {
+    if (step.reply.starts_with('-')) node_.metrics.command_errors.add();
+    replies_.append(step.reply);
+  }
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,83 @@
+// server/session/overlap.hpp – runs consecutive commands that each rewrite one key, and takes their keys to the deciders at
+// the same time. Loop-bound.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/keys/drafts.hpp"
+#include "server/session/client.hpp"
+#include "server/session/waits.hpp"
+
+namespace geolru::server {
+
+struct Command;
+
+/// The commands on one key form a lane. They run in order on one draft, which the key's decider applies if the key
+/// still has the entry that they saw. Otherwise the whole lane runs again on the decider's entry. No value is fetched
+/// beforehand: a key that this node lacks is taken as absent until its decider objects. A lane of increments needs
+/// no repetition, because the decider adds by itself.
+///
+/// Lanes advance from the cache's callbacks, so they end whether or not the client is still served.
+class Overlap {
+ public:
+  Overlap(Node& node, Session& session, Waits& waits, Fetches& fetches, Buffer& replies)
+      : node_{node}, session_{session}, waits_{waits}, fetches_{fetches}, replies_{replies} {}
+  ~Overlap();
+  Overlap(const Overlap&) = delete;
+  Overlap& operator=(const Overlap&) = delete;
+
+  [[nodiscard]] static bool takes(const Command& command, std::span<const std::string_view> arguments);
+  /// Runs a command on its lane's draft. Returns false if it must wait for the earlier commands instead, which
+  /// never happens to the first.
+  bool add(const Command& command, std::span<const std::string_view> arguments, std::string_view key);
+  /// Returns true if another node may hold a key that was taken as absent.
+  [[nodiscard]] bool has_guessed() const { return has_guessed_; }
+  /// Proposes all lanes. When the last has ended, which may be at once, all replies are appended in order.
+  /// `is_last` says that no request follows.
+  void start(bool is_last);
+  [[nodiscard]] bool is_under_way() const { return running_ != 0; }
+
+ private:
+  struct Step {
+    const Command* command = nullptr;
+    std::vector<std::string> arguments;
+    std::string reply = {};
+    std::int64_t added = 0;  // The lane's increments up to this one have this sum.
+  };
+  struct Lane {
+    std::vector<std::size_t> steps;
+    std::optional<Drafts> drafts;
+    Draft* draft = nullptr;
+    std::optional<std::int64_t> added = 0;  // Is set while all steps are increments in one direction.
+    bool is_fetched = false, has_succeeded = false, is_shared = false;
+    std::uint64_t turn = 0;
+    unsigned conflicts = 0;
+  };
+  using Lanes = std::map<std::string, Lane, std::less<>>;
+
+  void see(Lanes::iterator entry, std::optional<FetchedEntry> seen);
+  void run(Lanes::iterator entry, Step& step);
+  void propose(Lanes::iterator entry, bool is_followed = false);
+  void on_sum(Lanes::iterator entry, const Decided& answer);
+  void on_swapped(Lanes::iterator entry, Swapped answer);
+  template <typename Action>
+  void advance(Lanes::iterator entry, Action action);
+  void end(Lanes::iterator entry);
+  void release();
+
+  Node& node_;
+  Session& session_;
+  Waits& waits_;
+  Fetches& fetches_;
+  Buffer& replies_;
+  std::vector<Step> steps_;
+  Lanes lanes_;
+  std::size_t bytes_ = 0;    // Estimates the memory of the steps and drafts.
+  std::size_t running_ = 0;  // Counts the lanes that have not ended, and the calls that are using the lanes.
+  bool has_guessed_ = false, confirms_at_once_ = false;
+};
+
+}  // namespace geolru::server

@@ -1,0 +1,42 @@
+// server/session/pipeline.hpp – finds the keys that a client's next requests will need. Loop-bound.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "server/resp/parser.hpp"
+
+namespace geolru::server {
+
+/// What a command must know of its keys before it runs. A later need includes the earlier ones.
+enum class Need : std::uint8_t {
+  nothing,
+  presence,  ///< Whether the key exists. A stub says so, and other regions are never asked.
+  look,      ///< The entry, without counting as a use of a key that is here.
+  read,      ///< The entry.
+  rewrite,   ///< The entry, for a write that depends on it.
+};
+
+/// The requests that follow the one being served.
+struct Pipeline {
+  std::string_view queued;       ///< The rest of the transaction that EXEC has started.
+  std::string_view input;        ///< The client's bytes behind those.
+  std::size_t served_bytes = 0;  ///< The client's bytes before `input` that are not consumed yet.
+  unsigned database = 0;
+  RequestLimits limits;
+};
+
+struct Forecast {
+  std::map<std::string, Need, std::less<>> needs;  ///< By stored key.
+  std::size_t input_bytes = 0;                     ///< The part of `Pipeline::input` that was examined.
+};
+
+/// Examines complete requests until about `keys_max` keys are needed. Leaves out keys that an earlier request
+/// overwrites, and transactions whose EXEC has not arrived.
+[[nodiscard]] Forecast forecast(const Pipeline& pipeline, std::size_t keys_max);
+
+}  // namespace geolru::server

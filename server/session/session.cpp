@@ -1,0 +1,371 @@
+#include "server/session/session.hpp"
+
+#include <algorithm>
+#include <limits>
+
+#include "server/commands/table.hpp"
+#include "server/keys/databases.hpp"
+#include "server/resp/words.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::size_t jobs_max = 1024;
+constexpr std::size_t arguments_max = std::size_t{1} << 20;
+constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
+
+/// Returns the error for a command that may not run, or an empty string.
+std::string why_refused(const Command* command, Arguments arguments, const Client& client) {
+  if (command == nullptr) return why_unknown(arguments);
+  if (!command->accepts(arguments.size())) return wrong_arity(*command);
+  if (!client.is_authenticated && !command->has(Command::before_auth))
+    return "NOAUTH Authentication required.";
+  if (client.only_listens() && !command->has(Command::while_subscribed))
+    return "ERR Can't execute '" + std::string{command->name} +
+           "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+  return {};
+}
+
+/// Returns the key whose decider must agree to the command's drafts, if there is one.
+std::optional<std::string_view> decided_key(Call& call) {
+  const DraftsByKey& drafts = call.drafts.all();
+  if (drafts.empty() || call.command.need_of(call.arguments) != Need::rewrite) return std::nullopt;
+  if (const auto first = call.drafts.first_written()) return first;
+  if (call.command.has(Command::takes_first_key)) return call.keys[0];
+  if (call.command.has(Command::adds_other_key)) {
+    const auto added = std::ranges::find_if(drafts, [&](const auto& each) {
+      return each.first != call.keys[0] && each.second.change() != Draft::Change::none;
+    });
+    return added != drafts.end() ? std::optional<std::string_view>{added->first} : std::nullopt;
+  }
+  return drafts.size() == 1 ? std::optional<std::string_view>{drafts.begin()->first} : std::nullopt;
+}
+
+}  // namespace
+
+Session::Session(Node& node, Transport& transport, ClientId id)
+    : node_{node},
+      transport_{transport},
+      waits_{node, transport, id},
+      fetches_{node, waits_},
+      decision_{node, waits_, fetches_, client} {
+  client.id = id;
+  client.is_authenticated = node.settings.password.empty();
+  client.connected_at = client.active_at = node.now;
+  node.sessions.emplace(id, this);
+  node.metrics.clients.set(node.sessions.size());
+}
+
+Session::~Session() {
+  node_.locks.release(client.id);
+  stop_tracking();
+  if (const auto job = node_.jobs.find(client.id); job != node_.jobs.end()) job->second.request_stop();
+  node_.sessions.erase(client.id);
+  node_.metrics.clients.set(node_.sessions.size());
+}
+
+std::size_t Session::held_bytes() const {
+  return (transaction ? transaction->requests.size() : 0) + executing_.size() + invalidations_.size();
+}
+
+void Session::resume() {
+  if (std::exchange(is_held_, false)) transport_.wake();
+}
+
+std::size_t Session::serve(std::string_view input, Buffer& out) {
+  if (confirmations_ == 0 && !unconfirmed_replies_.empty()) out = std::exchange(unconfirmed_replies_, {});
+  input_ = input;
+  while (!has_ended_ && out.size() < output_bytes_per_call) {
+    if (!late_reply_.empty()) out.append(std::exchange(late_reply_, {}).view());
+    const bool is_queued = is_executing_transaction();
+    is_mid_array_ = is_queued || (is_mid_array_ && is_waiting());
+    // An invalidation must not overtake a value that was read before it, or the client would cache that
+    // value.
+    if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read() && !overlap_.is_under_way())
+      out.append(std::exchange(invalidations_, {}).view());
+    const bool owned_keys = owns_keys();
+    const std::size_t size = is_waiting() ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
+    if (size == 0) break;
+    is_queued ? executing_.consume(size) : input_.remove_prefix(size);
+    if (is_queued && executing_.empty()) client.overrides_caching = false;
+    fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
+    if (!owned_keys) continue;
+    is_held_ = true;  // The clients that have waited for those keys go first.
+    node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
+  }
+  hold_until_confirmed(out);
+  const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
+  if (consumed != 0) client.active_at = node_.now;
+  return consumed;
+}
+
+/// Replies wait until the neighbours have applied the writes before them, so that the client's next request
+/// sees those writes on any server of the region.
+void Session::hold_until_confirmed(Buffer& out) {
+  // The commands that are under way will write too, so all of them share one confirmation.
+  if (!client.unconfirmed_writes.tokens().empty() && confirmations_ == 0 &&
+      (overlap_.is_under_way() || decision_.is_under_way())) {
+    if (!out.empty()) unconfirmed_replies_ = std::exchange(out, {});
+    return;
+  }
+  for (const WriteToken token : client.unconfirmed_writes.tokens()) {
+    ++confirmations_;
+    waits_.start<bool>([&](auto done) { node_.cache.confirm_async(token, std::move(done)); },
+                       [this](bool) { --confirmations_; });
+  }
+  client.unconfirmed_writes.clear();
+  if (confirmations_ == 0) return;
+  unconfirmed_replies_.append(out.view());
+  out.truncate(0);
+}
+
+std::size_t Session::serve_next(std::string_view input, Buffer& out) {
+  Request& request = node_.workspace.request;
+  const Parsed parsed = parser_.parse(input, limits(), request);
+  if (parsed == Parsed::incomplete) return 0;
+  if (parsed == Parsed::malformed) {
+    violation_ = "Protocol error: " + request.error + (client.is_authenticated ? "" : " (before AUTH)");
+    Reply{out, client.protocol}.error("ERR " + violation_);
+    end();
+    return 0;
+  }
+  if (request.arguments.empty()) return request.size;
+
+  node_.workspace.keys.clear();
+  if (client.database != 0) node_.workspace.prefixed_keys.clear();
+  if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed &&
+      !node_.is_loading() && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
+    if (is_plain_get(request) && fetches_.can_read_strings()) return serve_reads(input, out);
+    if (const std::size_t size = serve_writes(input, out); size != 0) return size;
+  }
+  if (client.is_authenticated && !transaction && !client.only_listens() && !node_.is_loading()) {
+    if (const std::size_t size = serve_rewrites(input); size != 0 || is_held_) return size;
+  }
+  if (!dispatch(request, out)) return 0;
+  if (!transaction && !is_executing_transaction() && client.last_command != "client|caching")
+    client.overrides_caching = false;
+  node_.metrics.commands.add();
+  return request.size;
+}
+
+RequestLimits Session::limits() const {
+  if (!client.is_authenticated) return unauthenticated_limits;
+  // A queued request has passed the limit already, and may have grown if it was inline.
+  const std::size_t bytes =
+      is_executing_transaction() ? std::numeric_limits<std::size_t>::max() : node_.settings.max_request_bytes;
+  return {.bytes = bytes, .arguments = arguments_max};
+}
+
+Pipeline Session::pipeline_behind(std::size_t request_bytes) const {
+  const std::size_t input_bytes = is_executing_transaction() ? 0 : request_bytes;
+  return {.queued = executing_.view().substr(request_bytes - input_bytes),
+          .input = input_.substr(input_bytes),
+          .served_bytes = input_bytes,
+          .database = client.database,
+          .limits = limits()};
+}
+
+bool Session::dispatch(const Request& request, Buffer& out) {
+  const Arguments arguments = request.arguments;
+  // A web page can make a browser send an HTTP request to this port, with commands in its body.
+  if (is_word(arguments[0], "post") || is_word(arguments[0], "host:")) {
+    violation_ = "it sent an HTTP request, but this port speaks the Redis protocol";
+    end();
+    return true;
+  }
+  Reply reply{out, client.protocol};
+  const Command* const command = find_command(arguments);
+  client.last_command = command != nullptr ? command->name : "NULL";
+  if (const std::string refusal = why_refused(command, arguments, client); !refusal.empty()) {
+    reject(command, refusal, reply);
+  } else if (transaction && !command->has(Command::never_queued)) {
+    Reply{transaction->requests, client.protocol}.bulks(arguments);
+    ++transaction->count;
+    reply.status("QUEUED");
+  } else {
+    return run(*command, request, out);
+  }
+  return true;
+}
+
+bool Session::run(const Command& command, const Request& request, Buffer& out) {
+  is_held_ = node_.is_loading() && (command.has(Command::reads) || command.has(Command::writes));
+  if (is_held_) return false;
+  const std::size_t size_before = out.size();
+  try {
+    collect_keys(command, request.arguments);
+    if (!run_when_gathered(command, request, out)) return false;
+  } catch (const std::exception& problem) {
+    if (waits_.is_waiting()) throw;  // The late answer would go to the next request, so the connection ends.
+    out.truncate(size_before);
+    Reply{out, client.protocol}.error(error_text(problem));
+    node_.metrics.command_errors.add();
+  }
+  fetches_.drop_strings();
+  decision_.end_request();
+  return true;
+}
+
+bool Session::run_when_gathered(const Command& command, const Request& request, Buffer& out) {
+  const Arguments keys = node_.workspace.keys;
+  const Pipeline rest = pipeline_behind(request.size);
+  for (const std::size_t size_before = out.size();; out.truncate(size_before)) {
+    if (decision_.is_proposed() && decision_.conclude(out)) return true;
+    const auto is_locked = [&](std::string_view key) { return holds_back(key, KeyLocks::Access::plain); };
+    if (node_.locks.has_owners() && std::ranges::any_of(keys, is_locked)) return false;
+    Drafts drafts{fetches_, node_.keyspace.rules()};
+    Call call{node_, *this, client, command, request.arguments, keys, drafts, out, {out, client.protocol}};
+    if (command.has(Command::reads_strings) && fetches_.can_read_strings()) {
+      call.strings = fetches_.read_strings(keys, rest);
+      if (!call.strings) return false;
+    } else if (!fetches_.gather(keys, command.need_of(request.arguments), rest)) {
+      return false;
+    }
+    command.handler(call);
+    const std::optional<std::string_view> key = decided_key(call);
+    if (holds_back(drafts.all(), key.has_value())) {
+      out.truncate(size_before);
+      return false;
+    }
+    if (!drafts.unfetched().empty()) {
+      // Otherwise other clients could change the keys from which a script has derived the missing ones.
+      for (const auto& [each, draft] : drafts.all()) node_.locks.own(client.id, each);
+      fetches_.gather_also(drafts.unfetched(), key);
+      continue;
+    }
+    Keyspace::check_keys(drafts.all());
+    if (!key) {
+      for (const auto& [each, draft] : drafts.all()) node_.keyspace.commit(client, each, draft);
+      return true;
+    }
+    decision_.propose({.key = std::string{*key},
+                       .drafts = std::move(drafts.all()),
+                       .reply = std::string{out.view().substr(size_before)},
+
+                       .is_last = rest.queued.empty() && rest.input.empty()});
+    if (waits_.is_waiting()) {
+      out.truncate(size_before);
+      return false;
+    }
+  }
+}
+
+/// Returns true if the command must wait for other clients' decisions, and then run again.
+bool Session::holds_back(const DraftsByKey& drafts, bool is_proposal) {
+  using Access = KeyLocks::Access;
+  const Access to_write = drafts.size() > 1 ? Access::exclusive
+                          : is_proposal     ? Access::proposal
+                                            : Access::plain;
+  return std::ranges::any_of(drafts, [&](const auto& each) {
+    return holds_back(each.first, each.second.change() != Draft::Change::none ? to_write : Access::plain);
+  });
+}
+
+bool Session::holds_back(std::string_view key, KeyLocks::Access access) {
+  if (node_.locks.allows(client.id, key, access)) return false;
+  node_.locks.enqueue(client.id, key);
+  node_.locks.release(client.id);
+  fetches_.on_waiting();
+  is_held_ = true;
+  return true;
+}
+
+void Session::reject(const Command* command, const std::string& error, Reply& reply) {
+  node_.metrics.command_errors.add();
+  if (command != nullptr && command->name == "exec") {
+    transaction.reset();
+    const std::string_view cause = std::string_view{error}.substr(error.starts_with("ERR ") ? 4 : 0);
+    return reply.error("EXECABORT Transaction discarded because of: " + std::string{cause});
+  }
+  if (transaction) transaction->has_failed = true;
+  reply.error(error);
+}
+
+void Session::collect_keys(const Command& command, std::span<const std::string_view> arguments) {
+  const bool is_tracked =
+      (command.has(Command::reads) || command.has(Command::runs_script)) && client.tracks_reads();
+  command.keys.for_each(arguments, [&](std::string_view key) {
+    check_not_reserved(key, client.database);
+    node_.workspace.keys.push_back(stored_key(key));
+    if (is_tracked) node_.tracking.on_read(node_.workspace.keys.back(), client.id);
+  });
+}
+
+std::string_view Session::stored_key(std::string_view key) {
+  if (client.database == 0) return key;
+  return node_.workspace.prefixed_keys.emplace_back(database_prefix(client.database)).append(key);
+}
+
+void Session::start_job(Job job) {
+  if (node_.jobs.size() >= jobs_max)
+    throw CommandError{"ERR " + std::to_string(jobs_max) +
+                       " clients are in KEYS, SCAN, DBSIZE or RANDOMKEY; try again"};
+  auto work = [&node = node_, id = client.id, protocol = client.protocol,
+               write_reply = std::move(job)](const std::stop_token& stop) {
+    const auto out = std::make_shared<Buffer>();
+    Reply reply{*out, protocol};
+    try {
+      write_reply(stop, reply);
+    } catch (const std::exception& problem) {
+      out->truncate(0);
+      reply.error(error_text(problem));
+    }
+    node.mailbox.post([&node, id, out] {
+      node.jobs.erase(id);
+      Session* const session = node.find_session(id);
+      if (session == nullptr) return;
+      session->late_reply_ = std::move(*out);
+      session->has_job_ = false;
+      session->transport_.wake();
+    });
+  };
+  node_.jobs.try_emplace(client.id, std::move(work));
+  has_job_ = true;
+}
+
+void Session::execute_transaction() {
+  executing_ = std::move(transaction->requests);
+  transaction.reset();
+}
+
+void Session::stop_tracking() {
+  node_.tracking.disable(client.id);
+  client.tracking = TrackingMode::off;
+  client.skips_own_writes = false;
+  client.redirect = 0;
+  invalidations_ = {};
+}
+
+void Session::invalidate(std::optional<std::string_view> key) {
+  Session* const receiver = client.redirect == 0 ? this : node_.find_session(client.redirect);
+  if (receiver != nullptr) return receiver->queue_invalidation(key);
+  if (client.protocol != Protocol::resp3 || !invalidations_.empty()) return;
+  Reply push{invalidations_, client.protocol};
+  push.push(2);
+  push.bulk("tracking-redir-broken");
+  push.integer(client.redirect);
+  transport_.wake();
+}
+
+void Session::queue_invalidation(std::optional<std::string_view> key) {
+  if (client.protocol == Protocol::resp2 && !client.is_subscribed) return;
+  // One invalidation of all keys replaces a queue that has grown too long.
+  if (invalidations_.size() > node_.settings.max_buffer_bytes / 4) {
+    invalidations_ = {};
+    key.reset();
+  }
+  Reply push{invalidations_, client.protocol};
+  if (client.protocol == Protocol::resp3) {
+    push.push(2);
+    push.bulk("invalidate");
+  } else {
+    push.push(3);
+    push.bulk("message");
+    push.bulk(invalidation_channel);
+  }
+  key ? push.bulks(std::span{&*key, 1}) : push.null();
+  node_.metrics.invalidations.add();
+  transport_.wake();
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,153 @@
+// server/session/session.hpp – one client's conversation: turns request bytes into reply bytes, without I/O.
+// Loop-bound.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <stop_token>
+#include <string>
+#include <string_view>
+
+#include "server/node.hpp"
+#include "server/resp/buffer.hpp"
+#include "server/resp/parser.hpp"
+#include "server/resp/reply.hpp"
+#include "server/session/client.hpp"
+#include "server/session/decision.hpp"
+#include "server/session/fetches.hpp"
+#include "server/session/overlap.hpp"
+#include "server/session/transport.hpp"
+#include "server/session/waits.hpp"
+
+namespace geolru::server {
+
+struct Command;
+
+/// The commands between MULTI and EXEC.
+struct Transaction {
+  Buffer requests;
+  std::size_t count = 0;
+  bool has_failed = false;  ///< A command was rejected, so EXEC will be too.
+};
+
+/// Serves a client's requests in order. A request that has to wait for another node is not consumed: the
+/// session pauses, and serves it again when the values are there.
+class Session {
+ public:
+  /// `serve` returns once the output has reached this size, so that the caller can send it.
+  static constexpr std::size_t output_bytes_per_call = std::size_t{64} << 10;
+
+  Session(Node& node, Transport& transport, ClientId id);
+  ~Session();
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  // -- For the connection --------------------------------------------------------------------------------
+
+  /// Serves the requests at the start of `input`, and appends replies and invalidations to `out`. Returns the
+  /// number of bytes consumed. The next call must pass the other bytes again.
+  [[nodiscard]] std::size_t serve(std::string_view input, Buffer& out);
+
+  /// The session waits for other nodes or for a job, and will wake its transport.
+  [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || is_held_; }
+  /// The client is in WAIT or in a command that takes a thread.
+  [[nodiscard]] bool is_blocked() const {
+    return has_job_ || (is_waiting() && client.last_command == "wait");
+  }
+  /// The connection should be closed once the output is sent.
+  [[nodiscard]] bool has_ended() const { return has_ended_ && confirmations_ == 0; }
+  /// The violation of the protocol that ended the session, if any.
+  [[nodiscard]] const std::string& violation() const { return violation_; }
+  /// The size of queued commands and of invalidations that `serve` has not passed on yet.
+  [[nodiscard]] std::size_t held_bytes() const;
+
+  /// The size of the replies that `serve` has not passed on yet.
+  [[nodiscard]] std::size_t reply_bytes() const { return unconfirmed_replies_.size() + late_reply_.size(); }
+  /// Other clients may be waiting for this session's keys, so it must be served even if its client does not read.
+  [[nodiscard]] bool owns_keys() const { return node_.locks.is_owner(client.id); }
+  /// A transaction or a commit has begun, and must run to its end even if the client has left.
+  [[nodiscard]] bool is_unfinished() const {
+    return (is_executing_transaction() && !has_ended_) || decision_.is_under_way() || overlap_.is_under_way();
+  }
+  /// Called when the node has joined its cluster, or when the lock of a key is free.
+  void resume();
+
+  // -- For commands --------------------------------------------------------------------------------------
+
+  Client client;
+  std::optional<Transaction> transaction;
+
+  [[nodiscard]] const Transport& transport() const { return transport_; }
+  [[nodiscard]] bool is_executing_transaction() const { return !executing_.empty(); }
+
+  /// Calls `begin(done)`, which passes `done` to the cache. `write(Result, Reply&)` then writes the reply.
+  template <typename Result, typename Begin, typename Write>
+  void reply_later(Begin begin, Write write) {
+    waits_.start<Result>(begin, [this, write](Result result) {
+      Reply reply{late_reply_, client.protocol};
+      try {
+        write(std::move(result), reply);
+      } catch (const std::exception& problem) {
+        reply.error(error_text(problem));
+      }
+    });
+  }
+
+  /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
+  using Job = std::function<void(const std::stop_token&, Reply&)>;
+  void start_job(Job job);
+
+  /// Ends the transaction, and serves its commands before any further input.
+  void execute_transaction();
+  void stop_tracking();
+  void end() { has_ended_ = true; }
+
+  /// Queues an invalidation of `key`, or of all keys, here or in the session that REDIRECT has named.
+  void invalidate(std::optional<std::string_view> key);
+
+ private:
+  // Each of these serves requests at the start of `input`, and returns the number of bytes consumed.
+  std::size_t serve_next(std::string_view input, Buffer& out);
+  std::size_t serve_reads(std::string_view input, Buffer& out);
+  std::size_t serve_writes(std::string_view input, Buffer& out);
+
+  std::size_t serve_rewrites(std::string_view input);
+
+  // These return false if the request must wait, and be served again.
+  bool dispatch(const Request& request, Buffer& out);
+  bool run(const Command& command, const Request& request, Buffer& out);
+  bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
+
+  [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
+  [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);
+  void hold_until_confirmed(Buffer& out);
+  void reject(const Command* command, const std::string& error, Reply& reply);
+  void collect_keys(const Command& command, std::span<const std::string_view> arguments);
+  [[nodiscard]] std::string_view stored_key(std::string_view key);
+  [[nodiscard]] RequestLimits limits() const;
+  [[nodiscard]] bool peek(std::string_view input);
+  void queue_invalidation(std::optional<std::string_view> key);
+  [[nodiscard]] Pipeline pipeline_behind(std::size_t request_bytes) const;
+
+  Node& node_;
+  Transport& transport_;
+  Parser parser_;
+  Waits waits_;
+  Fetches fetches_;
+  Decision decision_;
+  std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
+  bool has_job_ = false;
+  bool is_mid_array_ = false;  // The reply of EXEC still lacks elements.
+  bool is_held_ = false;
+  bool has_ended_ = false;
+  unsigned confirmations_ = 0;  // The number of those under way.
+  Buffer unconfirmed_replies_;
+  Buffer late_reply_;  // Of a job, or from `reply_later`.
+  Buffer executing_;   // The requests of a transaction that EXEC has started.
+  Buffer invalidations_;
+  Overlap overlap_{node_, *this, waits_, fetches_, late_reply_};
+  std::string violation_;
+};
+
+}  // namespace geolru::server

@@ -1,0 +1,108 @@
+// server/session/session_batches.cpp – turns consecutive GETs or SETs of a pipeline into one call of the cache, which
+// overlaps the memory accesses of their keys. Passes consecutive commands that need a decider to Overlap.
+#include <algorithm>
+
+#include "server/commands/table.hpp"
+#include "server/session/session.hpp"
+
+namespace geolru::server {
+namespace {
+
+constexpr std::size_t batch_writes_max = 64;
+
+/// A batch of reads ends early at this much output. Its remaining values wait for the next call.
+constexpr std::size_t batch_output_bytes_max = std::size_t{1} << 20;
+
+}  // namespace
+
+/// Parses the request after those of a batch, and leaves any error to `serve_next`.
+bool Session::peek(std::string_view input) {
+  return input.starts_with('*') &&
+         Parser{}.parse(input, limits(), node_.workspace.request) == Parsed::complete;
+}
+
+std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
+  Workspace& space = node_.workspace;
+  const std::size_t count_max = fetches_.strings_max();
+  space.request_ends.clear();
+  std::size_t end = 0;
+  do {
+    space.keys.push_back(stored_key(space.request.arguments[1]));
+    space.request_ends.push_back(end += space.request.size);
+  } while (space.keys.size() < count_max && peek(input.substr(end)) && is_plain_get(space.request));
+  client.last_command = "get";
+  if (client.tracks_reads())
+    for (const std::string_view key : space.keys) node_.tracking.on_read(key, client.id);
+
+  const std::optional<Fetches::Strings> values = fetches_.read_strings(space.keys, pipeline_behind(end));
+  if (!values) return 0;
+  const std::size_t output_bytes_max = std::min(batch_output_bytes_max, node_.settings.max_buffer_bytes / 4);
+  Reply reply{out, client.protocol};
+  std::size_t served = 0;
+  std::size_t hits = 0;
+  do {
+    const std::optional<Value>& value = (*values)[served++];
+    if (value) {
+      reply.bulk(value->view());
+    } else {
+      const std::optional<FetchedEntry> other = node_.cache.peek(space.keys[served - 1]);
+      other && other->is_hash ? reply.error(wrong_type) : reply.null();
+    }
+    hits += value.has_value();
+  } while (served < values->size() && out.size() < output_bytes_max);
+  fetches_.drop_strings(served);
+  node_.metrics.commands.add(served);
+  node_.metrics.hits.add(hits);
+  node_.metrics.misses.add(served - hits);
+  return space.request_ends[served - 1];
+}
+
+/// Returns 0 if the first request is of another kind, or is held back.
+std::size_t Session::serve_rewrites(std::string_view input) {
+  const Request& request = node_.workspace.request;
+  std::size_t end = 0;
+  do {
+    const Arguments arguments = request.arguments;
+    const Command* const command = arguments.empty() ? nullptr : find_command(arguments);
+    if (command == nullptr || !command->accepts(arguments.size()) || !Overlap::takes(*command, arguments) ||
+        !is_plain_key(arguments[1]))
+      break;
+    const std::string_view key = stored_key(arguments[1]);
+    constexpr auto access = KeyLocks::Access::proposal;
+    if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
+    if (!overlap_.add(*command, arguments, key)) break;
+    end += request.size;
+    client.last_command = command->name;
+    node_.metrics.commands.add();
+  } while (!is_executing_transaction() && peek(input.substr(end)));
+  if (end == 0) return 0;
+  if (!is_executing_transaction()) client.overrides_caching = false;
+  const Pipeline rest = pipeline_behind(end);
+  const bool is_last = rest.queued.empty() && rest.input.empty();
+  overlap_.start(is_last);
+  if (overlap_.has_guessed() && !is_last) fetches_.fetch_ahead(rest);
+  return end;
+}
+
+/// Returns 0 if the first request is not a plain SET.
+std::size_t Session::serve_writes(std::string_view input, Buffer& out) {
+  Workspace& space = node_.workspace;
+  const std::optional<PlainSet> first = as_plain_set(space.request);
+  if (!first) return 0;
+  space.entries.clear();
+  std::size_t end = 0;
+  for (std::optional<PlainSet> next = first; next && next->lifetime == first->lifetime;) {
+    space.entries.emplace_back(stored_key(next->key), next->value);
+    end += space.request.size;
+    if (space.entries.size() == batch_writes_max || !peek(input.substr(end))) break;
+    next = as_plain_set(space.request);
+  }
+  client.last_command = "set";
+  node_.keyspace.set_many(client, space.entries, first->lifetime);
+  Reply reply{out, client.protocol};
+  for (std::size_t i = 0; i < space.entries.size(); ++i) reply.ok();
+  node_.metrics.commands.add(space.entries.size());
+  return end;
+}
+
+}  // namespace geolru::server

@@ -1,0 +1,58 @@
+// server/session/waits.hpp – the asynchronous calls of the cache that one session waits for. Loop-bound.
+#pragma once
+
+#include <thread>
+#include <utility>
+
+#include "server/node.hpp"
+#include "server/session/transport.hpp"
+
+namespace geolru::server {
+
+class Waits {
+ public:
+  Waits(Node& node, Transport& transport, ClientId id) : node_{node}, transport_{transport}, id_{id} {}
+
+  [[nodiscard]] bool is_waiting() const { return pending_ != 0; }
+
+  /// Calls `begin(done)`, which must pass `done` to the cache. `take(Result)` then runs on the loop: before
+  /// this call returns if the cache answers at once. It does not run if the session has ended.
+  template <typename Result, typename Begin, typename Take>
+  void start(Begin begin, Take take) {
+    bool is_answered = false;
+    auto done = [this, &node = node_, id = id_, take = std::move(take), &is_answered](Result result) {
+      if (std::this_thread::get_id() == node.loop_thread && node.starting_call == &is_answered) {
+        is_answered = true;
+        return take(std::move(result));
+      }
+      node.mailbox.post([this, &node, id, take, late = std::move(result)]() mutable {
+        if (node.find_session(id) == nullptr) return;
+        --pending_;
+        take(std::move(late));
+        transport_.wake();  // The clients for which `take` has released keys are served first.
+      });
+    };
+    const Starting starting{node_, &is_answered};
+    begin(std::move(done));
+    if (!is_answered) ++pending_;
+  }
+
+ private:
+  class Starting {
+   public:
+    Starting(Node& node, const bool* call) : node_{node} { node.starting_call = call; }
+    ~Starting() { node_.starting_call = nullptr; }
+    Starting(const Starting&) = delete;
+    Starting& operator=(const Starting&) = delete;
+
+   private:
+    Node& node_;
+  };
+
+  Node& node_;
+  Transport& transport_;
+  const ClientId id_;
+  unsigned pending_ = 0;
+};
+
+}  // namespace geolru::server
