@@ -13,9 +13,10 @@ void FollowerUsers::act(NodeId node) {
   const std::string number = std::to_string(random_.below(followed_keys));
   const auto choice = random_.below(100);
   // No follower lists a member's own write, so the next member may lack it.
-  if (const NodeId member = random_.below(3); choice < 8 && callers_.may_call(member))
-    world_.set(member, "m", copy_ttl);
-  if (choice < 18) return read(node, "m");
+  const NodeId member = random_.below(3);
+  const std::string of_member = 'm' + std::to_string(member);
+  if (choice < 8 && callers_.may_call(member)) world_.set(member, of_member, copy_ttl);
+  if (choice < 18) return read(node, of_member);
   if (choice < 40) return read(node, 'k' + number);
   if (choice < 52) return write(node, 'k' + number, random_.chance(700), random_.chance(300));
   if (choice < 72) return load(node, 'r' + number);
@@ -64,7 +65,7 @@ void FollowerUsers::check_served(NodeId node, const std::string& key, const crdt
   const std::string what = key + " has the value " + std::string{entry->value()};
   if (entry->as_of() < floor) callers_.fail("Returns", node, what + ", although a later version was known");
   known_[{node, key}] = std::max(known_[{node, key}], entry->as_of());
-  if (key == "m") return;
+  if (key.starts_with('m')) return;
   const auto index = static_cast<std::size_t>(number_in(entry));
   const Made& served = writes_.at(index);
   for (const Made& later : std::span{writes_}.subspan(index + 1)) {
@@ -102,7 +103,7 @@ void FollowerUsers::load(NodeId node, const std::string& key) {
       .terms = {.timeout = Ms{random_.pick({0, 5'000})}},
       .errand = {.kind = random_.pick({Kind::load, Kind::load, Kind::load_alone})}};
   callers_.call(node, claim, [=, this](const gossip::Decision& answer) {
-    if (answer.outcome != gossip::CallOutcome::granted) return static_cast<void>(flights_.erase(id));
+    if (answer.outcome != crdt::Outcome::granted) return static_cast<void>(flights_.erase(id));
     const std::string value = std::to_string(flights_.at(id).row = rows_[key]);
     world_.events().after(Us{random_.pick({100, 5'000, 200'000})}, [=, this] {
       flights_.erase(id);
