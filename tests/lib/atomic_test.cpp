@@ -52,6 +52,25 @@ std::optional<std::string> append_x(std::optional<std::string_view> held) {
   return std::string{held.value_or("")} + 'x';
 }
 
+TEST_CASE("atomic: add, increment and modify take a bare TTL", "[atomic]") {
+  Cache cache;
+  TypedCache<int> typed{cache};
+  CHECK(cache.add("a", "x", 90s));
+  CHECK(cache.increment("b", 1, 1.5min));
+  CHECK(cache.modify(
+      "c", [](std::optional<std::string_view>) { return "x"; }, 90s));
+  CHECK(typed.add("d", 1, 90s));
+  CHECK(typed.increment("e", 1, 90s));
+  CHECK(typed.modify(
+      "f", [](std::optional<int>) { return 1; }, 90s));
+  for (const char* key : {"a", "b", "c", "d", "e", "f"}) {
+    CHECK(cache.ttl(key) > 61s);
+    CHECK(cache.ttl(key) <= 90s);
+  }
+  CHECK(cache.add("g", "x", {}));
+  CHECK_THROWS_AS(cache.add("h", "x", -1s), std::invalid_argument);
+}
+
 TEST_CASE("atomic: each call reports what it wrote, found or took", "[atomic]") {
   Nodes nodes{"eu", "eu"};
   Cache local;

@@ -1,5 +1,17 @@
 // geolru/cache.hpp – a local replica of a cache that all nodes of a cluster share. Thread-safe.
-// Reads are memory reads; writes are seen here at once and everywhere else a network hop later.
+//
+//   geolru::Cache cache;  // It works alone. With `Options::seeds`, the same calls work across regions.
+//
+//   auto user = cache.get_or_load("user:42", [&](std::string_view) { return database.read_user(42); }, 5min);
+//   database.rename_user(42, "Ada");
+//   cache.erase("user:42");  // The next get_or_load in any region reads the new row.
+//
+//   cache.set("session:7", "user=42", 30min);
+//   auto session = cache.fetch("session:7");  // After a miss, this asks the other nodes.
+//   auto nearby = cache.get("session:7");     // This reads only the memory of a member.
+//   if (session) std::cout << session->view();
+//
+// A hit is a memory read. A write is seen here at once, and everywhere else a network hop later.
 #pragma once
 
 #include <chrono>
@@ -40,9 +52,12 @@ struct WaitFor {
   std::size_t neighbours = 0;  ///< Number of other members of the own region.
 };
 
-/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. Only these calls block:
-/// `fetch`, `get_or_load` and their `_many` forms; `get`, `read` and `get_many` with `Options::loader`; the
-/// `wait` calls, `confirm`, `drain` and `close`; the atomic calls; and writes with `Options::confirm_writes`. Any call may throw std::bad_alloc.
+/// Keys are up to 32 KiB, values up to 8 MiB of any bytes; both may be empty. Any call may throw
+/// std::bad_alloc. Only these calls block:
+///   - `get_or_load`, `fetch`, their `_many` forms, `fetch_entry`, `scan_peers` and the atomic calls;
+///   - the `wait` calls, `confirm`, `drain` and `close`;
+///   - a miss of `get`, `read` or `get_many` with `Options::loader`, and a write with `Options::confirm_writes`;
+///   - on a follower (`Options::follow`), every write and every miss, which go to its member.
 ///
 /// Calls for many keys take a span of views, any other range of strings, or a braced list: `{"a", "b"}`.
 ///
@@ -63,61 +78,7 @@ class GEOLRU_API Cache {
   Cache(const Cache&) = delete;
   Cache& operator=(const Cache&) = delete;
 
-  // -- Reading -----------------------------------------------------------------------------------------
-
-  /// The value of `key`, and marks it as used; nullopt: a miss. After a miss, the cache fetches the value in
-  /// the background from the nearest node that holds it. With `Options::loader`, a miss waits for that fetch
-  /// and then calls the loader, like `get_or_load`.
-  [[nodiscard]] std::optional<Value> get(std::string_view key);
-
-  /// Like `get`, but passes the value to `reader(std::string_view)` in place, without a copy or a reference
-  /// count. Returns false on a miss. Faster than `get` where threads read the same large value at once.
-  ///
-  /// The view is valid only during the call. `reader` holds no lock, and may throw and use the cache. Keep it
-  /// brief, since the cache frees no replaced value while it runs, and do not switch fibers in it.
-  template <std::invocable<std::string_view> Reader>
-  bool read(std::string_view key, Reader&& reader) {
-    auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
-    bool hit = false;
-    return read_in_place(key, ReaderRef::to(call), hit);
-  }
-  /// For bindings that hold an interpreter's lock. Like `read`, but a miss calls `before_wait()` before it blocks.
-  template <std::invocable<std::string_view> Reader, std::invocable BeforeWait>
-  bool read(std::string_view key, Reader&& reader, BeforeWait&& before_wait) {
-    auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
-    auto warn = [&before_wait](std::string_view) { std::invoke(before_wait); };
-    return read_or_wait(key, ReaderRef::to(call), ReaderRef::to(warn));
-  }
-
-  /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not
-  /// fit the processor's caches, since the cache misses of several keys overlap. Not a snapshot: other
-  /// threads may write between two keys. With `Options::loader`, misses are loaded one after another, and the
-  /// first exception ends the call.
-  [[nodiscard]] std::vector<std::optional<Value>> get_many(std::span<const std::string_view> keys);
-  template <KeyRange Keys = detail::KeyList>
-  [[nodiscard]] std::vector<std::optional<Value>> get_many(Keys&& keys) {
-    return get_many(detail::KeyViews{keys}.all());
-  }
-
-  /// Like `get`, but a miss waits up to `Options::fetch_timeout` for the nodes that hold the key. Never calls
-  /// a loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a region are
-  /// full, each holds only a part of the keys, and `get` misses the others. A fetched value counts as a miss
-  /// and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for other regions.
-  [[nodiscard]] std::optional<Value> fetch(std::string_view key);
-  [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
-
-  /// Like `fetch`, but also returns the entry's expiry and tags.
-  [[nodiscard]] std::optional<FetchedEntry> fetch_entry(std::string_view key, FetchOptions options = {});
-
-  /// The results of `fetch` for `keys`, in their order. All misses are asked for at once, and share one
-  /// `fetch_timeout`.
-  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys);
-  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys,
-                                                             FetchOptions options);
-  template <KeyRange Keys = detail::KeyList>
-  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(Keys&& keys, FetchOptions options = {}) {
-    return fetch_many(detail::KeyViews{keys}.all(), options);
-  }
+  // -- The five calls that most programs need -----------------------------------------------------------
 
   /// The value of `key`. On a miss the cache asks the nodes within `Options::reach`, for up to
   /// `Options::fetch_timeout`, and then calls `loader(key)` and stores the result with `options`.
@@ -175,6 +136,85 @@ class GEOLRU_API Cache {
     return get_or_load(key, loader, detail::options_with_ttl(ttl));
   }
 
+  /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws
+  /// std::length_error if the key is too long.
+  WriteToken erase(std::string_view key);
+
+  /// Sets `key`: on this node before the call returns, on the others a network hop later. If two nodes set a
+  /// key, the later write wins everywhere. Throws std::length_error if the key or the value is too long,
+  /// std::invalid_argument for a bad TTL.
+  ///
+  /// A value larger than this cache can hold, even without other entries, is not stored, and evicts nothing.
+  /// The write still overwrites the old value: the key has none then, on any node. `why` and
+  /// `Stats::too_large` tell of it. If another node wrote the value, only this node lacks it.
+  ///
+  /// A write waits for the network only with `Options::confirm_writes`. It may wait for memory where values pile up beyond the capacity:
+  /// with more busy threads than cores, or with several values of megabytes at once. It waits about 1 ms at
+  /// most for each 16 KiB. Writes of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the
+  /// waits.
+  WriteToken set(std::string_view key, std::string_view value);
+  WriteToken set(std::string_view key, std::string_view value, SetOptions options);
+  WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
+  /// The same with only a TTL: `set(key, value, 30s)`. It is rounded up to a millisecond.
+  template <typename Rep, typename Period>
+  WriteToken set(std::string_view key, std::string_view value, std::chrono::duration<Rep, Period> ttl) {
+    return set(key, value, detail::options_with_ttl(ttl));
+  }
+  template <typename Rep, typename Period>
+  WriteToken set(std::string_view key, std::span<const std::byte> value,
+                 std::chrono::duration<Rep, Period> ttl) {
+    return set(key, value, detail::options_with_ttl(ttl));
+  }
+
+  /// The value of `key`. A miss waits up to `Options::fetch_timeout` for the nodes that hold the key, and
+  /// calls no loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a region are
+  /// full, each holds only a part of the keys, and `get` misses the others. A fetched value counts as a miss
+  /// and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for other regions.
+  [[nodiscard]] std::optional<Value> fetch(std::string_view key);
+  [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
+
+  /// The value of `key`, and marks it as used; nullopt: a miss. After a miss, the cache fetches the value in
+  /// the background from the nearest node that holds it. With `Options::loader`, a miss waits for that fetch
+  /// and then calls the loader, like `get_or_load`.
+  [[nodiscard]] std::optional<Value> get(std::string_view key);
+
+  // -- More ways to read --------------------------------------------------------------------------------
+
+  /// Like `get`, but passes the value to `reader(std::string_view)` in place, without a copy or a reference
+  /// count. Returns false on a miss. Faster than `get` where threads read the same large value at once.
+  ///
+  /// The view is valid only during the call. `reader` holds no lock, and may throw and use the cache. Keep it
+  /// brief, since the cache frees no replaced value while it runs, and do not switch fibers in it.
+  template <std::invocable<std::string_view> Reader>
+  bool read(std::string_view key, Reader&& reader) {
+    auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
+    bool hit = false;
+    return read_in_place(key, ReaderRef::to(call), hit);
+  }
+
+  /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not
+  /// fit the processor's caches, since the cache misses of several keys overlap. Not a snapshot: other
+  /// threads may write between two keys. With `Options::loader`, misses are loaded one after another, and the
+  /// first exception ends the call.
+  [[nodiscard]] std::vector<std::optional<Value>> get_many(std::span<const std::string_view> keys);
+  template <KeyRange Keys = detail::KeyList>
+  [[nodiscard]] std::vector<std::optional<Value>> get_many(Keys&& keys) {
+    return get_many(detail::KeyViews{keys}.all());
+  }
+
+  /// Like `fetch`, but also returns the entry's expiry and tags.
+  [[nodiscard]] std::optional<FetchedEntry> fetch_entry(std::string_view key, FetchOptions options = {});
+
+  /// The results of `fetch` for `keys`, in their order. All misses are asked for at once, and share one
+  /// `fetch_timeout`.
+  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys);
+  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(std::span<const std::string_view> keys,
+                                                             FetchOptions options);
+  template <KeyRange Keys = detail::KeyList>
+  [[nodiscard]] std::vector<std::optional<Value>> fetch_many(Keys&& keys, FetchOptions options = {}) {
+    return fetch_many(detail::KeyViews{keys}.all(), options);
+  }
+
   /// The values of `keys`, in their order, with one loader call for all misses. They are first asked of the
   /// nearest nodes that hold them, all at once, for up to `Options::fetch_timeout`. `loader(missed)` is given
   /// 1,024 keys at most, and called again for more. A key that it returns no value for is not stored.
@@ -213,7 +253,7 @@ class GEOLRU_API Cache {
 
   /// Like `fetch`, but returns at once, and passes the result to `done(std::optional<Value>)`.
   ///
-  /// These rules hold for all asynchronous calls; <geolru/coroutine.hpp> makes them awaitable.
+  /// These rules hold for all asynchronous calls; <geolru/coroutine.hpp> makes three of them awaitable: `fetch_async`, `fetch_many_async` and `get_or_load_async`.
   ///   - `done` is called exactly once, unless the call throws. If nothing has to be waited for, as for a
   ///     hit, it runs before the call returns. Otherwise it runs on the thread that fulfils the promise, or
   ///     on the cache's callback thread, which is not the network thread and starts when it is first needed.
@@ -238,10 +278,6 @@ class GEOLRU_API Cache {
     fetch_many_async(detail::KeyViews{keys}.all(), std::move(done), options);
   }
 
-  /// Like `fetch_many_async`, but each key has its own options, and `done` receives entries. Each request
-  /// counts as one hit or miss. A fetched entry is returned even if this node has evicted it again.
-  void fetch_entries_async(std::span<const EntryRequest> requests, FetchEntriesCallback done);
-
   /// Like `get_or_load`, with all its guarantees, but returns at once; see `fetch_async`. Blocking and
   /// asynchronous callers of a key share one load. `loader(std::string_view key, LoadPromise)` starts the
   /// work and returns. It is called at most once, on the calling thread or on the callback thread. Its
@@ -252,10 +288,6 @@ class GEOLRU_API Cache {
   /// must own what it uses, and may run after `done`. It also goes on after `done` has taken a stale value.
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadCallback done,
                          SetOptions options = {});
-  /// The same, but `done` also learns how the result came about, and the caller chooses when to refresh. A hit
-  /// is reported before the call returns.
-  void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
-                         SetOptions options, RefreshMode refresh);
 
   /// Whether `get` would find a value. Does not touch the LRU order.
   [[nodiscard]] bool contains(std::string_view key) const;
@@ -263,24 +295,6 @@ class GEOLRU_API Cache {
   /// The remaining time to live of `key`, never more than it was set with; nullopt: a miss. Does not touch
   /// the LRU order.
   [[nodiscard]] std::optional<std::chrono::milliseconds> ttl(std::string_view key) const;
-
-  /// This node's entry of `key`; nullopt: a miss. Does not fetch, count a hit or miss, or touch the LRU order.
-  [[nodiscard]] std::optional<FetchedEntry> peek(std::string_view key) const;
-
-  /// Whether `key` exists, as far as this node knows without waiting. Does not touch the LRU order.
-  [[nodiscard]] KeyPresence presence(std::string_view key) const;
-
-  /// Whether `entry`, which this cache returned, is still the latest write of its key here and has not
-  /// expired. That stays true after an eviction, as long as this node remembers the key's version.
-  [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
-
-  /// For callers that keep what they have decoded from `entry`, which this cache returned. If `get` would
-  /// return that very entry, and it is not about to be due for a refresh, counts a hit, marks the entry as used
-  /// and returns true. Otherwise the caller reads or loads the key as usual. Takes no lock.
-  [[nodiscard]] bool reuse(const FetchedEntry& entry);
-
-  /// The hash by which the nodes of this cluster know a tag. See `FetchedEntry::tags`.
-  [[nodiscard]] std::uint64_t tag_hash(std::string_view tag) const;
 
   /// The next entries of this node whose keys begin with `prefix`: at most `count`, in no particular order.
   /// Call it until `cursor.done()`; a call may return none before that. A scan finds every key that is there
@@ -313,33 +327,7 @@ class GEOLRU_API Cache {
   /// The hash by which the nodes of this cluster know `key`. See `Event::key_hash`.
   [[nodiscard]] std::uint64_t hash(std::string_view key) const;
 
-  // -- Writing -----------------------------------------------------------------------------------------
-
-  /// Sets `key`: on this node before the call returns, on the others a network hop later. If two nodes set a
-  /// key, the later write wins everywhere. Throws std::length_error if the key or the value is too long,
-  /// std::invalid_argument for a bad TTL.
-  ///
-  /// A value larger than this cache can hold, even without other entries, is not stored, and evicts nothing.
-  /// The write still overwrites the old value: the key has none then, on any node. `why` and
-  /// `Stats::too_large` tell of it. If another node wrote the value, only this node lacks it.
-  ///
-  /// A write waits for the network only with `Options::confirm_writes`. It may wait for memory where values pile up beyond the capacity:
-  /// with more busy threads than cores, or with several values of megabytes at once. It waits about 1 ms at
-  /// most for each 16 KiB. Writes of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the
-  /// waits.
-  WriteToken set(std::string_view key, std::string_view value);
-  WriteToken set(std::string_view key, std::string_view value, SetOptions options);
-  WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
-  /// The same with only a TTL: `set(key, value, 30s)`. It is rounded up to a millisecond.
-  template <typename Rep, typename Period>
-  WriteToken set(std::string_view key, std::string_view value, std::chrono::duration<Rep, Period> ttl) {
-    return set(key, value, detail::options_with_ttl(ttl));
-  }
-  template <typename Rep, typename Period>
-  WriteToken set(std::string_view key, std::span<const std::byte> value,
-                 std::chrono::duration<Rep, Period> ttl) {
-    return set(key, value, detail::options_with_ttl(ttl));
-  }
+  // -- More ways to write, and waits for writes ---------------------------------------------------------
 
   /// Sets each key to its value, in this order, like single calls of `set`. Returns the token of the last
   /// write: waiting for it waits for all. It names no write if `entries` is empty. Throws like `set`, before
@@ -380,10 +368,6 @@ class GEOLRU_API Cache {
     return update_with(key, fetched, call, options);
   }
 
-  /// Removes `key`, on this node before the call returns, on the others a network hop later. Throws
-  /// std::length_error if the key is too long.
-  WriteToken erase(std::string_view key);
-
   /// Removes each of `keys`, in this order, like single calls of `erase`. Token and exceptions are like those
   /// of `set_many`.
   WriteToken erase_many(std::span<const std::string_view> keys);
@@ -406,11 +390,6 @@ class GEOLRU_API Cache {
   /// that, an erase may also remove some older entries with other tags. Entries without tags are never
   /// affected.
   WriteToken erase_tag(std::string_view tag);
-
-  /// Whether this node holds an entry of `key`, even an expired or empty one, that is older than the last
-  /// `erase_tag(tag)`. Such an entry lacks the tag. A reader can so treat an entry as erased that should have
-  /// had the tag, but had no room for it or was written by an older program. Takes no lock.
-  [[nodiscard]] bool predates_erase(std::string_view key, std::string_view tag) const;
 
   /// Waits until so many regions and neighbours have acknowledged the write, and with it every earlier write
   /// of the same cache. Returns false after `timeout` (zero or less: checks once), and at once if this cache
@@ -494,10 +473,20 @@ class GEOLRU_API Cache {
     };
     return modify_with(key, call, options);
   }
-  /// One step of `modify`, for callers that need the entry's TTL or run the loop themselves. Applies `change` if
-  /// the key still has the entry `seen`, which this cache has returned, or is still absent.
-  Swapped swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
-               const AtomicOptions& options = {});
+
+  /// These three forms take only a TTL, as in `add(key, value, 30s)`. It is rounded up to a millisecond.
+  template <typename Rep, typename Period>
+  Decided add(std::string_view key, std::string_view value, std::chrono::duration<Rep, Period> ttl) {
+    return add(key, value, {.set = detail::options_with_ttl(ttl)});
+  }
+  template <typename Rep, typename Period>
+  Decided increment(std::string_view key, std::int64_t amount, std::chrono::duration<Rep, Period> ttl) {
+    return increment(key, amount, {.set = detail::options_with_ttl(ttl)});
+  }
+  template <typename Change, typename Rep, typename Period>
+  Decided modify(std::string_view key, Change&& change, std::chrono::duration<Rep, Period> ttl) {
+    return modify(key, change, {.set = detail::options_with_ttl(ttl)});
+  }
 
   /// Adds `amount`, which may be 0, to the counter `name`, and returns its sum over all regions in the current
   /// window. Windows begin at multiples of `window` since 1970. The sum has all of this region's counts and
@@ -517,14 +506,8 @@ class GEOLRU_API Cache {
   /// `change` runs on the calling thread or the callback thread. Its exception ends up in `Decided::error`.
   void modify_async(std::string_view key, ValueChange change, DecidedCallback done,
                     const AtomicOptions& options = {});
-  void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
-                  SwappedCallback done, const AtomicOptions& options = {});
   void count_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
                    CountCallback done, const AtomicOptions& options = {});
-  /// Like `count_async`. The second argument of `done` is true if there is no sum because it overflows.
-  void count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
-                           Callback<std::optional<std::int64_t>, bool> done,
-                           const AtomicOptions& options = {});
 
   // -- The cluster -------------------------------------------------------------------------------------
 
@@ -551,10 +534,6 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
-  /// For callers that decode values themselves, as TypedCache does. Counts a value that did not decode in
-  /// `Stats::decode_misses`. If the read was counted as a hit, it becomes a miss.
-  void note_decode_miss(bool was_hit);
-
   /// Hands the keys that this node owns or reads to their next owners, most recently used first,
   /// and stops owning keys for good. Call it before `close`. The node goes on serving reads and writes.
   /// Returns true when the neighbours have answered for every value, or if there is no neighbour. Returns
@@ -575,6 +554,64 @@ class GEOLRU_API Cache {
   /// requires, and releases the directory. A failure is logged. A write or stored load during or after
   /// `close` deletes the snapshot, so a closed cache begins no refresh.
   void close();
+
+  // -- For language bindings and the server; applications rarely need these -----------------------------
+
+  /// For bindings that hold an interpreter's lock. Like `read`, but a miss calls `before_wait()` before it blocks.
+  template <std::invocable<std::string_view> Reader, std::invocable BeforeWait>
+  bool read(std::string_view key, Reader&& reader, BeforeWait&& before_wait) {
+    auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
+    auto warn = [&before_wait](std::string_view) { std::invoke(before_wait); };
+    return read_or_wait(key, ReaderRef::to(call), ReaderRef::to(warn));
+  }
+
+  /// Like `fetch_many_async`, but each key has its own options, and `done` receives entries. Each request
+  /// counts as one hit or miss. A fetched entry is returned even if this node has evicted it again.
+  void fetch_entries_async(std::span<const EntryRequest> requests, FetchEntriesCallback done);
+
+  /// Like the other `get_or_load_async`, but `done` also learns how the result came about, and the caller chooses when to refresh. A hit
+  /// is reported before the call returns.
+  void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
+                         SetOptions options, RefreshMode refresh);
+
+  /// This node's entry of `key`; nullopt: a miss. Does not fetch, count a hit or miss, or touch the LRU order.
+  [[nodiscard]] std::optional<FetchedEntry> peek(std::string_view key) const;
+
+  /// Whether `key` exists, as far as this node knows without waiting. Does not touch the LRU order.
+  [[nodiscard]] KeyPresence presence(std::string_view key) const;
+
+  /// Whether `entry`, which this cache returned, is still the latest write of its key here and has not
+  /// expired. That stays true after an eviction, as long as this node remembers the key's version.
+  [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
+
+  /// For callers that keep what they have decoded from `entry`, which this cache returned. If `get` would
+  /// return that very entry, and it is not about to be due for a refresh, counts a hit, marks the entry as used
+  /// and returns true. Otherwise the caller reads or loads the key as usual. Takes no lock.
+  [[nodiscard]] bool reuse(const FetchedEntry& entry);
+
+  /// The hash by which the nodes of this cluster know a tag. See `FetchedEntry::tags`.
+  [[nodiscard]] std::uint64_t tag_hash(std::string_view tag) const;
+
+  /// Whether this node holds an entry of `key`, even an expired or empty one, that is older than the last
+  /// `erase_tag(tag)`. Such an entry lacks the tag. A reader can so treat an entry as erased that should have
+  /// had the tag, but had no room for it or was written by an older program. Takes no lock.
+  [[nodiscard]] bool predates_erase(std::string_view key, std::string_view tag) const;
+
+  /// One step of `modify`, for callers that need the entry's TTL or run the loop themselves. Applies `change` if
+  /// the key still has the entry `seen`, which this cache has returned, or is still absent.
+  Swapped swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
+               const AtomicOptions& options = {});
+  void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
+                  SwappedCallback done, const AtomicOptions& options = {});
+
+  /// Like `count_async`. The second argument of `done` is true if there is no sum because it overflows.
+  void count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
+                           Callback<std::optional<std::int64_t>, bool> done,
+                           const AtomicOptions& options = {});
+
+  /// For callers that decode values themselves, as TypedCache does. Counts a value that did not decode in
+  /// `Stats::decode_misses`. If the read was counted as a hit, it becomes a miss.
+  void note_decode_miss(bool was_hit);
 
  private:
   struct Impl;

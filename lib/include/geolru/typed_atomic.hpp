@@ -69,6 +69,22 @@ class TypedAtomicCalls {
     options.can_read = is_own_counter;
     return modify(key, adding(amount), options);
   }
+
+  // These three forms take only a TTL.
+  template <typename Rep, typename Period>
+  TypedDecided<T> add(std::string_view key, const T& value, std::chrono::duration<Rep, Period> ttl) {
+    return add(key, value, {.set = detail::options_with_ttl(ttl)});
+  }
+  template <typename Change, typename Rep, typename Period>
+  TypedDecided<T> modify(std::string_view key, Change&& change, std::chrono::duration<Rep, Period> ttl) {
+    return modify(key, change, {.set = detail::options_with_ttl(ttl)});
+  }
+  template <typename Rep, typename Period>
+  TypedDecided<T> increment(std::string_view key, T amount,
+                            std::chrono::duration<Rep, Period> ttl) requires std::integral<T> {
+    return increment(key, amount, {.set = detail::options_with_ttl(ttl)});
+  }
+
   /// The counter's name, and so its tag, has the prefix.
   std::optional<std::int64_t> count(std::string_view name, std::int64_t amount,
                                     std::chrono::milliseconds window, const AtomicOptions& options = {}) {
