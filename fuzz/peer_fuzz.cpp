@@ -281,7 +281,7 @@ class Siege {
         return decide_request();
       case 19:
         return DecideAnswer{.id = CallId{input_.next() & 3u},
-                            .ruling = static_cast<Ruling>(input_.next() % 9)};
+                            .outcome = static_cast<Outcome>(input_.next() % 9)};
       case 20:
         return Confirmation{CallId{input_.next() & 3u}, static_cast<Confirmation::Kind>(input_.next() % 3),
                             hlc()};

@@ -71,9 +71,9 @@ std::optional<WriteToken> Cache::Impl::update_at_member(std::string_view key, co
     request.operation.value = *value;
     if (options.tags.empty()) request.operation.entry.tags = held ? held->attributes().tags() : crdt::Tags{};
     gossip::Decision decision = run_blocking<Asking>(atomic_calls, request);
-    if (decision.outcome == gossip::CallOutcome::written) return token_of(decision.stamp);
+    if (decision.outcome == crdt::Outcome::written) return token_of(decision.stamp);
     // The member cannot get the value, which must not be served on as if nothing had been written.
-    if (decision.outcome != gossip::CallOutcome::conflict) return erase_at_member({store.hash(key)});
+    if (decision.outcome != crdt::Outcome::conflict) return erase_at_member({store.hash(key)});
     held = std::move(decision.entry);
   }
 }

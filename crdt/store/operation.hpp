@@ -58,20 +58,44 @@ struct Execution {
   std::optional<Ms> slack = std::nullopt;
 };
 
-struct Executed {
-  enum class Outcome : std::uint8_t {
-    written,
-    kept,       ///< The condition held, and nothing had to be written.
-    declined,   ///< The key is present or absent against the condition, or cannot be incremented or taken.
-    conflict,   ///< The entry is not the one that was seen.
-    lacks,      ///< Another node may hold the key's value.
-    too_large,  ///< The entry exceeds `Execution::value_bytes_max`.
-  };
-  Outcome outcome = Outcome::declined;
-  std::optional<Meta> meta = std::nullopt;  ///< The key's entry or stub after the operation.
-  BlockRef entry = {};                      ///< The entry that reads hit after the operation.
+/// Identifies an atomic call or a confirmation among those of one node, which chooses it.
+enum class CallId : std::uint64_t {};
+
+/// How a call, or one attempt at it, has ended. The protocol carries these numbers.
+enum class Outcome : std::uint8_t {
+  written,
+  kept,      ///< The condition held, and nothing had to be written.
+  declined,  ///< The key is present or absent against the condition, or cannot be incremented or taken.
+  conflict,  ///< The entry is not the one that was seen.
+
+  // These five end only an attempt, so the caller never sees them.
+  lacks,      ///< Another node may hold the key's value.
+  too_large,  ///< The entry exceeds `Execution::value_bytes_max`.
+  moved,      ///< The node does not decide the key now, or the request is too late. Nothing was done.
+  queued,     ///< The key is reserved for another call. The request waits, and a further answer follows.
+  more,       ///< The decider has a part of a large value, and keeps the key reserved for the next part.
+
+  // A decider never sends the last three.
+  unreachable,  ///< No decider took the call.
+  unknown,      ///< The decider did not answer, so the call may have taken effect.
+  granted,      ///< The follower may run its loader.
+};
+
+[[nodiscard]] constexpr bool ends_call(Outcome outcome) {
+  return outcome < Outcome::lacks || outcome > Outcome::more;
+}
+
+/// The result of an operation, on its whole way from the store to the caller.
+struct Decision {
+  CallId id{};
+  Outcome outcome = Outcome::unreachable;
+  Stamp stamp = {};                         ///< The stamp of the write, if there was one.
+  BlockRef entry = {};                      ///< The entry that reads hit after the operation, or null.
   BlockRef taken = {};                      ///< The entry that `erase` removed.
+  std::optional<Meta> meta = std::nullopt;  ///< The key's entry or stub after the operation.
   bool wake = false;                        ///< See `Written::wake`.
+  bool is_confirming = false;  ///< The decider has begun to confirm the write, under the call's id.
+  bool was_alone = false;      ///< The caller's node decided, whether or not it is the key's decider.
 };
 
 /// Returns a number that differs between any two entries of a key, on every node. It is 0 only for null.

@@ -16,16 +16,15 @@ using Action = Operation::Action;
 using Condition = Operation::Condition;
 
 /// Returns the outcome of an operation that must not write, or nullopt.
-std::optional<Executed::Outcome> rule_out(const Operation& operation, const Block* entry) {
+std::optional<Outcome> rule_out(const Operation& operation, const Block* entry) {
   if (operation.condition == Condition::unchanged && identify_entry(entry) != operation.seen)
-    return Executed::Outcome::conflict;
+    return Outcome::conflict;
   const bool needs_entry = operation.condition == Condition::present || operation.action == Action::expire;
-  if (entry != nullptr ? operation.condition == Condition::absent : needs_entry)
-    return Executed::Outcome::declined;
+  if (entry != nullptr ? operation.condition == Condition::absent : needs_entry) return Outcome::declined;
   const bool is_take = operation.action == Action::erase && operation.condition == Condition::present;
   if (entry != nullptr && entry->is_hash() && (is_take || operation.action == Action::increment))
-    return Executed::Outcome::declined;
-  if (operation.action == Action::keep) return Executed::Outcome::kept;
+    return Outcome::declined;
+  if (operation.action == Action::keep) return Outcome::kept;
   return std::nullopt;
 }
 
@@ -86,7 +85,7 @@ StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const B
   return {meta, BlockRef::share(is_hit ? copy : nullptr)};
 }
 
-Executed StoreCore::execute(const Operation& operation, const Execution& how, WallMs wall) {
+Decision StoreCore::execute(const Operation& operation, const Execution& how, WallMs wall) {
   const LookupKey key = lookup_key(hash(operation.key), operation.key);
   for (;;) {
     const WallMs now = clock_.now(wall);
@@ -98,12 +97,14 @@ Executed StoreCore::execute(const Operation& operation, const Execution& how, Wa
     lock.unlock();
 
     const bool is_lost = operation.lost && (!seen.meta || seen.meta->version() == *operation.lost);
-    if (seen.is_elsewhere && !is_lost && !how.lacks_nothing) return {Executed::Outcome::lacks, seen.meta};
+    if (seen.is_elsewhere && !is_lost && !how.lacks_nothing)
+      return {.outcome = Outcome::lacks, .meta = seen.meta};
     if (seen.entry && seen.entry->value().size() > how.value_bytes_max &&
         seen.meta->stamp != how.held_by_caller)
-      return {Executed::Outcome::too_large, seen.meta, seen.entry};
-    if (const auto outcome = rule_out(operation, seen.entry.get())) return {*outcome, seen.meta, seen.entry};
-    if (auto executed = try_write(operation, how, key, seen, wall)) return *std::move(executed);
+      return {.outcome = Outcome::too_large, .entry = seen.entry, .meta = seen.meta};
+    if (const auto outcome = rule_out(operation, seen.entry.get()))
+      return {.outcome = *outcome, .entry = seen.entry, .meta = seen.meta};
+    if (auto decision = try_write(operation, how, key, seen, wall)) return *std::move(decision);
   }
 }
 
@@ -135,18 +136,19 @@ Amendment StoreCore::plan_write(const Operation& operation, const Sighting& seen
 }
 
 /// Returns nullopt, and changes nothing, if the key has changed since it was seen.
-std::optional<Executed> StoreCore::try_write(const Operation& operation, const Execution& how,
+std::optional<Decision> StoreCore::try_write(const Operation& operation, const Execution& how,
                                              const LookupKey& key, const Sighting& seen, WallMs wall) {
   std::optional<std::string> sum;
   if (operation.action == Action::increment && !(sum = sum_of(seen.entry.get(), operation.amount)))
-    return Executed{Executed::Outcome::declined, seen.meta, seen.entry};
+    return Decision{.outcome = Outcome::declined, .entry = seen.entry, .meta = seen.meta};
   const Amendment planned = plan_write(operation, seen, wall);
   if (how.slack && operation.action == Action::expire) {
     const Ms added = planned.expires - seen.meta->expires();
     const bool is_slight = added >= Ms::zero() && added < std::max(*how.slack, Ms{1});
     // A resync drops an old value unless the peer confirms exactly its version.
     const bool would_be_dropped = added > Ms::zero() && gc_floor_.is_pending_for(seen.meta->as_of);
-    if (is_slight || would_be_dropped) return Executed{Executed::Outcome::kept, seen.meta, seen.entry};
+    if (is_slight || would_be_dropped)
+      return Decision{.outcome = Outcome::kept, .entry = seen.entry, .meta = seen.meta};
   }
 
   const bool deletes = operation.action == Action::erase;
@@ -154,9 +156,9 @@ std::optional<Executed> StoreCore::try_write(const Operation& operation, const E
   record.value = operation.action == Action::expire ? seen.entry->value() : sum ? *sum : operation.value;
   BlockRef block;
   if (!deletes) block = make_block(key, record.value, planned.as_of.has_value(), record.attributes);
-  Executed executed{.outcome = Executed::Outcome::written, .taken = deletes ? seen.entry : BlockRef{}};
+  Decision decision{.outcome = Outcome::written, .taken = deletes ? seen.entry : BlockRef{}};
   // The result has the value even if the store has no room for it.
-  if (!deletes && !block) executed.entry = copy_entry(record);
+  if (!deletes && !block) decision.entry = copy_entry(record);
 
   // A clear or tag erase of this node is stamped before it takes effect. This write must not come in between,
   // or it could outlive the entry that it was computed from.
@@ -175,19 +177,20 @@ std::optional<Executed> StoreCore::try_write(const Operation& operation, const E
                     static_cast<std::uint32_t>(ttl.count()), deletes};
     Written written;
     const Stored stored = put_own(shard, meta, key, std::move(block), Provenance::written, written);
-    if (executed.entry) executed.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);
+    if (decision.entry) decision.entry.get()->set_write(meta.as_of, stamp.hlc, meta.ttl_ms, 0);
     if (stored.block != nullptr) {
       shard.evictor().note_read(*stored.block);
-      executed.entry = BlockRef::share(stored.block);
+      decision.entry = BlockRef::share(stored.block);
     }
-    executed.meta = meta;
-    executed.wake = written.wake;
+    decision.stamp = stamp;
+    decision.meta = meta;
+    decision.wake = written.wake;
     return stored;
   };
-  if (commit(key, put)) return executed;
+  if (commit(key, put)) return decision;
   if (!is_clearing_.load(std::memory_order_acquire)) return std::nullopt;
   const Lock clearing{clear_mutex_};
-  return commit(key, put) ? std::optional{std::move(executed)} : std::nullopt;
+  return commit(key, put) ? std::optional{std::move(decision)} : std::nullopt;
 }
 
 }  // namespace geolru::crdt

@@ -8,7 +8,6 @@ namespace {
 
 using Action = crdt::Operation::Action;
 using Condition = crdt::Operation::Condition;
-using CallOutcome = gossip::Decision::Outcome;
 
 constexpr Ms call_ttl{120'000};
 constexpr std::size_t counters_per_region = 3, sessions_checked = 6;
@@ -94,7 +93,7 @@ void CallUsers::increment(NodeId node) {
   ++counter->begun;
   counter->used_at = last_key_;
   const Then check = [this, node, counter, floor = counter->highest](const gossip::Decision& decision) {
-    if (decision.outcome != CallOutcome::written) return;
+    if (decision.outcome != crdt::Outcome::written) return;
     const std::int64_t result = number_in(decision.entry);
     const std::string what = "an increment of " + counter->key + " returned " + std::to_string(result);
     if (result > counter->begun)
@@ -127,7 +126,7 @@ void CallUsers::swap(NodeId node, const CounterRef& counter, const crdt::BlockRe
                                   .ttl = call_ttl,
                                   .keeps_expiry = true};
   auto repeat = [this, node, counter, conflicts, take = std::move(then)](const gossip::Decision& decision) {
-    if (decision.outcome != CallOutcome::conflict) return take(decision);
+    if (decision.outcome != crdt::Outcome::conflict) return take(decision);
     if (callers_.may_call(node)) swap(node, counter, decision.entry, take, decision.id, conflicts + 1);
   };
   call(node, operation, std::move(repeat), id);
@@ -158,7 +157,7 @@ void CallUsers::race(std::size_t region, const crdt::Operation& operation,
     if (world_.region(node) != region || !callers_.may_call(node)) continue;
     ++race->pending;
     call(node, operation, [race](const gossip::Decision& decision) {
-      race->winners += decision.outcome == CallOutcome::written ? 1 : 0;
+      race->winners += decision.outcome == crdt::Outcome::written ? 1 : 0;
       if (is_answer(decision) && --race->pending == 0) race->then(race->winners);
     });
   }
@@ -221,7 +220,7 @@ void CallUsers::use_limit(NodeId node) {
          if (!is_answer(decision) || !callers_.may_call(node)) return static_cast<void>(limits_[key] = false);
          call(node, {.key = key, .action = Action::expire, .ttl = call_ttl},
               [this, key](const gossip::Decision& last) {
-                if (last.outcome != CallOutcome::written) limits_[key] = false;
+                if (last.outcome != crdt::Outcome::written) limits_[key] = false;
               });
        });
 }

@@ -12,7 +12,7 @@
 namespace geolru::sim {
 
 [[nodiscard]] inline bool is_answer(const gossip::Decision& decision) {
-  return decision.outcome < gossip::Decision::Outcome::unreachable;
+  return decision.outcome < crdt::Outcome::unreachable;
 }
 
 /// Returns 0 for an absent entry, and -1 for one that is no number.

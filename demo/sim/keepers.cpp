@@ -85,7 +85,7 @@ void Keepers::increment(NodeId node, Kept& counter) {
 void Keepers::add(NodeId node, Kept& lock) {
   call(node, {.key = lock.key, .condition = Condition::absent, .action = Action::set, .ttl = kept_ttl},
        [this, node, &lock](const gossip::Decision& decision) {
-         if (decision.outcome == gossip::Decision::Outcome::written && std::exchange(lock.exists, true))
+         if (decision.outcome == crdt::Outcome::written && std::exchange(lock.exists, true))
            callers_.fail("In use", node, lock.key + " was added again");
        });
 }

@@ -249,7 +249,7 @@ std::string Transcript::describe(const gossip::Received& received) const {
   if (const auto* m = std::get_if<gossip::ReceivedDecideAnswer>(&received)) {
     constexpr std::array rulings{"written",   "kept",  "declined", "conflict", "lacks",
                                  "too large", "moved", "queued",   "more"};
-    return std::string{"rules "} + rulings[static_cast<std::size_t>(m->ruling)] + ':' + describe(m->records);
+    return std::string{"rules "} + rulings[static_cast<std::size_t>(m->outcome)] + ':' + describe(m->records);
   }
   if (const auto* m = std::get_if<gossip::Confirmation>(&received))
     return m->kind == gossip::Confirmation::Kind::ask ? "asks to confirm " + short_stamp(m->write)

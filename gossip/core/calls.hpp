@@ -44,20 +44,9 @@ struct CallRequest {
   CallId id{};
   crdt::Operation operation;
   CallTerms terms = {};
-  crdt::BlockRef copy =
-      {};              ///< The key's value as the caller saw it, which the store may have evicted since.
+  /// The key's value as the caller saw it, which the store may have evicted since.
+  crdt::BlockRef copy = {};
   Errand errand = {};  ///< A follower also makes its writes and loads by such a request.
-};
-
-/// The result of an atomic call.
-struct Decision {
-  using Outcome = CallOutcome;
-  CallId id{};
-  Outcome outcome = Outcome::unreachable;
-  Stamp stamp = {};           ///< The stamp of the write.
-  crdt::BlockRef entry = {};  ///< The key's entry after the call, or null if the key is absent.
-  crdt::BlockRef taken = {};  ///< Has the value that an erase removed.
-  bool was_alone = false;     ///< This node decided, whether or not it is the key's decider.
 };
 
 /// The result of Engine::wait().

@@ -15,10 +15,11 @@ constexpr std::size_t carried_bytes_max = 1'024;
 constexpr unsigned free_fetches_max = 3;
 
 /// Returns the large value that an answer omits: the one that the call has sent, or else the one that it held.
-std::string_view omitted_value(const crdt::Operation& operation, const crdt::BlockRef& copy, Ruling ruling) {
-  if (ruling == Ruling::written && operation.action != crdt::Operation::Action::expire)
+std::string_view omitted_value(const crdt::Operation& operation, const crdt::BlockRef& copy,
+                               Outcome outcome) {
+  if (outcome == Outcome::written && operation.action != crdt::Operation::Action::expire)
     return operation.value;
-  return copy && ruling != Ruling::too_large ? copy->value() : std::string_view{};
+  return copy && outcome != Outcome::too_large ? copy->value() : std::string_view{};
 }
 
 }  // namespace
@@ -26,7 +27,7 @@ std::string_view omitted_value(const crdt::Operation& operation, const crdt::Blo
 std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
   if (calls_.size() >= limits::atomic_calls_max || calls_.contains(request.id)) {
     ++stats_.atomic_calls_unanswered;
-    return Decision{.id = request.id, .outcome = Decision::Outcome::unreachable};
+    return Decision{.id = request.id, .outcome = Outcome::unreachable};
   }
   Call call{.operation = OwnedOperation{request.operation},
             .hash = store_.hash(request.operation.key),
@@ -51,10 +52,9 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
 
 void Calls::ask(Now now, Table::iterator entry) {
   auto& [id, call] = *entry;
-  call.is_withdrawn = false;
   call.uploaded = 0;
   if (call.terms.is_alone || election_.decides(call.hash)) {
-    call.phase = Call::Phase::asking;
+    call.state = State::asking_self;
     call.asked = {};
     const Decider::Request request{.asker = {.id = id}, .confirms = call.terms.confirms, .copy = call.copy};
     if (call.terms.is_alone) return decider_.submit_alone(now, request, call.operation.view());
@@ -80,8 +80,7 @@ void Calls::send(Now now, Table::iterator entry, Link& link) {
     record = {.meta = record->meta, .block = {}, .is_held = true};
   }
   if (!speaks_large_calls(link)) {
-    if (sends_large || (holds_large && call.carries_value))
-      return give_up(now, entry, Decision::Outcome::unreachable);
+    if (sends_large || (holds_large && call.carries_value)) return give_up(now, entry, Outcome::unreachable);
     request.operation.expires.reset();
   }
   if (sends_large) {
@@ -95,7 +94,7 @@ void Calls::send(Now now, Table::iterator entry, Link& link) {
   if (link.peer().version >= protocol_version_of_read_reports)
     request.deadline = link.clock.at_peer(call.give_up_at);
   outbox_.send(link, request);
-  call.phase = Call::Phase::asking;
+  call.state = State::asking_neighbour;
   call.asked = link.id;
 }
 
@@ -113,7 +112,7 @@ std::optional<crdt::Outgoing> Calls::own_record(Now now, const Call& call) const
 
 void Calls::pause(Now now, Call& call) {
   fetcher_.end_ahead(call.hash);
-  call.phase = Call::Phase::pausing;
+  call.state = State::pausing;
   call.since = now.steady + call_retry.after(call.pauses++);
   timers_.schedule_by(Timer::calls, std::min(call.since, call.give_up_at));
 }
@@ -122,14 +121,13 @@ void Calls::pause(Now now, Call& call) {
 
 void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received) {
   const auto entry = calls_.find(received.id);
-  if (entry == calls_.end() || entry->second.phase != Call::Phase::asking || entry->second.asked != link.id)
-    return;
-  Answer answer{.id = received.id, .ruling = received.ruling, .is_confirming = received.is_confirming};
+  if (entry == calls_.end() || !entry->second.is_remote() || entry->second.asked != link.id) return;
+  Decision answer{.id = received.id, .outcome = received.outcome, .is_confirming = received.is_confirming};
   Call& call = entry->second;
   const crdt::Operation operation = call.operation.view();
   for (crdt::Incoming record : received.records) {
     if (record.meta.hash != call.hash) return;
-    const std::string_view omitted = omitted_value(operation, call.copy, answer.ruling);
+    const std::string_view omitted = omitted_value(operation, call.copy, answer.outcome);
     if (record.large_bytes != 0 && record.large_bytes == omitted.size())
       record = {.meta = record.meta,
                 .has_value = true,
@@ -137,75 +135,62 @@ void Calls::on_answer(Now now, Link& link, const ReceivedDecideAnswer& received)
                 .value = omitted,
                 .attributes = received.attributes};
     merge_record(now, store_, replica_, link, record);
-    answer.executed.meta = record.meta;
-    if (record.has_value) answer.executed.entry = crdt::copy_entry(record);
+    answer.meta = record.meta;
+    if (answer.outcome == Outcome::written) answer.stamp = record.meta.stamp;
+    if (record.has_value) answer.entry = crdt::copy_entry(record);
   }
-  if (answer.ruling == Ruling::written && operation.action == crdt::Operation::Action::erase && call.copy &&
+  if (answer.outcome == Outcome::written && operation.action == crdt::Operation::Action::erase && call.copy &&
       crdt::is_large(*call.copy))
-    answer.executed.taken = call.copy;
-  if (received.taken) answer.executed.taken = crdt::BlockRef{crdt::Block::make({}, *received.taken)};
+    answer.taken = call.copy;
+  if (received.taken) answer.taken = crdt::BlockRef{crdt::Block::make({}, *received.taken)};
   if (answer.is_confirming) waiters_.await_writer(now, answer.id, link);
-  if (!answer.is_confirming && call.terms.confirms && answer.ruling == Ruling::written)
+  if (!answer.is_confirming && call.terms.confirms && answer.outcome == Outcome::written)
     answer.is_confirming = !waiters_.await_followers({.id = answer.id}, true).has_value();
   take(now, entry, std::move(answer));
 }
 
 void Calls::take_results(Now now) {
   for (;;) {
-    std::vector<Answer> answers = decider_.take_answers();
+    std::vector<Decision> answers = decider_.take_answers();
     const std::vector<FetchEnded> fetches = fetcher_.take_ended_for_calls();
     if (answers.empty() && fetches.empty()) return;
-    for (Answer& answer : answers) {
+    for (Decision& answer : answers) {
       const auto entry = calls_.find(answer.id);
-      if (entry != calls_.end() && entry->second.phase == Call::Phase::asking)
+      if (entry != calls_.end() && entry->second.state == State::asking_self)
         take(now, entry, std::move(answer));
     }
     for (const FetchEnded& ended : fetches) {
       if (ended.id == FetchId{}) decider_.on_fetched(now, ended);
       const auto entry = calls_.find(static_cast<CallId>(ended.id));
-      if (entry != calls_.end() && entry->second.phase == Call::Phase::fetching)
-        on_fetched(now, entry, ended);
+      if (entry != calls_.end() && entry->second.state == State::fetching) on_fetched(now, entry, ended);
     }
   }
 }
 
-void Calls::take(Now now, Table::iterator entry, Answer answer) {
+void Calls::take(Now now, Table::iterator entry, Decision decision) {
   Call& call = entry->second;
-  crdt::Executed& executed = answer.executed;
-  Decision decision{.entry = std::move(executed.entry), .taken = std::move(executed.taken)};
-  switch (answer.ruling) {
-    case Ruling::moved:
+  switch (decision.outcome) {
+    case Outcome::moved:
       return pause(now, call);
-    case Ruling::queued:
+    case Outcome::queued:
       call.give_up_at = now.steady + std::max(call.terms.timeout, 2 * queue_notice_interval);
       return;
-    case Ruling::lacks:
-      return supply(now, entry, executed.meta ? executed.meta->version() : crdt::Version{});
-    case Ruling::too_large:
+    case Outcome::lacks:
+      return supply(now, entry, decision.meta ? decision.meta->version() : crdt::Version{});
+    case Outcome::too_large:
       // With its record, the decider has reserved the key until this node has that value.
-      if (executed.meta && options_.fetch_timeout != Ms::zero()) return fetch(now, entry, std::nullopt);
-      return give_up(now, entry, Decision::Outcome::unreachable);
-    case Ruling::more:
+      if (decision.meta && options_.fetch_timeout != Ms::zero()) return fetch(now, entry, std::nullopt);
+      return give_up(now, entry, Outcome::unreachable);
+    case Outcome::more:
       call.uploaded += limits::whole_value_bytes_max;
       if (call.uploaded >= call.operation.view().value.size()) return pause(now, call);
       call.give_up_at = std::max(call.give_up_at, now.steady + call.terms.timeout);
       return send(now, entry, *links_.find(call.asked));
-    case Ruling::written:
-      decision.outcome = Decision::Outcome::written;
-      if (executed.meta) decision.stamp = executed.meta->stamp;
-      break;
-    case Ruling::kept:
-      decision.outcome = Decision::Outcome::kept;
-      break;
-    case Ruling::declined:
-      decision.outcome = Decision::Outcome::declined;
-      break;
-    case Ruling::conflict:
-      decision.outcome = Decision::Outcome::conflict;
+    default:
       break;
   }
-  if (!answer.is_confirming) return finish(entry, std::move(decision));
-  call.phase = Call::Phase::confirming;
+  if (!decision.is_confirming) return finish(entry, std::move(decision));
+  call.state = State::confirming;
   call.decision = std::move(decision);
 }
 
@@ -238,9 +223,9 @@ void Calls::on_fetched(Now now, Table::iterator entry, const FetchEnded& ended) 
 void Calls::fetch(Now now, Table::iterator entry, std::optional<crdt::Version> lacked) {
   auto& [id, call] = *entry;
   call.awaits_value = true;
-  if (now.steady > call.give_up_at) return give_up(now, entry, Decision::Outcome::unreachable);
+  if (now.steady > call.give_up_at) return give_up(now, entry, Outcome::unreachable);
   call.lacked = lacked;
-  call.phase = Call::Phase::fetching;
+  call.state = State::fetching;
   call.since = now.steady;
   const FetchRequest request{.hash = call.hash,
                              .id = static_cast<FetchId>(id),
@@ -254,7 +239,9 @@ void Calls::fetch(Now now, Table::iterator entry, std::optional<crdt::Version> l
 // -- Ending ------------------------------------------------------------------------------------------
 
 void Calls::on_withdrawn(const Link& link) {
-  for (auto& [id, call] : calls_) call.is_withdrawn = call.is_withdrawn || call.asked == link.id;
+  for (auto& [id, call] : calls_) {
+    if (call.is_remote() && call.asked == link.id) call.state = State::asking_withdrawn;
+  }
 }
 
 void Calls::on_stall(Now now) {
@@ -263,7 +250,7 @@ void Calls::on_stall(Now now) {
 
 bool Calls::on_confirmed(const Confirmed& confirmed) {
   const auto entry = calls_.find(confirmed.id);
-  if (entry == calls_.end() || entry->second.phase != Call::Phase::confirming) return false;
+  if (entry == calls_.end() || entry->second.state != State::confirming) return false;
   finish(entry, std::move(entry->second.decision));
   return true;
 }
@@ -273,25 +260,23 @@ void Calls::review(Now now, bool has_changed) {
   for (auto each = calls_.begin(); each != calls_.end();) {
     const auto entry = each++;  // Advances first, because the call may end below.
     Call& call = entry->second;
-    if (call.phase != Call::Phase::pausing && call.phase != Call::Phase::asking) continue;
-    const bool is_remote = call.phase == Call::Phase::asking && call.asked != LinkId{};
+    if (!call.needs_timer()) continue;
+    const bool is_remote = call.is_remote();
+    const bool is_withdrawn = call.state == State::asking_withdrawn;
     const Link* const link = is_remote ? links_.find(call.asked) : nullptr;
     const bool is_lost = is_remote && link == nullptr;
     // Two callers that each decided alone could both win, so such a call first goes to the next decider.
     const bool is_repeated =
         is_remote && call.terms.alone_if_unreachable && (is_lost || !election_.is_live(*link));
-    const bool is_under_way =
-        call.phase == Call::Phase::asking && !(is_lost && call.is_withdrawn) && !is_repeated;
-    // This node's own decider answers every call that it has queued.
-    const bool is_overdue = now.steady >= call.give_up_at && (is_remote || !is_under_way);
-    if (is_overdue || (is_lost && is_under_way)) {
+    const bool is_under_way = is_remote && !(is_lost && is_withdrawn) && !is_repeated;
+    if (now.steady >= call.give_up_at || (is_lost && is_under_way)) {
       if (link != nullptr) overdue_[*link] = now.steady;
-      give_up(now, entry, is_under_way ? Decision::Outcome::unknown : Decision::Outcome::unreachable);
+      give_up(now, entry, is_under_way ? Outcome::unknown : Outcome::unreachable);
       continue;
     }
-    if (is_remote || !is_under_way) timers_.schedule_by(Timer::calls, call.give_up_at);
+    timers_.schedule_by(Timer::calls, call.give_up_at);
     if (is_under_way) continue;
-    if (is_repeated && !call.is_withdrawn) ++stats_.atomic_calls_unanswered;
+    if (is_repeated && !is_withdrawn) ++stats_.atomic_calls_unanswered;
     if (has_changed || is_remote || now.steady >= call.since) {
       ask(now, entry);
     } else {
@@ -300,7 +285,7 @@ void Calls::review(Now now, bool has_changed) {
   }
 }
 
-void Calls::give_up(Now now, Table::iterator entry, Decision::Outcome outcome) {
+void Calls::give_up(Now now, Table::iterator entry, Outcome outcome) {
   Call& call = entry->second;
   ++stats_.atomic_calls_unanswered;
   // Without the value, a decision of this node would destroy it.
@@ -323,11 +308,7 @@ void Calls::finish(Table::iterator entry, Decision decision) {
 }
 
 std::string_view Calls::check() const {
-  const auto needs_timer = [](const auto& entry) {
-    const Call& call = entry.second;
-    return call.phase == Call::Phase::pausing ||
-           (call.phase == Call::Phase::asking && call.asked != LinkId{});
-  };
+  const auto needs_timer = [](const auto& entry) { return entry.second.needs_timer(); };
   return timers_.runs(Timer::calls) || std::ranges::none_of(calls_, needs_timer) ? "" : "atomic calls end";
 }
 

@@ -46,26 +46,39 @@ class Calls : Component {
   [[nodiscard]] std::string_view check() const;
 
  private:
-  struct Call {
-    enum class Phase : std::uint8_t { pausing, asking, fetching, confirming };
+  /// A call may pass through the first five states several times.
+  enum class State : std::uint8_t {
+    pausing,  ///< No decider can take the call now. It is asked again at `since`, or when the deciders change.
+    asking_self,       ///< This node's own decider has the call, and is certain to answer.
+    asking_neighbour,  ///< A request is under way. If its link closes, the outcome is unknown.
+    asking_withdrawn,  ///< That neighbour has stopped deciding. If its link closes, the call is asked again.
+    fetching,          ///< The decider or this node lacks the key's value, and a fetch has run since `since`.
+    confirming,        ///< The write is made, and `decision` waits until the neighbours have applied it.
+  };
 
+  struct Call {
     OwnedOperation operation;
     crdt::KeyHash hash{};
     CallTerms terms;
     crdt::BlockRef copy;  // The key's value as the caller or a fetch saw it. The store may have evicted it.
     SteadyMs give_up_at{};
 
-    Phase phase = Phase::pausing;
-    SteadyMs since{};  // While fetching: when the fetch began. While pausing: when the pause ends.
-    LinkId asked{};    // While asking. Zero for this node.
+    State state = State::pausing;
+    SteadyMs since{};
+    LinkId asked{};  // The link of the latest request, or zero if this node was asked.
     unsigned pauses = 0, fetches = 0;
     std::uint32_t uploaded = 0;  // The decider has this many bytes of the operation's large value.
-    std::optional<crdt::Version> lacked =
-        std::nullopt;            // The running fetch may show this version to be lost.
+    // The version that the decider lacks. The running fetch may show that it is lost.
+    std::optional<crdt::Version> lacked = std::nullopt;
     bool awaits_value = false;   // The decider answers, but it or this node has yet to get the key's value.
     bool carries_value = false;  // The decider lacks the value, so requests carry it whatever its size.
-    bool is_withdrawn = false;   // See on_withdrawn().
-    Decision decision = {};      // While confirming.
+    Decision decision = {};
+
+    [[nodiscard]] bool is_remote() const {
+      return state == State::asking_neighbour || state == State::asking_withdrawn;
+    }
+    /// In the other states, another component of this node ends the wait.
+    [[nodiscard]] bool needs_timer() const { return state == State::pausing || is_remote(); }
   };
   using Table = std::map<CallId, Call>;
 
@@ -73,11 +86,11 @@ class Calls : Component {
   void send(Now now, Table::iterator call, Link& link);
   [[nodiscard]] std::optional<crdt::Outgoing> own_record(Now now, const Call& call) const;
   void pause(Now now, Call& call);
-  void take(Now now, Table::iterator call, Answer answer);
+  void take(Now now, Table::iterator call, Decision decision);
   void supply(Now now, Table::iterator call, crdt::Version lacked);
   void fetch(Now now, Table::iterator call, std::optional<crdt::Version> lacked);
   void on_fetched(Now now, Table::iterator call, const FetchEnded& ended);
-  void give_up(Now now, Table::iterator call, Decision::Outcome outcome);
+  void give_up(Now now, Table::iterator call, Outcome outcome);
   void finish(Table::iterator call, Decision decision);
 
   Replica& replica_;

@@ -15,8 +15,6 @@ constexpr std::size_t uploads_bytes_max = 4 * limits::value_bytes_max;
 constexpr std::size_t queued_bytes_max = 16 * 1024 * 1024;
 constexpr std::size_t queued_overhead = 1024;
 
-static_assert(static_cast<int>(crdt::Executed::Outcome::too_large) == static_cast<int>(Ruling::too_large));
-
 }  // namespace
 
 bool merge_record(Now now, crdt::StoreCore& store, Replica& replica, const Link& link,
@@ -40,17 +38,17 @@ void Decider::on_request(Now now, Link& link, const ReceivedDecideRequest& recei
                   .offset = received.offset};
   if (received.deadline != SteadyMs{}) request.deadline = received.deadline;
   const crdt::KeyHash hash = store_.hash(received.operation.key);
-  if (!election_.decides(hash)) return answer(request.asker, {.ruling = Ruling::moved});
+  if (!election_.decides(hash)) return answer(request.asker, {.outcome = Outcome::moved});
   // The caller's record ensures that a call sees its node's earlier writes.
   for (const crdt::Incoming& record : received.records) {
     if (!record.is_held && !merge_record(now, store_, replica_, link, record))
-      return answer(request.asker, {.ruling = Ruling::moved});
+      return answer(request.asker, {.outcome = Outcome::moved});
     const std::optional<crdt::Outgoing> held = store_.peek(hash);
     if (record.is_held && (!held || crdt::compare({.meta = held->meta}, record) < 0))
-      return answer(request.asker, {.ruling = Ruling::lacks});
+      return answer(request.asker, {.outcome = Outcome::lacks});
     if (record.large_bytes != 0) {
       if (!store_.may_fit(received.operation.key.size(), record.large_bytes))
-        return answer(request.asker, {.ruling = Ruling::too_large});
+        return answer(request.asker, {.outcome = Outcome::too_large});
       request.held = record.meta.stamp;
       transfers_.await_value(now, link, record, {.is_missed = true});
       transfers_.note_miss(hash);
@@ -64,7 +62,7 @@ void Decider::on_request(Now now, Link& link, const ReceivedDecideRequest& recei
 
 void Decider::submit(Now now, const Request& request, const crdt::Operation& operation) {
   const crdt::KeyHash hash = store_.hash(operation.key);
-  if (!election_.decides(hash)) return answer(request.asker, {.ruling = Ruling::moved});
+  if (!election_.decides(hash)) return answer(request.asker, {.outcome = Outcome::moved});
   if (begin_fetch(now, hash, request, operation)) return;
   const auto reservation = reservations_.find(hash);
   const bool is_reserved = reservation != reservations_.end();
@@ -74,8 +72,9 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
                       is_reserved ? std::exchange(reservation->second.upload, {}) : std::string{});
   if (is_reserved) {
     // A holder can still lose to ordinary writes. It then goes to the back of the queue with its next attempt.
-    const bool has_advanced = step.ruling == Ruling::more || (step.ruling == Ruling::conflict &&
-                                                              reservation->second.last == Ruling::too_large);
+    const bool has_advanced =
+        step.outcome == Outcome::more ||
+        (step.outcome == Outcome::conflict && reservation->second.last == Outcome::too_large);
     if (!step.patience || (!has_advanced && !reservation->second.queue.empty()))
       return pass_on(now, reservation);
   }
@@ -128,7 +127,7 @@ bool Decider::accepts_part(const Request& request, const std::string& upload) co
 Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation operation,
                                std::string upload) {
   if (now.steady >= request.deadline || (request.large_bytes != 0 && !accepts_part(request, upload))) {
-    answer(request.asker, {.ruling = Ruling::moved});
+    answer(request.asker, {.outcome = Outcome::moved});
     return {};
   }
   crdt::Execution how{.copy = request.copy.get(), .held_by_caller = request.held};
@@ -145,26 +144,25 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
   // The first part tests the condition, so that no value is sent in vain.
   const bool is_partial = upload.size() < request.large_bytes;
   if (is_partial) operation.action = crdt::Operation::Action::keep;
-  Answer result{.executed = {.outcome = crdt::Executed::Outcome::kept}};
-  if (!is_partial || request.offset == 0) result.executed = store_.execute(operation, how, now.wall);
-  result.ruling = static_cast<Ruling>(result.executed.outcome);
-  if (is_partial && result.ruling == Ruling::kept) result = {.ruling = Ruling::more};
-  if (result.ruling == Ruling::too_large && (link == nullptr || !speaks_large_calls(*link)))
-    result.executed = {};
-  const Ruling ruling = result.ruling;
-  const crdt::BlockRef& entry = result.executed.entry;
-  Step step{ruling};
-  if (ruling == Ruling::conflict || ruling == Ruling::more || (ruling == Ruling::too_large && entry))
+  Decision result{.outcome = Outcome::kept};
+  if (!is_partial || request.offset == 0) result = store_.execute(operation, how, now.wall);
+  if (is_partial && result.outcome == Outcome::kept) result = {.outcome = Outcome::more};
+  if (result.outcome == Outcome::too_large && (link == nullptr || !speaks_large_calls(*link)))
+    result = {.outcome = Outcome::too_large};
+  const Outcome outcome = result.outcome;
+  const crdt::BlockRef& entry = result.entry;
+  Step step{outcome};
+  if (outcome == Outcome::conflict || outcome == Outcome::more || (outcome == Outcome::too_large && entry))
     step.patience =
         reservation_time + Ms{(entry ? entry->value().size() : request.large_bytes) / bytes_per_reserved_ms};
-  if (ruling == Ruling::more) step.upload = std::move(upload);
-  if (ruling == Ruling::written) {
-    const Stamp stamp = result.executed.meta->stamp;
-    election_.on_decided(stamp.hlc);
+  if (outcome == Outcome::more) step.upload = std::move(upload);
+  if (outcome == Outcome::written) {
+    election_.on_decided(result.stamp.hlc);
     if (!links_.empty()) timers_.now(Timer::pump);
-    result.is_confirming = request.confirms && !waiters_.begin(now, request.asker, {stamp}).has_value();
+    result.is_confirming =
+        request.confirms && !waiters_.begin(now, request.asker, {result.stamp}).has_value();
   }
-  if (ruling <= Ruling::declined) ++stats_.decisions;
+  if (outcome <= Outcome::declined) ++stats_.decisions;
   answer(request.asker, std::move(result));
   return step;
 }
@@ -175,7 +173,7 @@ void Decider::notify_queued(Now now, Request& request) {
   if (link != nullptr && has_room_for_calls(*link) &&
       now.steady + link->clock.round_trip() < request.deadline)
     request.deadline = std::max(request.deadline, now.steady + 2 * queue_notice_interval);
-  answer(request.asker, {.ruling = Ruling::queued});
+  answer(request.asker, {.outcome = Outcome::queued});
 }
 
 void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
@@ -183,7 +181,7 @@ void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
   Queued queued{request, OwnedOperation{operation}};
   queued.request.copy = {};
   const std::size_t bytes = queued.operation.bytes() + queued_overhead;
-  if (queued_bytes_ + bytes > queued_bytes_max) return answer(request.asker, {.ruling = Ruling::moved});
+  if (queued_bytes_ + bytes > queued_bytes_max) return answer(request.asker, {.outcome = Outcome::moved});
   reservation.queue.push_back(std::move(queued));
   queued_bytes_ += bytes;
   notify_queued(now, reservation.queue.back().request);
@@ -191,7 +189,7 @@ void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
 
 void Decider::reserve(Now now, Reservation& reservation, const Asker& holder, Step step) {
   reservation.holder = holder;
-  reservation.last = step.ruling;
+  reservation.last = step.outcome;
   reservation.patience = *step.patience;
   reservation.upload = std::move(step.upload);
   reservation.until = now.steady + reservation.patience;
@@ -207,7 +205,7 @@ void Decider::pass_on(Now now, Reservations::iterator reservation) {
     queue.pop_front();
     queued_bytes_ -= next.operation.bytes() + queued_overhead;
     if (!still_decides) {
-      answer(next.request.asker, {.ruling = Ruling::moved});
+      answer(next.request.asker, {.outcome = Outcome::moved});
     } else if (Step step = execute(now, next.request, next.operation.view()); step.patience) {
       return reserve(now, reservation->second, next.request.asker, std::move(step));
     }
@@ -220,7 +218,7 @@ void Decider::on_tick(Now now) {
     const auto reservation = each++;
     auto& [hash, held] = *reservation;
     const Link* const holder = links_.find(held.holder.link);
-    if (const auto served_at = holder != nullptr && held.last == Ruling::too_large
+    if (const auto served_at = holder != nullptr && held.last == Outcome::too_large
                                    ? transfers_.served_at(*holder, hash)
                                    : std::nullopt)
       held.until = std::max(held.until, *served_at + held.patience);
@@ -236,19 +234,18 @@ void Decider::on_tick(Now now) {
   }
 }
 
-void Decider::answer(const Asker& asker, Answer answer) {
-  answer.id = asker.id;
-  if (asker.is_local()) return answers_.push_back(std::move(answer));
+void Decider::answer(const Asker& asker, Decision decision) {
+  decision.id = asker.id;
+  if (asker.is_local()) return answers_.push_back(std::move(decision));
   Link* const link = links_.find(asker.link);
   if (link == nullptr || !has_room_for_calls(*link)) return;
-  const crdt::Executed& executed = answer.executed;
-  DecideAnswer message{.id = asker.id, .ruling = answer.ruling, .is_confirming = answer.is_confirming};
+  DecideAnswer message{.id = asker.id, .outcome = decision.outcome, .is_confirming = decision.is_confirming};
   // The stub of an entry that is merely stale here would keep its value from the caller's store.
-  if (executed.meta && (executed.entry || executed.meta->deleted || answer.ruling == Ruling::lacks))
-    message.records.push_back({*executed.meta, executed.entry});
-  if (executed.entry && crdt::is_large(*executed.entry))
-    message.attributes = executed.entry->attributes().bytes();
-  if (executed.taken && !crdt::is_large(*executed.taken)) message.taken = executed.taken->value();
+  if (decision.meta && (decision.entry || decision.meta->deleted || decision.outcome == Outcome::lacks))
+    message.records.push_back({*decision.meta, decision.entry});
+  if (decision.entry && crdt::is_large(*decision.entry))
+    message.attributes = decision.entry->attributes().bytes();
+  if (decision.taken && !crdt::is_large(*decision.taken)) message.taken = decision.taken->value();
   outbox_.send(*link, message);
 }
 

@@ -19,14 +19,6 @@
 
 namespace geolru::gossip {
 
-/// A decider's answer to a call.
-struct Answer {
-  CallId id{};
-  Ruling ruling = Ruling::moved;
-  crdt::Executed executed = {};  ///< `ruling` replaces its outcome.
-  bool is_confirming = false;    ///< The confirmation of the write is under way, with the call's id.
-};
-
 /// A decider tells waiting callers at this interval that their requests are still queued.
 inline constexpr Ms queue_notice_interval{100};
 
@@ -66,7 +58,7 @@ class Decider : Component {
   /// Called at Timer::reservations.
   void on_tick(Now now);
 
-  [[nodiscard]] std::vector<Answer> take_answers() { return std::exchange(answers_, {}); }
+  [[nodiscard]] std::vector<Decision> take_answers() { return std::exchange(answers_, {}); }
   [[nodiscard]] std::string_view check() const {
     return reservations_.empty() || timers_.runs(Timer::reservations) ? "" : "reservations end";
   }
@@ -80,13 +72,13 @@ class Decider : Component {
     Asker holder;  // Zero while the value is being fetched.
     SteadyMs until{};
     std::deque<Queued> queue;
-    Ruling last = Ruling::moved;  // The holder's last answer.
-    Ms patience{};                // The time that the holder has for its next step.
-    std::string upload;           // The parts of the holder's large value that have arrived.
+    Outcome last = Outcome::moved;  // The holder's last answer.
+    Ms patience{};                  // The time that the holder has for its next step.
+    std::string upload;             // The parts of the holder's large value that have arrived.
   };
   /// What an execution means for the key's reservation.
   struct Step {
-    Ruling ruling = Ruling::moved;
+    Outcome outcome = Outcome::moved;
     std::optional<Ms> patience = std::nullopt;  // Set if the caller is expected back.
     std::string upload = {};
   };
@@ -100,7 +92,7 @@ class Decider : Component {
   void enqueue(Now now, Reservation& reservation, const Request& request, const crdt::Operation& operation);
   void reserve(Now now, Reservation& reservation, const Asker& holder, Step step);
   void pass_on(Now now, Reservations::iterator reservation);
-  void answer(const Asker& asker, Answer answer);
+  void answer(const Asker& asker, Decision decision);
 
   Replica& replica_;
   Transfers& transfers_;
@@ -110,7 +102,7 @@ class Decider : Component {
   Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.
   std::size_t queued_bytes_ = 0;
   SteadyMs noticed_at_{};  // When the queued callers were last told that they still wait.
-  std::vector<Answer> answers_;
+  std::vector<Decision> answers_;
 };
 
 }  // namespace geolru::gossip

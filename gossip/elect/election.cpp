@@ -36,7 +36,7 @@ void Election::update(Now now, const Fitness& fitness) {
 
 void Election::on_stall(Now now) {
   raised_in_ = ++term_;
-  acts_at_ = Rank::none;
+  granted_ = Rank::none;
   resuming_until_ = now.steady + timing::suspect_after;
   for (auto& [origin, neighbour] : neighbours_) neighbour.awaited_since.reset();
   has_stalled_ = is_due_ = true;
@@ -69,16 +69,18 @@ void Election::review(Now now) {
   timers_.stop(Timer::election);
   has_copied_ = has_copied_ || !fitness_.is_copying;
   if (std::exchange(origin_, store_.self()) != store_.self()) {
-    rank_ = acts_at_ = Rank::none;
+    rank_ = granted_ = Rank::none;
     last_decision_ = {};
     neighbours_.clear();
   }
   review_neighbours(now);
   review_rank(now);
-  review_yields(now);
+  const State state = review_yields(now);
+  if (state == State::elected) granted_ = rank_;
   announce();
   divide(announced_, rank_);
-  divide(acting_, is_paused_ || acts_at_ == Rank::none ? std::nullopt : std::optional{acts_at_});
+  divide(acting_,
+         state == State::contested || granted_ == Rank::none ? std::nullopt : std::optional{granted_});
 }
 
 /// Returns true once `patience` has passed since the first call with this `since`.
@@ -177,22 +179,21 @@ void Election::review_rank(Now now) {
   ++term_;
   if (deserved > rank_) raised_in_ = term_;
   rank_ = deserved;
-  acts_at_ = std::min(acts_at_, rank_);
+  granted_ = std::min(granted_, rank_);
 }
 
-void Election::review_yields(Now now) {
-  bool have_all_yielded = true;
-  is_paused_ = false;
+Election::State Election::review_yields(Now now) {
+  State state = rank_ == Rank::none ? State::bystander : State::elected;
   for (auto& [origin, neighbour] : neighbours_) {
-    if (rank_ == Rank::none || !neighbour.is_live || neighbour.yields_to >= raised_in_) {
+    if (state == State::bystander || !neighbour.is_live || neighbour.yields_to >= raised_in_) {
       neighbour.awaited_since.reset();
     } else if (!has_waited(now, neighbour.awaited_since, timing::suspect_after)) {
-      have_all_yielded = false;
+      if (state == State::elected) state = State::candidate;
       // This neighbour respects no rank of this node, as after a partition, so it may have decided any key.
-      is_paused_ = is_paused_ || (neighbour.yields_to == 0 && neighbour.rank != Rank::none);
+      if (neighbour.yields_to == 0 && neighbour.rank != Rank::none) state = State::contested;
     }
   }
-  if (have_all_yielded) acts_at_ = rank_;
+  return state;
 }
 
 /// Sends a Candidacy on each link whose last one is outdated. A link without room gets it in a later round.

@@ -82,6 +82,14 @@ class Election : Component {
   [[nodiscard]] bool take_watermark_due() { return std::exchange(is_watermark_due_, false); }
 
  private:
+  /// This node's part in the election. review_yields() derives it from what the neighbours have said.
+  enum class State : std::uint8_t {
+    bystander,  ///< The node has no rank, and decides nothing.
+    candidate,  ///< It has announced a rank. Until its neighbours yield, it decides at `granted_`, if at all.
+    contested,  ///< A neighbour that may be deciding respects none of its ranks, so it decides nothing.
+    elected,    ///< Every live neighbour has yielded or timed out, and it decides at the announced rank.
+  };
+
   struct Neighbour {
     crdt::Owners::Member member;
     Candidacy heard;  // The latest message.
@@ -102,7 +110,7 @@ class Election : Component {
   [[nodiscard]] bool has_met_neighbours(Now now);
   [[nodiscard]] bool hears_deciders(Now now);
   void review_rank(Now now);
-  void review_yields(Now now);
+  [[nodiscard]] State review_yields(Now now);
   void announce();
   void divide(std::optional<crdt::Owners>& deciders, std::optional<Rank> own_rank);
   [[nodiscard]] bool has_waited(Now now, std::optional<SteadyMs>& since, Ms patience);
@@ -112,8 +120,7 @@ class Election : Component {
   bool has_copied_ = false;
   Origin origin_ = Origin::none;  // This node's origin at the last review.
   Rank rank_ = Rank::none;        // The rank that this node announces.
-  Rank acts_at_ = Rank::none;     // Invariant: at most `rank_`.
-  bool is_paused_ = false;        // A neighbour that may be deciding has not yielded.
+  Rank granted_ = Rank::none;     // The rank to which all neighbours have yielded. It never exceeds `rank_`.
   std::uint32_t term_ = 0;
   std::uint32_t raised_in_ = 0;  // The term in which `rank_` last rose.
   std::uint32_t joined_in_ = 0;  // The term that end_joining() began, or 0.
@@ -121,7 +128,7 @@ class Election : Component {
   std::optional<SteadyMs> meeting_since_;   // Since when a higher rank waits for links to all neighbours.
   std::map<Origin, Neighbour> neighbours_;  // Those with a link, or whose link has just closed.
   PerLink<std::optional<Candidacy>> told_{links_};
-  std::optional<crdt::Owners> announced_, acting_;  // The deciders with this node at `rank_`, and `acts_at_`.
+  std::optional<crdt::Owners> announced_, acting_;  // The deciders with this node at `rank_`, and `granted_`.
 
   SteadyMs updated_at_{};
   SteadyMs resuming_until_{};  // Until then, the silence of a neighbour may be due to this node's stall.

@@ -20,14 +20,14 @@ Decision decide_on_nothing(const crdt::Operation& operation, const crdt::Meta& w
   using enum crdt::Operation::Action;
   using Condition = crdt::Operation::Condition;
   if (operation.condition == Condition::unchanged && operation.seen != 0)
-    return {.outcome = CallOutcome::conflict};
+    return {.outcome = Outcome::conflict};
   if (operation.condition == Condition::present || operation.action == expire)
-    return {.outcome = CallOutcome::declined};
-  if (operation.action == keep) return {.outcome = CallOutcome::kept};
+    return {.outcome = Outcome::declined};
+  if (operation.action == keep) return {.outcome = Outcome::kept};
   const std::string sum = std::to_string(operation.amount);
   const crdt::Incoming record{write, true, operation.key,
                               operation.action == increment ? sum : operation.value};
-  return {.outcome = CallOutcome::written,
+  return {.outcome = Outcome::written,
           .stamp = write.stamp,
           .entry = operation.action == erase ? crdt::BlockRef{} : crdt::copy_entry(record)};
 }
@@ -119,7 +119,7 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
     const auto entry = each++;
     Call& call = entry->second;
     if (call.phase == Call::Phase::confirming) {
-      finish(entry, {.outcome = CallOutcome::written, .stamp = call.write});
+      finish(entry, {.outcome = Outcome::written, .stamp = call.write});
     } else if (call.phase == Call::Phase::sent) {
       const bool may_have_written = !is_goodbye && call.errand.kind <= Errand::Kind::erase;
       const bool is_repeated = !may_have_written || (call.terms.alone_if_unreachable && !call.is_listed());
@@ -159,16 +159,16 @@ void Following::give_up(Now now, Table::iterator entry) {
   const crdt::Operation operation = call.operation.view();
   const Stamp stamp{Hlc::at(copies_.member_time(now)), store_.self()};
   const bool is_lost = call.phase == Call::Phase::lost;
-  Decision decision{.outcome = is_lost ? CallOutcome::unknown : CallOutcome::unreachable};
+  Decision decision{.outcome = is_lost ? Outcome::unknown : Outcome::unreachable};
   if (call.is_plain_write()) {
-    decision = {.outcome = CallOutcome::written, .stamp = stamp};
+    decision = {.outcome = Outcome::written, .stamp = stamp};
   } else if (call.terms.is_alone || call.terms.alone_if_unreachable) {
     decision = decide_on_nothing(operation,
                                  {{}, stamp, stamp.hlc, static_cast<std::uint32_t>(operation.ttl.count())});
     decision.was_alone = call.terms.is_alone;
   }
   if (call.errand.kind == Errand::Kind::decide && !is_lost) ++stats_.atomic_calls_unanswered;
-  if (decision.outcome == CallOutcome::written && !is_lost) {
+  if (decision.outcome == Outcome::written && !is_lost) {
     list(call, Hlc{~std::uint64_t{0}});
     // Later callers must neither read an earlier value nor join an earlier load.
     for (const crdt::KeyHash hash : call.errand.hashes)
@@ -186,8 +186,8 @@ void Following::list(const Call& call, Hlc stamp) {
 void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer) {
   Call& call = entry->second;
   if (call.phase == Call::Phase::confirming)
-    return finish(entry, {.outcome = CallOutcome::written, .stamp = call.write});
-  if (call.is_listed() && answer.outcome == CallOutcome::written) list(call, answer.write.hlc);
+    return finish(entry, {.outcome = Outcome::written, .stamp = call.write});
+  if (call.is_listed() && answer.outcome == Outcome::written) list(call, answer.write.hlc);
   if (answer.is_confirming) {
     call.phase = Call::Phase::confirming;
     call.write = answer.write;
@@ -198,7 +198,7 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
   // The result of an atomic call stands in any case, because its decider has acted on it.
   if (answer.record && !copies_.take(now, record, answer.has_row) &&
       call.errand.kind != Errand::Kind::decide) {
-    if (answer.outcome == CallOutcome::kept) decision.outcome = CallOutcome::conflict;
+    if (answer.outcome == Outcome::kept) decision.outcome = Outcome::conflict;
   } else if (record.has_value) {
     const std::optional<crdt::Outgoing> copy = answer.has_row ? store_.peek(record.meta.hash) : std::nullopt;
     (answer.is_taken ? decision.taken : decision.entry) =
@@ -214,12 +214,12 @@ void Following::finish(Table::iterator entry, Decision decision, const crdt::Met
   decision.id = call.id;
   const auto id = static_cast<std::uint64_t>(call.id);
   if (call.errand.kind == Errand::Kind::loaded) {
-    if (decision.outcome == CallOutcome::conflict) ++stats_.follower_loads_behind;
-    if (decision.outcome != CallOutcome::written &&
+    if (decision.outcome == Outcome::conflict) ++stats_.follower_loads_behind;
+    if (decision.outcome != Outcome::written &&
         LoadResult::Kind{call.errand.detail} == LoadResult::Kind::value)
       ++stats_.follower_loads_not_stored;
   } else if (call.errand.kind == Errand::Kind::wait) {
-    outbox_.add(Confirmed{call.id, decision.outcome == CallOutcome::written});
+    outbox_.add(Confirmed{call.id, decision.outcome == Outcome::written});
   } else if (call.errand.kind == Errand::Kind::look || call.errand.kind == Errand::Kind::fetch) {
     if (decision.entry) ++stats_.fetches_found;
     outbox_.add(FetchEnded{

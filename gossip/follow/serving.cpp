@@ -53,7 +53,7 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
 bool Serving::begin(Now now, Follower& follower, std::uint64_t number, const Running& call) {
   if (follower.calls >= calls_per_follower_max || running_.size() + grants_.size() >= served_calls_max ||
       running_bytes_ + call.bytes > served_bytes_max || !running_.emplace(number, call).second) {
-    followers_.send(now, follower, {.id = call.asker.id, .outcome = CallOutcome::unreachable});
+    followers_.send(now, follower, {.id = call.asker.id, .outcome = Outcome::unreachable});
     return false;
   }
   running_bytes_ += call.bytes;
@@ -75,7 +75,7 @@ std::pair<Serving::Follower*, Serving::Running> Serving::end(std::uint64_t numbe
 
 void Serving::write(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number) {
   const crdt::Operation& operation = call.operation;
-  FollowerUpdate update{.id = call.id, .outcome = CallOutcome::written};
+  FollowerUpdate update{.id = call.id, .outcome = Outcome::written};
   const auto note = [&](crdt::KeyHash hash, const crdt::Written& written) {
     update.write = written.stamp;
     const auto ttl_ms = static_cast<std::uint32_t>((written.expires - written.stamp.hlc.ms()).count());
@@ -119,20 +119,19 @@ void Serving::read(Now now, const FollowerCall& call, std::uint64_t number) {
 
 // -- Answers -----------------------------------------------------------------------------------------
 
-void Serving::answer(Now now, std::uint64_t number, CallOutcome outcome) {
+void Serving::answer(Now now, std::uint64_t number, Outcome outcome) {
   if (const auto [follower, call] = end(number); follower != nullptr)
     followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome});
 }
 
 /// Answers with the key's present record. `found` stands in if the store has no value, or if it is a loader's result
 /// that was not stored.
-void Serving::answer_with_value(Now now, std::uint64_t number, CallOutcome outcome,
-                                const crdt::Outgoing& found) {
+void Serving::answer_with_value(Now now, std::uint64_t number, Outcome outcome, const crdt::Outgoing& found) {
   const auto running = running_.find(number);
   const Follower* const reader =
       running == running_.end() ? nullptr : followers_.find(running->second.asker.link);
   const std::size_t bytes = found.block ? found.block->value().size() : 0;
-  if (reader != nullptr && reader->unsent >= limits::link_window_bytes && outcome == CallOutcome::kept &&
+  if (reader != nullptr && reader->unsent >= limits::link_window_bytes && outcome == Outcome::kept &&
       running_bytes_ + bytes <= served_bytes_max / 2) {
     running_bytes_ += bytes;
     running->second.bytes += bytes;
@@ -152,7 +151,7 @@ void Serving::resume(Now now, Follower& follower) {
   const auto queue = postponed_.find(follower.link);
   for (; queue != postponed_.end() && !queue->second.empty() && follower.unsent < limits::link_window_bytes;
        queue->second.pop_front())
-    answer_with_value(now, queue->second.front().first, CallOutcome::kept, queue->second.front().second);
+    answer_with_value(now, queue->second.front().first, Outcome::kept, queue->second.front().second);
 }
 
 void Serving::take(Now now, const Decision& decision) {
@@ -171,7 +170,7 @@ void Serving::take(Now now, const Decision& decision) {
   update.has_row = entry && call.keeps_entry && record &&
                    crdt::identify_entry(record->block.get()) == crdt::identify_entry(entry.get());
   if (update.has_row) return followers_.send(now, *follower, std::move(update), record);
-  if (record && decision.outcome == CallOutcome::written) update.notices.push_back(record->meta);
+  if (record && decision.outcome == Outcome::written) update.notices.push_back(record->meta);
   record = {.meta = {.hash = call.hash}, .block = decision.taken};
   if (entry) record = {{call.hash, {entry->stamp(), Origin::none}, entry->as_of(), entry->ttl_ms()}, entry};
   followers_.send(now, *follower, std::move(update), record);
@@ -181,7 +180,7 @@ void Serving::take(Now now, const FetchEnded& ended) {
   const crdt::Outgoing found = store_.serves(ended.record, now.wall) ? ended.record : crdt::Outgoing{};
   const auto flight = flights_.find(ended.hash);
   if (flight == flights_.end() || flight->second.fetch.id != ended.id)
-    return answer_with_value(now, static_cast<std::uint64_t>(ended.id), CallOutcome::kept, found);
+    return answer_with_value(now, static_cast<std::uint64_t>(ended.id), Outcome::kept, found);
   if (serve_claimants(now, flight, found)) grant_first(now, flight);
 }
 
@@ -194,7 +193,7 @@ void Serving::settle(Now now) {
       if (const auto* claimed = std::get_if<Claimed>(&output)) take(now, *claimed);
       if (const auto* confirmed = std::get_if<Confirmed>(&output))
         answer(now, static_cast<std::uint64_t>(confirmed->id),
-               confirmed->is_everywhere ? CallOutcome::written : CallOutcome::declined);
+               confirmed->is_everywhere ? Outcome::written : Outcome::declined);
     }
     const std::uint64_t settled = barrier_.settled();
     followers_.settle(now);

@@ -68,8 +68,8 @@ class Serving : Component {
   [[nodiscard]] std::pair<Follower*, Running> end(std::uint64_t number);
   void write(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number);
   void read(Now now, const FollowerCall& call, std::uint64_t number);
-  void answer(Now now, std::uint64_t number, CallOutcome outcome);
-  void answer_with_value(Now now, std::uint64_t number, CallOutcome outcome = CallOutcome::kept,
+  void answer(Now now, std::uint64_t number, Outcome outcome);
+  void answer_with_value(Now now, std::uint64_t number, Outcome outcome = Outcome::kept,
                          const crdt::Outgoing& found = {});
   void take(Now now, const Decision& decision);
   void take(Now now, const FetchEnded& ended);

@@ -36,7 +36,7 @@ bool Serving::serve_claimants(Now now, Flights::iterator flight, const crdt::Out
   std::erase_if(flight->second.claimants, [&](const Claimant& each) {
     const bool is_served =
         is_fresh && (each.seen == 0 || each.seen != crdt::identify_entry(held.block.get()));
-    if (is_served) answer_with_value(now, each.call, CallOutcome::kept, held);
+    if (is_served) answer_with_value(now, each.call, Outcome::kept, held);
     return is_served || !running_.contains(each.call);
   });
   if (!flight->second.claimants.empty() || flight->second.grant != 0) return true;
@@ -85,7 +85,7 @@ void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
                    Grant{follower->link, caller_store_.begin_load(key, now.wall, claimant.floor)})
           .second)
     ++follower->calls;
-  answer_with_value(now, claimant.call, CallOutcome::granted);  // The value may serve as a stale one.
+  answer_with_value(now, claimant.call, Outcome::granted);  // The value may serve as a stale one.
 }
 
 void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
@@ -97,9 +97,9 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   const std::uint64_t number = number_of(follower.link, call.errand.number);
   auto granted = grants_.extract(number);
   if (!granted.empty()) --follower.calls;
-  answer(now, number, CallOutcome::declined);
+  answer(now, number, Outcome::declined);
   if (granted.empty() || granted.mapped().load.hash() != hash)
-    return followers_.send(now, follower, {.id = call.id, .outcome = CallOutcome::unreachable});
+    return followers_.send(now, follower, {.id = call.id, .outcome = Outcome::unreachable});
   crdt::Load& load = granted.mapped().load;
   const std::optional<WallMs> source = call.errand.source;
   const bool is_behind = source && caller_store_.is_behind(load.begun(), operation.entry.tags, *source);
@@ -114,9 +114,7 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   timers_.now(Timer::pump);
   // A result with a row is the follower's copy. One that would exceed the link's window is fetched when it is needed.
   const bool has_row = stored && follower.unsent < limits::link_window_bytes;
-  const CallOutcome outcome = stored      ? CallOutcome::written
-                              : is_behind ? CallOutcome::conflict
-                                          : CallOutcome::declined;
+  const Outcome outcome = stored ? Outcome::written : is_behind ? Outcome::conflict : Outcome::declined;
   followers_.send(now, follower, {.id = call.id, .outcome = outcome, .has_row = has_row},
                   has_row ? followers_.watch(now, follower, hash) : std::nullopt);
   const auto flight = flights_.find(hash);
@@ -140,9 +138,8 @@ void Serving::land(Now now, Flights::iterator flight, const LoadResult& result) 
   std::erase_if(landed.claimants, [&](const Claimant& each) {
     if (result.kind == LoadResult::Kind::failed) grant(now, landed.key, each);
     if (!result.is_answer() || !each.may_share) return false;
-    result.value
-        ? answer_with_value(now, each.call, CallOutcome::kept, {{.hash = flight->first}, result.value})
-        : answer(now, each.call, CallOutcome::kept);
+    result.value ? answer_with_value(now, each.call, Outcome::kept, {{.hash = flight->first}, result.value})
+                 : answer(now, each.call, Outcome::kept);
     return true;
   });
   if (serve_claimants(now, flight)) claim(now, flight);
@@ -160,7 +157,7 @@ void Serving::review_flights(Now now) {
       continue;
     }
     for (const Claimant& claimant : flight.claimants) {
-      if (now.steady >= claimant.patient_until) answer_with_value(now, claimant.call, CallOutcome::declined);
+      if (now.steady >= claimant.patient_until) answer_with_value(now, claimant.call, Outcome::declined);
       if (now.steady >= claimant.alone_at) grant(now, flight.key, claimant);
       if (running_.contains(claimant.call))
         timers_.schedule_by(Timer::grants, std::min(claimant.patient_until, claimant.alone_at));

@@ -111,7 +111,7 @@ ReceivedDecideRequest read_fields(schema::DecideRequest::Reader from, const Deco
 
 void fill_fields(const DecideAnswer& from, schema::DecideAnswer::Builder to) {
   to.setId(static_cast<std::uint64_t>(from.id));
-  to.setRuling(static_cast<std::uint8_t>(from.ruling));
+  to.setRuling(static_cast<std::uint8_t>(from.outcome));
   to.setIsConfirming(from.is_confirming);
   if (!from.attributes.empty()) to.setAttributes(data_of(from.attributes));
   if (from.taken)
@@ -120,7 +120,7 @@ void fill_fields(const DecideAnswer& from, schema::DecideAnswer::Builder to) {
 
 ReceivedDecideAnswer read_fields(schema::DecideAnswer::Reader from, const DecodeRules& rules) {
   ReceivedDecideAnswer to{.id = CallId{from.getId()},
-                          .ruling = enumerator_up_to(Ruling::more, from.getRuling()),
+                          .outcome = enumerator_up_to(Outcome::more, from.getRuling()),
                           .is_confirming = from.getIsConfirming(),
                           .records = single_record(from.getRecords(), rules)};
   to.attributes = decoding::chars(from.getAttributes());

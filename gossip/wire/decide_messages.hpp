@@ -12,8 +12,9 @@
 
 namespace geolru::gossip {
 
-/// Identifies an atomic call or a confirmation among those of one node, which chooses it.
-enum class CallId : std::uint64_t {};
+using crdt::CallId;
+using crdt::Decision;
+using crdt::Outcome;
 
 enum class Reach : std::uint8_t;
 
@@ -45,17 +46,6 @@ struct Wait {
   } goal = Goal::confirmed;
   Acknowledged wanted = {};
   crdt::Ms timeout{};  ///< A confirmation ignores this, and waits for `fetch_timeout`.
-};
-
-/// The first four are outcomes of crdt::Executed, and the next two those of geolru::Decided.
-enum class CallOutcome : std::uint8_t {
-  written,
-  kept,
-  declined,
-  conflict,
-  unreachable,
-  unknown,
-  granted,  ///< The follower may run its loader.
 };
 
 /// How fit a node is to decide. The nodes of the highest rank in a region divide all keys among them.
@@ -92,23 +82,10 @@ struct BasicDecideRequest {
 using DecideRequest = BasicDecideRequest<crdt::Outgoing>;
 using ReceivedDecideRequest = BasicDecideRequest<crdt::Incoming>;
 
-/// The first six are the outcomes of crdt::Executed.
-enum class Ruling : std::uint8_t {
-  written,
-  kept,
-  declined,
-  conflict,
-  lacks,
-  too_large,
-  moved,   ///< The sender does not decide the key now, or the request is too late. Nothing was done.
-  queued,  ///< The key is reserved for another call. The request waits, and a further answer follows.
-  more,    ///< The decider has a part of a large value, and keeps the key reserved for the next part.
-};
-
 template <typename Record>
 struct BasicDecideAnswer {
   CallId id{};
-  Ruling ruling = Ruling::moved;
+  Outcome outcome = Outcome::moved;
   bool is_confirming = false;  ///< A Confirmation with the same id follows.
   /// At most one: the decider's record of the key. It has a value exactly if the key is present.
   std::vector<Record> records = {};

@@ -137,12 +137,13 @@ FollowerUpdate read_fields(schema::FollowerUpdate::Reader from, const DecodeRule
                     .drops_all = from.getDropsAll(),
                     .wants_reads = from.getWantsReads(),
                     .id = CallId{from.getId()},
-                    .outcome = enumerator_up_to(CallOutcome::granted, from.getOutcome()),
+                    .outcome = enumerator_up_to(Outcome::granted, from.getOutcome()),
                     .is_confirming = from.getIsConfirming(),
                     .was_alone = from.getWasAlone(),
                     .is_taken = from.getIsTaken(),
                     .has_row = from.getHasRow(),
                     .write = {Hlc{from.getWrite()}, Origin{from.getWriter()}}};
+  decoding::require(crdt::ends_call(to.outcome), "an outcome that ends no call");
   const auto notices = from.getNotices();
   decoding::require(notices.size() <= 2 * limits::notices_max, "too many notices");
   for (const auto notice : notices) to.notices.push_back(read_stub(notice, rules));

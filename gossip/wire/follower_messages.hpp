@@ -56,7 +56,7 @@ struct FollowerUpdate {
   bool wants_reads = false;
 
   CallId id{};  ///< The remaining fields answer this call, unless the id is zero.
-  CallOutcome outcome = CallOutcome::kept;
+  Outcome outcome = Outcome::kept;
   bool is_confirming = false;  ///< A second answer follows when the write is confirmed.
   bool was_alone = false;
   bool is_taken = false;  ///< The record has the value that the call erased.

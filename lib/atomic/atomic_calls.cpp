@@ -52,12 +52,12 @@ void AtomicCalls::check_added_tags(const crdt::Block* entry, const crdt::Tags& a
                               "; replace it by a set, which names all"};
 }
 
-crdt::Executed AtomicCalls::execute_here(const crdt::Operation& operation, crdt::Execution how) {
+crdt::Decision AtomicCalls::execute_here(const crdt::Operation& operation, crdt::Execution how) {
   how.lacks_nothing = true;
-  crdt::Executed executed = cache_.store.execute(operation, how, cache_.clock.now());
-  if (executed.outcome == crdt::Executed::Outcome::written)
-    cache_.on_write({.stamp = executed.meta->stamp, .wake = executed.wake});
-  return executed;
+  crdt::Decision decision = cache_.store.execute(operation, how, cache_.clock.now());
+  if (decision.outcome == crdt::Outcome::written)
+    cache_.on_write({.stamp = decision.stamp, .wake = decision.wake});
+  return decision;
 }
 
 crdt::Stamp AtomicCalls::write_here(const gossip::CallRequest& request) {

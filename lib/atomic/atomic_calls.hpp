@@ -63,7 +63,7 @@ class AtomicCalls {
     return !cache_.store.options().replicated || is_closed_.load(std::memory_order_acquire);
   }
   /// Executes an operation on this node's store alone.
-  [[nodiscard]] crdt::Executed execute_here(const crdt::Operation& operation, crdt::Execution how);
+  [[nodiscard]] crdt::Decision execute_here(const crdt::Operation& operation, crdt::Execution how);
 
   /// Returns a follower's request to erase keys, tags or everything.
   [[nodiscard]] gossip::CallRequest erase_request(std::vector<crdt::KeyHash> hashes, bool confirms) {

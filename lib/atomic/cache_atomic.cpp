@@ -78,11 +78,11 @@ gossip::CallRequest swap_request(AtomicCalls& calls, std::string_view key,
 
 Decided::Outcome outcome_of(const gossip::Decision& decision) {
   switch (decision.outcome) {
-    case gossip::Decision::Outcome::written:
+    case crdt::Outcome::written:
       return Decided::Outcome::written;
-    case gossip::Decision::Outcome::unreachable:
+    case crdt::Outcome::unreachable:
       return Decided::Outcome::unreachable;
-    case gossip::Decision::Outcome::unknown:
+    case crdt::Outcome::unknown:
       return Decided::Outcome::unknown;
     default:
       return Decided::Outcome::declined;
@@ -101,8 +101,8 @@ Decided Cache::Impl::to_decided(const gossip::Decision& decision) {
 
 Swapped Cache::Impl::to_swapped(gossip::Decision decision) {
   Swapped swapped{.outcome = outcome_of(decision), .token = token_of(decision.stamp)};
-  if (decision.outcome == gossip::Decision::Outcome::kept) swapped.outcome = Decided::Outcome::written;
-  if (decision.outcome == gossip::Decision::Outcome::conflict && !decision.was_alone)
+  if (decision.outcome == crdt::Outcome::kept) swapped.outcome = Decided::Outcome::written;
+  if (decision.outcome == crdt::Outcome::conflict && !decision.was_alone)
     swapped.turn = static_cast<std::uint64_t>(decision.id);
   try {
     swapped.entry = to_entry(std::move(decision.entry));

@@ -9,14 +9,12 @@
 namespace geolru {
 namespace {
 
-using Outcome = gossip::Decision::Outcome;
+using crdt::Outcome;
 
 /// The engine ends every call by itself. A caller gives up this much later than its timeout in case a failed
 /// allocation has lost the result.
 constexpr crdt::Ms result_lost_after{60'000};
 constexpr std::string_view cell_prefix{"\0count\0", 7};
-
-static_assert(static_cast<int>(crdt::Executed::Outcome::conflict) == static_cast<int>(Outcome::conflict));
 
 }  // namespace
 
@@ -48,13 +46,9 @@ Poll Asking::poll(Waker& waker) {
 }
 
 void Asking::decide_here() {
-  crdt::Executed executed = calls_.execute_here(request_.operation, {.copy = request_.copy.get()});
-  decision_ = {.id = request_.id,
-               .outcome = static_cast<Outcome>(executed.outcome),
-               .entry = std::move(executed.entry),
-               .taken = std::move(executed.taken),
-               .was_alone = true};
-  if (decision_.outcome == Outcome::written) decision_.stamp = executed.meta->stamp;
+  decision_ = calls_.execute_here(request_.operation, {.copy = request_.copy.get()});
+  decision_.id = request_.id;
+  decision_.was_alone = true;
 }
 
 // -- Modifying ---------------------------------------------------------------------------------------

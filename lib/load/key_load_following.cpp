@@ -6,7 +6,7 @@ namespace geolru {
 
 Poll KeyLoad::ask_member(bool shares) {
   using Kind = gossip::Errand::Kind;
-  using enum gossip::CallOutcome;
+  using enum crdt::Outcome;
   if (!leads() || is_verification()) return finished;
   if (phase_ == Phase::joined)
     request_grant(is_forced_ ? Kind::reload : shares ? Kind::load : Kind::load_alone);

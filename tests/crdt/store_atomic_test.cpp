@@ -12,7 +12,6 @@ namespace atomic_test {
 using namespace std::chrono_literals;
 using Action = Operation::Action;
 using Condition = Operation::Condition;
-using Outcome = Executed::Outcome;
 
 constexpr Ms longest = 160s;
 
@@ -25,11 +24,11 @@ struct Replica {
     return made;
   }
 
-  Executed expire(Ms ttl, std::int64_t now, Renewal renewal = Renewal::none, Execution how = {}) {
+  Decision expire(Ms ttl, std::int64_t now, Renewal renewal = Renewal::none, Execution how = {}) {
     return store.execute({.key = "k", .action = Action::expire, .ttl = ttl, .renewal = renewal}, how,
                          at(now));
   }
-  Executed increment(std::int64_t now, std::int64_t amount = 1, Renewal renewal = Renewal::none) {
+  Decision increment(std::int64_t now, std::int64_t amount = 1, Renewal renewal = Renewal::none) {
     return store.execute({.key = "k",
                           .action = Action::increment,
                           .amount = amount,
@@ -186,10 +185,10 @@ TEST_CASE("operation: every call is a use, also one that declines", "[atomic]") 
                        .condition = Operation::Condition::absent,
                        .action = Operation::Action::set,
                        .ttl = Ms{9'000}};
-  REQUIRE(store.execute(lock, {.lacks_nothing = true}, wall).outcome == Executed::Outcome::written);
+  REQUIRE(store.execute(lock, {.lacks_nothing = true}, wall).outcome == Outcome::written);
   for (int i = 0; i < 100; ++i) {
     static_cast<void>(store.set(std::to_string(i), "v", Ms{9'000}, wall));
-    REQUIRE(store.execute(lock, {.lacks_nothing = true}, wall).outcome == Executed::Outcome::declined);
+    REQUIRE(store.execute(lock, {.lacks_nothing = true}, wall).outcome == Outcome::declined);
   }
 }
 
@@ -220,7 +219,7 @@ TEST_CASE("operation: a stub counts as absent only once its value is known to be
   Both nodes;
   Replica stub{3};
   stub.learn(nodes.a, 0, false);
-  const Executed lacking = stub.increment(1);
+  const Decision lacking = stub.increment(1);
   REQUIRE(lacking.outcome == Outcome::lacks);
   Operation operation{.key = "k", .action = Action::increment, .amount = 1, .ttl = 10s};
   SECTION("with a copy") {

@@ -10,7 +10,6 @@ namespace decide_test {
 
 using Action = crdt::Operation::Action;
 using Condition = crdt::Operation::Condition;
-using Outcome = Decision::Outcome;
 using Node = Wires::Node;
 
 crdt::Operation plus_one(std::string_view key) {

@@ -81,7 +81,7 @@ TEST_CASE("serving: a follower that reads nothing is sent few values, and its wa
   fleet.odd.reads = false;
   for (std::uint64_t id = 1; id < 8'300; ++id) fleet.look(id);
   CHECK(fleet.member.stats().bytes_out < 2 * limits::link_window_bytes);
-  CHECK(std::get<FollowerUpdate>(decoded(fleet.odd.heard.back())).outcome == CallOutcome::unreachable);
+  CHECK(std::get<FollowerUpdate>(decoded(fleet.odd.heard.back())).outcome == Outcome::unreachable);
 }
 
 TEST_CASE("serving: a follower's hits keep their key in a full member, whatever the follower's clock",

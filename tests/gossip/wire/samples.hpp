@@ -245,7 +245,7 @@ inline std::vector<Message> all() {
       DecideRequest{.operation = {.key = "large", .value = "part", .expires = WallMs{Ms{654'321}}},
                     .large_bytes = 300'000,
                     .offset = 299'996},
-      DecideAnswer{.ruling = Ruling::more},
+      DecideAnswer{.outcome = Outcome::more},
       Members{.members = {{.origin = origin(3), .left = true, .never_wrote = true, .serves = true}}},
       Heartbeat{.noticed = hlc(5), .skips_follower = true},
       FollowerCall{},
@@ -268,7 +268,7 @@ inline std::vector<Message> all() {
                      .epoch = 4,
                      .drops_all = true,
                      .id = CallId{7},
-                     .outcome = CallOutcome::granted,
+                     .outcome = Outcome::granted,
                      .has_row = true,
                      .write = {hlc(2), origin(1)},
                      .record = crdt::Incoming{{}, true, "k", "v"}},
@@ -305,9 +305,9 @@ inline std::vector<Message> all() {
       DecideRequest{},
       decide_request(),
       DecideAnswer{},
-      DecideAnswer{.id = CallId{5}, .ruling = Ruling::conflict, .records = plain_records(1).records},
+      DecideAnswer{.id = CallId{5}, .outcome = Outcome::conflict, .records = plain_records(1).records},
       DecideAnswer{.id = CallId{6},
-                   .ruling = Ruling::written,
+                   .outcome = Outcome::written,
                    .is_confirming = true,
                    .records = {deletion({hlc(8), origin(8)}, 8)},
                    .taken = ""},
@@ -355,7 +355,7 @@ inline Message resend(const Received& received) {
               message.deadline, message.large_bytes, message.offset};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideAnswer>) {
           return DecideAnswer{
-              message.id,    message.ruling,    message.is_confirming, resend(message.records),
+              message.id,    message.outcome,   message.is_confirming, resend(message.records),
               message.taken, message.attributes};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedClaim>) {
           return Claim{.hash = message.hash,
@@ -529,7 +529,7 @@ class Text {
     add(m.records);
   }
   void add(const DecideAnswer& m) {
-    line("decideAnswer", static_cast<std::uint64_t>(m.id), static_cast<int>(m.ruling), m.is_confirming);
+    line("decideAnswer", static_cast<std::uint64_t>(m.id), static_cast<int>(m.outcome), m.is_confirming);
     if (m.taken) line("taken", *m.taken);
     line(m.attributes);
     add(m.records);
