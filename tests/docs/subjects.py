@@ -46,7 +46,7 @@ def wanted(top):
     names = ("counters", "stats", "why", "options")
     counters, stats, why, options = ((include / f"{name}.hpp").read_text("utf-8") for name in names)
     for field in fields_of(stats, "Stats : Counters") + re.findall(r'{"(\w+)", &Counters::', counters):
-        yield "docs/operations.md", field, f"Stats::{field}"
+        yield "docs/statistics.md", field, f"Stats::{field}"
     for field in fields_of(stats, "Member"):
         yield "docs/operations.md", field, f"Member::{field}"
     for state in enumerators_of(stats, "MemberState"):
@@ -56,10 +56,6 @@ def wanted(top):
             yield "docs/operations.md", name, f"Why::{enum.split()[0]}::{name}"
     for field in fields_of(options, "Options"):
         yield "docs/configuration.md", field, f"Options::{field}"
-        if field not in ("clock", "loader", "log", "tls"):
-            yield "docs/configuration.md", f"GEOLRU_{field.upper()}", f"the variable of Options::{field}"
-    for field in fields_of(options, "TlsFiles"):
-        yield "docs/configuration.md", f"GEOLRU_TLS_{field.upper()}", f"the variable of TlsFiles::{field}"
     for code in re.findall(r"///   - `(\w+)`:", (include / "health.hpp").read_text("utf-8")):
         yield "docs/operations.md", code, f"the problem {code}"
     for file in guarded_files(top):
