@@ -24,30 +24,38 @@ markdown_extensions:
 plugins: [search]
 nav:
   - Overview: index.md
-  - Use it:
+  - Using geolru:
       - Getting started: getting-started.md
       - Guide: guide.md
+      - A service in two regions: service.md
+      - Invalidation: invalidation.md
       - Sessions and counters: atomic.md
       - Followers: followers.md
       - Python: python.md
       - Python's decorator: python-decorator.md
       - C: c.md
       - Redis clients: server.md
-      - Invalidation: invalidation.md
       - Configuration: configuration.md
       - Guarantees: guarantees.md
-  - Run it:
+  - Running geolru:
       - Deployment: deployment.md
+      - Security: security.md
       - Warm restarts: snapshots.md
       - Operations: operations.md
-      - Security: security.md
+      - Upgrades and rollbacks: upgrades.md
+  - Internals:
+      - Architecture: architecture.md
+      - Behind the calls: mechanisms.md
+      - Protocol: protocol.md
+      - Inside a snapshot: snapshot-internals.md
+      - Inside the server: server-internals.md
+      - Inside the Python package: python-internals.md
       - Threat model: threats.md
-  - Evaluate it:
+      - Contributing: contributing.md
+  - Reference:
+      - Statistics: statistics.md
+      - Server settings: server-settings.md
+      - API reference: api/index.html
       - Benchmarks: benchmarks.md
       - Comparison: comparison.md
-  - Change it:
-      - Architecture: architecture.md
-      - Protocol: protocol.md
-      - Contributing: contributing.md
-  - Changelog: changelog.md
-  - API reference: api/index.html
+      - Changelog: changelog.md
