@@ -20,6 +20,25 @@ _SCAN_STEP = 1000
 class Cache(Constructible, Reading, Loading, Atomic):
     """This process's replica of a cache that all nodes of a cluster share. Thread-safe.
 
+        import geolru
+
+        cache = geolru.Cache.from_env(capacity_bytes="256MiB", ttl="10m")
+
+        user = cache.get_or_load("user:42", lambda key: {"name": "Ada"})
+        cache.erase("user:42")
+
+        cache.set("session:7", "Ada", ttl="30m")
+        session = cache.fetch("session:7")
+        is_dark = cache.get("feature:dark-mode", False)
+
+    Most programs need only these five calls:
+
+    - `get_or_load` reads a value that a database has. On a miss, one loader call serves the whole region.
+    - `erase` removes a key in every region. Call it after the database's commit.
+    - `set` writes a value that only the cache has, such as a session.
+    - `fetch` reads such a value. On a miss, it asks the nodes that hold the key.
+    - `get` reads only this node's memory, for paths that must not wait.
+
     The keyword arguments are the options of the C++ library, such as `capacity_bytes`, `ttl`, `region`,
     `listen`, `seeds` and `secrets`. Durations are seconds, timedeltas or text such as "10m". Sizes are
     numbers or text such as "256MiB". Without `listen` and `seeds`, the cache is local to the process.
