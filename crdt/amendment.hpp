@@ -35,7 +35,7 @@ struct AmendmentRules {
   Ms max_ttl{}, max_drift{};
   Origin self{};
   WallMs wall{};
-  WallMs now{};           ///< By the hybrid clock, so not before `wall`.
+  WallMs now{};           ///< The hybrid clock's time, which is never before `wall`.
   WallMs first_ttl_at{};  ///< When this node last gave an entry its first TTL.
 };
 

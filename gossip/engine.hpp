@@ -85,7 +85,8 @@ class Engine {
   /// The caller must offer a loaded value to the store first.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Has the key's decider execute an atomic call. Returns the result if there is nothing to wait for.
-  /// Otherwise one Decision output follows. The store must be replicated. A follower's writes and loads take this way too; see Errand.
+  /// Otherwise one Decision output follows. The store must be replicated. A follower's writes and loads take
+  /// this way too; see Errand.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
   /// Waits until a write has arrived somewhere. Returns Confirmed::is_everywhere if there is nothing to wait for.
   /// Otherwise one Confirmed output follows.

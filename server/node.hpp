@@ -62,7 +62,8 @@ struct Workspace {
   std::vector<std::string_view> keys;
   std::deque<std::string> prefixed_keys;  ///< Backs `keys` outside database 0.
   std::vector<Entry> entries;
-  std::vector<std::string_view> arguments;  ///< Overlap runs a command with these and `reply`.
+  /// Overlap reuses this vector and `reply` for each command that it runs.
+  std::vector<std::string_view> arguments;
   Buffer reply;
   std::vector<std::size_t> request_ends;
 };

@@ -48,7 +48,7 @@ struct Walked {
   Meta meta;
   BlockRef block;
   unsigned band = 0;        ///< The band of the pass, or 0 if the value was used during the walk.
-  Provenance provenance{};  ///< That of the block, which may be read only under the shard's lock.
+  Provenance provenance{};  ///< A copy of the block's provenance, which can be read without the shard's lock.
 };
 
 }  // namespace geolru::crdt

@@ -44,7 +44,9 @@ struct EngineOptions {
   /// Determines this node's share of the region's keys, so that a restart with the same identity gets the
   /// same share. 0 means that the origin, which is new in every run, determines the share.
   std::uint64_t identity = 0;
-  /// True if the store is saved after leave(). The peers then keep the stubs that this node will need. Its idle values displace nothing that a neighbour owns, so that stopping a whole region node by node does not evict the last nodes' shares.
+  /// True if the store is saved after leave(). The peers then keep the stubs that this node will need. Its
+  /// idle values displace nothing that a neighbour owns, so that stopping a whole region node by node does
+  /// not evict the last nodes' shares.
   bool saves_store = false;
   RestartOptions restart = {};
   bool compresses = false;  ///< The driver can compress links, so the hello offers that to other regions.

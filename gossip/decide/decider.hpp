@@ -69,7 +69,7 @@ class Decider : Component {
     OwnedOperation operation;
   };
   struct Reservation {
-    Asker holder;  // Zero while the value is being fetched.
+    Asker holder;  // The key is reserved for this call, or for none while its value is being fetched.
     SteadyMs until{};
     std::deque<Queued> queue;
     Outcome last = Outcome::moved;  // The holder's last answer.
@@ -79,7 +79,8 @@ class Decider : Component {
   /// What an execution means for the key's reservation.
   struct Step {
     Outcome outcome = Outcome::moved;
-    std::optional<Ms> patience = std::nullopt;  // Set if the caller is expected back.
+    // If set, the key stays reserved this long for the caller's next step.
+    std::optional<Ms> patience = std::nullopt;
     std::string upload = {};
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;

@@ -207,7 +207,8 @@ class Fetcher : Component {
   Sources sources_;
   Probes probes_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
-  std::map<std::uint64_t, Early> early_;        // In the order of their arrival. At most limits::fetches_max.
+  // Up to limits::fetches_max fetches wait here for the node to join, oldest first.
+  std::map<std::uint64_t, Early> early_;
   std::uint64_t last_early_ = 0;
   std::map<crdt::KeyHash, Denials> denials_;         // Invariant: at most limits::fetches_max.
   PerLink<std::vector<Vouching>> vouching_{links_};  // Oldest first. At most limits::fetches_max.

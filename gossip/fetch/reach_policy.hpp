@@ -65,14 +65,15 @@ class ReachPolicy {
 
   struct Row {
     History with_stub{.share = 1};
-    History without_trace{.share = 0.25};  // Too low for a fetch, but enough for a very slow loader.
+    // This initial share justifies a fetch only if the loader is very slow.
+    History without_trace{.share = 0.25};
     unsigned misses = 0;
   };
 
   [[nodiscard]] History& history_of(const Question& question);
 
   std::map<KeyKind, Row> rows_;  // Invariant: at most `kinds_max`.
-  Row shared_;                   // For the keys of all other kinds.
+  Row shared_;                   // Kinds that have no room in `rows_` share this row.
   bool has_overflowed_ = false;
 };
 

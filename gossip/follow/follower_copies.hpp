@@ -38,8 +38,8 @@ class FollowerCopies : Component {
   ClusterState& cluster_;
   std::optional<Ms> offset_;
   Hlc floor_;
-  Stamps seen_;    // Has the latest stamp of each origin that has ever come.
-  Stamps lacked_;  // Has those from earlier links, unless the member's watermark covers the stamp.
+  Stamps seen_;    // The latest stamp that any member has sent of each origin.
+  Stamps lacked_;  // The stamps from earlier members that the present member's watermarks do not cover yet.
 };
 
 }  // namespace geolru::gossip

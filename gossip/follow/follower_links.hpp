@@ -14,7 +14,8 @@ namespace geolru::gossip {
 
 class FollowerLinks : Component {
  public:
-  /// A dismissed follower's calls are ignored. It gets the goodbye once its earlier calls are answered and released.
+  /// A dismissed follower's calls are ignored. It gets the goodbye once its earlier calls are answered and
+  /// released.
   enum class Phase : std::uint8_t { greeted, attaching, attached, dismissed, parted, broken };
   struct Follower {
     LinkId link{};
@@ -25,9 +26,10 @@ class FollowerLinks : Component {
     Hlc written = {}, released = {};  ///< The follower lists its writes between these two stamps.
     std::size_t unsent = 0;
     std::size_t calls = 0,
-                writes = 0;  ///< Count the unanswered calls, and those among them that must not be repeated.
-    std::deque<std::pair<std::uint64_t, SteadyMs>> epochs =
-        {};  ///< Tells when each unacknowledged epoch was sent.
+                writes =
+                    0;  ///< These count the unanswered calls, and those among them that must not be repeated.
+    /// Tells when each unacknowledged epoch was sent.
+    std::deque<std::pair<std::uint64_t, SteadyMs>> epochs = {};
     std::uint64_t watermarks_revision = 0, members_revision = 0;
   };
 
@@ -82,8 +84,8 @@ class FollowerLinks : Component {
   std::size_t unsent_ = 0;
   Members members_;  // The followers are told of these members.
   std::uint64_t members_revision_ = 1;
-  std::uint64_t turnover_ =
-      0;  // So many entries had entered the store when the followers last reported their hits.
+  // So many entries had entered the store when the followers last reported their hits.
+  std::uint64_t turnover_ = 0;
   Origin origin_ = store_.self();
   bool is_leaving_ = false, is_barrier_due_ = false;
 };

@@ -1,9 +1,10 @@
 // gossip/follow/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the engine
 // serialises all calls.
 //
-// A round tries one address at a time: the preferred one, then the serving members of the region in rendezvous order,
-// and then the seeds. Every node that answers names the members. While the follower has a member, occasional rounds
-// try only the better addresses, so the follower returns to its place after a failover.
+// A round tries one address at a time: the preferred one, then the serving members of the region in
+// rendezvous order, and then the seeds. Every node that answers names the members. While the follower has a
+// member, occasional rounds try only the better addresses, so the follower returns to its place after a
+// failover.
 #pragma once
 
 #include <set>
@@ -47,9 +48,10 @@ class MemberSearch : Component {
 
   const Sessions& sessions_;
   std::vector<std::string> members_;  // Has the addresses of the region's serving members, best first.
-  std::set<std::string> tried_;       // Has the targets of this round.
+  std::set<std::string> tried_;       // These targets were already tried in this round of the search.
   std::optional<Contact> contact_, present_;
-  std::vector<Address> addresses_;  // The contact's target has these further addresses.
+  // The name being tried has resolved to these addresses, which are still untried.
+  std::vector<Address> addresses_;
   unsigned rounds_failed_ = 0;
   Words failure_{"none has answered yet"};
   bool was_refused_ = false;

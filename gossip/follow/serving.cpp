@@ -124,8 +124,8 @@ void Serving::answer(Now now, std::uint64_t number, Outcome outcome) {
     followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome});
 }
 
-/// Answers with the key's present record. `found` stands in if the store has no value, or if it is a loader's result
-/// that was not stored.
+/// Answers with the key's present record. `found` stands in if the store has no value, or if it is a loader's
+/// result that was not stored.
 void Serving::answer_with_value(Now now, std::uint64_t number, Outcome outcome, const crdt::Outgoing& found) {
   const auto running = running_.find(number);
   const Follower* const reader =

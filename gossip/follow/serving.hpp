@@ -37,7 +37,7 @@ class Serving : Component {
   struct Running {
     Asker asker;
     crdt::KeyHash hash{};
-    bool is_write = false;  // A goodbye waits for the call.
+    bool is_write = false;  // The member answers such a call before it says goodbye.
     bool is_listed = false, keeps_entry = false;
     std::size_t bytes = 0;
   };
@@ -51,7 +51,7 @@ class Serving : Component {
   /// All followers that miss a key share one claim, one fetch and one grant.
   struct Flight {
     std::string key;
-    FetchRequest fetch;  // Its id is also that of the claim.
+    FetchRequest fetch;  // The fetch and the later claim of the lease use the same id.
     std::vector<Claimant> claimants = {};
     bool is_loading = false;  // A loader runs, on a follower of this node or elsewhere.
     std::uint64_t grant = 0;

@@ -1,5 +1,6 @@
-// gossip/follow/serving_loads.cpp – the part of Serving that runs the loads of followers. This node claims the lease,
-// fetches, and begins the load in its own store. Only then does a grant let one follower run its loader.
+// gossip/follow/serving_loads.cpp – the part of Serving that runs the loads of followers. This node claims
+// the lease, fetches, and begins the load in its own store. Only then does a grant let one follower run its
+// loader.
 #include "gossip/follow/serving.hpp"
 
 namespace geolru::gossip {
@@ -112,7 +113,8 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
     caller_store_.finish_load_empty(std::move(load), operation.key, now.wall, source);
   }
   timers_.now(Timer::pump);
-  // A result with a row is the follower's copy. One that would exceed the link's window is fetched when it is needed.
+  // A result with a row is the follower's copy. One that would exceed the link's window is fetched when it is
+  // needed.
   const bool has_row = stored && follower.unsent < limits::link_window_bytes;
   const Outcome outcome = stored ? Outcome::written : is_behind ? Outcome::conflict : Outcome::declined;
   followers_.send(now, follower, {.id = call.id, .outcome = outcome, .has_row = has_row},

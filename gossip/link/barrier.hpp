@@ -1,8 +1,8 @@
 // gossip/link/barrier.hpp – holds confirmations back until this node's followers have applied the earlier notices.
 // Not thread-safe: the engine serialises all calls.
 //
-// Notices leave in numbered batches, called epochs. An epoch is settled once every follower that got a part of it or
-// of an earlier one has acknowledged that part, has left, or is skipped.
+// Notices leave in numbered batches, called epochs. An epoch is settled once every follower that got a part
+// of it or of an earlier one has acknowledged that part, has left, or is skipped.
 #pragma once
 
 #include <map>

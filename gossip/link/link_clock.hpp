@@ -79,7 +79,7 @@ class LinkClock {
     return static_cast<std::int64_t>(offset - other) > 0;
   }
 
-  std::optional<std::uint64_t> ping_offset_;  // The peer's steady time minus this node's, at least.
+  std::optional<std::uint64_t> ping_offset_;  // A lower bound of the peer's steady time minus this node's.
   PeerClock peer_;
   Ms round_trip_{};
   std::array<Ms, 8> recent_{};  // The last round trips, as a ring.

@@ -79,7 +79,7 @@ class LinkRoles {
   Role role_ = Role::none, peer_role_ = Role::none;
   bool is_full_ = false;
   bool is_draining_ = false;
-  Candidacy candidacy_;  // The latest on this link.
+  Candidacy candidacy_;  // The peer's latest Candidacy on this link.
 };
 
 /// The state of a link's outbound and inbound streams. Each catch-up begins a stream with a higher number.

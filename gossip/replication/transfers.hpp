@@ -27,8 +27,8 @@ class Transfers : Component {
   struct Awaited {
     bool is_missed = false;   ///< A local reader is waiting for the value.
     bool is_relayed = false;  ///< The value is to be relayed to the neighbours once it is complete.
-    bool is_pinned =
-        false;  ///< The peer has pinned the value, and a reader would take it even if it is overtaken.
+    /// The peer has pinned the value, and a reader would take it even if it is overtaken.
+    bool is_pinned = false;
   };
   /// Called when a peer sends a record without its large value. Queues a transfer if the value is wanted.
   void await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited);
@@ -119,7 +119,8 @@ class Transfers : Component {
   std::deque<crdt::KeyHash> sourceless_;  // The transfers for which no peer is known to hold the value.
   bool lacks_space_ = false;              // A transfer could not start because too many are in progress.
   bool has_freed_space_ = false;          // A transfer has stopped while another was waiting for space.
-  std::vector<Transfer::Successor> successors_;  // Those of the transfers that have just been dropped.
+  // The transfers that have just been dropped leave their successors here.
+  std::vector<Transfer::Successor> successors_;
   Pins pins_;
 
   struct ContentHash {

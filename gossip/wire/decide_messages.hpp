@@ -21,7 +21,7 @@ enum class Reach : std::uint8_t;
 /// How an atomic call finds its decider. See geolru::AtomicOptions.
 struct CallTerms {
   crdt::Ms timeout{250};
-  Reach reach{};  ///< For the fetch of a value that the decider lacks.
+  Reach reach{};  ///< A value that the decider lacks is fetched with this reach.
   bool alone_if_unreachable = false;
   bool is_alone = false;
   bool has_fetched = false;
@@ -29,8 +29,8 @@ struct CallTerms {
   bool is_followed = false;
 };
 
-/// The numbers of other regions, and of other members of this region, that have acknowledged a write and all earlier
-/// writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
+/// The numbers of other regions, and of other members of this region, that have acknowledged a write and all
+/// earlier writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
 struct Acknowledged {
   std::size_t regions = 0, neighbours = 0;
   friend auto operator<=>(const Acknowledged&, const Acknowledged&) = default;
@@ -62,8 +62,8 @@ struct Candidacy {
   std::uint32_t term = 0;       ///< Rises whenever the sender's rank changes.
   std::uint32_t yields_to = 0;  ///< The receiver's latest term that the sender respects, or 0.
   crdt::Hlc after;  ///< The sender's last write as a decider, or that it confirmed without a joining node.
-  bool is_joining =
-      false;  ///< The sender serves no value of other nodes, so confirmations do not wait for it.
+  /// The sender serves no value of other nodes, so confirmations do not wait for it.
+  bool is_joining = false;
 };
 
 /// Asks a key's decider to execute an operation. It is never sent again unless it was answered.
@@ -89,9 +89,9 @@ struct BasicDecideAnswer {
   bool is_confirming = false;  ///< A Confirmation with the same id follows.
   /// At most one: the decider's record of the key. It has a value exactly if the key is present.
   std::vector<Record> records = {};
-  std::optional<std::string_view> taken =
-      std::nullopt;                  ///< The value that an erase removed, unless it is large.
-  std::string_view attributes = {};  ///< Those of a large value, which the caller already has.
+  /// The value that an erase removed, unless it is large.
+  std::optional<std::string_view> taken = std::nullopt;
+  std::string_view attributes = {};  ///< The attributes of a large value, whose bytes the caller already has.
 };
 using DecideAnswer = BasicDecideAnswer<crdt::Outgoing>;
 using ReceivedDecideAnswer = BasicDecideAnswer<crdt::Incoming>;

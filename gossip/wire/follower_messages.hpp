@@ -29,8 +29,8 @@ struct Errand {
   } kind = Kind::decide;
   std::vector<crdt::KeyHash> hashes = {};
   std::uint64_t number = 0;  ///< A `look` or `fetch` has the key's KeyKind here.
-  std::uint8_t detail =
-      0;  ///< A `fetch` has its FetchRequest::Purpose here, and `loaded` its LoadResult::Kind.
+  /// A `fetch` has its FetchRequest::Purpose here, and `loaded` its LoadResult::Kind.
+  std::uint8_t detail = 0;
   std::optional<std::chrono::microseconds> load_time = std::nullopt;  ///< See FetchRequest.
   std::optional<crdt::WallMs> source = std::nullopt;                  ///< See CallerStore::finish_load.
   Wait wait = {};

@@ -114,8 +114,8 @@ struct Member {
   std::string address;         ///< "host:port", or empty if the member cannot be dialled.
   std::uint64_t capacity = 0;  ///< Capacity of the member's store in bytes.
   bool returns = false;        ///< With `left`: the member saves a snapshot, from which it may return.
-  bool never_wrote =
-      false;            ///< With `left`: the record is the member's goodbye, and no write has its origin.
+  /// The member has said goodbye without ever having written. It implies `left`.
+  bool never_wrote = false;
   bool serves = false;  ///< The member takes followers.
 
   friend bool operator==(const Member&, const Member&) = default;
@@ -431,8 +431,8 @@ struct HeldShare {
 template <typename Record>
 struct BasicHandover {
   HandoverKind kind = HandoverKind::ask;
-  std::uint8_t band =
-      0;  ///< In `values`, and in `offer` since protocol 8: the records' band of crdt::UseOrder.
+  /// The records' band of crdt::UseOrder. `values` carries it, and so does `offer` since protocol 8.
+  std::uint8_t band = 0;
   /// In `want` and `lacks`: one mark for each offered record. Empty in `spare`. Otherwise one mark for each of
   /// `records`, which is set if the sender has given up the key. Only such a value may displace entries that
   /// the receiver owns or reads.

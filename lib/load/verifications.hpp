@@ -76,7 +76,8 @@ class Verifications {
   std::array<Set, 250> sets_;
 
   crdt::Mutex mutex_;
-  std::array<crdt::WallMs, checks_per_second_max> checks_ GUARDED_BY(mutex_){};  // The latest, oldest first.
+  // The times of the latest checks, oldest first.
+  std::array<crdt::WallMs, checks_per_second_max> checks_ GUARDED_BY(mutex_){};
   crdt::WallMs next_line_at_ GUARDED_BY(mutex_){};
 };
 

@@ -29,8 +29,8 @@ struct Lifetime {
   };
   Kind kind = Kind::standard;
   Ms ttl{};
-  std::optional<Ms> ends_at =
-      std::nullopt;  ///< The end of `ttl` since the Unix epoch, if the client has named it.
+  /// The end of `ttl` since the Unix epoch, if the client has named it.
+  std::optional<Ms> ends_at = std::nullopt;
 
   friend bool operator==(const Lifetime&, const Lifetime&) = default;
   [[nodiscard]] bool is_over() const { return kind == Kind::limited && ttl <= Ms::zero(); }

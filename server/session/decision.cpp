@@ -76,7 +76,8 @@ void Decision::on_answer(Swapped answer) {
   });
 }
 
-/// A further key goes to its decider too, because a concurrent EXPIRE could beat a change that this node made alone.
+/// A further key goes to its decider too, because a concurrent EXPIRE could beat a change that this node made
+/// alone.
 void Decision::write_further(const std::string& key, const std::optional<FetchedEntry>& seen,
                              std::uint64_t turn) {
   std::pair<EntryChange, AtomicOptions> swap =

@@ -1,5 +1,5 @@
-// server/session/decision.hpp – commits a script or a command with several keys, through the decider of one of its keys.
-// Loop-bound.
+// server/session/decision.hpp – commits a script or a command with several keys, through the decider of one
+// of its keys. Loop-bound.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ class Decision {
 
   struct Proposal {
     std::string key;
-    DraftsByKey drafts;  ///< Those of other keys are committed once the decider agrees.
+    DraftsByKey drafts;  ///< The drafts of the other keys are committed once the decider agrees.
     std::string reply;
     /// No request follows, so the decider confirms the write itself, which saves a round trip.
     bool is_last = false;

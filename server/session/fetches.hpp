@@ -56,7 +56,8 @@ class Fetches {
   [[nodiscard]] bool has_result(std::string_view key) {
     return results_.contains(key) && settle(key, Need::rewrite);
   }
-  /// Begins a round for the later requests, unless one covers them, while the current request waits for its decider.
+  /// Begins a round for the later requests, unless one covers them, while the current request waits for its
+  /// decider.
   void fetch_ahead(const Pipeline& rest) {
     if (!has_round_) look_ahead(rest);
   }

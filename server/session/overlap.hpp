@@ -1,5 +1,5 @@
-// server/session/overlap.hpp – runs consecutive commands that each rewrite one key, and takes their keys to the deciders at
-// the same time. Loop-bound.
+// server/session/overlap.hpp – runs consecutive commands that each rewrite one key, and takes their keys to
+// the deciders at the same time. Loop-bound.
 #pragma once
 
 #include <map>
@@ -16,9 +16,9 @@ namespace geolru::server {
 struct Command;
 
 /// The commands on one key form a lane. They run in order on one draft, which the key's decider applies if the key
-/// still has the entry that they saw. Otherwise the whole lane runs again on the decider's entry. No value is fetched
-/// beforehand: a key that this node lacks is taken as absent until its decider objects. A lane of increments needs
-/// no repetition, because the decider adds by itself.
+/// still has the entry that they saw. Otherwise the whole lane runs again on the decider's entry. No value is
+/// fetched beforehand: a key that this node lacks is taken as absent until its decider objects. A lane of
+/// increments needs no repetition, because the decider adds by itself.
 ///
 /// Lanes advance from the cache's callbacks, so they end whether or not the client is still served.
 class Overlap {
@@ -51,7 +51,8 @@ class Overlap {
     std::vector<std::size_t> steps;
     std::optional<Drafts> drafts;
     Draft* draft = nullptr;
-    std::optional<std::int64_t> added = 0;  // Is set while all steps are increments in one direction.
+    // The sum of the steps, as long as all are increments in one direction.
+    std::optional<std::int64_t> added = 0;
     bool is_fetched = false, has_succeeded = false, is_shared = false;
     std::uint64_t turn = 0;
     unsigned conflicts = 0;

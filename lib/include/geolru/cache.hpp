@@ -107,7 +107,7 @@ class GEOLRU_API Cache {
   ///
   /// A load must beat the writes of its key that this node knows, and so it may beat an earlier one that has yet
   /// to arrive. Such a value gets a short life: `Options::max_drift` after a write that has just been made, and
-  /// otherwise as long as this node or the source is behind. docs/guarantees.md has the rules.
+  /// otherwise as long as this node or the source is behind. docs/mechanisms.md has the rules.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
   ///
@@ -253,7 +253,8 @@ class GEOLRU_API Cache {
 
   /// Like `fetch`, but returns at once, and passes the result to `done(std::optional<Value>)`.
   ///
-  /// These rules hold for all asynchronous calls; <geolru/coroutine.hpp> makes three of them awaitable: `fetch_async`, `fetch_many_async` and `get_or_load_async`.
+  /// These rules hold for all asynchronous calls; <geolru/coroutine.hpp> makes three of them awaitable:
+  /// `fetch_async`, `fetch_many_async` and `get_or_load_async`.
   ///   - `done` is called exactly once, unless the call throws. If nothing has to be waited for, as for a
   ///     hit, it runs before the call returns. Otherwise it runs on the thread that fulfils the promise, or
   ///     on the cache's callback thread, which is not the network thread and starts when it is first needed.
@@ -376,8 +377,9 @@ class GEOLRU_API Cache {
     return erase_many(detail::KeyViews{keys}.all());
   }
 
-  /// Like `set` and `erase`, but these return at once, also on a follower and with `Options::confirm_writes`. They pass
-  /// the token to `done(WriteToken)`, and the writes keep the order of the calls. See `fetch_async`.
+  /// Like `set` and `erase`, but these return at once, also on a follower and with `Options::confirm_writes`.
+  /// They pass the token to `done(WriteToken)`, and the writes keep the order of the calls. See
+  /// `fetch_async`.
   void set_async(std::string_view key, std::string_view value, WriteCallback done, SetOptions options = {});
   void erase_async(std::string_view key, WriteCallback done);
 
@@ -406,8 +408,9 @@ class GEOLRU_API Cache {
   bool wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout);
   /// The same for `regions` other regions.
   bool wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout);
-  /// Like `wait`, but returns at once, and passes the result to `done(bool)`; see `fetch_async`. As Redis' WAIT does,
-  /// it waits for the wanted members to exist, also in a local cache and for a token that names no write.
+  /// Like `wait`, but returns at once, and passes the result to `done(bool)`; see `fetch_async`. As Redis'
+  /// WAIT does, it waits for the wanted members to exist, also in a local cache and for a token that names no
+  /// write.
   void wait_async(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout, ConfirmCallback done);
 
   /// Waits until this node has applied the write, wherever it was made, and all earlier writes of the same
@@ -451,7 +454,8 @@ class GEOLRU_API Cache {
   ///     `AtomicOptions::alone_if_unreachable` is set.
   ///   - The asynchronous forms follow the rules of `fetch_async`, with 2,048 calls at a time.
   Decided add(std::string_view key, std::string_view value, const AtomicOptions& options = {});
-  /// Erases `key` and returns its value. If the key is absent or a hash, the call is `declined`, and erases nothing.
+  /// Erases `key` and returns its value. If the key is absent or a hash, the call is `declined`, and erases
+  /// nothing.
   Decided take(std::string_view key, const AtomicOptions& options = {});
   /// Adds `amount` to the value of `key`, which is decimal text, and returns the sum as such text. An absent key
   /// counts as 0 and is created with `options.set`; an existing one keeps its expiry and tags. The outcome is
@@ -569,8 +573,8 @@ class GEOLRU_API Cache {
   /// counts as one hit or miss. A fetched entry is returned even if this node has evicted it again.
   void fetch_entries_async(std::span<const EntryRequest> requests, FetchEntriesCallback done);
 
-  /// Like the other `get_or_load_async`, but `done` also learns how the result came about, and the caller chooses when to refresh. A hit
-  /// is reported before the call returns.
+  /// Like the other `get_or_load_async`, but `done` also learns how the result came about, and the caller
+  /// chooses when to refresh. A hit is reported before the call returns.
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
                          SetOptions options, RefreshMode refresh);
 

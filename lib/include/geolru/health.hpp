@@ -28,7 +28,8 @@ struct Problem {
 struct Health {
   /// Suits a readiness probe. A local cache and a node without seeds are ready at once. Other nodes become
   /// ready once they have caught up and their neighbours confirm writes with them, or after
-  /// `Options::connect_timeout` without a link. A node stays ready, also when it is cut off. A follower is ready while it has a member.
+  /// `Options::connect_timeout` without a link. A node stays ready, also when it is cut off. A follower is
+  /// ready while it has a member.
   bool ready = false;
   /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A
   /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.
