@@ -425,3 +425,17 @@ TEST_CASE("fetch: a peer that is late with an answer is asked last until it is h
   wires.fetch(b, "later");
   CHECK(wishes(mute).size() == 2);
 }
+
+TEST_CASE("fetch: a request does not overtake this node's own write of the key", "[fetch]") {
+  Wires wires;
+  Wires::Node& a = wires.add();
+  Setup full = tiny(joining({&a}));
+  full.store.reserve_bytes = 1 << 20;
+  Wires::Node& b = wires.add(full);
+  settle(wires, a, b);
+  for (const char* key : {"k", "l"}) static_cast<void>(b.store->set(key, "v", 1h, wires.wall(b)));
+  require_evicted(wires, b, "k");
+  wires.fetch(b, "k", {.id = FetchId{1}});
+  wires.run(100ms);
+  CHECK(given(a) == 1);
+}
