@@ -164,6 +164,9 @@ void Serving::take(Now now, const Decision& decision) {
                         .write = decision.stamp};
   if (call.is_listed) follower->written = std::max(follower->written, decision.stamp.hlc);
   const crdt::BlockRef& entry = decision.entry;
+  // A copy can outlive the entry on all members, but must not contradict a call that has found the key absent.
+  if (!entry && decision.outcome <= Outcome::conflict)
+    store_.follower_rows().record_came({.hash = call.hash});
   // A copy of a counter would only cost a notice at the next increment.
   std::optional<crdt::Outgoing> record =
       entry && call.keeps_entry ? followers_.watch(now, *follower, call.hash) : store_.peek(call.hash);

@@ -81,6 +81,19 @@ TEST_CASE("follower: it keeps what it reads, and every confirmed write reaches t
   CHECK(prometheus_text(fleet.one).find("geolru_following{member=\"member\"} 1") != std::string::npos);
 }
 
+TEST_CASE("follower: an atomic call that finds an evicted key absent ends its copies", "[lib][net]") {
+  Followed fleet{{.capacity_entries = 100}};
+  fleet.member->set("k", "1");
+  REQUIRE(fleet.one.get("k"));
+  REQUIRE(fleet.two.get("k"));
+  for (int i = 0; fleet.member->contains("k"); ++i)
+    fleet.member->get_or_load(std::to_string(i), [](std::string_view) { return std::string{"x"}; });
+  REQUIRE(fleet.one.peek("k"));
+  CHECK_FALSE((GENERATE(true, false) ? fleet.one.take("k") : fleet.one.expire("k", 1s)));
+  CHECK_FALSE(fleet.one.get("k"));
+  CHECK(eventually([&] { return !fleet.two.peek("k"); }));
+}
+
 TEST_CASE("follower: its other calls have the results of a member's", "[lib][net]") {
   Followed fleet;
   Cache& cache = fleet.one;
