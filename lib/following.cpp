@@ -21,7 +21,7 @@ WriteToken Cache::Impl::set_at_member(std::span<const std::pair<std::string_view
                                       const SetOptions& options) {
   constexpr std::size_t sets_at_once = 1'024, bytes_at_once = std::size_t{4} << 20;
   WriteToken token;
-  Sleeper sleeper;
+  Sleeper sleeper{peers.follows()};
   while (!entries.empty()) {
     std::list<Asking> sets;
     for (std::size_t bytes = 0; !entries.empty() && sets.size() < sets_at_once && bytes < bytes_at_once;

@@ -6,9 +6,11 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <optional>
+#include <thread>
 
 #include "crdt/mutex.hpp"
 #include "gossip/transport/node_clock.hpp"
@@ -41,12 +43,16 @@ class Waker {
 /// Runs operations to their end on the calling thread.
 class Sleeper final : public Waker {
  public:
+  /// A follower spins, because a member on its host often answers in less time than a sleep and a wake-up take.
+  explicit Sleeper(bool spins) : spins_{spins} {}
+
   template <typename Operation>
   void block_on(Operation poll) {
     while (const Poll until = poll()) {
+      if (spins_) spin();
       crdt::WaitableLock lock{mutex_};
       lock.wait_for(woken_, std::min(*until - gossip::steady_now(), wait_max),
-                    [this]() REQUIRES(mutex_) { return is_woken_; });
+                    [this] { return is_woken_.load(); });
       is_woken_ = false;
     }
   }
@@ -58,9 +64,25 @@ class Sleeper final : public Waker {
   }
 
  private:
+  /// Yields until the wake-up comes, but only briefly. Each late wake-up doubles the number of waits for which this
+  /// thread does not spin, so a distant member or a busy host costs hardly any CPU time.
+  void spin() const {
+    constexpr std::chrono::microseconds spin_max{200};
+    constexpr unsigned pause_max = 1'024;
+    thread_local unsigned pause = 0, skipped = 0;
+    if (is_woken_ || skipped++ < pause) return;
+    const auto is_late = [end = std::chrono::steady_clock::now() + spin_max] {
+      return std::chrono::steady_clock::now() >= end;
+    };
+    while (!is_woken_ && !is_late()) std::this_thread::yield();
+    pause = is_late() ? std::min(2 * pause + 1, pause_max) : pause / 2;
+    skipped = is_late() ? 0 : pause;
+  }
+
+  const bool spins_;
   crdt::Mutex mutex_;
   std::condition_variable woken_;
-  bool is_woken_ GUARDED_BY(mutex_) = false;
+  std::atomic<bool> is_woken_{false};  // It changes only under `mutex_`, and spin() reads it without.
 };
 
 }  // namespace geolru

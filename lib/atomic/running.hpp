@@ -13,7 +13,8 @@ namespace geolru {
 
 template <typename Operation, typename... Arguments>
 typename Operation::Result run_blocking(AtomicCalls& calls, Arguments&&... arguments) {
-  Sleeper sleeper;  // Declared first, because the operation's waits refer to it.
+  // The sleeper is declared first, because the operation's waits refer to it.
+  Sleeper sleeper{calls.cache().peers.follows()};
   Operation operation{calls, std::forward<Arguments>(arguments)...};
   sleeper.block_on([&] { return operation.poll(sleeper); });
   return operation.result();

@@ -48,13 +48,13 @@ void distribute(std::span<KeyLoad* const> loads, std::vector<std::pair<std::stri
 }  // namespace
 
 void Loader::load(const Miss& miss, const LoadOne& loader, const SetOptions& options) {
-  Sleeper sleeper;
+  Sleeper sleeper{context_.peers.follows()};
   KeyLoad load{context_, miss, options, sleeper};
   while (load.must_join()) run(load, loader, options, sleeper);
 }
 
 void Loader::refresh(DueHit hit, const LoadOne& loader, const SetOptions& options) {
-  Sleeper sleeper;
+  Sleeper sleeper{context_.peers.follows()};
   KeyLoad load{context_, hit.miss, options, sleeper, std::move(hit.attempt)};
   run(load, loader, options, sleeper);
 }
@@ -91,7 +91,7 @@ void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options
 
 void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, const LoadMany& loader,
                        const SetOptions& options) {
-  Sleeper sleeper;
+  Sleeper sleeper{context_.peers.follows()};
   Fetching fetching{context_.peers, misses, Fetching::Then::loads, sleeper};
   sleeper.block_on([&] { return fetching.poll(); });
   std::list<KeyLoad> loads;
@@ -155,7 +155,7 @@ void Loader::lead_many(std::span<KeyLoad* const> group, const LoadMany& loader, 
 
 void Loader::fetch(std::span<const Miss> misses) {
   if (!context_.peers.may_ask()) return;
-  Sleeper sleeper;
+  Sleeper sleeper{context_.peers.follows()};
   Fetching fetching{context_.peers, misses, Fetching::Then::returns, sleeper};
   sleeper.block_on([&] { return fetching.poll(); });
 }
