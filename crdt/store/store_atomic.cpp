@@ -74,7 +74,7 @@ struct StoreCore::Sighting {
 /// The shard must be locked.
 StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const Block* copy, WallMs now) {
   const Known known = shard.find(key);
-  // A node that has never forgotten a stub has a trace of every key.
+  // A node that has never forgotten a stub has a record of every key.
   if (!known) return {.meta = {}, .entry = {}, .is_elsewhere = gc_floor_.covers(Hlc{1})};
   const Meta meta = shard.meta_of(key, known);
   if (!shard.may_revive(known, now)) return {meta, BlockRef::share(shard.served(known, key, now))};

@@ -36,7 +36,7 @@ ReachPolicy::History& ReachPolicy::history_of(const Question& question) {
   const auto own = rows_.find(question.kind);
   const bool has_own = own != rows_.end() && (!has_overflowed_ || own->second.misses >= misses_when_frequent);
   Row& row = has_own ? own->second : shared_;
-  return question.has_stub() ? row.with_stub : row.without_trace;
+  return question.has_stub() ? row.with_stub : row.without_stub;
 }
 
 Ms ReachPolicy::radius_of(const FetchRequest& request, const Question& question, bool has_large_region) {

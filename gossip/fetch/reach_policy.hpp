@@ -3,7 +3,7 @@
 //
 // Waiting pays only if the other region probably has the value. So the policy keeps an exponentially weighted
 // moving average of the share of misses that were found there. Keys with a live stub and keys without any
-// trace have separate averages, because a stub shows that the value existed a moment ago. While callers do not
+// record have separate averages, because a stub shows that the value existed a moment ago. While callers do not
 // wait, probes keep the averages current. Each frequent kind of key has averages of its own, so that misses of
 // pages do not stop the fetches of sessions.
 #pragma once
@@ -66,7 +66,7 @@ class ReachPolicy {
   struct Row {
     History with_stub{.share = 1};
     // This initial share justifies a fetch only if the loader is very slow.
-    History without_trace{.share = 0.25};
+    History without_stub{.share = 0.25};
     unsigned misses = 0;
   };
 

@@ -42,7 +42,7 @@ enum class KeyPresence : std::uint8_t {
   held,       ///< This node has the value.
   elsewhere,  ///< The key was written and has not expired, but this node has only its version.
   absent,     ///< A fetch would miss without asking another node.
-  unknown,    ///< This node has no trace of the key, but another node may hold it.
+  unknown,    ///< This node has no record of the key, but another node may hold it.
 };
 
 }  // namespace geolru
