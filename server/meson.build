@@ -59,6 +59,6 @@ server_sources = files(
 
 # The library is linked statically, so that the server is one file. tools/check-conventions keeps the server to
 # the public headers.
-executable('geolru-server', server_sources, link_with : server_command_line,
+geolru_server = executable('geolru-server', server_sources, link_with : server_command_line,
   dependencies : [lib_dep, uv_dep, openssl_dep, server_http_dep, server_scripts_dep, threads_dep],
   implicit_include_directories : false, install : true)

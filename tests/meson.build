@@ -321,5 +321,6 @@ endif
 # Programs of the documentation are linked as a user links them: without a sanitizer.
 if with_demo.allowed() and have_demo and not sanitized
   test('docs', find_program('docs/run'), args : meson.project_build_root(), env : test_env,
-    depends : [geolru_node, geolru_sim, geolru_lib, programs['sim']], is_parallel : false, timeout : 900, suite : 'waits')
+    depends : [geolru_node, geolru_sim, geolru_lib, programs['sim'], get_variable('geolru_server', [])],
+    is_parallel : false, timeout : 900, suite : 'waits')
 endif
