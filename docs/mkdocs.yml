@@ -54,6 +54,8 @@ nav:
       - Contributing: contributing.md
   - Reference:
       - Statistics: statistics.md
+      - Diagnostics: diagnostics.md
+      - Server commands: server-commands.md
       - Server settings: server-settings.md
       - API reference: api/index.html
       - Benchmarks: benchmarks.md

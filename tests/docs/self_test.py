@@ -57,7 +57,7 @@ def problems_of(checks, top, text):
 def subject_faults(checks):
     """Takes one name out of each page that has to name things, and a page out of the table of contents."""
     pages = {page.path: page for page in checks.pages_of(checks.TOP)}
-    for path, name in (("docs/statistics.md", "audit_repairs"), ("docs/operations.md", "turned_away"),
+    for path, name in (("docs/statistics.md", "audit_repairs"), ("docs/diagnostics.md", "turned_away"),
                        ("docs/configuration.md", "advertise"), ("docs/contributing.md", "lib/async/waits.hpp"),
                        ("docs/operations.md", "region_behind")):
         key = pathlib.Path(path)

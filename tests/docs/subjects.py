@@ -48,12 +48,12 @@ def wanted(top):
     for field in fields_of(stats, "Stats : Counters") + re.findall(r'{"(\w+)", &Counters::', counters):
         yield "docs/statistics.md", field, f"Stats::{field}"
     for field in fields_of(stats, "Member"):
-        yield "docs/operations.md", field, f"Member::{field}"
+        yield "docs/diagnostics.md", field, f"Member::{field}"
     for state in enumerators_of(stats, "MemberState"):
-        yield "docs/operations.md", state, f"MemberState::{state}"
+        yield "docs/diagnostics.md", state, f"MemberState::{state}"
     for enum in ("State : std::uint8_t", "Came : std::uint8_t"):
         for name in enumerators_of(why, enum):
-            yield "docs/operations.md", name, f"Why::{enum.split()[0]}::{name}"
+            yield "docs/diagnostics.md", name, f"Why::{enum.split()[0]}::{name}"
     for field in fields_of(options, "Options"):
         yield "docs/configuration.md", field, f"Options::{field}"
     for code in re.findall(r"///   - `(\w+)`:", (include / "health.hpp").read_text("utf-8")):
