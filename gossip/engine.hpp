@@ -72,8 +72,8 @@ class Engine {
   /// Fetches missed keys from peers. Each request that has a caller gets one FetchEnded output within
   /// `fetch_timeout`, even if its key is unknown, unless is_chasing() holds.
   void fetch(Now now, std::span<const FetchRequest> requests);
-  /// Returns true while a large value is fetched that is overwritten faster than it travels. It will not be
-  /// stored for a later reader, so the fetch goes on while its chunks arrive.
+  /// Returns true while fetching a large value that is overwritten faster than it can be transferred. The
+  /// value will not be stored for a later reader, so the fetch outlasts its timeout while chunks arrive.
   [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const;
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
@@ -88,8 +88,8 @@ class Engine {
   /// Otherwise one Decision output follows. The store must be replicated. A follower's writes and loads take
   /// this way too; see Errand.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
-  /// Waits until a write has arrived somewhere. Returns Confirmed::is_everywhere if there is nothing to wait for.
-  /// Otherwise one Confirmed output follows.
+  /// Waits until a write has reached the nodes that `wait` specifies. Returns Confirmed::is_everywhere if
+  /// there is nothing to wait for. Otherwise one Confirmed output follows.
   [[nodiscard]] std::optional<bool> wait(Now now, CallId id, const Wait& wait);
   /// Returns the other regions that have had a member within the last `max_ttl`, until the next input.
   [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
@@ -125,7 +125,8 @@ class Engine {
   /// Returns true if this node has applied `write` and all earlier writes of its origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   [[nodiscard]] Acknowledged acknowledged(const Stamp& written) const;
-  /// Returns a counter that changes whenever a peer has sent a heartbeat, answered a hand-over or listed keys.
+  /// Returns a counter that changes whenever a peer has sent a heartbeat, answered a hand-over or listed
+  /// keys.
   [[nodiscard]] std::uint64_t acknowledgements() const;
   /// Returns the members that divide this region's keys, including this node. Empty if each holds every key.
   [[nodiscard]] std::vector<Origin> owners() const;

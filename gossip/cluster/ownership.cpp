@@ -49,7 +49,7 @@ std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_dra
   for (const auto& [origin, link] : links_.established()) {
     if (!is_live_neighbour(now, *link) || (!members.empty() && members.back().origin == origin)) continue;
     if (!with_draining && links_.with(origin)->roles.is_draining()) continue;
-    // A node that is still copying would not answer for its share. One that drains cannot wait for that to end.
+    // Skips a joining neighbour, which cannot serve its share yet, unless this node drains and cannot wait.
     if (!is_draining_ && links_.with(origin)->roles.is_joining()) continue;
     const Member* member = membership_.find(origin);
     members.push_back(

@@ -93,7 +93,7 @@ class Watermarks {
   void keep_rows(Stays stays);
 
   Stamps stamps_;
-  Stamps forgotten_;       // Tells when each origin that was passed to forget() has ended.
+  Stamps forgotten_;       // Maps each origin passed to forget() to the time at which it ended.
   Stamps ahead_;           // Received watermarks that are too far ahead of the clock to apply in full.
   std::vector<Row> rows_;  // Invariant: rows_[i] belongs to stamps_[i].
   std::uint64_t revision_ = 0;

@@ -8,7 +8,7 @@
 namespace geolru::gossip {
 namespace {
 
-/// The server begins the keys of its databases 1 to 15 with this, the number and a colon.
+/// The server prefixes keys in databases 1 to 15 with this string, the database number and a colon.
 constexpr std::string_view database_prefix = "\xffgeolru:db";
 constexpr unsigned kind_words_max = 6;
 
@@ -24,7 +24,7 @@ bool is_version(std::string_view word) {
   return word.starts_with('v') ? is_number(word.substr(1)) : word.size() <= 2 && is_number(word);
 }
 
-/// After the first word, a capital within a word suggests a random id.
+/// Returns false if the word looks like an id: it has a digit or, unless `is_first`, an inner capital.
 bool is_fixed(std::string_view word, bool is_first) {
   return std::ranges::none_of(word, is_ascii_digit) &&
          (is_first || std::ranges::none_of(word.substr(1), is_ascii_capital));
@@ -49,7 +49,7 @@ KeyKind kind_of_key(std::string_view key) {
       add(word);
       ++words;
     }
-    if (is_last || (key.front() == '/' && words != 0)) break;  // A path follows.
+    if (is_last || (key.front() == '/' && words != 0)) break;  // Ignores the rest of a path.
     key.remove_prefix(1);
   }
   return KeyKind{kind};

@@ -9,8 +9,8 @@ namespace geolru::gossip {
 /// Keys without a usable prefix have the kind `none`.
 enum class KeyKind : std::uint64_t { none };
 
-/// Returns a hash of the key's leading words, up to its first variable part. Prefixes that name a database or a
-/// version are skipped. So `session:7`, `:1:session:Ab3xQ` and `session7` are of one kind.
+/// Returns a hash of the key's leading words, up to its first variable part. Prefixes that name a database or
+/// a version are skipped. So `session:7`, `:1:session:Ab3xQ` and `session7` are of one kind.
 [[nodiscard]] KeyKind kind_of_key(std::string_view key);
 
 }  // namespace geolru::gossip

@@ -28,7 +28,7 @@ enum class Timer : std::uint8_t {
   spares,        ///< Resumes the pass that gives neighbours the values which a caller waits for.
   reads,         ///< Resumes the search for copies that were read.
   followers,     ///< A member attends to the links of its followers.
-  grants,        ///< A follower's wait for another's loader ends.
+  grants,        ///< A follower's wait for another caller's loader times out.
   search,        ///< A follower tries the next address of a member.
   following,     ///< A follower's call or member is overdue.
   fetches,

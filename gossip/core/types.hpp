@@ -100,7 +100,7 @@ struct FetchEnded {
   bool found;  ///< True if the value was stored; false if it is unavailable or no longer needed.
   crdt::Outgoing record = {};  ///< What the store holds. A value may be evicted before its reader runs.
   FetchId id{};
-  bool is_unavailable = false;  ///< No value came, but a peer that is heard may hold it.
+  bool is_unavailable = false;  ///< No value came, but a responsive peer may hold it.
   bool is_overtaken = false;  ///< `record` is not stored, because a newer write arrived during its transfer.
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.

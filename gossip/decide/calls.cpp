@@ -11,10 +11,10 @@ namespace {
 constexpr Backoff call_retry{Ms{1}, Ms{16}};
 /// A request carries a larger value of the caller only after the decider has said that it lacks it.
 constexpr std::size_t carried_bytes_max = 1'024;
-/// Only the time of a call's first fetches comes on top of its timeout, because each new write can cause another.
+/// Maximum number of fetches that extend a call's timeout. Each new write of the key can cause another fetch.
 constexpr unsigned free_fetches_max = 3;
 
-/// Returns the large value that an answer omits: the one that the call has sent, or else the one that it held.
+/// Returns the large value that an answer omits: the value that the call wrote, or else the caller's `copy`.
 std::string_view omitted_value(const crdt::Operation& operation, const crdt::BlockRef& copy,
                                Outcome outcome) {
   if (outcome == Outcome::written && operation.action != crdt::Operation::Action::expire)
@@ -37,7 +37,7 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
   if (request.terms.has_fetched && !request.copy)
     call.operation.set_lost(store_.wanted(call.hash, now.wall) ? fetcher_.lost_version(call.hash)
                                                                : crdt::Version{});
-  // A region that has forgotten stubs must be searched for a key that neither this node nor the decider knows.
+  // Starts asking the neighbours for an unknown key, which may still exist if stubs were garbage-collected.
   if (!call.copy && !call.terms.has_fetched && !call.terms.is_alone && !replica_.gc_horizons().empty() &&
       !election_.decides(call.hash) && !store_.peek(call.hash))
     fetcher_.ask_ahead(now, call.hash);
@@ -178,7 +178,7 @@ void Calls::take(Now now, Table::iterator entry, Decision decision) {
     case Outcome::lacks:
       return supply(now, entry, decision.meta ? decision.meta->version() : crdt::Version{});
     case Outcome::too_large:
-      // With its record, the decider has reserved the key until this node has that value.
+      // If the answer names the record, fetches its large value. The decider reserves the key meanwhile.
       if (decision.meta && options_.fetch_timeout != Ms::zero()) return fetch(now, entry, std::nullopt);
       return give_up(now, entry, Outcome::unreachable);
     case Outcome::more:
@@ -201,10 +201,12 @@ void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
   const std::optional<crdt::Outgoing> own = own_record(now, call);
   if (!own || !own->block || now.steady > call.give_up_at) return fetch(now, entry, lacked);
   call.copy = own->block;
-  // A neighbour pulls a large value by itself, once a request has named it.
+  // Backs off while a remote decider pulls the large value, which it does once a request has named it.
   call.awaits_value = crdt::is_large(*own->block) && call.asked != LinkId{};
   if (call.awaits_value) return pause(now, call);
-  call.operation.set_lost(lacked);  // The decider may distrust the value.
+  // Marks the version as lost, so that a decider which cannot use the value treats the key as absent instead
+  // of asking again.
+  call.operation.set_lost(lacked);
   ask(now, entry);
 }
 
@@ -265,7 +267,7 @@ void Calls::review(Now now, bool has_changed) {
     const bool is_withdrawn = call.state == State::asking_withdrawn;
     const Link* const link = is_remote ? links_.find(call.asked) : nullptr;
     const bool is_lost = is_remote && link == nullptr;
-    // Two callers that each decided alone could both win, so such a call first goes to the next decider.
+    // Retries with the next decider before deciding locally, because two local decisions could both win.
     const bool is_repeated =
         is_remote && call.terms.alone_if_unreachable && (is_lost || !election_.is_live(*link));
     const bool is_under_way = is_remote && !(is_lost && is_withdrawn) && !is_repeated;
@@ -288,7 +290,7 @@ void Calls::review(Now now, bool has_changed) {
 void Calls::give_up(Now now, Table::iterator entry, Outcome outcome) {
   Call& call = entry->second;
   ++stats_.atomic_calls_unanswered;
-  // Without the value, a decision of this node would destroy it.
+  // Never falls back to a local decision while the key's value is missing, as that would overwrite the value.
   if (!call.terms.alone_if_unreachable || call.awaits_value) return finish(entry, {.outcome = outcome});
   call.terms.is_alone = true;
   call.give_up_at = now.steady + call.terms.timeout;

@@ -1,9 +1,9 @@
-// gossip/decide/calls.hpp – takes this node's atomic calls to their deciders, and ends each with one Decision.
-// Not thread-safe: the engine serialises all calls.
+// gossip/decide/calls.hpp – takes this node's atomic calls to their deciders, and ends each with one
+// Decision. Not thread-safe: the engine serialises all calls.
 //
-// A call has at most one request under way. It is asked again only after an answer which says that nothing was
-// done, so it takes effect at most once. Only `alone_if_unreachable` may repeat an unanswered call.
-// A value counts as lost only once every peer that is heard has denied holding it.
+// A call has at most one request under way. It is asked again only after an answer which says that nothing
+// was done, so it takes effect at most once. Only `alone_if_unreachable` may repeat an unanswered call. A
+// value counts as lost only once every responsive peer has denied holding it.
 #pragma once
 
 #include <map>
@@ -33,7 +33,7 @@ class Calls : Component {
   /// Called when a neighbour has given up its rank or says goodbye. It has answered every request that it
   /// executed, so the others may be asked again if the link closes.
   void on_withdrawn(const Link& link);
-  /// Called when this node resumes after a stall. Its calls get their time again, as their answers may be
+  /// Called when this node resumes after a stall. Restarts the calls' timeouts, because their answers may be
   /// waiting to be read.
   void on_stall(Now now);
   /// Returns false if no call waits for this confirmation.
@@ -48,10 +48,10 @@ class Calls : Component {
  private:
   /// A call may pass through the first five states several times.
   enum class State : std::uint8_t {
-    pausing,  ///< No decider can take the call now. It is asked again at `since`, or when the deciders change.
-    asking_self,       ///< This node's own decider has the call, and is certain to answer.
+    pausing,      ///< No decider is available. The call is retried at `since`, or when the deciders change.
+    asking_self,  ///< This node's own decider has the call, and is certain to answer.
     asking_neighbour,  ///< A request is under way. If its link closes, the outcome is unknown.
-    asking_withdrawn,  ///< That neighbour has stopped deciding. If its link closes, the call is asked again.
+    asking_withdrawn,  ///< The asked neighbour no longer decides. If its link closes, the call is retried.
     fetching,          ///< The decider or this node lacks the key's value, and a fetch has run since `since`.
     confirming,        ///< The write is made, and `decision` waits until the neighbours have applied it.
   };
@@ -77,7 +77,7 @@ class Calls : Component {
     [[nodiscard]] bool is_remote() const {
       return state == State::asking_neighbour || state == State::asking_withdrawn;
     }
-    /// In the other states, another component of this node ends the wait.
+    /// Returns true if the call needs a timeout. Otherwise another component of this node ends the wait.
     [[nodiscard]] bool needs_timer() const { return state == State::pausing || is_remote(); }
   };
   using Table = std::map<CallId, Call>;

@@ -7,7 +7,7 @@ namespace {
 
 /// How long a key stays reserved for a caller that does not come back.
 constexpr Ms reservation_time{50};
-/// The caller gets another millisecond for each this many bytes of the value, which it must copy and change.
+/// A reservation lasts 1 ms longer per this many bytes of the value, which the caller must copy and modify.
 constexpr std::size_t bytes_per_reserved_ms = 4 * 1024;
 /// No further upload of a large value begins while those under way take this many bytes.
 constexpr std::size_t uploads_bytes_max = 4 * limits::value_bytes_max;
@@ -82,8 +82,8 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
     reserve(now, reservations_[hash], request.asker, std::move(step));
 }
 
-/// A caller may have no link to the node that holds a value. So before a value that was here counts as lost,
-/// this node looks for it too. Returns true if the request waits for that.
+/// Fetches a value that the caller reports as lost, because the caller may have no link to the node that
+/// holds it. Returns true if the request now waits for the fetch.
 bool Decider::begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
                           const crdt::Operation& operation) {
   if (!operation.lost || request.copy || request.asker.is_local() || options_.fetch_timeout == Ms::zero() ||
@@ -105,7 +105,7 @@ bool Decider::begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
 void Decider::on_fetched(Now now, const FetchEnded& ended) {
   const auto reservation = reservations_.find(ended.hash);
   if (reservation == reservations_.end() || reservation->second.holder != Asker{}) return;
-  // A full store may evict the value again.
+  // Attaches the value to the first queued request, because a full store may evict it before that runs.
   std::deque<Queued>& queue = reservation->second.queue;
   if (!queue.empty()) queue.front().request.copy = ended.record.block;
   for (Queued& queued : queue) {
@@ -114,7 +114,8 @@ void Decider::on_fetched(Now now, const FetchEnded& ended) {
   pass_on(now, reservation);
 }
 
-/// Returns false if the earlier parts of a large value are gone with their reservation, or if there is no room.
+/// Returns false if the earlier parts of a large value are gone with their reservation, or if there is no
+/// room.
 bool Decider::accepts_part(const Request& request, const std::string& upload) const {
   if (request.offset != 0) return request.offset == upload.size();
   std::size_t bytes = 0;
@@ -122,8 +123,8 @@ bool Decider::accepts_part(const Request& request, const std::string& upload) co
   return bytes < uploads_bytes_max;
 }
 
-/// `upload` has the earlier parts of a large value. Does nothing if the answer could not be sent. The caller then
-/// times out.
+/// Executes and answers a request. `upload` holds the earlier parts of a large value. Does nothing if the
+/// answer could not be sent; the caller then times out.
 Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation operation,
                                std::string upload) {
   if (now.steady >= request.deadline || (request.large_bytes != 0 && !accepts_part(request, upload))) {
@@ -141,7 +142,7 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
     upload.reserve(request.large_bytes);
     operation.value = upload.append(operation.value);
   }
-  // The first part tests the condition, so that no value is sent in vain.
+  // An incomplete upload writes nothing. Its first part only tests the condition, so as to fail early.
   const bool is_partial = upload.size() < request.large_bytes;
   if (is_partial) operation.action = crdt::Operation::Action::keep;
   Decision result{.outcome = Outcome::kept};

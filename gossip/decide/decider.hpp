@@ -5,8 +5,8 @@
 // key wait in the order of their arrival, so a slow or distant caller cannot starve. Requests wait in the
 // same way while the decider fetches a value that their caller could not find.
 //
-// No message carries a large value whole. A neighbour must first fetch a large entry, and it sends a large new
-// value in parts. The key stays reserved for that neighbour while either transfer progresses.
+// No message carries a large value whole. A neighbour must first fetch a large entry, and it sends a large
+// new value in parts. The key stays reserved for that neighbour while either transfer progresses.
 #pragma once
 
 #include <deque>
@@ -42,7 +42,7 @@ class Decider : Component {
     Asker asker;
     bool confirms = false;
     crdt::BlockRef copy = {};                   ///< See crdt::Execution::copy.
-    SteadyMs deadline = SteadyMs::max();        ///< From then on, the caller may have given up.
+    SteadyMs deadline = SteadyMs::max();        ///< After this time, the caller may have timed out.
     Stamp held = {};                            ///< The write whose large value the caller holds.
     std::uint32_t large_bytes = 0, offset = 0;  ///< See DecideRequest.
   };
@@ -53,7 +53,7 @@ class Decider : Component {
     execute(now, request, operation);
   }
   void on_request(Now now, Link& link, const ReceivedDecideRequest& request);
-  /// Called when a fetch with the id zero has ended.
+  /// Called when a fetch that begin_fetch() started has ended. Such fetches have the id zero.
   void on_fetched(Now now, const FetchEnded& ended);
   /// Called at Timer::reservations.
   void on_tick(Now now);
@@ -72,7 +72,7 @@ class Decider : Component {
     Asker holder;  // The key is reserved for this call, or for none while its value is being fetched.
     SteadyMs until{};
     std::deque<Queued> queue;
-    Outcome last = Outcome::moved;  // The holder's last answer.
+    Outcome last = Outcome::moved;  // The outcome that was last sent to `holder`.
     Ms patience{};                  // The time that the holder has for its next step.
     std::string upload;             // The parts of the holder's large value that have arrived.
   };

@@ -5,7 +5,7 @@
 namespace geolru::gossip {
 
 std::optional<Decision> Deciding::decide(Now now, const CallRequest& request) {
-  update_election(now);  // This may be the first input, or the first after a stall.
+  update_election(now);  // The election is stale if this is the first input after the start or a stall.
   update_admission(now);
   return calls_.begin(now, request);
 }

@@ -36,7 +36,7 @@ class Deciding : Component {
 
   void on_message(Now now, Link& link, const Candidacy& candidacy);
   void on_message(Now now, Link& link, const ReceivedDecideRequest& request) {
-    update_election(now);  // This may be the first input after a stall.
+    update_election(now);  // Detects a stall, during which another decider may have taken over.
     decider_.on_request(now, link, request);
   }
   void on_message(Now now, Link& link, const ReceivedDecideAnswer& answer) {

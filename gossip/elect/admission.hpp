@@ -1,14 +1,15 @@
-// gossip/elect/admission.hpp – the steps by which a new node becomes one that its neighbours confirm their
-// writes with. Not thread-safe: the engine serialises all calls.
+// gossip/elect/admission.hpp – admits a new node to the set whose acknowledgements a confirmed write waits
+// for. Not thread-safe: the engine serialises all calls.
 //
-//   1. While the node copies, its Candidacy says that it is joining. Its neighbours do not wait for it, and it
-//      hides their values, any of which a confirmed write may have replaced.
-//   2. Once it has caught up and is linked, it says so in a new term. Each neighbour then waits for it, and
-//      yields after the last write that it has confirmed without the node.
-//   3. The node is admitted when all yields count and all streams are live. It then serves, and is ready.
+//   1. While the node copies, its Candidacy says that it is joining. Its neighbours do not wait for it, and
+// it      hides their values, any of which a confirmed write may have replaced.   2. Once it has caught up
+// and is linked, it says so in a new term. Each neighbour then waits for it, and      yields, naming the last
+// write that it confirmed without waiting for the node.   3. The node is admitted, and serves, once it has
+// all yields and named writes, and all streams are live.
 //
 // Of two nodes that join at once, a common neighbour tells the later one of the earlier one. So the later one
-// waits for the link between them. When Health::joining ends for another reason, the node serves all the same.
+// waits for the link between them. When Health::joining ends for another reason, the node serves all the
+// same.
 #pragma once
 
 #include "gossip/elect/election.hpp"
@@ -26,9 +27,9 @@ class Admission : Component {
         sessions_{sessions},
         election_{election} {}
 
-  /// Called after every input, Returns true if this node has taken a step.
+  /// Called after every input. Returns true if this node has advanced a step in its admission.
   bool update(Now now);
-  /// Returns Health::joining, but never again once that was false.
+  /// Returns Health::joining, latched: once false, the result stays false.
   [[nodiscard]] bool is_joining() const { return is_joining_; }
 
  private:

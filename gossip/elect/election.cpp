@@ -133,7 +133,7 @@ bool Election::misses_neighbour(Now now) const {
     if ((member->address.empty() && options_.advertise.empty()) ||
         cluster_.dialer.has_failed(member->address))
       return false;
-    // A watermark is missing if the member has just started, or if this node has.
+    // Assumes that a member without a watermark is running, because it or this node has just started.
     return !cluster_.freshness.lag_of(now, member->origin) ||
            cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
   });

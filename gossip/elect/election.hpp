@@ -4,9 +4,9 @@
 // A key's decider is the first in rendezvous order among the live neighbours of the highest rank. While links
 // work, every node's view of another's rank is at least the rank at which that node acts, so at most one node
 // sees itself first. A node acts at a higher rank only after its neighbours have yielded to it, and acts at a
-// lower rank before it announces that. A yield or a lower rank counts only once the sender's last decision has
-// arrived, so a key's next decider has all earlier decisions. A node that has stalled may have been replaced,
-// so it acts again only after its neighbours have yielded anew.
+// lower rank before it announces that. A yield or a lower rank counts only once the sender's last decision
+// has arrived, so a key's next decider has all earlier decisions. A node that has stalled may have been
+// replaced, so it acts again only after its neighbours have yielded anew.
 #pragma once
 
 #include <algorithm>
@@ -55,10 +55,11 @@ class Election : Component {
   void update(Now now, const Fitness& fitness);
   void schedule() { is_due_ = true; }
   void on_candidacy(Now now, const Link& link, const Candidacy& candidacy);
-  /// Called when this node has written as a decider, or has confirmed a write without a joining neighbour.
+  /// Records a write that neighbours must apply before they act on this node's next Candidacy. Called when
+  /// this node writes as a decider, or confirms a write without waiting for a joining neighbour.
   void on_decided(Hlc stamp) { last_decision_ = std::max(last_decision_, stamp); }
 
-  /// Makes the neighbours wait for this node in their confirmations. Returns false if that was done before.
+  /// Makes the neighbours' confirmed writes wait for this node. Returns false if it was called before.
   bool end_joining();
   /// Returns true if every live neighbour has yielded since end_joining().
   [[nodiscard]] bool have_all_admitted() const;
@@ -72,9 +73,9 @@ class Election : Component {
   /// Returns the link to the neighbour that should get the key's calls now, or null if there is none.
   [[nodiscard]] Link* decider_of(crdt::KeyHash hash) const;
   [[nodiscard]] bool is_copying() const { return !has_copied_; }
-  /// Returns false once a silent neighbour's keys have passed to others.
+  /// Returns false once the neighbour has been silent for so long that other nodes decide its keys.
   [[nodiscard]] bool is_live(const Link& link) const;
-  /// Returns true once after this node has stood still for so long that others may have taken its keys.
+  /// Returns true once after this node has stalled for so long that other nodes may be deciding its keys.
   [[nodiscard]] bool take_stalled() { return std::exchange(has_stalled_, false); }
   /// Returns true once after the links or the deciders have changed.
   [[nodiscard]] bool take_changed() { return std::exchange(has_changed_, false); }
@@ -85,9 +86,10 @@ class Election : Component {
   /// This node's part in the election. review_yields() derives it from what the neighbours have said.
   enum class State : std::uint8_t {
     bystander,  ///< The node has no rank, and decides nothing.
-    candidate,  ///< It has announced a rank. Until its neighbours yield, it decides at `granted_`, if at all.
-    contested,  ///< A neighbour that may be deciding respects none of its ranks, so it decides nothing.
-    elected,    ///< Every live neighbour has yielded or timed out, and it decides at the announced rank.
+    candidate,  ///< The node has announced a rank, but decides at `granted_` until its neighbours yield.
+    /// The node decides nothing, as a neighbour that may be deciding has not yielded in any term.
+    contested,
+    elected,  ///< Every live neighbour has yielded or timed out, and it decides at the announced rank.
   };
 
   struct Neighbour {
@@ -128,7 +130,8 @@ class Election : Component {
   std::optional<SteadyMs> meeting_since_;   // Since when a higher rank waits for links to all neighbours.
   std::map<Origin, Neighbour> neighbours_;  // Those with a link, or whose link has just closed.
   PerLink<std::optional<Candidacy>> told_{links_};
-  std::optional<crdt::Owners> announced_, acting_;  // The deciders with this node at `rank_`, and `granted_`.
+  // The deciders, computed with this node at `rank_` and at `granted_` respectively.
+  std::optional<crdt::Owners> announced_, acting_;
 
   SteadyMs updated_at_{};
   SteadyMs resuming_until_{};  // Until then, the silence of a neighbour may be due to this node's stall.

@@ -6,7 +6,7 @@
 namespace geolru::gossip {
 namespace {
 
-/// A key that is overwritten again and again must not keep its readers waiting.
+/// Maximum number of times that newer writes restart a fetch, so that readers of a busy key do not starve.
 constexpr unsigned restarts_max = 3;
 
 }  // namespace
@@ -53,7 +53,7 @@ Fetcher::Fetching* Fetcher::find_or_add(Now now, crdt::KeyHash hash, bool is_ahe
   if (const auto found = fetching_.find(hash); found != fetching_.end()) {
     if (std::exchange(found->second.is_ahead, false)) ++stats_.fetches;
     if (!version || *version <= found->second.version) return &found->second;
-    // The key was written since, so the fetch begins again for this version, or ends.
+    // The key was overwritten during the fetch. Restarts the fetch for the new version, or ends it.
     request_next(now, hash, found->second);
     if (const auto running = fetching_.find(hash); running != fetching_.end()) return &running->second;
   }
@@ -97,14 +97,14 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching, bool
   return nullptr;
 }
 
-/// Adapts a fetch to what the store wants by now. Returns false if the fetch should end.
+/// Updates a fetch to the version that the store now lacks. Returns false if the fetch should end.
 bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
   const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
-  // A full store may forget a stub during the fetch.
+  // Accepts any version if a full store has dropped the key's stub during the fetch.
   if (wanted == crdt::Version{}) fetching.version = {};
   if (wanted <= fetching.version) return wanted == fetching.version;
-  // The store has only the stub of a new write, because it is full or the value is large. So the peers are asked
-  // again, except for another region whose answer is still under way.
+  // The store has only the stub of a new write, because it is full or the value is large. So the peers are
+  // asked again, except for another region whose answer is still under way.
   fetching.is_overtaken = true;
   if (transfers_.pinned(hash) == nullptr && fetching.restarts++ < restarts_max) {
     fetching.version = *wanted;
@@ -121,7 +121,8 @@ bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
 void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
   if (!is_still_wanted(now, hash, fetching)) return end(now, hash, false);
   const Transfers::Turn turn = transfers_.note_miss(hash);
-  // The next write would end a transfer that is not pinned, so a reader of a busy key asks for a pin.
+  // Waits for a transfer that is under way. But if the key was overwritten and the transfer is not pinned,
+  // asks again for a pinned one, which the next write cannot abort.
   if (transfers_.pinned(hash) != nullptr || (turn == Transfers::Turn::now && !fetching.is_overtaken)) {
     fetching.hedge_at = fetching.give_up_at;
   } else if (fetching.awaits_region && fetching.is_awaited() && now.steady < fetching.hedge_at) {
@@ -189,8 +190,8 @@ bool Fetcher::is_chasing(Now now, crdt::KeyHash hash) const {
           (found->second.is_overtaken || store_.wanted(hash, now.wall) != transfer->version));
 }
 
-/// An overtaken value goes to the readers that knew of no newer one when they began. The other readers get a
-/// second transfer, which begins after them.
+/// If the key was overwritten during the transfer, gives the value only to readers that knew of no newer
+/// version when they began. The other readers wait for a second transfer.
 void Fetcher::on_transferred(Now now, const Transfers::Ended& transfer) {
   std::vector<Waiter> readers;
   if (const auto found = fetching_.find(transfer.hash);
@@ -231,7 +232,7 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   answer_requesters(now, fetching);
 }
 
-/// Returns true if the key is known to have a value, and a peer that is heard has not denied holding it.
+/// Returns true if the key is known to have a value, and a responsive peer has not denied holding it.
 /// `fetching` is null if the caller has had no fetch.
 bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
   const crdt::KeyHash hash = waiter.request.hash;
@@ -369,7 +370,7 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
   crdt::Version& wanted = fetching.version;
-  // Since the request, the stub may have been forgotten, or replaced by that of the write which has come.
+  // Updates the wanted version if the stub was dropped since the request, or now names the received write.
   if (const auto stub = store_.wanted(hash, now.wall); stub == crdt::Version{} || stub == version)
     wanted = *stub;
   bool is_stored = false;

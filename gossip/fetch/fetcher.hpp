@@ -43,10 +43,10 @@ class Fetcher : Component {
   void fetch(Now now, std::span<const FetchRequest> requests);
   /// Fetches values of which a neighbour has copies, as far as that leaves room for the callers' fetches.
   void fetch_from(Now now, const Link& holder, std::span<const crdt::KeyHash> hashes);
-  /// Asks the neighbours for a key while a claim or an atomic call is on its way. If that load or call then has to
-  /// fetch the key, it skips the neighbours that have already denied holding it.
+  /// Asks the neighbours for a key while a claim or an atomic call is on its way. If that load or call then
+  /// has to fetch the key, it skips the neighbours that have already denied holding it.
   void ask_ahead(Now now, crdt::KeyHash hash);
-  /// Forgets those denials, because the key may have been written since.
+  /// Discards the negative answers to ask_ahead(), because the key may have been written since.
   void end_ahead(crdt::KeyHash hash) { denials_.erase(hash); }
   /// Called before Leases handles the message.
   void on_claim(Now now, const ReceivedClaim& claim);
@@ -57,7 +57,7 @@ class Fetcher : Component {
   void on_transferred(Now now, const Transfers::Ended& transfer);
   /// See Engine::is_chasing().
   [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const;
-  /// Returns the version that the key's last fetch for a rewrite has shown to be lost, if it has.
+  /// Returns the version, if any, whose value no peer could supply in the key's last fetch for a rewrite.
   [[nodiscard]] std::optional<crdt::Version> lost_version(crdt::KeyHash hash) const {
     const auto found = lost_.find(hash);
     return found != lost_.end() ? std::optional{found->second} : std::nullopt;
@@ -85,7 +85,7 @@ class Fetcher : Component {
     SteadyMs give_up_at{};
     Ms radius{};
     crdt::Version known = {};  // The key's version when the call began. No older value may be returned.
-    bool is_chasing = false;   // An overtaken value has arrived that was too old for this caller.
+    bool is_chasing = false;   // A transfer has delivered a value that was too old for this caller.
 
     [[nodiscard]] bool only_reads() const { return request.purpose == FetchRequest::Purpose::fetch; }
   };

@@ -1,5 +1,5 @@
-// gossip/fetch/fetcher_ahead.cpp – the part of Fetcher that searches the region while a key's owner or decider is
-// being asked, so that both take one round trip together.
+// gossip/fetch/fetcher_ahead.cpp – the part of Fetcher that searches the region while a key's owner or
+// decider is being asked, so that both take one round trip together.
 #include <utility>
 
 #include "gossip/fetch/fetcher.hpp"

@@ -1,8 +1,8 @@
 // gossip/fetch/fetcher_joining.cpp – the part of Fetcher that serves the callers of a joining node.
 //
 // Such a node cannot know that a key is absent, so its callers wait. While it hides the values that it has
-// copied, each caller asks a warm neighbour instead. That answer has every write which was confirmed before the
-// call began, so callers never share one.
+// copied, each caller asks a warm neighbour instead. That answer has every write which was confirmed before
+// the call began, so callers never share one.
 #include <algorithm>
 #include <utility>
 
@@ -18,7 +18,7 @@ void Fetcher::wait_for_joining(Now now, const Waiter& waiter) {
 
 void Fetcher::ask_to_vouch(Now now, std::uint64_t number, Early& early) {
   const crdt::KeyHash hash = early.waiter.request.hash;
-  // The answer to a running fetch could not be told from this one.
+  // Does not ask while the key is being fetched, because the two answers would be indistinguishable.
   if (early.has_asked || !store_.hides_replicas() || early.waiter.request.is_for_call ||
       fetching_.contains(hash))
     return;
@@ -46,7 +46,7 @@ const Link* Fetcher::voucher_of(Now now, crdt::KeyHash hash) const {
   return nullptr;
 }
 
-/// Returns false if this is the answer to another request. `record` is null if the neighbour lacks the value.
+/// Handles an answer to ask_to_vouch(), or returns false. `record` is null if the neighbour lacks the value.
 bool Fetcher::on_vouched(Now now, Link& link, crdt::KeyHash hash, const crdt::Incoming* record) {
   std::vector<Vouching>& asked = vouching_[link];
   const auto request = std::ranges::find(asked, hash, &Vouching::hash);

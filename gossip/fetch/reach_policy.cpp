@@ -12,8 +12,9 @@ constexpr double share_worth_waiting = 0.75;
 constexpr double answer_weight = 1.0 / 16;
 constexpr unsigned misses_per_probe = 50;
 constexpr std::size_t kinds_max = 64;
-/// Once there are too many kinds, a row is used only from this count on. Most new kinds are then ids that look
-/// like words, and each would wait for another region before it had learned better.
+/// Once `kinds_max` was exceeded, a kind of key uses the shared averages until it has this many misses. Most
+/// new kinds are then ids that look like words, and their optimistic initial averages would make each of them
+/// wait for another region.
 constexpr unsigned misses_when_frequent = 4;
 constexpr unsigned misses_counted_max = 256;
 

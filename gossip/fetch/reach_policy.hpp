@@ -3,9 +3,9 @@
 //
 // Waiting pays only if the other region probably has the value. So the policy keeps an exponentially weighted
 // moving average of the share of misses that were found there. Keys with a live stub and keys without any
-// record have separate averages, because a stub shows that the value existed a moment ago. While callers do not
-// wait, probes keep the averages current. Each frequent kind of key has averages of its own, so that misses of
-// pages do not stop the fetches of sessions.
+// record have separate averages, because a stub shows that the value existed a moment ago. While callers do
+// not wait, probes keep the averages current. Each frequent kind of key has averages of its own, so that
+// misses of pages do not stop the fetches of sessions.
 #pragma once
 
 #include <map>
@@ -32,9 +32,9 @@ struct Question {
   KeyKind kind = KeyKind::none;
 
   [[nodiscard]] bool has_stub() const { return version != crdt::Version{} || has_trace; }
-  /// Returns true if the record has a value that existed at the miss. A caller often writes the key right
-  /// after its miss, and that write can reach the other region before the question does. A large value with a
-  /// stub always counts, because it is often missed for the very reason that it keeps changing.
+  /// Returns true if the record shows that the other region had a value at the time of the miss. Later writes
+  /// are excluded, because the caller's own write after its miss can overtake the request. A large value for
+  /// a key with a stub is accepted at any age, because frequent overwrites often cause such misses.
   [[nodiscard]] bool is_answered_by(const crdt::Incoming& record) const {
     if (record.large_bytes != 0 && has_stub()) return true;
     const bool has_value = record.has_value || record.large_bytes != 0;

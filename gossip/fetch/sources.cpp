@@ -9,7 +9,8 @@ namespace geolru::gossip {
 namespace {
 
 constexpr double large_region_factor = 4;
-/// A likely holder is asked alone while it has this share of the values, averaged over about so many answers.
+/// A key's likely holder is asked alone while its hit rate is at least `certain_hit_rate`. The rate is a
+/// moving average over about `hit_rate_answers` answers.
 constexpr double certain_hit_rate = 0.8, hit_rate_answers = 32;
 
 }  // namespace
@@ -35,7 +36,7 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
     for (const Link* owner : ownership_.owners_by_rank(hash)) {
       if (order.size() == enough) break;
       add(owner);
-      // An owner that is still taking its share may lack the key, and several may have joined at once.
+      // Adds one more source for each owner whose hand-over is still running, because it may lack the key.
       if (owner != nullptr && owner->roles.is_moving_keys()) ++enough;
     }
   }
@@ -43,7 +44,7 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   // Without GC horizons, this node has never forgotten a write early, so it knows every key in the cluster.
   // Asking another region for an unknown key is then pointless.
   if (version == crdt::Version{} && replica_.gc_horizons().empty()) return order;
-  // In a region of at most `copies` nodes, every neighbour is an owner.
+  // Adds all neighbours if the region has at most `copies` nodes, because each then owns every key.
   for (const auto& [origin, link] : links_.established()) {
     if (!owners && options_.copies != 0 && link->is_near()) add(link);
   }
@@ -126,8 +127,8 @@ Link* Sources::usable(Now now, LinkId source, crdt::Version version) {
   return link;
 }
 
-/// A peer may have missed an overwrite which this node no longer remembers. This node could not tell whether
-/// that peer's value is stale.
+/// Distrusts a peer that may have missed an overwrite whose stub this node has dropped, because this node
+/// could not tell whether that peer's value is stale.
 bool Sources::is_trusted(const Link& link, crdt::Version version) {
   if (link.progress.is_quarantined()) return false;
   return version == crdt::Version{} || version.as_of > replica_.unsafe_for(link);

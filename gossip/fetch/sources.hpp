@@ -33,7 +33,8 @@ class Sources : Component {
   /// Returns false if this node would reject the peer's value of this version.
   [[nodiscard]] bool is_trusted(const Link& link, crdt::Version version);
   /// Returns true if the neighbours among a key's sources should be asked at the same time. They are asked in
-  /// turn if the first almost certainly has the value, and while values move from earlier sources to later ones.
+  /// turn if the first almost certainly has the value, and while values move from earlier sources to later
+  /// ones.
   [[nodiscard]] bool are_asked_together(crdt::KeyHash hash, crdt::Version version) const;
   /// Called when the first source of a key has answered.
   void on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value);

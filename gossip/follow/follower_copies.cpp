@@ -10,13 +10,13 @@ FollowerCopies::FollowerCopies(Context& context, ClusterState& cluster)
 void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
   offset_.reset();
   cluster_.watermarks = Watermarks{};
-  if (floor_ > first.now) {  // An earlier member's clock was wrong.
+  if (floor_ > first.now) {  // Discards all stamps, because an earlier member's clock was ahead.
     store_.begin_from_nothing(store_.self(), first.now.ms());
     seen_.clear();
     floor_ = {};
   }
   lacked_ = seen_;
-  store_.drop_copies(crdt::clear_hash);  // No caller may join a load that began without a member.
+  store_.drop_copies(crdt::clear_hash);  // Voids loads begun without a member, so that no caller joins one.
   on_update(now, first, std::nullopt);
 }
 
@@ -27,13 +27,14 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   const Ms least = offset_at(now.steady) - timing::rounding;
   if (!offset_ || least > *offset_ || (asked_at && offset_at(*asked_at) < *offset_)) offset_ = least;
   now.wall = member_time(now);
-  // This node's own clock may have been ahead, and would make entries expire early.
+  // Resets this node's clock if it is ahead of the member's, because entries would expire early.
   if (store_.clock().ahead_of(now.wall) > timing::round_interval) store_.clock().restart(now.wall);
   store_.clock().lift(update.now);
   if (update.drops_all) store_.drop_copies(crdt::clear_hash);
   for (const crdt::Meta& notice : update.notices) {
     merge(now, {.meta = notice});
-    // A result may lack its namespace's tag. Only a caller that gets it with a copy can ask `predates_erase`.
+    // Voids all running loads when a namespace is erased, because their results may lack its tag. Only a
+    // caller that receives its result as a stored copy can check `predates_erase`.
     if (crdt::is_tag_erase(notice) && crdt::is_namespace(crdt::tag_of(notice.hash)))
       store_.void_loads({.hash = crdt::clear_hash});
     if (notice.hash != crdt::clear_hash || notice.stamp.hlc.is_zero()) store_.drop_copies(notice.hash);
@@ -94,7 +95,8 @@ bool FollowerCopies::take(Now now, const crdt::Incoming& record, bool has_row) {
   const crdt::Meta& meta = record.meta;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   const bool is_superseded = held && crdt::compare({.meta = held->meta}, record) > 0;
-  // A member never goes back behind its own notices, so only writes from earlier links can contradict it.
+  // Rejects a value that may predate a write received from an earlier member. Writes from the present member
+  // need no check, because its answers are never older than its own invalidation notices.
   if (record.has_value && !meta.stamp.hlc.is_zero() && meta.as_of <= unsafe_up_to(lacked_, Stamps{}) &&
       (is_superseded || meta.as_of <= unsafe() ||
        !store_.serves({meta, crdt::copy_entry(record)}, member_time(now))))

@@ -5,10 +5,10 @@
 namespace geolru::gossip {
 namespace {
 
-/// A follower with more unread bytes loses its link. If all together have four times as many, the slowest does.
+/// Maximum backlog per follower, and a quarter of the total allowed. Beyond either, the slowest link closes.
 constexpr std::size_t follower_unsent_max = std::size_t{64} << 20;
 constexpr std::size_t awaited_epochs_max = 4'096;
-/// A dismissal waits this long for running calls and for the neighbours, and half as long for the link to close.
+/// A dismissal waits this long for running writes to replicate, and half as long for the link to close.
 constexpr Ms dismissal_wait{300};
 /// Attachments and dismissals are reviewed at this interval.
 constexpr Ms transition_check{2};
@@ -153,7 +153,7 @@ void FollowerLinks::send_notices(Now now) {
   for (auto& [link, own] : notices) {
     Follower* const follower = find(link);
     if (follower == nullptr || follower->phase < Phase::attached) continue;
-    // A follower that is this far behind is skipped at once, so its earlier epochs no longer matter.
+    // Collapses a full queue into one overdue epoch, so that confirmations stop waiting for this follower.
     if (follower->epochs.size() == awaited_epochs_max) follower->epochs = {{epoch - 1, SteadyMs{}}};
     follower->epochs.emplace_back(epoch, now.steady);
     own.insert(own.end(), of_all.begin(), of_all.end());
@@ -204,7 +204,7 @@ void FollowerLinks::on_tick(Now now) {
   store_.follower_rows().sweep();
   replication_.replica.advance_own(now);
   list_members(now);
-  // Like neighbours, the followers report their hits eight times while this node's memory turns over.
+  // Asks the followers to report their hits each time an eighth of the store's entries has been replaced.
   const crdt::StoreStats held = store_.stats();
   turnover_ = std::min<std::uint64_t>(turnover_, held.live + held.evictions);
   const bool wants_reads = held.live + held.evictions - turnover_ > held.live / 8;
@@ -220,11 +220,12 @@ void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
   if (now.steady - follower.heard_at >= timing::link_timeout) return close(now, follower, Goodbye::timed_out);
   if (follower.phase == Phase::attaching) {
     const Ms ahead = follower.floor.ms() - store_.clock().now(now.wall);
-    // A floor that is further ahead comes from a wrong clock, and the follower then forgets its stubs.
+    // Delays the attachment until this node's clock exceeds the follower's floor. A floor too far ahead comes
+    // from a wrong clock, so that follower attaches at once and discards its stubs.
     if (ahead >= Ms::zero() && ahead <= timing::member_wait + 2 * store_.options().max_drift)
       return timers_.schedule_by(Timer::followers, now.steady + ahead + timing::rounding);
     store_.follower_rows().add_holder(holder_of(follower));
-    // `has_row` keeps the notices that are due behind this first update, so that the follower gets them too.
+    // Sets `has_row` so that send() does not flush pending notices yet, which this follower would miss.
     send_heartbeat(now, follower, {.notices = store_.erased_namespaces(), .has_row = true});
     if (follower.phase == Phase::attaching) follower.phase = Phase::attached;
   } else if (follower.phase == Phase::attached) {

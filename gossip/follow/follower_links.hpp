@@ -1,8 +1,9 @@
 // gossip/follow/follower_links.hpp – a member's links with its followers: attachment, notices, heartbeats and
 // goodbyes. Not thread-safe: the engine serialises all calls.
 //
-// These links are not in Links, so no other component sees them. Each is strictly ordered, and the notices that are
-// due leave before every answer. So a value never overtakes the notice that was meant for its predecessor.
+// These links are not in Links, so no other component sees them. Each is strictly ordered, and the notices
+// that are due leave before every answer. So a value never overtakes the notice that was meant for its
+// predecessor.
 #pragma once
 
 #include <deque>
@@ -14,8 +15,8 @@ namespace geolru::gossip {
 
 class FollowerLinks : Component {
  public:
-  /// A dismissed follower's calls are ignored. It gets the goodbye once its earlier calls are answered and
-  /// released.
+  /// A dismissed follower's new calls are ignored. It gets the goodbye once its earlier writes are answered
+  /// and have reached the neighbours.
   enum class Phase : std::uint8_t { greeted, attaching, attached, dismissed, parted, broken };
   struct Follower {
     LinkId link{};
@@ -23,11 +24,12 @@ class FollowerLinks : Component {
     SteadyMs heard_at{}, told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
     Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.
-    Hlc written = {}, released = {};  ///< The follower lists its writes between these two stamps.
+    /// The stamp of the follower's last write, and the stamp up to which it was told that writes are
+    /// replicated.
+    Hlc written = {}, released = {};
     std::size_t unsent = 0;
-    std::size_t calls = 0,
-                writes =
-                    0;  ///< These count the unanswered calls, and those among them that must not be repeated.
+    /// The numbers of unanswered calls, and of those among them that must not be repeated.
+    std::size_t calls = 0, writes = 0;
     /// Tells when each unacknowledged epoch was sent.
     std::deque<std::pair<std::uint64_t, SteadyMs>> epochs = {};
     std::uint64_t watermarks_revision = 0, members_revision = 0;
@@ -44,7 +46,7 @@ class FollowerLinks : Component {
   void on_noticed(Follower& follower, std::uint64_t epoch);
   void on_sent(Follower& follower, std::size_t bytes);
   void dismiss(Now now, Follower& follower);
-  /// Closes a link at once. An empty reason says that the follower has closed it.
+  /// Closes a link at once. `reason` is empty if the follower has closed the link itself.
   void close(Now now, Follower& follower, const std::string& reason);
   [[nodiscard]] std::vector<LinkId> take_closed();
   void stop_serving() {
@@ -52,7 +54,7 @@ class FollowerLinks : Component {
     timers_.now(Timer::followers);
   }
 
-  /// Adds a row, and only then returns the key's record, with its value if that may be served.
+  /// Subscribes the follower to the key's invalidation, then returns the record, with its value if servable.
   std::optional<crdt::Outgoing> watch(Now now, Follower& follower, crdt::KeyHash hash);
   /// Sends an update. One with `has_row` must directly follow watch().
   void send(Now now, Follower& follower, FollowerUpdate update,
@@ -84,7 +86,7 @@ class FollowerLinks : Component {
   std::size_t unsent_ = 0;
   Members members_;  // The followers are told of these members.
   std::uint64_t members_revision_ = 1;
-  // So many entries had entered the store when the followers last reported their hits.
+  // The store's live entries plus evictions when the followers were last asked to report their hits.
   std::uint64_t turnover_ = 0;
   Origin origin_ = store_.self();
   bool is_leaving_ = false, is_barrier_due_ = false;

@@ -5,7 +5,7 @@
 namespace geolru::gossip {
 namespace {
 
-/// A member that seems overdue gets this much longer, because this node may have stalled with the answer unread.
+/// Grace period for an overdue member, because this node may have stalled with the answer unread.
 constexpr Ms last_reading{10};
 
 }  // namespace
@@ -123,7 +123,7 @@ SteadyMs Following::overdue_at() const {
   if (state_ == State::attaching) return overdue + 2 * store_.options().max_drift;
   for (const auto& [number, call] : calls_) {
     if (call.phase != Call::Phase::sent && call.phase != Call::Phase::confirming) continue;
-    // The member's heartbeats show that it still works on the other calls.
+    // Only an unanswered plain write has a fixed deadline. Each heartbeat extends the wait for other calls.
     const bool has_deadline = call.is_plain_write() && call.phase == Call::Phase::sent;
     overdue = std::min(overdue,
                        (has_deadline ? call.began : std::max(call.sent_at, heard_at_)) + timing::member_wait);

@@ -1,9 +1,9 @@
 // gossip/follow/following.hpp – the engine of a follower, which has its member execute every call.
 // Not thread-safe: the engine serialises all calls.
 //
-// A write stays on a list until the member's neighbours have it, or else the next link begins by erasing its key. A
-// write without an answer returns only at its deadline, after which no member would stamp it. So it cannot beat a
-// write that begins later. following.cpp keeps the link, and following_calls.cpp the calls.
+// A write stays in `listed_` until the member's neighbours have it. If the link ends first, the next member
+// erases its key. An unanswered write returns only at its deadline, after which no member would stamp it, so
+// it cannot overwrite a later write. following.cpp keeps the link, and following_calls.cpp the calls.
 #pragma once
 
 #include <deque>
@@ -55,7 +55,7 @@ class Following : Component {
     SteadyMs began{}, sent_at{};
     Hlc deadline = {};
     Stamp write = {};
-    /// A lost write may have run, is listed, and waits for its deadline.
+    /// A write is `lost` if its link ended before the answer. It may have run, so it waits for its deadline.
     enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
 
     [[nodiscard]] bool is_plain_write() const {
@@ -100,7 +100,8 @@ class Following : Component {
   std::map<CallId, Table::iterator> by_id_;  // Invariant: has the same calls as `calls_`.
   std::uint64_t last_call_ = 0;
   std::size_t call_bytes_ = 0;
-  std::deque<std::pair<crdt::KeyHash, Hlc>> listed_;  // Has the key and the stamp of each unreleased write.
+  // The key and stamp of each write that the member's neighbours may lack. The next member erases these keys.
+  std::deque<std::pair<crdt::KeyHash, Hlc>> listed_;
 };
 
 }  // namespace geolru::gossip

@@ -1,4 +1,4 @@
-// gossip/follow/following_calls.cpp – the part of Following that sends calls, ends them, and lists their writes.
+// gossip/follow/following_calls.cpp – the part of Following that sends calls and tracks their writes.
 #include <algorithm>
 
 #include "gossip/follow/following.hpp"
@@ -8,11 +8,12 @@ namespace {
 
 /// These bits keep the ids of fetches and of repeated erases apart from those of other calls.
 constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62, repetition_bit = std::uint64_t{1} << 61;
-/// A longer list becomes one clear. The next member must be able to erase a whole list within the deadline.
+/// Maximum number of unreplicated writes that are tracked by key, so that the next member can erase them all
+/// within the deadline. Beyond this number, that member clears the cache instead.
 constexpr std::size_t listed_max = std::size_t{1} << 18;
 /// While the unanswered calls have this many bytes, a set only erases its key, and a load is not stored.
 constexpr std::size_t call_bytes_max = std::size_t{128} << 20;
-/// A write is not sent with less time left than this, because missing the deadline would cost the new link.
+/// A write is not sent with less time left than this, because the member closes the link on a late write.
 constexpr Ms sending_margin{200};
 
 /// Decides an operation on a key that has no value.
@@ -50,11 +51,11 @@ void Following::fetch(Now now, const FetchRequest& request) {
 void Following::call(Now now, const CallRequest& request) {
   if (by_id_.contains(request.id)) return outbox_.add(Decision{.id = request.id});
   const auto entry = add(now, request);
-  // The caller of a load does not wait for this call, and must not hit the value that its result replaces.
+  // Drops the old copy now, because the loader's caller does not wait for the answer and could read it again.
   if (request.errand.kind == Errand::Kind::loaded &&
       request.operation.action != crdt::Operation::Action::keep)
     store_.drop_copies(store_.hash(request.operation.key));
-  // The token of a write that no member has made has this node's origin.
+  // Fails a wait for a write that no member is known to have made. Its stamp has this node's origin.
   if (request.errand.wait.write.origin == store_.self() || gone()) return give_up(now, entry);
   if (state_ == State::attached) return send(now, entry->second);
   timers_.now(Timer::following);
@@ -91,7 +92,8 @@ void Following::send(Now now, Call& call) {
   outbox_.send(member_->link, std::move(message));
 }
 
-/// Begins a new link: first the erases of the listed keys, in order, and then the calls that have waited.
+/// Called on a new link. Asks the member to erase the keys whose writes may not have been replicated, in
+/// order, and then sends the calls that were waiting for a link.
 void Following::resume_calls(Now now) {
   review_calls(now);
   const std::uint64_t last_waiting = last_call_;
@@ -103,7 +105,7 @@ void Following::resume_calls(Now now) {
     send(now, add(now, {.id = CallId{last_call_ | repetition_bit}, .errand = std::move(erases)})->second);
     listed_.erase(listed_.begin(), end);
   }
-  // The calls get new numbers, so that the table keeps the order in which they were sent.
+  // Renumbers the waiting calls to follow the erases, so that `calls_` stays in sending order.
   while (!calls_.empty() && calls_.begin()->first <= last_waiting) {
     auto node = calls_.extract(calls_.begin());
     node.key() = ++last_call_;
@@ -135,7 +137,7 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
 }
 
 void Following::review_calls(Now now) {
-  // At the start, calls wait for a first link only while there is hope for one.
+  // Shortens the wait for the very first link once a whole round of the search for a member has failed.
   if (updates_ == 0 && search_.has_failed())
     patient_until_ = std::min(patient_until_, now.steady + timing::member_wait);
   for (auto each = calls_.begin(); each != calls_.end();) {
@@ -170,7 +172,7 @@ void Following::give_up(Now now, Table::iterator entry) {
   if (call.errand.kind == Errand::Kind::decide && !is_lost) ++stats_.atomic_calls_unanswered;
   if (decision.outcome == Outcome::written && !is_lost) {
     list(call, Hlc{~std::uint64_t{0}});
-    // Later callers must neither read an earlier value nor join an earlier load.
+    // Drops the local copies, so that later callers neither read an older value nor join an older load.
     for (const crdt::KeyHash hash : call.errand.hashes)
       store_.drop_copies(crdt::is_tag_hash(hash) ? crdt::clear_hash : hash);
   }
@@ -195,7 +197,7 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
   }
   Decision decision{.outcome = answer.outcome, .stamp = answer.write, .was_alone = answer.was_alone};
   const crdt::Incoming record = answer.record.value_or(crdt::Incoming{});
-  // The result of an atomic call stands in any case, because its decider has acted on it.
+  // Discards a value that may be outdated, except for an atomic call, whose decider has already acted on it.
   if (answer.record && !copies_.take(now, record, answer.has_row) &&
       call.errand.kind != Errand::Kind::decide) {
     if (answer.outcome == Outcome::kept) decision.outcome = Outcome::conflict;

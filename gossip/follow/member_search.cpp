@@ -11,7 +11,7 @@ namespace {
 constexpr Backoff search_retry{Ms{20}, Ms{1'000}};
 /// A follower looks for a better member at about this interval.
 constexpr Backoff return_retry{Ms{4'000}, Ms{4'000}};
-/// A contact has this long to answer, which grows with each failed round.
+/// Timeout for a contacted node's answer. It grows with each failed round of the search.
 constexpr Backoff contact_wait{Ms{500}, Ms{8'000}};
 
 }  // namespace
@@ -110,8 +110,7 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
          !hello.serves && members_.empty());
   } else {
     const std::optional<Contact> earlier = std::exchange(present_, contact_);
-    if (!earlier &&
-        !targets().empty()) {  // A seed has named a better member, and may be asked again after it.
+    if (!earlier && !targets().empty()) {  // Tries a better member first, and keeps this node as a fallback.
       tried_.erase(std::exchange(present_, std::nullopt)->target);
     } else if (!earlier || earlier->hello->origin != hello.origin) {
       timers_.set(Timer::search, now.steady + return_retry.most);

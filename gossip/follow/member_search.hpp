@@ -1,5 +1,5 @@
-// gossip/follow/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the engine
-// serialises all calls.
+// gossip/follow/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the
+// engine serialises all calls.
 //
 // A round tries one address at a time: the preferred one, then the serving members of the region in
 // rendezvous order, and then the seeds. Every node that answers names the members. While the follower has a
@@ -30,7 +30,7 @@ class MemberSearch : Component {
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
                    const std::string& problem);
   void on_connected(Now now, LinkId link);
-  /// Returns the contact, and gives it up, once it leads to the best member that would serve this node.
+  /// Hands the connection over to the caller once it leads to the best member that would serve this node.
   [[nodiscard]] std::optional<Contact> on_message(Now now, const Received& message);
   void fail(Now now, const Words& reason, bool is_refusal = false);
   [[nodiscard]] bool has(LinkId link) const { return contact_ && contact_->link == link; }

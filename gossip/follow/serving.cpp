@@ -5,13 +5,13 @@
 namespace geolru::gossip {
 namespace {
 
-/// Further calls of one follower, or of all together, are answered as unreachable. Plain writes never wait.
+/// Limits on pending calls, beyond which calls are answered as unreachable. Plain writes still run at once.
 constexpr std::size_t calls_per_follower_max = 8'192, served_calls_max = 131'072;
 constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
 
 }  // namespace
 
-/// A repeated swap has the id of its conflict, so it gets the same number, for which its key is reserved.
+/// Maps a follower's call id to a local one. A retried compare-and-swap keeps both, and so its reservation.
 std::uint64_t Serving::number_of(LinkId link, std::uint64_t id) {
   return crdt::mix(crdt::mix(static_cast<std::uint64_t>(link)) + id) | Outbox::follower_bit;
 }
@@ -62,7 +62,7 @@ bool Serving::begin(Now now, Follower& follower, std::uint64_t number, const Run
   return true;
 }
 
-/// The follower is null if the call or its link has ended before.
+/// Removes a running call and returns it with its follower, which is null if the call or link has ended.
 std::pair<Serving::Follower*, Serving::Running> Serving::end(std::uint64_t number) {
   const auto call = running_.extract(number);
   if (call.empty()) return {};
@@ -124,8 +124,8 @@ void Serving::answer(Now now, std::uint64_t number, Outcome outcome) {
     followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome});
 }
 
-/// Answers with the key's present record. `found` stands in if the store has no value, or if it is a loader's
-/// result that was not stored.
+/// Answers with the key's current record. Sends `found` instead if the store has no value, or if `found` is a
+/// loader's result that was not stored.
 void Serving::answer_with_value(Now now, std::uint64_t number, Outcome outcome, const crdt::Outgoing& found) {
   const auto running = running_.find(number);
   const Follower* const reader =
@@ -164,10 +164,10 @@ void Serving::take(Now now, const Decision& decision) {
                         .write = decision.stamp};
   if (call.is_listed) follower->written = std::max(follower->written, decision.stamp.hlc);
   const crdt::BlockRef& entry = decision.entry;
-  // A copy can outlive the entry on all members, but must not contradict a call that has found the key absent.
+  // Invalidates the followers' copies if the key is absent, since a copy can outlive the members' entries.
   if (!entry && decision.outcome <= Outcome::conflict)
     store_.follower_rows().record_came({.hash = call.hash});
-  // A copy of a counter would only cost a notice at the next increment.
+  // Lets the follower cache the entry, except after an increment: the next one would invalidate the copy.
   std::optional<crdt::Outgoing> record =
       entry && call.keeps_entry ? followers_.watch(now, *follower, call.hash) : store_.peek(call.hash);
   update.has_row = entry && call.keeps_entry && record &&

@@ -33,7 +33,7 @@ class Serving : Component {
   void settle(Now now);
 
  private:
-  /// A call without an answer.
+  /// A follower's call that has not been answered yet.
   struct Running {
     Asker asker;
     crdt::KeyHash hash{};
@@ -46,7 +46,7 @@ class Serving : Component {
     std::uint64_t seen = 0;  // The follower has no use for the entry with this identity.
     Hlc floor = {};
     SteadyMs patient_until{}, alone_at{};
-    bool may_share = true;  // No write had overtaken the running load when the call began.
+    bool may_share = true;  // No write had invalidated the running load when the call began.
   };
   /// All followers that miss a key share one claim, one fetch and one grant.
   struct Flight {

@@ -12,8 +12,8 @@ void Serving::on_load(Now now, Follower& follower, const FollowerCall& call, std
                     now.steady + call.terms.timeout, now.steady + options_.load_wait};
   if (call.errand.kind == Errand::Kind::reload) caller_store_.supersede_loads(hash);
   if (call.errand.kind != Errand::Kind::load) return grant(now, key, claimant);
-  followers_.watch(now, follower,
-                   hash);  // After a notice, the follower lets no further caller join this call.
+  // Subscribes the follower to the key, so that after a write it lets no further caller join this load.
+  followers_.watch(now, follower, hash);
   const FetchRequest fetch{.hash = hash,
                            .reach = call.terms.reach,
                            .purpose = FetchRequest::Purpose::load,
@@ -86,7 +86,7 @@ void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
                    Grant{follower->link, caller_store_.begin_load(key, now.wall, claimant.floor)})
           .second)
     ++follower->calls;
-  answer_with_value(now, claimant.call, Outcome::granted);  // The value may serve as a stale one.
+  answer_with_value(now, claimant.call, Outcome::granted);  // Includes any old value, as a stale fallback.
 }
 
 void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
@@ -113,8 +113,8 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
     caller_store_.finish_load_empty(std::move(load), operation.key, now.wall, source);
   }
   timers_.now(Timer::pump);
-  // A result with a row is the follower's copy. One that would exceed the link's window is fetched when it is
-  // needed.
+  // Sends the stored result back for the follower to cache, unless the link's window is full. The follower
+  // then fetches the value on demand.
   const bool has_row = stored && follower.unsent < limits::link_window_bytes;
   const Outcome outcome = stored ? Outcome::written : is_behind ? Outcome::conflict : Outcome::declined;
   followers_.send(now, follower, {.id = call.id, .outcome = outcome, .has_row = has_row},
@@ -147,7 +147,7 @@ void Serving::land(Now now, Flights::iterator flight, const LoadResult& result) 
   if (serve_claimants(now, flight)) claim(now, flight);
 }
 
-/// Passes on the grants that are lost or overdue, and releases the claimants that have waited long enough.
+/// Reassigns lost or overdue grants, and ends the waits of the claimants that have timed out.
 void Serving::review_flights(Now now) {
   timers_.stop(Timer::grants);
   for (auto each = flights_.begin(); each != flights_.end();) {

@@ -1,5 +1,5 @@
-// gossip/link/barrier.hpp – holds confirmations back until this node's followers have applied the earlier notices.
-// Not thread-safe: the engine serialises all calls.
+// gossip/link/barrier.hpp – delays confirmations until this node's followers have applied the earlier
+// invalidation notices. Not thread-safe: the engine serialises all calls.
 //
 // Notices leave in numbered batches, called epochs. An epoch is settled once every follower that got a part
 // of it or of an earlier one has acknowledged that part, has left, or is skipped.
@@ -17,7 +17,7 @@ class Barrier {
  public:
   Barrier(const crdt::FollowerRows& rows, Links& links) : rows_{rows}, held_{links} {}
 
-  /// Returns the epoch that has the last notice of the writes which this node has applied.
+  /// Returns the epoch that must settle before the followers know of every write applied here so far.
   [[nodiscard]] std::uint64_t epoch() const { return sent_ + (rows_.has_notices() ? 1 : 0); }
   [[nodiscard]] std::uint64_t settled() const { return settled_; }
   [[nodiscard]] bool skips_follower() const { return skips_follower_; }
@@ -27,7 +27,7 @@ class Barrier {
     skips_follower_ = skips_follower;
   }
 
-  /// Tells a neighbour which of its writes up to `applied` have reached the followers.
+  /// Records in the heartbeat which of the neighbour's writes up to `applied` have reached the followers.
   void complete(const Link& link, Hlc applied, Heartbeat& heartbeat) {
     Held& held = held_[link];
     if (applied > std::exchange(held.applied, applied)) held.by_epoch[epoch()] = applied;
@@ -44,7 +44,7 @@ class Barrier {
  private:
   struct Held {
     Hlc applied, noticed;
-    std::map<std::uint64_t, Hlc> by_epoch;  // Each watermark of the neighbour waits for its epoch.
+    std::map<std::uint64_t, Hlc> by_epoch;  // The neighbour's watermark to report once each epoch settles.
   };
 
   const crdt::FollowerRows& rows_;

@@ -31,7 +31,7 @@ class LinkClock {
     }
     const SteadyMs sent_at{Ms{static_cast<Ms::rep>(heartbeat.pong)}};
     const Ms elapsed = now - sent_at, held{heartbeat.held_ms};
-    // The peer's clock has fallen behind the estimate.
+    // Resets the offset if it exceeds this round trip's upper bound: the peer's clock has fallen behind.
     if (is_above(*ping_offset_, heartbeat.ping - heartbeat.held_ms - heartbeat.pong))
       ping_offset_ = least_offset;
     // `held` is how long the peer waited before echoing the ping. It can exceed `elapsed` (plus 2 ms of
@@ -58,7 +58,8 @@ class LinkClock {
     heartbeat.held_ms = static_cast<std::uint32_t>((now.steady - peer_ping_at_).count());
   }
 
-  /// Converts a time to the peer's steady clock, erring on the early side. Returns zero before the first ping.
+  /// Converts a time to the peer's steady clock, erring on the early side. Returns zero before the first
+  /// ping.
   [[nodiscard]] SteadyMs at_peer(SteadyMs time) const {
     if (!ping_offset_) return {};
     return SteadyMs{Ms{static_cast<Ms::rep>(to_ping(time - timing::rounding) + *ping_offset_)}};
@@ -74,7 +75,7 @@ class LinkClock {
   static std::uint64_t to_ping(SteadyMs time) {
     return static_cast<std::uint64_t>(time.time_since_epoch().count());
   }
-  /// Offsets wrap around, because a peer may send any ping.
+  /// Compares offsets modulo 2^64, because a peer's ping may have any value.
   static bool is_above(std::uint64_t offset, std::uint64_t other) {
     return static_cast<std::int64_t>(offset - other) > 0;
   }

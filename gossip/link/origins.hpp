@@ -48,7 +48,7 @@ class StampColumn {
   void forget(const std::vector<bool>& numbers);
   /// Returns the nonzero stamps, sorted by origin.
   [[nodiscard]] Stamps sorted() const;
-  /// Returns the number of calls of forget(), after which a stamp may be lower than before.
+  /// Returns how often forget() was called. Each call may have lowered a stamp.
   [[nodiscard]] std::uint64_t losses() const { return losses_; }
   /// Sets the entry in `used` of each origin that has a stamp. `used` must have Origins::end() entries.
   void mark_used(std::vector<bool>& used) const;

@@ -47,7 +47,8 @@ class Outbox {
 
   void send(Link& link, const Message& message) { send(link, encode_for(link, message)); }
   void send(Link& link, Frame frame);
-  /// Sends a message between a follower and a member, which limit their own bytes. Returns the size of the frame.
+  /// Sends a message on a link between a follower and a member. No send window applies, so the caller must
+  /// bound the queued bytes itself. Returns the size of the frame.
   std::size_t send(LinkId link, const Message& message);
   /// Encodes a message for one link, without the values that its peer would misread.
   [[nodiscard]] Frame encode_for(const Link& link, const Message& message);

@@ -25,7 +25,8 @@ class PeerProgress {
     noticed_ = std::max(noticed_, heartbeat.noticed.is_zero() ? acknowledged : heartbeat.noticed);
     skips_follower_ = heartbeat.skips_follower;
   }
-  /// Returns the stamp up to which the peer's followers have applied this node's writes, unless it skips one.
+  /// Returns the stamp up to which the peer's followers, except skipped ones, have applied this node's
+  /// writes.
   [[nodiscard]] Hlc noticed() const { return noticed_; }
   [[nodiscard]] bool skips_follower() const { return skips_follower_; }
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }

@@ -131,9 +131,10 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;
       // A peer needs no stubs for writes from before it started, because it never held the values that those
-      // writes replaced, unless it has them from a snapshot. But it adopts its source's watermarks, which lag,
-      // and would resync if writes above those were forgotten. Even a peer's own writes wait for its report on
-      // this link: they may have come by a faster path, and forgetting them would make the link unsafe.
+      // writes replaced, unless it has them from a snapshot. But it adopts its source's watermarks, which
+      // lag, and would resync if writes above those were forgotten. Even a peer's own writes wait for its
+      // report on this link: they may have come by a faster path, and forgetting them would make the link
+      // unsafe.
       const Hlc began =
           digests_.may_be_restored(*link) ? Hlc{} : Hlc::at(link->peer().began - acknowledgement_margin);
       const Hlc implied = std::min(watermark, began);

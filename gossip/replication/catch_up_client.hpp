@@ -92,7 +92,7 @@ class CatchUpClient : Component {
     SteadyMs no_resync_before{};           // Earliest time of a new resync.
     SteadyMs stopped_at{};                 // When the peer last stopped a stream.
     std::optional<SteadyMs> behind_since;  // Since when this node may lack writes that the peer dropped.
-    bool has_asked_other = false;          // Another peer has been asked for those writes.
+    bool has_asked_other = false;          // Another peer was asked for the writes that this peer dropped.
     unsigned resyncs = 0;                  // Number of resyncs with this peer since this node last kept up.
     std::optional<SteadyMs> deferred_at;   // Since when the request waits for another peer's catch-up.
     bool is_for_region = false;           // The neighbours wait for the requested catch-up; see RegionSource.

@@ -22,7 +22,7 @@ class CatchUpWindow {
   [[nodiscard]] std::size_t frame_bytes() const {
     // The first frame is small, so that its receipt measures the round trip and not the bandwidth.
     if (delivered_.bytes == 0) return size_min / 4;
-    // The last frame overshoots the window, so it must be a small part of it.
+    // Limits a frame to a quarter of the window, because the last frame sent may overshoot the window.
     return std::min(size_ / 4, limits::records_frame_bytes_target);
   }
 

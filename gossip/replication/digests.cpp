@@ -39,7 +39,7 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
   });
   state.sent_revision = watermarks_.revision();
   if (std::exchange(state.was_pushed_to, false)) {
-    // A peer that still tracks a forgotten origin would push again and again, unless this node reports that origin.
+    // Also reports forgotten origins that the peer still tracks, or the peer would repeat its push forever.
     for (const auto& [origin, ended] : watermarks_.forgotten()) {
       if (!link.progress.watermarks().find(origin).is_zero()) learn_stamp(digest.watermarks, origin, ended);
     }

@@ -17,7 +17,7 @@ constexpr std::size_t offer_backlog_max = limits::records_frame_bytes_target;
 constexpr Ms busy_link_pause{5};
 /// Pause between two steps of a walk. A draining node makes none, because its time is limited.
 constexpr Ms walk_pause{1};
-/// A draining node begins its walk after this time, even if a neighbour has not shown that it knows of the drain.
+/// Maximum time for which a draining node delays its walk until the neighbours acknowledge the drain.
 constexpr Ms drain_notice_wait{50};
 /// With more affected members than this, ranking all members for every key is cheaper than testing each.
 constexpr std::size_t affected_members_max = 4;
@@ -27,8 +27,8 @@ bool includes_value(const Range& range, const Value& value) {
   return std::ranges::find(range, value) != range.end();
 }
 
-/// A node that starts is the owner of every key until it meets its neighbours, or until they return from their
-/// snapshots. What it has copied or restored by then must not displace their entries.
+/// Returns true if the value was restored from a snapshot, or copied while this node was the only known
+/// owner. Such values must not displace the neighbours' entries.
 bool is_copy_from_start(const crdt::Walked& value, const crdt::Owners& owners) {
   using enum crdt::Provenance;
   const bool is_copied = value.provenance == caught_up || value.provenance == resynced;
@@ -168,8 +168,8 @@ void HandoverSender::begin_walk() {
   must_restart_ = false;
 }
 
-/// Until the neighbours know of a drain, they leave new values of its keys to this node, and a walk would miss
-/// those that are under way. So an empty offer follows the notice, and the walk waits for the answers.
+/// Returns true while the walk waits for the neighbours to acknowledge the drain by answering an empty offer.
+/// Until then they leave new values to this node, and the walk would miss those in flight.
 bool HandoverSender::awaits_notice(Now now) const {
   return ownership_.is_draining() && now.steady < drain_began_at_ + drain_notice_wait &&
          std::ranges::any_of(links_.established(), [&](const auto& entry) {
@@ -201,7 +201,7 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   const bool may_be_in_use = walk_->order.may_be_in_use(value.band);
   const crdt::KeyHash hash = value.meta.hash;
   const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
-  // A node that saves its store brings its idle values back, so they must not displace those of its neighbours.
+  // Idle values will return with this node's snapshot, so they must not displace the neighbours' entries.
   const bool comes_back = ownership_.is_draining() && options_.saves_store && !may_be_in_use;
   const bool may_be_last = ownership_.is_draining() && value.block->use().read && !comes_back;
   if (!may_be_last && !walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
@@ -223,7 +223,7 @@ void HandoverSender::distribute(const crdt::Walked& value) {
       release(item);
       continue;
     }
-    // An offer has one band, so the values that were used during the walk are kept together.
+    // Groups the values used during the walk at the front, because an offer covers only one recency band.
     value.band < walk_->order.band ? recipient.queued.push_front(item) : recipient.queued.push_back(item);
     recipient.expects_last = true;
   }

@@ -1,5 +1,5 @@
-// gossip/replication/pins.hpp – keeps the large values that peers have fetched until they have all chunks, even
-// if the keys are overwritten meanwhile. Not thread-safe: the engine serialises all calls.
+// gossip/replication/pins.hpp – keeps the large values that peers have fetched until they have all chunks,
+// even if the keys are overwritten meanwhile. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,7 @@ namespace geolru::gossip {
 
 class Pins {
  public:
-  /// Keeps at least one value. Beyond `bytes_max` or limits::transfers_max, the earlier transfers keep their pins.
+  /// Pins a value for a peer, unless the existing pins exceed `bytes_max` or reach limits::transfers_max.
   void add(SteadyMs now, LinkId link, const crdt::Outgoing& value, std::size_t bytes_max) {
     std::erase_if(pins_,
                   [&](const Pin& pin) { return pin.link == link && pin.value.meta.hash == value.meta.hash; });
@@ -22,7 +22,7 @@ class Pins {
     if (pins_.size() < limits::transfers_max && bytes <= bytes_max) pins_.push_back({link, value, now});
   }
 
-  /// Returns the value of a requested chunk if it is pinned. Its last chunk ends the pin.
+  /// Returns the pinned value that a chunk belongs to, if any. A request for the last chunk unpins it.
   [[nodiscard]] std::optional<crdt::Outgoing> use(SteadyMs now, LinkId link, const ChunkRequest& request) {
     const auto pin = std::ranges::find_if(pins_, [&](const Pin& each) {
       return each.link == link &&

@@ -127,7 +127,8 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
                        : is_peers_own ? crdt::Provenance::streamed
                                       : crdt::Provenance::relayed;
     rules.is_from_afar = is_live && !(is_peers_own && link.is_near());
-    // The stub of a doubted amendment would take the key from its owners. The catch-up brings it again.
+    // Does not relay an early amendment of a value that may be stale. It would travel as a stub, which would
+    // remove the owners' value. The catch-up delivers the record again.
     const bool is_doubted = record.meta.as_of <= rules.unsafe_up_to && stamp.hlc > rules.unsafe_up_to;
     rules.relay = link.relays() && !(received.early && record.has_value && is_doubted);
     const auto admitted = store_.clock().admit(stamp.hlc, now.wall);

@@ -134,7 +134,7 @@ class Replica : Component {
   const ClockWatch& clock_watch_;
   Stamps gc_horizons_;  // A cache of the store's GC horizons, as of `gc_horizons_revision_`.
   std::uint64_t gc_horizons_revision_ = ~std::uint64_t{0};
-  bool is_cache_whole_ = false;  // The risen horizons suffice to bring `gc_horizons_` up to date.
+  bool is_cache_whole_ = false;  // False if `gc_horizons_` needs a rebuild, not an incremental update.
   PerLink<PeerHorizons> peers_{links_};
   std::set<Origin> recent_writers_;
   Stamps expected_gc_horizons_;

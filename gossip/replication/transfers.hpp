@@ -15,9 +15,9 @@
 namespace geolru::gossip {
 
 /// A stream or a fetch delivers the record of a large value without the value. The receiver stores a stub,
-/// pulls the chunks, and then gives the stub its value. A key has at most one transfer, for the version of its
-/// stub, and a link runs at most one at a time. A value that is overwritten faster than it travels would never
-/// arrive, so a peer pins the version that a reader has fetched, and that transfer outlives its stub.
+/// pulls the chunks, and then gives the stub its value. A key has at most one transfer, for the version of
+/// its stub, and a link runs at most one at a time. A value that is overwritten faster than it travels would
+/// never arrive, so a peer pins the version that a reader has fetched, and that transfer outlives its stub.
 class Transfers : Component {
  public:
   /// `on_over` is called with the key of each transfer that has completed or been abandoned.
@@ -27,7 +27,7 @@ class Transfers : Component {
   struct Awaited {
     bool is_missed = false;   ///< A local reader is waiting for the value.
     bool is_relayed = false;  ///< The value is to be relayed to the neighbours once it is complete.
-    /// The peer has pinned the value, and a reader would take it even if it is overtaken.
+    /// The peer has pinned the value, and a reader accepts it even if the key is overwritten meanwhile.
     bool is_pinned = false;
   };
   /// Called when a peer sends a record without its large value. Queues a transfer if the value is wanted.
@@ -86,7 +86,7 @@ class Transfers : Component {
     if (link.peer().version >= protocol_version_of_large_calls)
       pins_.add(now.steady, link.id, value, store_.options().capacity_bytes / limits::transfers_share);
   }
-  /// Returns when the peer was last sent a chunk, if that was one of this key.
+  /// Returns when the peer was last sent a chunk, or nullopt unless that chunk belonged to this key.
   [[nodiscard]] std::optional<SteadyMs> served_at(const Link& link, crdt::KeyHash hash) const {
     return queues_[link].served == hash ? std::optional{queues_[link].served_at} : std::nullopt;
   }
@@ -119,7 +119,7 @@ class Transfers : Component {
   std::deque<crdt::KeyHash> sourceless_;  // The transfers for which no peer is known to hold the value.
   bool lacks_space_ = false;              // A transfer could not start because too many are in progress.
   bool has_freed_space_ = false;          // A transfer has stopped while another was waiting for space.
-  // The transfers that have just been dropped leave their successors here.
+  // Announcements of newer values that were waiting for the transfers which have just been dropped.
   std::vector<Transfer::Successor> successors_;
   Pins pins_;
 

@@ -26,7 +26,7 @@ class HealthMonitor : Component {
         unresolved_seeds_{options_.seeds.begin(), options_.seeds.end()} {}
 
   void on_caught_up() { has_copied_ = true; }
-  /// Called when all neighbours confirm their writes with this node. See Admission.
+  /// Called once all neighbours wait for this node when they confirm a write. See Admission.
   void on_admitted() { is_admitted_ = true; }
   /// Called when this node has first pulled its share of the keys.
   void on_warm() { was_warm_ = true; }
@@ -44,8 +44,8 @@ class HealthMonitor : Component {
   /// Returns true once this node has copied a peer's data, and its neighbours have admitted it or have had
   /// `connect_timeout` for that.
   [[nodiscard]] bool is_ready(Now now) const { return has_copied(now) && (is_admitted_ || is_overdue(now)); }
-  /// Returns Health::joining. A node without seeds is ready at once, but its former peers may dial it to confirm
-  /// a snapshot.
+  /// Returns Health::joining. A node without seeds is ready at once, but its former peers may dial it to
+  /// confirm a snapshot.
   [[nodiscard]] bool is_joining(Now now, bool withholds_snapshot) const {
     return (!has_copied_ || !is_admitted_ || withholds_snapshot) && may_wait(now);
   }
@@ -61,14 +61,14 @@ class HealthMonitor : Component {
     Words reason;
   };
 
-  /// Also returns true if no peer has sent writes for `connect_timeout`, so that an isolated node still serves.
+  /// Returns true after a catch-up, or after `connect_timeout` without one, so that an isolated node serves.
   [[nodiscard]] bool has_copied(Now now) const {
     return has_copied_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
   }
   [[nodiscard]] bool is_overdue(Now now) const {
     return now.steady - started_at_ >= options_.connect_timeout;
   }
-  /// A node has nobody to wait for if all its seeds have failed and no connection is under way.
+  /// Returns false once joining has timed out, or if all seeds have failed and no connection is under way.
   [[nodiscard]] bool may_wait(Now now) const {
     return !is_overdue(now) && (options_.seeds.empty() || !unresolved_seeds_.empty() || !links_.empty());
   }

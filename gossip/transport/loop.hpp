@@ -46,8 +46,8 @@ class Loop {
   /// Runs `call` on this thread with the engine locked. Any resulting I/O happens later, on the loop thread.
   void with_engine(const std::function<void(Engine&, Now)>& call);
 
-  /// Sets a callback for when Engine::acknowledgements() has changed. The loop thread calls it without holding
-  /// the engine's mutex. Set the callback before any thread waits for acknowledgements.
+  /// Sets a callback for when Engine::acknowledgements() has changed. The loop thread calls it without
+  /// holding the engine's mutex. Set the callback before any thread waits for acknowledgements.
   void on_progress(std::function<void()> notice);
 
   /// Returns Health::joining as of the loop's last iteration. Does not block.

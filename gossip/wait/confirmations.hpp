@@ -1,8 +1,8 @@
 // gossip/wait/confirmations.hpp – decides when a write of this node counts as confirmed, and notices slow
 // neighbours. Not thread-safe: the engine serialises all calls.
 //
-// A neighbour that does not acknowledge a write in time is skipped until it has done so. One that is joining is not
-// waited for; see Admission.
+// A neighbour that does not acknowledge a write in time is skipped until it has done so. One that is joining
+// is not waited for; see Admission.
 #pragma once
 
 #include <array>
@@ -14,7 +14,7 @@ namespace geolru::gossip {
 
 /// The neighbours are asked again at this interval, because a stream that is not live passes no request on.
 inline constexpr Ms confirmation_retry{25};
-/// A neighbour is late if it must be asked this often. A stall of this node costs only one of these rounds.
+/// A neighbour is late after this many requests for one write. A stall of this node adds only one round.
 inline constexpr unsigned rounds_when_late = 3;
 
 class Confirmations : Component {
@@ -22,8 +22,8 @@ class Confirmations : Component {
   Confirmations(Context& context, Election& election, const Admission& admission)
       : Component{context}, election_{election}, admission_{admission} {}
 
-  /// Returns nullopt while the confirmation must wait, and false if a neighbour was skipped. The neighbour that
-  /// has asked for the confirmation, if any, is not waited for.
+  /// Returns nullopt while the confirmation must wait, and false if a neighbour was skipped. The neighbour
+  /// that has asked for the confirmation, if any, is not waited for.
   [[nodiscard]] std::optional<bool> result_of(Hlc write, LinkId asker, bool is_overdue);
   void note_late(Now now, Hlc write, LinkId asker);
   void add_to(Health& health, Now now) const;
@@ -32,7 +32,7 @@ class Confirmations : Component {
   /// The times at which a neighbour has held up confirmations.
   struct Lateness {
     static constexpr std::size_t times_reported = 5;
-    Hlc write;  // The neighbour is late again only once it has acknowledged this write.
+    Hlc write;  // The last delayed write. No further delay is counted until the neighbour acknowledges it.
     std::size_t count = 0;
     std::array<SteadyMs, times_reported> times{};  // The array is used as a ring.
   };

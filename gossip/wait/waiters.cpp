@@ -25,7 +25,7 @@ std::optional<bool> Waiters::begin(Now now, Asker asker, const Wait& wait) {
       return std::nullopt;
     }
     if (wait.write.hlc > store_.clock().last())
-      return false;  // No neighbour is blamed for an invented write.
+      return false;  // This node never issued the stamp, so waiting would wrongly mark neighbours as late.
     timeout = call_timeout(options_.fetch_timeout);
   }
   if (const auto result = result_of(now, question, wait.write.hlc, timeout <= Ms::zero()))
@@ -105,7 +105,7 @@ void Waiters::update(Now now) {
     }
     if (now.steady >= queue.ask_at) {
       ask(question, queue.waiters.rbegin()->first);
-      // A neighbour repeats its own requests.
+      // Schedules a retry only for the goals of a Wait. A waiting neighbour repeats its request itself.
       queue.ask_at = question.goal > Goal::applied
                          ? SteadyMs::max()
                          : now.steady + (question.goal == Goal::confirmed ? confirmation_retry : wait_retry);
@@ -117,7 +117,7 @@ void Waiters::update(Now now) {
   begin_round(now);
 }
 
-/// Ends the waits at the front of a queue that have their result. Examines all waiters once one may be overdue.
+/// Ends the completed waits at the front of a queue. Scans the whole queue once a waiter may be overdue.
 void Waiters::review(Now now, const Question& question, Queue& queue) {
   const bool examines_all = now.steady >= queue.review_at;
   SteadyMs next = SteadyMs::max();

@@ -1,9 +1,10 @@
-// gossip/wait/waiters.hpp – the table of all callers and neighbours that wait until a write has arrived somewhere.
-// Not thread-safe: the engine serialises all calls.
+// gossip/wait/waiters.hpp – the table of all callers and neighbours that wait until a write has arrived
+// somewhere. Not thread-safe: the engine serialises all calls.
 //
 // Watermarks answer every such question, and they travel in heartbeats. So a waiter only asks for prompt
-// heartbeats, and asks again because a message may be lost with its link. Waiters with the same question form a
-// queue in the order of their writes. One request serves a whole queue, and a heartbeat examines only its front.
+// heartbeats, and asks again because a message may be lost with its link. Waiters with the same question form
+// a queue in the order of their writes. One request serves a whole queue, and a heartbeat examines only its
+// front.
 //
 // waiters.cpp keeps the table, and waiters_peers.cpp exchanges its messages.
 #pragma once
@@ -31,8 +32,8 @@ class Waiters : Component {
           Confirmations& confirmations)
       : Component{context}, cluster_{cluster}, replication_{replication}, confirmations_{confirmations} {}
 
-  /// Begins a wait. Returns its result if there is nothing to wait for. Otherwise the result goes to take_ended()
-  /// for a local asker, and into a message for a neighbour.
+  /// Begins a wait. Returns its result if there is nothing to wait for. Otherwise the result goes to
+  /// take_ended() for a local asker, and into a message for a neighbour.
   [[nodiscard]] std::optional<bool> begin(Now now, Asker asker, const Wait& wait);
   /// Waits for the result of a confirmation that the neighbour has begun for this node.
   void await_writer(Now now, CallId id, const Link& writer);
@@ -49,7 +50,8 @@ class Waiters : Component {
   void on_peer_leaving(Now now, const Link& link);
 
   void schedule() { is_due_ = true; }
-  /// Called after every input. Ends the waits that are complete or overdue, and sends the requests that are due.
+  /// Called after every input. Ends the waits that are complete or overdue, and sends the requests that are
+  /// due.
   void update(Now now);
 
   /// See the methods of the same names in engine.hpp.
@@ -65,10 +67,10 @@ class Waiters : Component {
     confirmed,
     acknowledged,
     applied,
-    delegated,  // The writer confirms, and answers by the call's id, which therefore takes the place of the stamp.
-    noticed,  // This node's followers have yet to apply an epoch of the Barrier, which takes the place of the stamp.
-    relayed,   // A neighbour waits for the watermark of a writer whose stream this node relays.
-    reported,  // A neighbour is told of each acknowledgement of this node's write.
+    delegated,  // The writer runs the confirmation. The queue is keyed by call id instead of stamp.
+    noticed,    // This node's followers must apply a Barrier epoch. The queue is keyed by epoch.
+    relayed,    // A neighbour waits for the watermark of a writer whose stream this node relays.
+    reported,   // A neighbour is told of each acknowledgement of this node's write.
   };
   struct Question {
     Goal goal{};
@@ -90,7 +92,7 @@ class Waiters : Component {
   };
   struct PeerState {
     Hlc acknowledged;  // The peer had acknowledged this node's writes up to here at its last heartbeat.
-    Stamps reported;   // Each member has acknowledged the peer's writes up to its stamp.
+    Stamps reported;   // For each member, the stamp up to which it has acknowledged the peer's writes.
   };
   /// The heartbeats that the queues have asked for during one update.
   struct Round {

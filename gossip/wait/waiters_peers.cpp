@@ -1,4 +1,5 @@
-// gossip/wait/waiters_peers.cpp – the part of Waiters that asks peers for prompt watermarks, and answers them.
+// gossip/wait/waiters_peers.cpp – the part of Waiters that asks peers for prompt watermarks, and answers
+// them.
 //
 // Heartbeats acknowledge a write only to its writer. So a node that waits for a neighbour's write, such as a
 // decider's, asks that neighbour. The wait then takes one local round trip more.
@@ -29,7 +30,7 @@ void Waiters::ask(const Question& question, Hlc write) {
   }
 }
 
-/// Asks the writer if it streams to this node, and otherwise the neighbours whose heartbeats relay the writer's.
+/// Requests the writer's watermark: directly if it streams to this node, or else from relaying neighbours.
 void Waiters::request_watermark(const Stamp& write) {
   const Link* const writer = links_.with(write.origin);
   const bool is_direct = writer != nullptr && writer->roles.peer_role() != Role::none;
@@ -98,8 +99,8 @@ void Waiters::on_message(Now now, Link& link, const Acknowledgements& message) {
     std::erase_if(reported, [&](const auto& row) { return cluster_.membership.find(row.first) == nullptr; });
     return schedule();
   }
-  if (message.awaited > store_.clock().last()) return;  // The write is invented.
-  // The request also stands for the neighbour's earlier writes, so the report has every peer.
+  if (message.awaited > store_.clock().last()) return;  // Ignores a stamp that this node never issued.
+  // Reports every peer's acknowledgement, because the neighbour may also be waiting for earlier writes.
   Acknowledgements report;
   for (const auto& [origin, peer] : links_.established()) {
     const Hlc up_to = peer->progress.watermarks().find(store_.self());

@@ -61,7 +61,8 @@ struct Candidacy {
   Rank rank = Rank::none;
   std::uint32_t term = 0;       ///< Rises whenever the sender's rank changes.
   std::uint32_t yields_to = 0;  ///< The receiver's latest term that the sender respects, or 0.
-  crdt::Hlc after;  ///< The sender's last write as a decider, or that it confirmed without a joining node.
+  /// The last write that the sender made as a decider, or confirmed without waiting for a joining node.
+  crdt::Hlc after;
   /// The sender serves no value of other nodes, so confirmations do not wait for it.
   bool is_joining = false;
 };

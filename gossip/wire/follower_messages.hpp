@@ -1,5 +1,5 @@
-// gossip/wire/follower_messages.hpp – the messages between a follower and its member, as plain values. They exist
-// since protocol 8. Such a link also carries Hello, Members and Goodbye.
+// gossip/wire/follower_messages.hpp – the messages between a follower and its member, as plain values. They
+// exist since protocol 8. Such a link also carries Hello, Members and Goodbye.
 #pragma once
 
 #include <chrono>
@@ -22,7 +22,7 @@ struct Errand {
     reload,      ///< Like `load_alone`, but the key's running loads are not stored.
     loaded,      ///< Ends or withdraws the load `number`. The operation's action says what to store.
     wait,        ///< The member runs `wait`.
-    attach,  ///< The member is to serve the follower from now on. No call of this or a later kind has an answer.
+    attach,      ///< The member is to start serving the follower. This and the kinds below get no answer.
     noticed,  ///< The follower has applied all notices up to the epoch `number`. This is also its heartbeat.
     read,     ///< The follower's callers have hit the keys in `hashes`.
     leave,    ///< The member is to say goodbye.
@@ -41,13 +41,14 @@ struct FollowerCall {
   crdt::Operation operation = {};
   CallTerms terms = {};  ///< A `load` waits for another caller's loader until the timeout.
   Errand errand = {};
-  /// A write must not be stamped later than this. For a load or `attach`, the member must begin after this time.
+  /// For a write, the latest allowed stamp. For a load or `attach`, a time that the member's clock must
+  /// exceed.
   crdt::Hlc time = {};
 };
 
 /// Everything that a member tells a follower. The follower applies the notices before the answer.
 struct FollowerUpdate {
-  crdt::Hlc now = {};                    ///< The member's hybrid clock shows this time.
+  crdt::Hlc now = {};                    ///< The member's hybrid time when it sent the update.
   crdt::Hlc released = {};               ///< All live neighbours of the member have its writes up to here.
   crdt::Stamps watermarks = {};          ///< These watermarks of the member have risen.
   std::vector<crdt::Meta> notices = {};  ///< The follower drops these keys. A zero stamp names only the key.
@@ -60,7 +61,7 @@ struct FollowerUpdate {
   bool is_confirming = false;  ///< A second answer follows when the write is confirmed.
   bool was_alone = false;
   bool is_taken = false;  ///< The record has the value that the call erased.
-  bool has_row = false;   ///< A notice will follow the key's next record, so the follower may keep the value.
+  bool has_row = false;   ///< The member will invalidate the key on a change, so the value may be cached.
   crdt::Stamp write = {};
   std::optional<crdt::Incoming> record = std::nullopt;  ///< A result that is not stored has a zero stamp.
 };

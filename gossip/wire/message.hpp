@@ -59,8 +59,8 @@ inline constexpr std::uint32_t protocol_version_of_compression = 7;
 /// The first protocol version with ReadReport, DecideRequest::deadline, Candidacy::is_joining, and the
 /// band of an offer.
 inline constexpr std::uint32_t protocol_version_of_read_reports = 8;
-/// Since this version, atomic calls take large values and expiry times, and a peer pins a large value that it has
-/// named in the answer to a fetch.
+/// Since this version, atomic calls take large values and expiry times, and a peer pins a large value that it
+/// has named in the answer to a fetch.
 inline constexpr std::uint32_t protocol_version_of_large_calls = 8;
 /// The first protocol version with the messages of follower_messages.hpp.
 inline constexpr std::uint32_t protocol_version_of_followers = 8;

@@ -261,7 +261,7 @@ void Driver::run_engine(Now now) {
   const std::uint64_t acknowledgements = engine_->acknowledgements();
   engine_->wake(clock_.read());
   progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
-  // The engine's own writes as a decider have callers that wait, and come in batches anyway.
+  // Pauses to batch only the application's writes. A decider's writes have waiting callers and come batched.
   busy_ = calls.writes && engine_->changes_found() >= busy_writes;
   note_input();
 }

@@ -32,14 +32,14 @@ OpenedPort open_beside(const HostPort& shared, EngineOptions& engine) {
           .beacon = open_beacon(sibling_seed(taken), to_dial(host, port))};
 }
 
-/// The port's last holder may have left other processes behind, which would dial it only after a while. With
-/// them as seeds, this node is not ready before it has their entries.
+/// Adds the other processes that share the port as seeds, so that this node is not ready before it has their
+/// entries. They may have outlived the port's last holder, and would redial the port only after a while.
 OpenedPort join_siblings(FileDescriptor socket, EngineOptions& engine) {
   const auto [host, port] = bound_to(socket);
   const std::string seed = sibling_seed(gossip::to_address(host, port));
   if (find_siblings(seed).empty()) return {.socket = std::move(socket)};
   engine.seeds.push_back(seed);
-  // With a beacon of its own, the seed still resolves when the others have gone.
+  // Opens a beacon for this process too, so that the seed still resolves when the others have exited.
   return {.socket = std::move(socket), .beacon = open_beacon(seed, to_dial(host, port))};
 }
 

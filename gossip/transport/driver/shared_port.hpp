@@ -20,8 +20,8 @@ struct OpenedPort {
 };
 
 /// Listens at `options.listen`. If that port is in use and `options.share_port` is set, listens on a free
-/// port instead, adds the shared port to the seeds, and makes the node advertise the free port. A node that gets
-/// a shared port takes the processes that stand by for it as seeds. Throws like listen_at().
+/// port instead, adds the shared port to the seeds, and makes the node advertise the free port. A node that
+/// gets a shared port takes the processes that stand by for it as seeds. Throws like listen_at().
 [[nodiscard]] OpenedPort open_port(LoopOptions& options);
 
 /// Retries to bind an address, and accepts connections there once it has succeeded. The node keeps

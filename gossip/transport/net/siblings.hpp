@@ -1,9 +1,9 @@
 // gossip/transport/net/siblings.hpp – lets the processes that share a port find each other without that port.
 // The functions are thread-safe.
 //
-// Each process holds a *beacon*: a Unix socket in the abstract namespace, whose name contains the shared address
-// and the process's own. The kernel lists such names for each network namespace, and removes them with their
-// process. A beacon carries no traffic, and a link to its address is authenticated like any other.
+// Each process holds a *beacon*: a Unix socket in the abstract namespace, whose name contains the shared
+// address and the process's own. The kernel lists such names for each network namespace, and removes them
+// with their process. A beacon carries no traffic, and a link to its address is authenticated like any other.
 #pragma once
 
 #include <string>
