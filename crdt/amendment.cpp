@@ -9,10 +9,11 @@ namespace {
 constexpr std::uint64_t change_step = 16;
 constexpr std::uint64_t ticks_per_ms = 1 << 16;
 
-/// Returns the step of an amendment that gives an entry its first TTL. It must beat concurrent changes, or a
-/// counter would never expire. The step is a millisecond, but it lifts the hybrid clock if the entry is new.
-/// So it shrinks as that clock gets ahead, or a stream of new counters would push the clock beyond max_drift.
-/// The lead may be due to a peer's fast clock, so a node may always spend a 64th of the time since its last step.
+/// Returns by how many ticks an entry's first TTL raises its version. The step must beat concurrent changes,
+/// or a counter would never expire. The full step of 1 ms can advance the hybrid clock, so it shrinks as
+/// `held` gets ahead of wall time; otherwise many new counters would push the clock beyond max_drift. A
+/// peer's fast clock may cause that lead, so below a lead of max_drift / 2, the step is at least 1/64 of the
+/// time since the previous step, up to 1 ms.
 std::uint64_t first_ttl_step(Hlc held, const AmendmentRules& rules) {
   constexpr Ms idle_for_full_step{64};
   const auto lead = static_cast<std::uint64_t>(std::clamp(held.ms() - rules.wall, Ms{0}, Ms{31}).count());

@@ -98,7 +98,7 @@ inline constexpr Ms load_wait_max{60'000};
 /// Maximum number of atomic calls of one node that wait for a decider, of confirmations that wait, and of keys
 /// that a decider has reserved.
 inline constexpr std::size_t atomic_calls_max = 4096;
-/// Maximum number of notices that wait to be sent to followers. Beyond it, all followers drop all their values.
+/// Maximum number of invalidations queued for followers. On overflow, all followers drop all their values.
 inline constexpr std::size_t notices_max = 65'536;
 
 // Audits.

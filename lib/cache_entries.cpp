@@ -78,7 +78,7 @@ KeyPresence Cache::presence(std::string_view key) const {
 }
 
 bool Cache::is_current(const FetchedEntry& entry) const {
-  // Without the value, a follower may get no notice of the key's next write.
+  // A follower that no longer stores the value may miss its invalidation, so the entry is not current.
   if (entry.block && impl().peers.follows() &&
       !impl().store.get_unused(entry.block->key(), impl().clock.now()))
     return false;

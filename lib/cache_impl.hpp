@@ -69,7 +69,7 @@ struct GEOLRU_HIDDEN Cache::Impl {
   void refresh_if_due(const crdt::Block& hit);
   /// Starts a verification with `Options::loader` if one is due.
   void verify_if_due(std::string_view key);
-  /// Called after `find`, if the call may verify. Sets `due` if that is unset and a verification is due.
+  /// Called after `find`. If `due` is empty and the key is due for verification, stores the attempt in `due`.
   void note_if_verified(std::string_view key, const SetOptions& options,
                         std::optional<Refreshes::Attempt>& due);
   [[nodiscard]] Why why(std::string_view key);
@@ -120,7 +120,7 @@ struct GEOLRU_HIDDEN Cache::Impl {
   void modify_async(std::string_view key, ValueChange change, DecidedCallback done,
                     const AtomicOptions& options);
 
-  // These take checked arguments, and are defined in following.cpp.
+  // The next methods, in following.cpp, pass a follower's calls to its member. Arguments must be validated.
   [[nodiscard]] gossip::CallRequest set_request(std::string_view key, std::string_view value,
                                                 const SetOptions& options);
   WriteToken set_at_member(std::span<const std::pair<std::string_view, std::string_view>> entries,

@@ -1,5 +1,5 @@
-// lib/following.cpp – the calls of a Cache that a follower passes to its member, and the asynchronous writes; see
-// geolru/cache.hpp. Fetches, loads, atomic calls and waits take the same way in both roles.
+// lib/following.cpp – the calls of a Cache that a follower passes to its member, and the asynchronous writes;
+// see geolru/cache.hpp. Followers and members share the code for fetches, loads, atomic calls and waits.
 #include <list>
 #include <stdexcept>
 
@@ -72,7 +72,7 @@ std::optional<WriteToken> Cache::Impl::update_at_member(std::string_view key, co
     if (options.tags.empty()) request.operation.entry.tags = held ? held->attributes().tags() : crdt::Tags{};
     gossip::Decision decision = run_blocking<Asking>(atomic_calls, request);
     if (decision.outcome == crdt::Outcome::written) return token_of(decision.stamp);
-    // The member cannot get the value, which must not be served on as if nothing had been written.
+    // The member could not apply the update. Erases the key, so that the old value is no longer served.
     if (decision.outcome != crdt::Outcome::conflict) return erase_at_member({store.hash(key)});
     held = std::move(decision.entry);
   }

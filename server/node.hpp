@@ -76,7 +76,7 @@ struct Node {
   /// Returns null if the client has gone.
   [[nodiscard]] Session* find_session(ClientId id) const;
 
-  /// Lets a client go on that was held back, unless it has gone.
+  /// Resumes a blocked client. Does nothing if the client has disconnected.
   void resume(ClientId id) const;
   [[nodiscard]] bool is_loading() const { return metrics.loading.get() != 0; }
   /// Ends the loading once the cache has joined, and wakes the sessions that were held.

@@ -36,7 +36,7 @@ class CopyBudget {
   [[nodiscard]] std::size_t limit() const { return limit_; }
   [[nodiscard]] std::size_t shards() const { return shards_; }
 
-  /// Notes that a shard has a pass of ReadCopies due.
+  /// Records that some shard is due to be scanned for recently read copies; see ReadCopies.
   void set_reads_due() {
     if (!are_reads_due_.load(std::memory_order_relaxed))
       are_reads_due_.store(true, std::memory_order_relaxed);

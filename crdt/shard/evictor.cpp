@@ -92,8 +92,8 @@ bool Evictor::has_entries_to_spare(Place near) const {
   return shares_keys() && unread >= spare_min;
 }
 
-/// The last uses of a shard's entries span at least one step of ticks per entry, and reads add to that. Values
-/// that only pass through count ticks too, so the span of a full shard is often much longer.
+/// The entry count gives a lower bound, since each insertion advances the tick, as do reads. Values that are
+/// evicted unread advance it too, so the age measured at eviction (`victim_age_`) is often much greater.
 std::size_t Evictor::span_of_uses() const {
   return std::max<std::size_t>(3 * index_.size() / 2 * tick_step_, victim_age_);
 }
@@ -103,7 +103,7 @@ void Evictor::place(const Block& block, unsigned part, unsigned whole) const {
   const std::uint32_t used = block.use().tick;
   std::uint32_t placed = tick() - age;
   if (!is_lru_) {
-    // The other policies go by the marks of reads, and keep flags in the tick.
+    // Non-LRU policies keep flags in the tick, so the newer half gets a normal read and the rest is aged.
     placed = 2 * part < whole ? tick_after_read(block) : used - age;
   } else if (used % 2 == 1 && ticks::age_of(used, tick()) < age) {
     placed = used;

@@ -56,10 +56,10 @@ class Evictor {
   void note_time(WallMs now);
   /// Marks an entry as read, without changing its place in the order of use.
   static void protect(const Block& block) { block.note_use({.tick = block.use().tick, .read = true}); }
-  /// Marks an entry as read, and puts it about `part` / `whole` of the way from the newest to the oldest entry.
-  /// A more recent read on this node still counts.
+  /// Marks an entry as read, and moves it about `part` / `whole` of the way from the newest to the oldest
+  /// entry. Under LRU, an entry that was read here more recently keeps its position.
   void place(const Block& block, unsigned part, unsigned whole) const;
-  /// Makes an unread entry about the oldest.
+  /// Moves an unread entry to about the least recently used position.
   void demote(const Block& block) const {
     const auto age = static_cast<std::uint32_t>(span_of_uses() / tick_step_ * tick_step_);
     if (is_lru_)
@@ -67,7 +67,7 @@ class Evictor {
   }
   /// Estimates for how many ticks an entry stays after its last use, once the shard is full.
   [[nodiscard]] std::size_t span_of_uses() const;
-  /// Takes back the tick of a value that was handed over. It is no new use, and must not age the other entries.
+  /// Undoes the tick advance from storing a handed-over value, which must not age the other entries.
   void uncount_tick() {
     if (is_lru_) ticks_.store((tick() - tick_step_) & ticks::mask, std::memory_order_relaxed);
   }
@@ -117,7 +117,7 @@ class Evictor {
   /// instead.
   template <typename Reap, typename Evict>
   bool evict_copy(const Block* spare, WallMs now, Reap reap, Evict evict);
-  /// Counts an eviction. The shard calls this for those that compaction forces.
+  /// Counts an eviction. The shard calls this when compaction forces one.
   void note_eviction() {
     ++evictions_;
     copies_.note_turnover();

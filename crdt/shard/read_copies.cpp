@@ -23,7 +23,7 @@ std::size_t ReadCopies::collect(const Index& index, const ShardOptions& options,
   index.visit_range(range, [&](const Index::Cell& cell) {
     const Block& block = *cell.block();
     const Use use = block.use();
-    // A read under S3-FIFO leaves no time.
+    // S3-FIFO does not record when an entry was read, so every read is treated as recent.
     const bool is_recent =
         options.eviction == Eviction::s3fifo || ticks::age_of(use.tick, now) <= ticks::age_of(since_, now);
     if (!use.read || !is_recent || (looks && !block.is_copy() && evictor.copies().is_reviewed())) return;

@@ -1,9 +1,9 @@
 // crdt/shard/read_copies.hpp – finds the copies that were read, so that their owners can be told. Guarded by
 // the shard's lock.
 //
-// A hit only stamps its entry with the shard's tick. A pass over the index later collects the copies that were
-// stamped since the previous pass. Passes are paced by the entries that come and go, which all nodes of a
-// region see at about the same rate. So a cache without new keys makes none.
+// A hit only stamps its entry with the shard's tick. A pass over the index later collects the copies that
+// were stamped since the previous pass. Passes are triggered by insertions and evictions, which all nodes of
+// a region see at about the same rate. A cache that gets no new keys makes no passes.
 #pragma once
 
 #include <cstdint>
@@ -18,15 +18,16 @@ class Evictor;
 
 class ReadCopies {
  public:
-  /// Called for each entry that enters or is evicted from a shard of `size` entries. Returns true if that makes
-  /// a pass due. A replacement counts twice, so a full shard makes eight passes while its memory turns over.
+  /// Called for each entry that enters or is evicted from a shard of `size` entries. Returns true if that
+  /// makes a pass due. A replacement counts twice, so a full shard makes eight passes while its memory turns
+  /// over.
   [[nodiscard]] bool note_turnover(std::size_t size) {
     ++turnover_;
     return is_due(size);
   }
-  /// Advances a pass that is due by about `looks` entries, and appends the keys of the copies that were read.
-  /// Returns the number of entries that it has examined, or 0 if no pass is due.
-  /// Without `looks`, makes a whole pass at once, and takes every entry for a copy.
+  /// Scans about `looks` more index entries, and appends to `out` the keys of copies read since the previous
+  /// pass. Returns the number of entries examined, or 0 if no pass is due. If `looks` is nullopt, scans the
+  /// whole index even if no pass is due, and reports owned entries as well as copies.
   std::size_t collect(const Index& index, const ShardOptions& options, Evictor& evictor,
                       std::optional<std::size_t> looks, std::vector<KeyHash>& out);
 

@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t entries_explained_max = 1'024;
 /// A table of fewer stubs is in the processor's cache, so `find_entry` gains nothing by skipping it.
 constexpr std::size_t stubs_skipped_min = 128;
-/// As `cleared_at()`, this sends every reader to `unless_hidden`.
+/// `cleared_at()` returns this while replicas are hidden, so that every hit is checked by `unless_hidden`.
 constexpr Hlc end_of_time{~std::uint64_t{0}};
 
 }  // namespace
@@ -63,10 +63,10 @@ Known Shard::find(const LookupKey& key) const {
 /// Finishes a look-up that has found a version at or below `cleared_at()`. Hits of a node that hides nothing
 /// never come here, so they pay nothing for the check.
 [[gnu::noinline, gnu::cold]] const Block* Shard::unless_hidden(const Block& block, WallMs now) {
-  // If the time has just fallen below the block's, the hiding has ended.
+  // Rereads `cleared_at()`, because hiding may have just ended. Only a cleared or withheld block misses here.
   if (const Hlc at = cleared_at(); at != end_of_time && block.as_of() <= at) return nullptr;
   const std::lock_guard lock{mutex};
-  // The entry may have been replaced by now, and a retired block has no flags.
+  // Looks the key up again under the lock: `block` may have been replaced, and a retired block has no flags.
   const Index::Cell cell = cell_of({options_.hash_of(block), options_.place_of(block), block.key()});
   const Block* const held = cell && cell.block()->has_key(block.key()) ? cell.block() : nullptr;
   if (held == nullptr || hides(*held) || held->expires() <= now) return nullptr;
@@ -380,7 +380,7 @@ void Shard::publish_cleared_at() {
   if (key.hash == clear_hash || is_tag_erase(meta) || meta.version() <= cleared_ || withholds(meta.as_of))
     return;
   if (stored != nullptr && hides(*stored)) {
-    // The value is reported when it comes into view. Until then, reads see at most that the old one is gone.
+    // Reports only the removal of a visible old value. The new value is reported when hiding ends.
     if (replaced == nullptr || hides(*replaced)) return;
     return listener->on_change({.hash = key.hash, .key = replaced->key()});
   }

@@ -124,7 +124,7 @@ class Shard {
   }
   /// See `EngineStore::hide_replicas`.
   void hide_replicas(bool hides);
-  /// Returns whether callers must miss the entry, even if it is served to peers.
+  /// Returns whether the entry is hidden from the application's reads. Peers may still be served it.
   [[nodiscard]] bool hides(const Block& entry) const {
     return hides_replicas_ && !is_own_write(entry.provenance());
   }

@@ -187,7 +187,7 @@ void StubLedger::raise_threshold(Hlc to, Forgets which) {
   threshold_ = std::max(threshold_, to);
   for (Origins::Row& row : origins_.rows()) {
     if (row.held() == 0 && row.newest <= std::min(row.kept_above, row.gc_horizon)) {
-      row.kept_above = row.newest;  // Most origins have ended, and have nothing left here.
+      row.kept_above = row.newest;  // Fast path: most origins have ended and have no records here.
       continue;
     }
     row.kept_above = std::max(forgettable_up_to(row.origin, Forgets::acknowledged),

@@ -209,7 +209,7 @@ class StubLedger {
   bool is_loan_due_ = false;       // The next trim checks whether the loan can be repaid.
   std::uint16_t counter_max_ = 0;  // Upper bound on the logical counter of any stub's stamp.
   std::size_t loan_ = 0;           // Bytes of the reserve that the stubs may use beyond their budget.
-  // `take_risen` reports these origins, or all origins if the count exceeds the array.
+  // The origins whose GC horizon has risen. If the array overflows, `take_risen` reports all origins.
   std::array<Origin, 32> risen_origins_{};
   std::size_t risen_count_ = 0;
   Hlc risen_;  // The highest GC horizon that rose since `trim` last returned.

@@ -50,8 +50,9 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   for (unsigned band = 0; band < UseOrder::bands; ++band)
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
   visit.age_max.back() = EvictionPolicy::tick_mask;
-  // A key in use was last used within a tenth of the span of uses. That span is an estimate, so the newest
-  // bands always count: the keys in use may fill a quarter of the shard, and newer keys another tenth.
+  // Finds the bands that may hold keys in use (last used within a tenth of `span_of_uses`), with a margin.
+  // That span is an estimate, so the newest 3/8 of the bands are always included: keys in use may fill a
+  // quarter of the shard, and newer keys another tenth.
   const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 6;
   visit.bands_in_use = 3 * UseOrder::bands / 8;
   while (visit.bands_in_use < UseOrder::bands && visit.age_max[visit.bands_in_use - 1] < in_use_age_max)

@@ -43,7 +43,7 @@ struct UseOrder {
   }
 };
 
-/// A value that a walk has met.
+/// An entry returned by `walk_by_use`.
 struct Walked {
   Meta meta;
   BlockRef block;

@@ -127,7 +127,8 @@ void EngineStore::drop_copies(KeyHash key_hash) {
 }
 
 std::vector<Meta> EngineStore::erased_namespaces() {
-  each_shard([](const Shard&) {});  // An erase that has missed a new follower is complete after this.
+  // Takes each shard's lock once, to wait for running erases that did not notify a newly added follower.
+  each_shard([](const Shard&) {});
   std::vector<Meta> erases;
   for (const auto& [tag, at] : erased_tags_.namespaces())
     erases.push_back(

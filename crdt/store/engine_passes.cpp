@@ -12,7 +12,8 @@ namespace {
 /// When withheld values are released, a store of up to this many entries reports each.
 constexpr std::size_t released_reported_max = 16'384;
 
-/// Reports the entries that reads hit now, and for which `was_missed` is true.
+/// Notifies the listener of each entry that has become readable. `was_missed(block)` tells whether the entry
+/// was hidden or withheld before.
 void report_released(const Shard& shard, WallMs now, auto was_missed) {
   for (std::size_t group = 0; group < shard.index().groups(); ++group) {
     shard.index().visit_group(group, [&](const Index::Cell& cell) {

@@ -33,9 +33,9 @@ bool lacks_value(Shard& shard, const Known& known, WallMs now) {
          (known.absence() == Absence::never_came || known.absence() == Absence::doubtful);
 }
 
-/// Returns true if the node serves an entry, and no resync doubts it. No forgotten write beats that entry, so
-/// none beats a higher version either. An amendment needs this proof, because it competes as of a time for
-/// which every peer that lags a little is unsafe.
+/// Returns true if an entry is served and no pending resync covers its version. Then no garbage-collected
+/// write beats that entry or any higher version. Incoming amendments need this check, because their versions
+/// are so old that they would be doubted whenever the sender lags a little.
 bool rules_out_forgotten(const Block* served, const GcFloor& gc_floor) {
   return served != nullptr && !gc_floor.is_pending_for(served->as_of());
 }
@@ -293,7 +293,8 @@ void EngineStore::new_incarnation(Origin self) {
 
 void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
   const Lock clearing{clear_mutex_};
-  const Raised under_way{is_clearing_};  // An amendment must not lift the new clock to an old version.
+  // Holds off atomic writes, because an amendment could advance the restarted clock to an old version.
+  const Raised under_way{is_clearing_};
   std::vector<std::unique_ptr<Index::Table>> prepared;
   each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });
   // Nothing fails from here on.

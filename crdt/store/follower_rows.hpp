@@ -1,4 +1,4 @@
-// crdt/store/follower_rows.hpp – remembers which followers hold which keys, and queues their notices. Thread-safe.
+// crdt/store/follower_rows.hpp – tracks the keys that followers hold, and queues invalidations. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -11,8 +11,9 @@
 
 namespace geolru::crdt {
 
-/// A row outlives the eviction of its key. It goes with the key's next record or when the table is full, and then
-/// always leaves a notice. The rows of a follower that has left go gradually.
+/// A *row* records that one follower holds one key, and outlives the key's eviction here. The key's next
+/// write or a full table removes the row, which always queues a *notice* (an invalidation) for the follower.
+/// The rows of departed followers are freed gradually.
 class FollowerRows {
  public:
   using Holder = std::uint64_t;
@@ -22,17 +23,17 @@ class FollowerRows {
     bool drops_all = false;                      ///< Any value may have changed.
   };
 
-  /// One follower may have half of the rows.
+  /// Tracks up to `rows_max` (key, follower) pairs, of which one follower may use at most half.
   explicit FollowerRows(std::size_t rows_max) : rows_max_{rows_max} {}
 
   void add_holder(Holder holder);
   void remove_holder(Holder holder);
-  /// Called before the key is read for a follower. A repetition of the `held` write causes no notice.
+  /// Subscribes a follower to a key, before the key is read for it. A duplicate of write `held` is ignored.
   void add(KeyHash hash, Holder holder, const Stamp& held);
   /// Frees some rows of followers that have left.
   void sweep();
 
-  /// Called for every record of a key, whether or not it wins.
+  /// Queues notices for the key's followers. Called for every write, even one that loses to the held version.
   void record_came(const Meta& meta) noexcept {
     if (has_holders_.load(std::memory_order_relaxed)) [[unlikely]]
       notify(meta);

@@ -42,7 +42,7 @@ struct Operation {
   /// A version whose value no node could supply, so that its stub counts as an absent key. Any version also
   /// lets a key without a stub count as absent.
   std::optional<Version> lost = std::nullopt;
-  /// The exact time at which `ttl` is meant to end, which then takes its place.
+  /// If set, the entry expires at exactly this time instead of after `ttl`.
   std::optional<WallMs> expires = std::nullopt;
 };
 
@@ -51,7 +51,7 @@ struct Execution {
   /// A copy of the key's value. It is used if the store holds only the stub of the same write.
   const Block* copy = nullptr;
   std::size_t value_bytes_max = limits::value_bytes_max;  ///< A larger entry is left alone.
-  Stamp held_by_caller = {};   ///< The entry of this write may exceed `value_bytes_max`.
+  Stamp held_by_caller = {};   ///< The caller has this write's value, so `value_bytes_max` is waived.
   bool lacks_nothing = false;  ///< A key without a value here is absent.
   /// Makes `expire` optional: it writes nothing if it adds less than this, or if a resync would then drop the
   /// value.
@@ -65,17 +65,17 @@ enum class CallId : std::uint64_t {};
 enum class Outcome : std::uint8_t {
   written,
   kept,      ///< The condition held, and nothing had to be written.
-  declined,  ///< The key is present or absent against the condition, or cannot be incremented or taken.
+  declined,  ///< The key's presence or absence fails the condition, or it cannot be incremented or taken.
   conflict,  ///< The entry is not the one that was seen.
 
-  // These five end only an attempt, so the caller never sees them.
+  // The next five outcomes end only one attempt, so the caller never sees them.
   lacks,      ///< Another node may hold the key's value.
   too_large,  ///< The entry exceeds `Execution::value_bytes_max`.
-  moved,      ///< The node does not decide the key now, or the request is too late. Nothing was done.
+  moved,      ///< The node is not the key's decider now, or the request is too late. Nothing was done.
   queued,     ///< The key is reserved for another call. The request waits, and a further answer follows.
   more,       ///< The decider has a part of a large value, and keeps the key reserved for the next part.
 
-  // A decider never sends the last three.
+  // A decider never sends the remaining outcomes.
   unreachable,  ///< No decider took the call.
   unknown,      ///< The decider did not answer, so the call may have taken effect.
   granted,      ///< The follower may run its loader.
@@ -85,12 +85,12 @@ enum class Outcome : std::uint8_t {
   return outcome < Outcome::lacks || outcome > Outcome::more;
 }
 
-/// The result of an operation, on its whole way from the store to the caller.
+/// The result of an operation. Every layer from the store to the caller uses this type.
 struct Decision {
   CallId id{};
   Outcome outcome = Outcome::unreachable;
   Stamp stamp = {};                         ///< The stamp of the write, if there was one.
-  BlockRef entry = {};                      ///< The entry that reads hit after the operation, or null.
+  BlockRef entry = {};                      ///< The key's readable entry after the operation, or null.
   BlockRef taken = {};                      ///< The entry that `erase` removed.
   std::optional<Meta> meta = std::nullopt;  ///< The key's entry or stub after the operation.
   bool wake = false;                        ///< See `Written::wake`.

@@ -74,7 +74,7 @@ struct StoreCore::Sighting {
 /// The shard must be locked.
 StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const Block* copy, WallMs now) {
   const Known known = shard.find(key);
-  // A node that has never forgotten a stub has a record of every key.
+  // An unknown key can exist elsewhere only if this node has ever garbage-collected a stub.
   if (!known) return {.meta = {}, .entry = {}, .is_elsewhere = gc_floor_.covers(Hlc{1})};
   const Meta meta = shard.meta_of(key, known);
   if (!shard.may_revive(known, now)) return {meta, BlockRef::share(shard.served(known, key, now))};
@@ -92,7 +92,7 @@ Decision StoreCore::execute(const Operation& operation, const Execution& how, Wa
     Shard& shard = shard_for(key.hash);
     std::unique_lock lock{shard.mutex};
     const Sighting seen = sight(shard, key, how.copy, now);
-    // Every call is a use, also one that declines.
+    // Records a read for the eviction policy, even if the operation is then declined.
     if (seen.entry) shard.evictor().note_read(*seen.entry);
     lock.unlock();
 
@@ -168,7 +168,9 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     if (!sight(shard, key, seen.entry.get(), clock_.now(wall)).is_same(seen)) return std::nullopt;
     if (planned.as_of) clock_.lift(*planned.as_of);
     const Stamp stamp{clock_.tick(wall), self()};
-    // The clock orders the flag before this later tick. Only a tag erase can end without this shard's lock.
+    // Checks again for a clear or tag erase with an earlier stamp. Either sets `is_clearing_` before it ticks
+    // the clock, so the tick above makes the flag visible. A clear cannot finish without this shard's lock,
+    // but a tag erase can, so the count of tag erases is compared too.
     if (is_clearing_.load(std::memory_order_acquire) || erased_tags_.count() != tag_erases)
       return std::nullopt;
     Ms ttl = planned.plan.ttl();

@@ -158,7 +158,8 @@ void StoreCore::note_tag_erase(const Meta& erase) {
 
 void StoreCore::supersede_loads(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
-  locked.shard.loads.record_came(key_hash, {Hlc{1}});  // No load can have begun from this version.
+  // Reports a dummy version that no load can have begun from, which voids every running load of the key.
+  locked.shard.loads.record_came(key_hash, {Hlc{1}});
 }
 
 void StoreCore::void_loads(const Meta& came) {

@@ -43,7 +43,7 @@ class Waker {
 /// Runs operations to their end on the calling thread.
 class Sleeper final : public Waker {
  public:
-  /// A follower spins, because a member on its host often answers in less time than a sleep and a wake-up take.
+  /// Followers set `spins`, because a member on the same host often answers faster than a sleep and wake-up.
   explicit Sleeper(bool spins) : spins_{spins} {}
 
   template <typename Operation>
@@ -64,8 +64,8 @@ class Sleeper final : public Waker {
   }
 
  private:
-  /// Yields until the wake-up comes, but only briefly. Each late wake-up doubles the number of waits for which this
-  /// thread does not spin, so a distant member or a busy host costs hardly any CPU time.
+  /// Yields briefly while waiting for the wake-up. Each spin that times out doubles the number of waits in
+  /// which this thread skips spinning, so a distant member or a busy host costs hardly any CPU time.
   void spin() const {
     constexpr std::chrono::microseconds spin_max{200};
     constexpr unsigned pause_max = 1'024;
@@ -82,7 +82,7 @@ class Sleeper final : public Waker {
   const bool spins_;
   crdt::Mutex mutex_;
   std::condition_variable woken_;
-  std::atomic<bool> is_woken_{false};  // It changes only under `mutex_`, and spin() reads it without.
+  std::atomic<bool> is_woken_{false};  // Written under `mutex_`; spin() reads it without the lock.
 };
 
 }  // namespace geolru

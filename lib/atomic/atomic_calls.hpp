@@ -71,7 +71,7 @@ class AtomicCalls {
             .terms = {.confirms = confirms},
             .errand = {gossip::Errand::Kind::erase, std::move(hashes)}};
   }
-  /// Makes the set or erase of such a request in this node's own store.
+  /// Applies a set or erase request to this node's own store instead of sending it to a member.
   crdt::Stamp write_here(const gossip::CallRequest& request);
 
   /// Called on the loop thread.

@@ -135,7 +135,7 @@ Counting::Counting(AtomicCalls& calls, std::string_view name, std::int64_t amoun
   request.operation.keeps_expiry = true;
   request.operation.entry = {};
   request.operation.entry.tags.add(cache.store.tag(name));
-  // Only a cell that this region is known to have evicted is worth the wait for another region.
+  // Asks other regions for the counter only if a stub shows that this region has evicted it.
   const std::optional<crdt::Version> stub = cache.store.wanted(cache.store.hash(key), cache.clock.now());
   if (stub.value_or(crdt::Version{}) == crdt::Version{}) request.terms.reach = gossip::Reach::region;
   request.terms.confirms = false;  // Every reader in the region asks the decider.

@@ -103,7 +103,7 @@ class Counting {
 /// Returns whether a key is that of a counter's cell, which listings leave out.
 [[nodiscard]] bool is_counter_cell(std::string_view key);
 
-/// Waits until a write has arrived somewhere.
+/// Waits until the wanted members have acknowledged a write.
 class Awaiting {
  public:
   using Result = bool;

@@ -47,8 +47,8 @@ class AtomicJob final : public Scheduler::Job {
   }
 
   Poll advance() {
-    // A wait for a write may be long, and takes no place in the engine's table of calls. Writes must keep
-    // their order.
+    // Queues for a turn, which limits the number of concurrent calls. Awaiting is exempt because it may take
+    // long and needs no slot in the engine's call table. Writing is exempt so that writes stay in order.
     if (!turn_ && !std::is_same_v<Operation, Awaiting> && !std::is_same_v<Operation, Writing>)
       turn_.emplace(calls_.turns(), 1, *this);
     const Poll until = !turn_ || turn_->is_granted() ? operation_->poll(*this) : no_deadline;

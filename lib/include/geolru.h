@@ -94,8 +94,9 @@ typedef struct geolru_entry_options geolru_entry_options;
 
 /// Returns NULL if there is no memory.
 GEOLRU_API geolru_entry_options* geolru_entry_options_new(void);
-/// Sets "ttl", "wait_at_most", "refresh_after", "stale_if_error", "empty_ttl" or "source_lag" to a duration, such as "10m".
-/// Sets "reach" to "automatic", "region" or "everywhere", and "verify_share" to a share, such as "0.1%".
+/// Sets "ttl", "wait_at_most", "refresh_after", "stale_if_error", "empty_ttl" or "source_lag" to a duration,
+/// such as "10m". Sets "reach" to "automatic", "region" or "everywhere", and "verify_share" to a share, such
+/// as "0.1%".
 GEOLRU_API geolru_status geolru_entry_options_set(geolru_entry_options* options, const char* name,
                                                   const char* text);
 GEOLRU_API geolru_status geolru_entry_options_set_ms(geolru_entry_options* options, const char* name,
@@ -333,7 +334,8 @@ GEOLRU_API geolru_status geolru_clear(geolru_cache* cache, geolru_token* out);
 
 /// Receives the token of a write. It is called like a geolru_done.
 typedef void (*geolru_write_done)(void* context, geolru_token token);
-/// These return at once, also on a follower and with `confirm_writes`. The writes keep the order of the calls.
+/// These return at once, also on a follower and with `confirm_writes`. The writes keep the order of the
+/// calls.
 GEOLRU_API geolru_status geolru_set_async(geolru_cache* cache, const char* key, size_t key_size,
                                           const char* value, size_t value_size,
                                           const geolru_entry_options* options, geolru_write_done done,

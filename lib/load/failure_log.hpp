@@ -1,5 +1,5 @@
-// lib/load/failure_log.hpp – logs the faults of loaders that their callers do not see, such as an exception in
-// whose place a held value is served. Thread-safe.
+// lib/load/failure_log.hpp – logs loader faults that callers do not see, such as an exception that is masked
+// by serving the cached value. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -20,7 +20,7 @@ class FailureLog {
 
   /// Logs the message of `error`. Ignores an exception without a message.
   void note(const std::exception_ptr& error) noexcept;
-  /// Logs that a loader's `as_of` lies in the future, where it protects nothing.
+  /// Logs that a loader's `as_of` lies `lead` in the future, and so cannot guard against a lagging source.
   void note_source_ahead(crdt::Ms lead);
   /// Logs nothing from now on.
   void mute() { next_line_at_ = crdt::WallMs::max(); }

@@ -45,9 +45,9 @@ Poll Fetching::poll() {
   return finished;
 }
 
-/// In a full cache, the values of one large fetch evict each other. So a fetched value counts even if it is no
-/// longer stored, unless this node knows of a later write. The engine has judged an overtaken value, and
-/// every value of a follower.
+/// Accepts a fetched value even if it is no longer stored, since the values of a large fetch can evict each
+/// other. Rejects it if a later write is known. On a follower, or if a write overtook the fetch, the engine
+/// has already checked the value's version.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
   if (peers_.held().take(miss)) return;

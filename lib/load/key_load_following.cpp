@@ -1,5 +1,5 @@
-// lib/load/key_load_following.cpp – the steps of KeyLoad on a follower, whose member holds the lease and stores the
-// result. The load in the follower's own store only tells whether further callers may join the flight.
+// lib/load/key_load_following.cpp – the steps of KeyLoad on a follower, whose member holds the lease and
+// stores the result. The follower's own crdt::Load only tells whether more callers may join the flight.
 #include "lib/load/key_load.hpp"
 
 namespace geolru {
@@ -27,7 +27,7 @@ Poll KeyLoad::ask_member(bool shares) {
       if (!refresh_) stop_waiting();
       leave_flight();
     } else if (answer.outcome == kept || answer.outcome == conflict) {
-      request_grant(Kind::load_alone);  // This caller has no use for the member's value.
+      request_grant(Kind::load_alone);  // The member's value is unusable, so this asks to load anyway.
     }
   }
   return finished;
@@ -49,7 +49,7 @@ void KeyLoad::request_grant(gossip::Errand::Kind kind) {
           .errand = {.kind = kind, .load_time = fetch.load_time}});
 }
 
-/// Nothing waits for the answer, because the link keeps this node's later calls behind the result.
+/// Ends the grant without awaiting the member's answer: the link delivers later calls after this result.
 void KeyLoad::return_grant(const gossip::LoadResult& result) noexcept {
   asking_.reset();
   if (!grant_) return;

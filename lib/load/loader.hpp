@@ -54,8 +54,8 @@ class Loader {
   [[nodiscard]] std::optional<Refreshes::Attempt> try_refresh(const crdt::Block& hit) {
     return context_.peers.is_closed() ? std::nullopt : refreshes_.try_begin(hit);
   }
-  /// Called after a read of `key`. Returns nullopt unless the caller should verify the key's entry, which may
-  /// also record that the source has no value.
+  /// Called after a read of `key`. Returns an attempt if the caller should verify the key's entry against the
+  /// source. Negative entries (cached absences) are verified too.
   [[nodiscard]] std::optional<Refreshes::Attempt> try_verify(std::string_view key, double share);
   /// Waits up to `fetch_timeout` for other nodes, and fills in the values that they give.
   void fetch(std::span<const Miss> misses);

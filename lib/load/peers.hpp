@@ -52,7 +52,7 @@ class Peers {
     return loop_.fetch(requests);
   }
   [[nodiscard]] FetchWaits& fetch_waits() { return fetches_; }
-  /// See Engine::is_chasing().
+  /// Returns true while a fetch is receiving a large value that is overwritten faster than it transfers.
   [[nodiscard]] bool is_chasing(std::string_view key);
   /// Asks other nodes for a value, for the benefit of later reads. Does not wait.
   void fetch_in_background(std::string_view key);

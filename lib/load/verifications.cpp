@@ -25,11 +25,11 @@ std::optional<Verifications::Check> Verifications::try_begin(std::string_view ke
   if (now < next_check_at_.load() || suspect != seen || !is_due(suspect)) return std::nullopt;
   const bool is_served = held && !held->is_hash() && held->fresh_until() > clock_.now();
   if (suspect != nullptr && (!is_served || suspect->as_of != held->as_of())) {
-    suspect->hash = crdt::KeyHash{};  // The erase has come.
+    suspect->hash = crdt::KeyHash{};  // Frees the slot: the suspect entry is gone, stale or replaced.
     return std::nullopt;
   }
   if (!is_served) return std::nullopt;
-  // If the second check fails or is behind, the entry stays a suspect, and waits again.
+  // Restarts the suspect's wait now, in case this second check throws or reads a lagging source.
   if (suspect != nullptr) suspect->checked_at = now;
   count_check(clock_.now());
   return Check{std::move(held), suspect != nullptr ? Round::second : Round::first};
@@ -62,7 +62,7 @@ bool Verifications::is_ripe(const Suspect& suspect, crdt::WallMs now) const {
   return std::min(now, store_.heard_before()) >= suspect.checked_at.load() + erase_wait;
 }
 
-/// Threads that share a sequence may lose an increment, and then draw the same number.
+/// Returns true with probability `share`. Racing threads may draw the same number, which is harmless.
 bool Verifications::is_drawn(double share) {
   const std::uint64_t thread = crdt::mix(std::hash<std::thread::id>{}(std::this_thread::get_id()));
   std::atomic<std::uint64_t>& count = draws_[thread % draws_.size()].count;
@@ -79,7 +79,7 @@ void Verifications::count_check(crdt::WallMs now) {
   next_first_check_at_ = now + first_check_interval;
 }
 
-/// Does nothing if the key's set is full. A later first check then finds the entry again.
+/// Records a suspect, unless the key's set is full. A later sampled hit can then detect the entry again.
 void Verifications::add_suspect(crdt::KeyHash hash, crdt::Hlc as_of) {
   const crdt::WallMs now = clock_.now();
   const auto is_free = [&](const Suspect& each) {

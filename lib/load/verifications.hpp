@@ -2,8 +2,8 @@
 // (`Options::verify_share`), and judges the results. Thread-safe.
 //
 // A result that differs proves nothing, because the erase of that change may still be on its way. The entry
-// therefore becomes a *suspect*. Once the watermarks show that such an erase would have arrived, the next hit of
-// the same entry checks it again. Only a second difference is a mismatch.
+// therefore becomes a *suspect*. Once the watermarks show that such an erase would have arrived, the next hit
+// of the same entry checks it again. Only a second difference is a mismatch.
 #pragma once
 
 #include <array>
@@ -29,28 +29,28 @@ class Verifications {
   /// Only stores the references, so their objects may be constructed later.
   Verifications(crdt::CallerStore& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
 
-  /// Called after a read. Returns the check that the caller should make, if any. Most calls neither take a lock
-  /// nor look at the store.
+  /// Called after a read. Returns the check that the caller should make, if any. Most calls neither take a
+  /// lock nor look at the store.
   [[nodiscard]] std::optional<Check> try_begin(std::string_view key, double share);
-  /// Takes the result of a check. Returns true if it is a mismatch.
+  /// Records whether the source agreed with `entry`. Returns true if the entry has now differed twice.
   [[nodiscard]] bool judge(const crdt::Block& entry, Round round, bool agrees);
   /// Returns true if a mismatch may be logged now, and then not again for `log_interval`.
   [[nodiscard]] bool take_log_turn();
 
  private:
   static constexpr std::size_t checks_per_second_max = 10;
-  /// First checks leave a part of that rate to the second ones.
+  /// Minimum time between first checks. It reserves a part of the rate limit for rechecking suspects.
   static constexpr crdt::Ms first_check_interval{125};
   /// The time that a writer has between its commit and its erase.
   static constexpr crdt::Ms erase_wait{5'000};
-  /// A suspect that has had no hit for this long gives its place to a new one.
+  /// After this long without a check, a suspect's slot may be reused.
   static constexpr crdt::Ms suspect_lifetime{60'000};
   static constexpr crdt::Ms log_interval{10'000};
 
-  /// Hits read the members without the lock, and writers hold it.
+  /// An entry that differed from its source once. Written under `mutex_`; hits read the atomics without it.
   struct Suspect {
-    std::atomic<crdt::KeyHash> hash{};  // Zero if the place is free.
-    crdt::Hlc as_of;                    // Hits do not read this member.
+    std::atomic<crdt::KeyHash> hash{};  // Zero if the slot is free.
+    crdt::Hlc as_of;                    // The entry's version. Accessed only under `mutex_`.
     std::atomic<crdt::WallMs> checked_at{};
   };
   /// The suspects form a set-associative table, in which a key's hash selects one set.

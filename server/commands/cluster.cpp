@@ -31,7 +31,7 @@ std::size_t regions_with(Cache& cache, const WriteSet& writes, const std::string
 
 /// A WAIT command. Each step waits for one write, and the last step replies.
 struct RegionWait {
-  /// A step takes at most this long, so that nothing waits on for a client that has gone.
+  /// Maximum duration of one step, so that the wait ends soon after its client disconnects.
   static constexpr Ms step_max{1'000};
 
   Node& node;
@@ -39,8 +39,8 @@ struct RegionWait {
   std::size_t regions = 0;
   Steady::time_point deadline, spare_deadline;
 
-  /// A full region may acknowledge a write and keep only its stub, so only a neighbour's copy is sure to survive
-  /// a crash.
+  /// Returns a write that should still wait for a neighbour's acknowledgement, if any. Only a neighbour's
+  /// copy is sure to survive a crash, as a full remote region may acknowledge a write and keep only its stub.
   [[nodiscard]] std::optional<WriteToken> write_without_spare() const {
     const auto is_neighbour = [&](const Member& member) {
       return member.linked && !member.self && member.region == node.settings.cache.region;
@@ -51,7 +51,8 @@ struct RegionWait {
   }
 
   void step(Reply& reply, unsigned hasty_steps = 0) const {
-    constexpr unsigned hasty_steps_max = 200;  // A closed or overloaded cache ends each wait at once.
+    // Bounds the consecutive steps that return early, as all do in a closed or overloaded cache.
+    constexpr unsigned hasty_steps_max = 200;
     const WriteSet& writes = session.client.writes;
     const std::optional<WriteToken> unsafe = write_without_spare();
     const std::size_t reached = regions_with(node.cache, writes, node.settings.cache.region);

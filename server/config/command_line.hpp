@@ -1,4 +1,4 @@
-// server/config/command_line.hpp – reads the settings from the configuration file, the environment and the flags.
+// server/config/command_line.hpp – reads settings from the configuration file, the environment and flags.
 #pragma once
 
 #include <optional>

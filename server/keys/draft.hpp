@@ -1,4 +1,4 @@
-// server/keys/draft.hpp – keys as a command sees them, with the changes that it has not committed yet. Loop-bound.
+// server/keys/draft.hpp – a key as a command sees it, with the command's uncommitted changes. Loop-bound.
 #pragma once
 
 #include <chrono>
@@ -29,7 +29,7 @@ struct Lifetime {
   };
   Kind kind = Kind::standard;
   Ms ttl{};
-  /// The end of `ttl` since the Unix epoch, if the client has named it.
+  /// The expiry as a time since the Unix epoch, if the client gave an absolute time.
   std::optional<Ms> ends_at = std::nullopt;
 
   friend bool operator==(const Lifetime&, const Lifetime&) = default;
@@ -98,7 +98,7 @@ class Draft {
   // -- For the commit ------------------------------------------------------------------------------------
 
   [[nodiscard]] Change change() const;
-  /// Whether the change keeps something of `seen()`, or relies on its absence, so that it is no plain write.
+  /// Returns whether the change keeps a part of `seen()` or relies on its absence, unlike a blind write.
   [[nodiscard]] bool depends_on_seen() const;
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
   /// The amount of the last `add`.

@@ -12,10 +12,10 @@
 
 namespace geolru::server {
 
-/// Keeps a command with several keys atomic on its server, although it waits between its reads and its writes.
-/// Each key has a readers-writer lock. Proposals on a single key share it, because their decider orders them. A
-/// command with several keys owns it, and new proposals queue behind such a command, or a busy key would starve
-/// it. A client that is held back must release its keys, so there is no deadlock.
+/// Keeps a multi-key command atomic on its server, although it waits between its reads and its writes. Each
+/// key has a readers-writer lock. Single-key proposals share the lock, because their decider orders them. A
+/// multi-key command locks exclusively, and new proposals queue behind it so that it cannot starve. A blocked
+/// client must release its keys, so there is no deadlock.
 class KeyLocks {
  public:
   enum class Access : std::uint8_t {
@@ -36,7 +36,7 @@ class KeyLocks {
     const Key& lock = found->second;
     return lock.owner == 0 && (access == Access::plain || (access == Access::proposal && lock.queue.empty()));
   }
-  /// Queues a client for a key that does not allow its access.
+  /// Queues a client until the key's lock is released.
   void enqueue(ClientId client, std::string_view key) { keys_.find(key)->second.queue.push_back(client); }
 
   void share(const std::string& key) { ++keys_[key].proposals; }
@@ -45,7 +45,7 @@ class KeyLocks {
     open_if_free(key);
   }
 
-  /// No other client may own the key.
+  /// Locks the key exclusively for `client`. Requires that no other client owns the key.
   void own(ClientId client, const std::string& key) {
     if (keys_[key].owner == client) return;
     owned_[client].push_back(key);

@@ -9,8 +9,8 @@ namespace geolru::server {
 
 namespace {
 
-/// A call whose answer is late may take effect twice, so a busy host must not make it late. And the successor of
-/// a silent decider takes over after 3 s, which the server must await before it decides alone.
+/// Minimum wait for a decider. A call that times out may take effect twice, so the wait must outlast a busy
+/// host's delays, and also the 3 s after which a silent decider's successor takes over.
 constexpr Ms decider_timeout_min{4'000};
 
 EntryChange::Kind kind_of(Draft::Change change) {
@@ -43,7 +43,7 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
   if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
   auto [change, options] = swap_for(key, draft);
   note_write(writer, cache_.set(key, change.value, options.set), key);
-  // The TTL of a set counts from its stamp, so it may miss an exact time by a millisecond or so.
+  // Corrects an absolute expiry with a swap: a set's TTL starts at its stamp, so it may be off by about 1 ms.
   const std::optional<FetchedEntry> written = change.expires ? cache_.peek(key) : std::nullopt;
   if (!written || written->expires == *change.expires || written->value.view() != change.value) return;
   options.alone = true;
@@ -63,7 +63,7 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   options.set.is_hash = draft.type() == Type::hash;
   if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == options.set.ttl)
     change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
-  // A decider of version 0.3 takes no large value.
+  // Lets this node decide a large value alone if need be, because a decider of version 0.3 rejects it.
   if (std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
     options.alone_if_unreachable = true;
   return {change, std::move(options)};

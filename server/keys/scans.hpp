@@ -18,8 +18,8 @@ struct ScanState {
   [[nodiscard]] bool is_done() const { return asks_peers() ? peers.done() : local.done(); }
 };
 
-/// Names the states of scans by numbers, in a table that forgets the oldest when it is full. Each node orders its
-/// keys differently, so a bare position would make another server skip keys.
+/// Maps cursor numbers to scan states, and drops the oldest state when full. A cursor is not a bare position,
+/// because each node orders its keys differently, and another server would then skip keys.
 class Scans {
  public:
   /// `seed` picks the first name, so that a cursor of another server or an earlier run is unlikely to be one.

@@ -1,4 +1,4 @@
-// server/keys/write_set.hpp – names many writes by the latest of each node that made some. Plain values.
+// server/keys/write_set.hpp – represents a set of writes by the latest token of each origin. Plain values.
 #pragma once
 
 #include <algorithm>

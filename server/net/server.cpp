@@ -184,7 +184,7 @@ void Server::on_tick() {
   for (auto& [id, connection] : connections_) connection.on_tick();
   if (is_stopping() && node_.now > *stop_deadline_) {
     for (auto& [id, connection] : connections_)
-      connection.close();  // Their transactions still run to the end.
+      connection.close();  // A transaction that has begun still runs to its end.
   }
   // One large request or reply must not keep the shared buffers large.
   replies_ = {};

@@ -66,7 +66,7 @@ class Server {
 
   /// Drops the clients with the largest buffers while all together exceed `max_total_buffer_bytes`.
   void on_buffers_changed(std::size_t old_bytes, std::size_t new_bytes);
-  /// Returns true while the buffers exceed `max_total_buffer_bytes`. The connection is woken when that has ended.
+  /// Returns true if the buffers exceed `max_total_buffer_bytes`, and then wakes `id` once they have shrunk.
   [[nodiscard]] bool postpones(ClientId id);
   /// Whether connections should produce replies only as fast as their clients read them.
   [[nodiscard]] bool is_short_of_buffers() const {

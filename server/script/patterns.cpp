@@ -104,7 +104,7 @@ class Matcher {
     lua_pushlstring(lua_, subject_.data() + capture.begin, *capture.end - capture.begin);
   }
 
-  /// Pushes all captures, or else the whole match. Returns the number of values.
+  /// Pushes all captures, or the whole match if there are none. Returns the number of values.
   int push_captures() {
     const std::size_t count = std::max<std::size_t>(captures_.size(), 1);
     for (std::size_t number = 1; number <= count; ++number) push_capture(number);
@@ -275,7 +275,7 @@ class Matcher {
   std::size_t steps_ = 0;
 };
 
-/// Implements string.find, or else string.match.
+/// Implements string.find if `IsFind`, and string.match otherwise.
 template <bool IsFind>
 int search(lua_State* lua) {
   const std::string_view subject = checked_text(lua, 1);

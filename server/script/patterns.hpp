@@ -1,4 +1,4 @@
-// server/script/patterns.hpp – the string patterns of Lua 5.1, within a script's time. Not thread-safe.
+// server/script/patterns.hpp – Lua 5.1 pattern matching that obeys a script's time limit. Not thread-safe.
 #pragma once
 
 struct lua_State;

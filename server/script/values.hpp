@@ -24,7 +24,8 @@ void truncate_arguments(lua_State* lua, int first, int last);
 /// Pushes a table such as {err = text}.
 void push_tagged(lua_State* lua, const char* tag, std::string_view text);
 
-/// Returns the number at `index` in the shortest exact form of printf's %g, or with all digits if it is whole.
+/// Returns the number at `index` in the shortest exact form of printf's %g, or with all digits if it is
+/// whole.
 [[nodiscard]] std::string number_as_argument(lua_State* lua, int index);
 
 /// Pushes the RESP2 reply that `reply` begins with, and removes it there. The reply must be well-formed.

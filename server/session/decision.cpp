@@ -49,7 +49,7 @@ void Decision::propose(Proposal proposal) {
   for (const auto& [each, unused] : pending_->proposal.drafts) node_.locks.own(client_.id, each);
 }
 
-/// Runs a step from a callback, which no exception may leave. The keys stay locked if the command must run again.
+/// Runs `step` in a cache callback, and catches exceptions. The keys stay locked if the command must rerun.
 template <typename Step>
 void Decision::take_answer(Step step) {
   try {
@@ -76,14 +76,14 @@ void Decision::on_answer(Swapped answer) {
   });
 }
 
-/// A further key goes to its decider too, because a concurrent EXPIRE could beat a change that this node made
-/// alone.
+/// Writes one of the command's remaining keys after the first has been committed. The write goes through the
+/// key's decider, because a concurrent EXPIRE could beat a change that this node made alone.
 void Decision::write_further(const std::string& key, const std::optional<FetchedEntry>& seen,
                              std::uint64_t turn) {
   std::pair<EntryChange, AtomicOptions> swap =
       node_.keyspace.swap_for(key, pending_->proposal.drafts.at(key));
   swap.first.turn = turn;
-  swap.second.alone_if_unreachable = true;  // It is too late for TRYAGAIN.
+  swap.second.alone_if_unreachable = true;  // The first key is committed, so TRYAGAIN is no option.
   ++pending_->unanswered;
   try {
     waits_.start<Swapped>(
@@ -107,7 +107,7 @@ void Decision::on_further_answer(const std::string& key, const Swapped& answer) 
       answer.entry && draft.seen() &&
       (draft.change() != Draft::Change::amended || answer.entry->value.view() == draft.seen()->value.view());
   if (still_applies) return write_further(key, answer.entry, answer.turn);
-  // Another server's change counts as the later one. This call ends the reservation.
+  // Drops this write, as if the conflicting change had overwritten it. An empty swap ends the reservation.
   node_.cache.swap_async(key, answer.entry, {.turn = answer.turn}, {}, node_.keyspace.atomic_options());
 }
 

@@ -20,15 +20,15 @@ namespace geolru::server {
 
 /// Throws TRYAGAIN unless a decider has answered.
 void check_outcome(Decided::Outcome outcome);
-/// Throws TRYAGAIN if the command has had too many conflicts.
+/// Increments `conflicts`, and throws TRYAGAIN if the command has had too many.
 void count_conflict(unsigned& conflicts);
 
 /// This is optimistic concurrency control. The command runs here, on the entry that this node has. The decider
 /// applies the draft if the key still has that entry, and only then does the client get the reply. Otherwise
 /// the decider returns its entry and reserves the key briefly, and the command runs again.
 ///
-/// Once the decider has agreed, the command never runs again. Its further keys are then written, whether or not
-/// the client is still served.
+/// Once the decider has agreed, the command never runs again. Its other keys are then written, even if the
+/// client has disconnected.
 class Decision {
  public:
   Decision(Node& node, Waits& waits, Fetches& fetches, Client& client)
@@ -70,9 +70,9 @@ class Decision {
   struct Pending {
     Proposal proposal;
     Swapped answer = {};
-    std::size_t unanswered = 1;          ///< The number of calls of deciders that are under way.
+    std::size_t unanswered = 1;          ///< The number of outstanding requests to deciders.
     bool is_shared = false;              ///< The proposal shares the lock of its key.
-    std::exception_ptr error = nullptr;  ///< Tells why a further key was not written.
+    std::exception_ptr error = nullptr;  ///< The error from writing one of the other keys, if any.
   };
   struct Reservation {
     std::string key;

@@ -43,8 +43,8 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   return false;
 }
 
-/// A fetch also misses a value that is merely late, and a decider checks only one key of a request. So an atomic
-/// call that changes nothing reads each missed key: it waits while a node that is heard may hold the value.
+/// Confirms that each missed key is absent with a no-op atomic call, which waits while a live node may hold
+/// the value. A fetch also misses values that are merely late, and a decider checks only one key per request.
 bool Fetches::prove_absences() {
   for (Results::value_type& each : results_) {
     const std::string& key = each.first;
@@ -86,7 +86,7 @@ void Fetches::gather_also(const std::vector<std::string>& keys, std::optional<st
 
 void Fetches::correct(std::string_view key, std::optional<FetchedEntry> entry) {
   catch_up_results();
-  further_rounds_ = 0;  // With another value, a script may need other keys.
+  further_rounds_ = 0;  // Restarts key discovery: with the new value, a script may need other keys.
   further_keys_.clear();
   pinned_.reset();
   Result& result = results_[std::string{key}];

@@ -20,7 +20,7 @@
 
 namespace geolru::server {
 
-/// Returns how many keys are fetched together. Their sizes are unknown, so the number follows recent values.
+/// Returns how many keys to fetch in one round, estimated from the sizes of recent values.
 [[nodiscard]] std::size_t keys_per_round(const Node& node);
 
 /// When a request has to wait for another node, the keys of the requests behind it are fetched in the same
@@ -36,12 +36,12 @@ class Fetches {
 
   Fetches(Node& node, Waits& waits) : node_{node}, waits_{waits} {}
 
-  /// Makes `entry` answer for the keys of the current request. Returns false if the session must wait, and
-  /// then call this again. Throws TRYAGAIN if a value that is to be rewritten exists, but does not arrive.
+  /// Fetches the current request's keys for `entry()`. Returns false if the session must wait, and then call
+  /// this again. Throws TRYAGAIN if a value that is to be rewritten exists, but does not arrive.
   [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
-  /// Makes the next `gather` fetch these keys too, which the current request has turned out to need. Throws
-  /// CommandError if the request does this too often. From the third round on, the entry of the `decided` key stays
-  /// as it is. Other servers could otherwise keep changing it, whereas a conflict at its decider reserves it.
+  /// Adds keys that the current request turned out to need to the next `gather`. Throws CommandError after
+  /// too many rounds. From the third round on, the `decided` key is not reread, as other servers could keep
+  /// changing it. If its entry is outdated, the decider reports a conflict and reserves the key.
   void gather_also(const std::vector<std::string>& keys, std::optional<std::string_view> decided);
   /// Called when the request waits for something else, so that other clients may write its keys meanwhile.
   void on_waiting() {
@@ -56,8 +56,8 @@ class Fetches {
   [[nodiscard]] bool has_result(std::string_view key) {
     return results_.contains(key) && settle(key, Need::rewrite);
   }
-  /// Begins a round for the later requests, unless one covers them, while the current request waits for its
-  /// decider.
+  /// Prefetches the keys of later pipelined requests while the current request waits for its decider. Does
+  /// nothing if a round of fetches already covers them.
   void fetch_ahead(const Pipeline& rest) {
     if (!has_round_) look_ahead(rest);
   }
@@ -109,7 +109,7 @@ class Fetches {
   std::uint64_t request_ = 1;  // Numbers the current request.
   std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
   unsigned further_rounds_ = 0;
-  std::optional<std::string> pinned_;  // See `gather_also`.
+  std::optional<std::string> pinned_;  // The key that is not reread between rounds; see `gather_also`.
   bool is_unavailable_ = false;        // A value of the current request exists, but has not arrived.
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t overlapped_commands_max = 512;
 constexpr std::size_t overlapped_bytes_max = std::size_t{512} << 10;
-/// For up to this many keys the deciders confirm their writes unasked, which saves a round trip but costs messages.
+/// Deciders confirm their own writes for up to this many keys, which saves a round trip but costs messages.
 constexpr std::size_t confirmed_at_once_max = 4;
 
 }  // namespace
@@ -25,7 +25,7 @@ bool Overlap::takes(const Command& command, Arguments arguments) {
 
 bool Overlap::add(const Command& command, Arguments arguments, std::string_view key) {
   if (!steps_.empty()) {
-    // GETDEL may release a lock, so it overtakes nothing, and nothing overtakes it.
+    // GETDEL never overlaps with other commands, because clients use it to release locks.
     if (command.name == "getdel" || steps_.front().command->name == "getdel") return false;
     if (steps_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
     if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
@@ -39,7 +39,7 @@ bool Overlap::add(const Command& command, Arguments arguments, std::string_view 
     has_guessed_ = has_guessed_ || (!lane.draft->seen() && !lane.is_fetched &&
                                     node_.cache.presence(key) != KeyPresence::absent);
   } else if (!lane.draft->seen() && command.name == "getex") {
-    return false;  // Each reply could turn out to be a large value.
+    return false;  // Defers a further GETEX of a value of unknown size, since each reply could be large.
   }
   Step& step = steps_.emplace_back(Step{&command, {arguments.begin(), arguments.end()}});
   lane.steps.push_back(steps_.size() - 1);
@@ -80,7 +80,7 @@ void Overlap::run(Lanes::iterator entry, Step& step) {
   step.reply = out.view();
 }
 
-/// Runs an action from a callback, which no exception may leave. An exception becomes the reply of the whole lane.
+/// Runs `action` in a cache callback. An exception becomes the error reply of every command in the lane.
 template <typename Action>
 void Overlap::advance(Lanes::iterator entry, Action action) {
   ++running_;
@@ -137,7 +137,9 @@ void Overlap::on_sum(Lanes::iterator entry, const Decided& answer) {
   Lane& lane = entry->second;
   check_outcome(answer.outcome);
   const std::int64_t added = *std::exchange(lane.added, std::nullopt);
-  if (!answer) return propose(entry);  // The conflict of a swap shows which steps fail, and why.
+  // Retries a declined increment as a swap. A conflict returns the decider's entry, on which the commands run
+  // again to get their individual replies.
+  if (!answer) return propose(entry);
   node_.keyspace.note_write(session_.client, answer.token, entry->first, confirms_at_once_);
   const std::int64_t sum = to_integer(answer.value.value().view()).value();
   for (const std::size_t step : lane.steps)
@@ -165,7 +167,7 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
       throw CommandError{"ERR the replies for this key exceed max_buffer_bytes; nothing was changed"};
   }
   if (lane.draft->change() != Draft::Change::none) return propose(entry);
-  // The replies hold for the decider's entry, so only the key's reservation has yet to end.
+  // The commands change nothing in the decider's entry, so an empty swap just ends the key's reservation.
   if (lane.turn != 0)
     node_.cache.swap_async(key, lane.draft->seen(), {.turn = lane.turn}, {}, node_.keyspace.atomic_options());
   end(entry);

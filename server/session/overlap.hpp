@@ -15,12 +15,12 @@ namespace geolru::server {
 
 struct Command;
 
-/// The commands on one key form a lane. They run in order on one draft, which the key's decider applies if the key
-/// still has the entry that they saw. Otherwise the whole lane runs again on the decider's entry. No value is
-/// fetched beforehand: a key that this node lacks is taken as absent until its decider objects. A lane of
-/// increments needs no repetition, because the decider adds by itself.
+/// The commands on one key form a lane. They run in order on one draft, which the key's decider applies if
+/// the entry is unchanged. Otherwise the whole lane runs again on the decider's entry. No value is fetched
+/// beforehand: a key that this node lacks is assumed absent until its decider reports a conflict. A lane of
+/// increments sends only their sum, which the decider adds to its own value.
 ///
-/// Lanes advance from the cache's callbacks, so they end whether or not the client is still served.
+/// Lanes advance from the cache's callbacks, so they finish even if the client has disconnected.
 class Overlap {
  public:
   Overlap(Node& node, Session& session, Waits& waits, Fetches& fetches, Buffer& replies)
@@ -30,13 +30,13 @@ class Overlap {
   Overlap& operator=(const Overlap&) = delete;
 
   [[nodiscard]] static bool takes(const Command& command, std::span<const std::string_view> arguments);
-  /// Runs a command on its lane's draft. Returns false if it must wait for the earlier commands instead, which
-  /// never happens to the first.
+  /// Runs a command on its key's draft. Returns false if the command must wait until the earlier commands
+  /// have finished. The first command is always accepted.
   bool add(const Command& command, std::span<const std::string_view> arguments, std::string_view key);
   /// Returns true if another node may hold a key that was taken as absent.
   [[nodiscard]] bool has_guessed() const { return has_guessed_; }
-  /// Proposes all lanes. When the last has ended, which may be at once, all replies are appended in order.
-  /// `is_last` says that no request follows.
+  /// Sends each lane's change to its decider. Once all lanes have ended, which may be at once, the replies
+  /// are appended in order. `is_last` says that no request follows.
   void start(bool is_last);
   [[nodiscard]] bool is_under_way() const { return running_ != 0; }
 
@@ -45,7 +45,7 @@ class Overlap {
     const Command* command = nullptr;
     std::vector<std::string> arguments;
     std::string reply = {};
-    std::int64_t added = 0;  // The lane's increments up to this one have this sum.
+    std::int64_t added = 0;  // The sum of the lane's increments up to and including this step.
   };
   struct Lane {
     std::vector<std::size_t> steps;

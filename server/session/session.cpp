@@ -90,7 +90,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     if (is_queued && executing_.empty()) client.overrides_caching = false;
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
     if (!owned_keys) continue;
-    is_held_ = true;  // The clients that have waited for those keys go first.
+    is_held_ = true;  // Yields, so that clients waiting for the keys that this request had locked run first.
     node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
   }
   hold_until_confirmed(out);
@@ -102,7 +102,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
 /// Replies wait until the neighbours have applied the writes before them, so that the client's next request
 /// sees those writes on any server of the region.
 void Session::hold_until_confirmed(Buffer& out) {
-  // The commands that are under way will write too, so all of them share one confirmation.
+  // Holds the replies and defers confirming until the running commands have written, to confirm all at once.
   if (!client.unconfirmed_writes.tokens().empty() && confirmations_ == 0 &&
       (overlap_.is_under_way() || decision_.is_under_way())) {
     if (!out.empty()) unconfirmed_replies_ = std::exchange(out, {});
@@ -228,7 +228,7 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       return false;
     }
     if (!drafts.unfetched().empty()) {
-      // Otherwise other clients could change the keys from which a script has derived the missing ones.
+      // Locks the keys used so far, because a script may have derived the missing keys from their values.
       for (const auto& [each, draft] : drafts.all()) node_.locks.own(client.id, each);
       fetches_.gather_also(drafts.unfetched(), key);
       continue;

@@ -51,7 +51,7 @@ class Session {
 
   /// The session waits for other nodes or for a job, and will wake its transport.
   [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || is_held_; }
-  /// The client is in WAIT or in a command that takes a thread.
+  /// Returns whether the client is in WAIT or in a command that runs on another thread.
   [[nodiscard]] bool is_blocked() const {
     return has_job_ || (is_waiting() && client.last_command == "wait");
   }
@@ -64,9 +64,9 @@ class Session {
 
   /// The size of the replies that `serve` has not passed on yet.
   [[nodiscard]] std::size_t reply_bytes() const { return unconfirmed_replies_.size() + late_reply_.size(); }
-  /// Other clients may be waiting for this session's keys, so it must be served even if its client does not read.
+  /// Returns whether the session has locked keys. It must then be served even if its client reads no replies.
   [[nodiscard]] bool owns_keys() const { return node_.locks.is_owner(client.id); }
-  /// A transaction or a commit has begun, and must run to its end even if the client has left.
+  /// Returns whether a transaction or commit is running, which must finish even if the client has left.
   [[nodiscard]] bool is_unfinished() const {
     return (is_executing_transaction() && !has_ended_) || decision_.is_under_way() || overlap_.is_under_way();
   }

@@ -58,7 +58,8 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
   return space.request_ends[served - 1];
 }
 
-/// Returns 0 if the first request is of another kind, or is held back.
+/// Starts consecutive single-key read-modify-write commands together, and returns the bytes consumed. Returns
+/// 0 if the first request is no such command, or must wait for a key's lock.
 std::size_t Session::serve_rewrites(std::string_view input) {
   const Request& request = node_.workspace.request;
   std::size_t end = 0;

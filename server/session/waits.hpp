@@ -29,7 +29,7 @@ class Waits {
         if (node.find_session(id) == nullptr) return;
         --pending_;
         take(std::move(late));
-        transport_.wake();  // The clients for which `take` has released keys are served first.
+        transport_.wake();  // Comes after `take`, so that clients that it has unblocked run first.
       });
     };
     const Starting starting{node_, &is_answered};

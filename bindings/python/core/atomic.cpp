@@ -135,8 +135,8 @@ Ref Node::confirmed(WriteToken token) {
   return to_python(token);
 }
 
-/// Arguments: the key; the value, or None to erase the key; and the entry's options. On a member, the call has
-/// ended when it returns, and is not confirmed.
+/// Arguments: the key; the value, or None to erase the key; and the entry's options. On a member, the call
+/// has ended when it returns, and is not confirmed.
 Ref node_begin_write(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   const bool erases = arguments[1] == Py_None;

@@ -126,8 +126,8 @@ class CallState {
       return;
     }
     const SharedPromise promise = std::exchange(promise_, nullptr);
-    // The listener usually refers to the Python object of this call. The garbage collector cannot see that
-    // cycle, so the listener is released at the end.
+    // Releases the listener once the call has ended. The listener usually refers to the call's Python object,
+    // and the garbage collector cannot see that cycle.
     const bool is_end = has_ended();
     const SharedMailbox mailbox = is_end ? std::exchange(mailbox_, nullptr) : mailbox_;
     const Kept listener = is_end ? std::exchange(listener_, {}) : listener_;

@@ -28,8 +28,8 @@ Ref wait_in_slices(Ms timeout, Wait wait) {
     const auto [succeeded, ended] = without_gil([&] {
       return std::pair<bool, Steady::time_point>{wait(slice), Steady::now()};
     });
-    // The library gives up early where waiting is futile, as in a closed cache. Its deadlines are whole
-    // milliseconds, so a full wait may also end a little early.
+    // Stops if the wait took less than half its slice: the library returns early when waiting is futile, as
+    // in a closed cache. The margin allows for deadlines that are rounded to milliseconds.
     if (succeeded || ended >= deadline || ended < began + slice / 2) return to_python(succeeded);
     check_signals();
   }

@@ -16,8 +16,8 @@ namespace geolru::python {
 /// The content of a `_core.Node`: an open cache whose values are bytes.
 class Node {
  public:
-  /// A member confirms writes here, so that it can release the GIL meanwhile, and `aset` need not block.
-  /// A follower leaves that to the library, which needs no second request for it.
+  /// On a member, the binding confirms writes itself, so that it can release the GIL and `aset` need not
+  /// block. On a follower, the library confirms each write within the write's own request.
   explicit Node(Options options)
       : follows_{options.follow},
         confirms_writes_{std::exchange(options.confirm_writes, follows_ && options.confirm_writes) &&

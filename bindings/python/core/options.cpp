@@ -102,7 +102,7 @@ Ref options_summary(Options& options, Arguments) {
       .take();
 }
 
-/// Returns the name of a setting that keeps this follower from a member with the given options, or None.
+/// Returns the name of a setting that prevents following a member with the given options, or None.
 Ref options_mismatch(Options& own, Arguments arguments) {
   const Options& member = Box<Options>::unwrap(arguments[0]);
   const std::pair<std::string_view, bool> agreements[] = {

@@ -40,9 +40,9 @@ struct AtomicOptions {
   /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero.
   std::optional<std::chrono::milliseconds> timeout = std::nullopt;
 
-  /// If no decider answers in time, this node decides by itself. The call is then atomic on this node only, and
-  /// may take effect twice if only the answer was lost. It is still `unreachable` if the key's value is known to
-  /// exist, but does not arrive. This option also allows new values of more than 256 KiB.
+  /// If no decider answers in time, this node decides by itself. The call is then atomic on this node only,
+  /// and may take effect twice if only the answer was lost. It is still `unreachable` if the key's value is
+  /// known to exist, but does not arrive. This option also allows new values of more than 256 KiB.
   bool alone_if_unreachable = false;
 
   /// See `TouchOptions::renews`.
@@ -66,8 +66,8 @@ struct AtomicOptions {
 
   /// For bindings. If set, `take` and `modify` decline a hash, and a value for which this returns false.
   std::function<bool(std::string_view)> can_read = nullptr;
-  /// For pipelines. Another atomic call follows this asynchronous one at once, so its request may wait for that
-  /// call, and both share a packet.
+  /// For pipelines. Set this on an asynchronous call if another atomic call follows at once. The request may
+  /// then be delayed so that both share a packet.
   bool is_followed = false;
 };
 
@@ -93,8 +93,8 @@ struct EntryChange {
   enum class Kind : std::uint8_t {
     keep,    ///< Nothing. The result only tells whether the entry is still current.
     expire,  ///< Gives the entry the TTL of `AtomicOptions::set`, like `Cache::expire`.
-    /// Changes the value, like `Cache::modify`: the entry keeps its tags, gains those of the call, and loses to a
-    /// concurrent set or erase. For an absent key it is the same as `set`.
+    /// Changes the value, like `Cache::modify`: the entry keeps its tags, gains those of the call, and loses
+    /// to a concurrent set or erase. For an absent key it is the same as `set`.
     amend,
     set,  ///< Writes a new entry, like `Cache::set`. With `keeps_ttl`, it has the tags of the old one.
     erase,
@@ -105,7 +105,7 @@ struct EntryChange {
   bool keeps_ttl = true;
   /// When a swap is repeated after a conflict: the `Swapped::turn` of that conflict.
   std::uint64_t turn = 0;
-  /// The exact time at which the TTL of `AtomicOptions::set` is meant to end. A decider of version 0.3 ignores it.
+  /// If set, the exact expiry for the TTL of `AtomicOptions::set`. A decider of version 0.3 ignores it.
   std::optional<std::chrono::system_clock::time_point> expires = std::nullopt;
 };
 

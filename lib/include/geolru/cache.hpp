@@ -56,7 +56,8 @@ struct WaitFor {
 /// std::bad_alloc. Only these calls block:
 ///   - `get_or_load`, `fetch`, their `_many` forms, `fetch_entry`, `scan_peers` and the atomic calls;
 ///   - the `wait` calls, `confirm`, `drain` and `close`;
-///   - a miss of `get`, `read` or `get_many` with `Options::loader`, and a write with `Options::confirm_writes`;
+///   - a miss of `get`, `read` or `get_many` with `Options::loader`, and a write with
+///     `Options::confirm_writes`;
 ///   - on a follower (`Options::follow`), every write and every miss, which go to its member.
 ///
 /// Calls for many keys take a span of views, any other range of strings, or a braced list: `{"a", "b"}`.
@@ -100,14 +101,15 @@ class GEOLRU_API Cache {
   ///     of which it competes with writes.
   ///
   /// A loaded value loses to every set, erase or clear that had not reached this node when the loader began,
-  /// also after a partition. If the write came before the loader returned, the value is not stored; the callers
-  /// get it all the same. A call that begins after this node has applied the write does not share that load.
-  /// A loader that reads a lagging replica reports `Loaded::as_of`, or the call sets `source_lag`. The value
-  /// then also loses to the erase of every commit that it lacks, and is not stored if that erase may be known.
+  /// also after a partition. If the write came before the loader returned, the value is not stored; the
+  /// callers get it all the same. A call that begins after this node has applied the write does not share
+  /// that load. A loader that reads a lagging replica reports `Loaded::as_of`, or the call sets `source_lag`.
+  /// The value then also loses to the erase of every commit that it lacks, and is not stored if that erase
+  /// may be known.
   ///
-  /// A load must beat the writes of its key that this node knows, and so it may beat an earlier one that has yet
-  /// to arrive. Such a value gets a short life: `Options::max_drift` after a write that has just been made, and
-  /// otherwise as long as this node or the source is behind. docs/mechanisms.md has the rules.
+  /// A load must beat the writes of its key that this node knows, and so it may beat an earlier one that has
+  /// yet to arrive. Such a value gets a short life: `Options::max_drift` after a write that has just been
+  /// made, and otherwise as long as this node or the source is behind. docs/mechanisms.md has the rules.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
   ///
@@ -148,10 +150,10 @@ class GEOLRU_API Cache {
   /// The write still overwrites the old value: the key has none then, on any node. `why` and
   /// `Stats::too_large` tell of it. If another node wrote the value, only this node lacks it.
   ///
-  /// A write waits for the network only with `Options::confirm_writes`. It may wait for memory where values pile up beyond the capacity:
-  /// with more busy threads than cores, or with several values of megabytes at once. It waits about 1 ms at
-  /// most for each 16 KiB. Writes of 128 KiB or more take turns at that. `Stats::writes_delayed` counts the
-  /// waits.
+  /// A write waits for the network only with `Options::confirm_writes`. It may wait for memory where values
+  /// pile up beyond the capacity: with more busy threads than cores, or with several values of megabytes at
+  /// once. It waits about 1 ms at most for each 16 KiB. Writes of 128 KiB or more take turns at that.
+  /// `Stats::writes_delayed` counts the waits.
   WriteToken set(std::string_view key, std::string_view value);
   WriteToken set(std::string_view key, std::string_view value, SetOptions options);
   WriteToken set(std::string_view key, std::span<const std::byte> value, SetOptions options = {});
@@ -167,9 +169,10 @@ class GEOLRU_API Cache {
   }
 
   /// The value of `key`. A miss waits up to `Options::fetch_timeout` for the nodes that hold the key, and
-  /// calls no loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a region are
-  /// full, each holds only a part of the keys, and `get` misses the others. A fetched value counts as a miss
-  /// and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for other regions.
+  /// calls no loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a
+  /// region are full, each holds only a part of the keys, and `get` misses the others. A fetched value counts
+  /// as a miss and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for other
+  /// regions.
   [[nodiscard]] std::optional<Value> fetch(std::string_view key);
   [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
 
@@ -561,7 +564,8 @@ class GEOLRU_API Cache {
 
   // -- For language bindings and the server; applications rarely need these -----------------------------
 
-  /// For bindings that hold an interpreter's lock. Like `read`, but a miss calls `before_wait()` before it blocks.
+  /// For bindings that hold an interpreter's lock. Like `read`, but a miss calls `before_wait()` before it
+  /// blocks.
   template <std::invocable<std::string_view> Reader, std::invocable BeforeWait>
   bool read(std::string_view key, Reader&& reader, BeforeWait&& before_wait) {
     auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
@@ -578,7 +582,8 @@ class GEOLRU_API Cache {
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
                          SetOptions options, RefreshMode refresh);
 
-  /// This node's entry of `key`; nullopt: a miss. Does not fetch, count a hit or miss, or touch the LRU order.
+  /// This node's entry of `key`; nullopt: a miss. Does not fetch, count a hit or miss, or touch the LRU
+  /// order.
   [[nodiscard]] std::optional<FetchedEntry> peek(std::string_view key) const;
 
   /// Whether `key` exists, as far as this node knows without waiting. Does not touch the LRU order.
@@ -589,8 +594,8 @@ class GEOLRU_API Cache {
   [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
 
   /// For callers that keep what they have decoded from `entry`, which this cache returned. If `get` would
-  /// return that very entry, and it is not about to be due for a refresh, counts a hit, marks the entry as used
-  /// and returns true. Otherwise the caller reads or loads the key as usual. Takes no lock.
+  /// return that very entry, and it is not about to be due for a refresh, counts a hit, marks the entry as
+  /// used and returns true. Otherwise the caller reads or loads the key as usual. Takes no lock.
   [[nodiscard]] bool reuse(const FetchedEntry& entry);
 
   /// The hash by which the nodes of this cluster know a tag. See `FetchedEntry::tags`.
@@ -601,8 +606,8 @@ class GEOLRU_API Cache {
   /// had the tag, but had no room for it or was written by an older program. Takes no lock.
   [[nodiscard]] bool predates_erase(std::string_view key, std::string_view tag) const;
 
-  /// One step of `modify`, for callers that need the entry's TTL or run the loop themselves. Applies `change` if
-  /// the key still has the entry `seen`, which this cache has returned, or is still absent.
+  /// One step of `modify`, for callers that need the entry's TTL or run the loop themselves. Applies `change`
+  /// if the key still has the entry `seen`, which this cache has returned, or is still absent.
   Swapped swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                const AtomicOptions& options = {});
   void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,

@@ -368,7 +368,8 @@ class TypedCache : public TypedAtomicCalls<T> {
     const std::optional<Value> first =
         cache_->load(wanted, Cache::LoaderRef::to(call), options, nullptr, &hit);
     if (!first) return std::nullopt;
-    if (own && !hit) return own;  // After a hit, the held value may stand although the loader has run.
+    // After a hit, `first` is decoded even if the loader ran: a refresh or verification may not replace it.
+    if (own && !hit) return own;
     if (std::optional<T> decoded = decode(*cache_, first, hit)) return decoded;
 
     own.reset();

@@ -151,7 +151,8 @@ class TypedAtomicCalls {
     };
   }
   static bool decodes(std::string_view value) { return detail::decode_or_nothing<T>(value).has_value(); }
-  /// A smaller type soon counts to bytes that look like text: 48 is "0".
+  /// Returns whether `value` is an encoded `T` rather than decimal text. Types under four bytes skip the text
+  /// check, because their ordinary values can look like digits: 48 is "0".
   static bool is_own_counter(std::string_view value) {
     const bool is_text =
         value.find_first_not_of("0123456789", value.starts_with('-') ? 1 : 0) == std::string_view::npos;
