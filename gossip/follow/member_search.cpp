@@ -13,6 +13,7 @@ constexpr Backoff search_retry{Ms{20}, Ms{1'000}};
 constexpr Backoff return_retry{Ms{4'000}, Ms{4'000}};
 /// Timeout for a contacted node's answer. It grows with each failed round of the search.
 constexpr Backoff contact_wait{Ms{500}, Ms{8'000}};
+constexpr std::size_t named_failures_max = 8;
 
 }  // namespace
 
@@ -47,7 +48,7 @@ void MemberSearch::on_tick(Now now) {
     tried_.clear();
     if (!present_ && rounds_failed_ >= 5)
       outbox_.log(now, Severity::warning, Topic::seed_unreachable, std::string_view{},
-                  "this follower has no member, and caches nothing: ", failure_);
+                  "this follower has no member, and caches nothing: ", describe_failures());
     return timers_.set(Timer::search,
                        now.steady + (present_ ? return_retry.jittered(0, random_)
                                               : search_retry.jittered(rounds_failed_++, random_)));
@@ -122,10 +123,10 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
 }
 
 void MemberSearch::fail(Now now, const Words& reason, bool is_refusal) {
-  if (is_refusal || !was_refused_ || tried_.size() == 1) {
-    failure_ = Words{contact_->target, ": ", reason};
-    was_refused_ = is_refusal;
-  }
+  was_refused_ = is_refusal || (was_refused_ && tried_.size() > 1);
+  std::erase_if(failures_, [&](const auto& each) { return each.first == contact_->target; });
+  if (failures_.size() == named_failures_max) failures_.pop_back();
+  failures_.emplace(is_refusal ? failures_.begin() : failures_.end(), contact_->target, reason);
   if (addresses_.empty() || contact_->link == LinkId{}) return hang_up();
   outbox_.add(Disconnect{contact_->link});
   dial_next(now);
@@ -143,13 +144,20 @@ void MemberSearch::on_member_lost(const Contact& lost, bool was_attached) {
   if (!was_attached) return;
   tried_ = {lost.target, lost.hello->address};
   rounds_failed_ = 0;
-  failure_ = Words{lost.target, ": the link was lost"};
+  failures_ = {{lost.target, Words{"the link was lost"}}};
   was_refused_ = false;
 }
 
+Words MemberSearch::describe_failures() const {
+  std::optional<Words> all;
+  for (const auto& [target, reason] : failures_)
+    all = all ? Words{*all, "; ", target, ": ", reason} : Words{target, ": ", reason};
+  return all.value_or(Words{"none has answered yet"});
+}
+
 void MemberSearch::add_to(Health& health) const {
-  if (was_refused_) health.problems.push_back({.code = "refused", .text = failure_.text()});
-  const Words text{"this follower has no member, and caches nothing (", failure_,
+  if (was_refused_) health.problems.push_back({.code = "refused", .text = describe_failures().text()});
+  const Words text{"this follower has no member, and caches nothing (", describe_failures(),
                    "); check that a member of its region runs with serve_followers"};
   health.problems.push_back({.code = "no_member", .text = text.text()});
 }

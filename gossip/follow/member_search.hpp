@@ -7,6 +7,7 @@
 // failover.
 #pragma once
 
+#include <deque>
 #include <set>
 
 #include "gossip/session/sessions.hpp"
@@ -43,6 +44,7 @@ class MemberSearch : Component {
 
  private:
   [[nodiscard]] std::vector<std::string> targets() const;
+  [[nodiscard]] Words describe_failures() const;
   void dial_next(Now now);
   void hang_up();
 
@@ -53,7 +55,8 @@ class MemberSearch : Component {
   // The name being tried has resolved to these addresses, which are still untried.
   std::vector<Address> addresses_;
   unsigned rounds_failed_ = 0;
-  Words failure_{"none has answered yet"};
+  std::deque<std::pair<std::string, Words>>
+      failures_;  // The latest targets that failed, each with its reason.
   bool was_refused_ = false;
 };
 

@@ -219,10 +219,13 @@ TEST_CASE("follower: its health names why a node refuses it", "[lib][net]") {
        {Options{.max_ttl = 5s, .listen = "127.0.0.1:0", .serve_followers = true}, "max_ttl differs"},
        {Options{.region = "far", .listen = "127.0.0.1:0", .serve_followers = true}, "region differs"}}));
   Cache node{options};
-  Cache follower{{.seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(node).port())}, .follow = true}};
+  const std::string ended = Followed{}.address;
+  Cache follower{
+      {.seeds = {ended, "127.0.0.1:" + std::to_string(Inspector::loop(node).port())}, .follow = true}};
   CHECK(eventually([&, wanted = cause] {
     const Problem first = follower.health().problems.at(0);
-    return first.code == "refused" && first.text.find(wanted) != std::string::npos;
+    return first.code == "refused" && first.text.find(wanted) != std::string::npos &&
+           first.text.find(ended) != std::string::npos;
   }));
   CHECK_THROWS_AS((Cache{{.follow = true}}), std::invalid_argument);
   CHECK_THROWS_AS((Cache{{.listen = "127.0.0.1:0", .follow = true}}), std::invalid_argument);
