@@ -41,7 +41,10 @@ void AtomicCalls::check_value(std::size_t bytes, const gossip::CallTerms& terms)
       !cache_.store.options().replicated || terms.is_alone || terms.alone_if_unreachable;
   const std::size_t most =
       may_stay_here ? crdt::limits::value_bytes_max : crdt::limits::whole_value_bytes_max;
-  if (bytes > most) refuse_size("value of an atomic call", bytes, most);
+  if (bytes > most)
+    refuse_size(
+        may_stay_here ? "value of an atomic call" : "value of an atomic call without alone_if_unreachable",
+        bytes, most);
 }
 
 void AtomicCalls::check_added_tags(const crdt::Block* entry, const crdt::Tags& added) {
