@@ -50,9 +50,9 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   for (unsigned band = 0; band < UseOrder::bands; ++band)
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
   visit.age_max.back() = EvictionPolicy::tick_mask;
-  // Finds the bands that may hold keys in use (last used within a tenth of `span_of_uses`), with a margin.
-  // That span is an estimate, so the newest 3/8 of the bands are always included: keys in use may fill a
-  // quarter of the shard, and newer keys another tenth.
+  // Counts the bands that may hold keys in use. Such a key was used within a tenth of `span_of_uses`, and a
+  // sixth leaves a margin. That span is an estimate, so the newest 3/8 of the bands always count, which
+  // covers the keys in use (up to 1/4 of the shard) and newer keys (1/10).
   const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 6;
   visit.bands_in_use = 3 * UseOrder::bands / 8;
   while (visit.bands_in_use < UseOrder::bands && visit.age_max[visit.bands_in_use - 1] < in_use_age_max)

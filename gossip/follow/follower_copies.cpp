@@ -33,8 +33,8 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   if (update.drops_all) store_.drop_copies(crdt::clear_hash);
   for (const crdt::Meta& notice : update.notices) {
     merge(now, {.meta = notice});
-    // Voids all running loads when a namespace is erased, because their results may lack its tag. Only a
-    // caller that receives its result as a stored copy can check `predates_erase`.
+    // Voids all running loads when a namespace is erased, because a result may belong to it without its tag.
+    // `Cache::predates_erase` detects that only for stored values, and not for a shared load's result.
     if (crdt::is_tag_erase(notice) && crdt::is_namespace(crdt::tag_of(notice.hash)))
       store_.void_loads({.hash = crdt::clear_hash});
     if (notice.hash != crdt::clear_hash || notice.stamp.hlc.is_zero()) store_.drop_copies(notice.hash);

@@ -60,7 +60,7 @@ class HandoverReceiver : Component {
   const CatchUpClient& catch_up_client_;
   Transfers& transfers_;
   HeldShare held_;
-  bool has_had_share_ = false;            // This run of the node has been given a whole share.
+  bool has_had_share_ = false;            // A hand-over of all its keys has reached this process.
   std::uint64_t protected_revision_ = 0;  // The revision of the owners for which the last pass began.
   crdt::ScanPoint protected_up_to_;       // The progress of that pass. Timer::protection runs until its end.
   bool is_due_ = false;

@@ -27,7 +27,7 @@ class Replica : Component {
   }
 
   [[nodiscard]] const Stamps& gc_horizons();
-  /// Returns the GC horizons that are above the peer's watermarks. An ended origin is examined only once.
+  /// Returns the GC horizons that are above the peer's watermarks. The result is cached for each link.
   [[nodiscard]] const Stamps& gc_horizons_above(const Link& link);
   /// Returns the GC horizons that have risen since the last call for this link, and at first all of them.
   [[nodiscard]] Stamps take_unsent_gc_horizons(const Link& link);

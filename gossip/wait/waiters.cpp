@@ -55,7 +55,7 @@ bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
   const bool asks_nobody = question.goal == Goal::delegated || question.goal == Goal::noticed;
   const bool confirms = question.goal == Goal::confirmed || asks_nobody;
   if (size_ >= (confirms ? waiters_max : waiters_max / 2)) return false;
-  // All waits that begin until the timer fires share one request.
+  // Defers the request to the timer, so that all waits that are added before then share one request.
   const SteadyMs ask_at = asks_nobody ? SteadyMs::max() : SteadyMs{};
   timers_.schedule_by(Timer::waiters, std::min(ask_at, waiter.give_up_at));
   Queue& queue = queues_[question];

@@ -25,7 +25,7 @@ struct Errand {
     attach,      ///< The member is to start serving the follower. This and the kinds below get no answer.
     noticed,  ///< The follower has applied all notices up to the epoch `number`. This is also its heartbeat.
     read,     ///< The follower's callers have hit the keys in `hashes`.
-    leave,    ///< The member is to say goodbye.
+    leave,    ///< The follower is detaching, and asks the member for a goodbye.
   } kind = Kind::decide;
   std::vector<crdt::KeyHash> hashes = {};
   std::uint64_t number = 0;  ///< A `look` or `fetch` has the key's KeyKind here.

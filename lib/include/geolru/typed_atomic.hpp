@@ -61,9 +61,8 @@ class TypedAtomicCalls {
   TypedDecided<T> modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     return typed(bytes().modify(prefixed(key), on_bytes(std::ref(change)), options));
   }
-  /// The value is in the encoding of `T`, and not decimal text, so this is a `modify`. It declines a value
-  /// that does not decode. If `T` has at least four bytes, it also declines bytes that spell a decimal
-  /// number.
+  /// Adds `amount` by a `modify`, because the counter has the encoding of `T`. It declines a value that does
+  /// not decode. If `T` has at least four bytes, it also declines decimal text, which it would misread.
   TypedDecided<T> increment(std::string_view key, T amount,
                             AtomicOptions options = {}) requires std::integral<T> {
     options.set.keep_ttl = true;
