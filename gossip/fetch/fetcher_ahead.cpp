@@ -13,10 +13,16 @@ void Fetcher::ask_ahead(Now now, crdt::KeyHash hash) {
       fetching_.contains(hash) || !sources_.are_asked_together(hash, *version))
     return;
   const SteadyMs until = now.steady + options_.fetch_timeout;
-  denials_.insert_or_assign(hash, Denials{*version, until});
-  if (Fetching* const fetching = find_or_add(now, hash, true))
-    extend(now, hash, *fetching, within_region, until);
-  sources_.send_requests();
+  try {
+    denials_.insert_or_assign(hash, Denials{*version, until});
+    if (Fetching* const fetching = find_or_add(now, hash, true))
+      extend(now, hash, *fetching, within_region, until);
+    sources_.send_requests();
+  } catch (const std::bad_alloc&) {
+    // Drops the early fetch, which is optional. An exception would leave the caller's claim behind.
+    fetching_.erase(hash);
+    denials_.erase(hash);
+  }
 }
 
 void Fetcher::on_claim(Now now, const ReceivedClaim& claim) {
