@@ -22,7 +22,7 @@ class Drafts {
     return insert(key, fetches_.entry(key));
   }
   /// Adds the draft of a key whose entry the caller knows.
-  Draft& insert(std::string_view key, std::optional<FetchedEntry> seen) {
+  Draft& insert(std::string_view key, std::optional<FetchedEntry>&& seen) {
     bytes_ += 2 * (sizeof(Draft) + key.size());
     return drafts_.try_emplace(std::string{key}, std::move(seen), rules_, bytes_).first->second;
   }
