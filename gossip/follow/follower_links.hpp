@@ -30,6 +30,10 @@ class FollowerLinks : Component {
     std::size_t unsent = 0;
     /// The numbers of unanswered calls, and of those among them that must not be repeated.
     std::size_t calls = 0, writes = 0;
+    std::size_t confirmations =
+        0;  ///< This many of the calls are plain writes that await their confirmation.
+    /// The last write that found no room among those. Its confirmation also covers the writes before it.
+    std::optional<std::pair<CallId, Stamp>> deferred = {};
     /// Tells when each unacknowledged epoch was sent.
     std::deque<std::pair<std::uint64_t, SteadyMs>> epochs = {};
     std::uint64_t watermarks_revision = 0, members_revision = 0;

@@ -82,6 +82,7 @@ class Following : Component {
   void interrupt_calls(Now now, bool is_goodbye);
   void review_calls(Now now);
   void on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer);
+  void finish_first_confirming();
   void give_up(Now now, Table::iterator entry);
   void finish(Table::iterator entry, Decision decision, const crdt::Meta& meta = {});
   void list(const Call& call, Hlc stamp);
@@ -98,6 +99,8 @@ class Following : Component {
 
   Table calls_;                              // The keys number the calls in the order of their beginning.
   std::map<CallId, Table::iterator> by_id_;  // Invariant: has the same calls as `calls_`.
+  std::deque<Table::iterator>
+      confirming_;  // Has the calls in Phase::confirming, in the order of their writes.
   std::uint64_t last_call_ = 0;
   std::size_t call_bytes_ = 0;
   // The key and stamp of each write that the member's neighbours may lack. The next member erases these keys.

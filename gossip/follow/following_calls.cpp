@@ -117,12 +117,9 @@ void Following::resume_calls(Now now) {
 
 /// Called when the link has ended. After a goodbye, no unanswered call has run.
 void Following::interrupt_calls(Now now, bool is_goodbye) {
-  for (auto each = calls_.begin(); each != calls_.end();) {
-    const auto entry = each++;
-    Call& call = entry->second;
-    if (call.phase == Call::Phase::confirming) {
-      finish(entry, {.outcome = Outcome::written, .stamp = call.write});
-    } else if (call.phase == Call::Phase::sent) {
+  while (!confirming_.empty()) finish_first_confirming();
+  for (auto& [number, call] : calls_) {
+    if (call.phase == Call::Phase::sent) {
       const bool may_have_written = !is_goodbye && call.errand.kind <= Errand::Kind::erase;
       const bool is_repeated = !may_have_written || (call.terms.alone_if_unreachable && !call.is_listed());
       call.phase = is_repeated ? Call::Phase::unsent : Call::Phase::lost;
@@ -187,10 +184,14 @@ void Following::list(const Call& call, Hlc stamp) {
 
 void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer) {
   Call& call = entry->second;
-  if (call.phase == Call::Phase::confirming)
-    return finish(entry, {.outcome = Outcome::written, .stamp = call.write});
+  if (call.phase == Call::Phase::confirming) {
+    // A confirmation also covers all earlier writes.
+    while (confirming_.front() != entry) finish_first_confirming();
+    return finish_first_confirming();
+  }
   if (call.is_listed() && answer.outcome == Outcome::written) list(call, answer.write.hlc);
   if (answer.is_confirming) {
+    confirming_.push_back(entry);
     call.phase = Call::Phase::confirming;
     call.write = answer.write;
     return;
@@ -207,6 +208,12 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
         copy && copy->block && copy->meta.stamp == record.meta.stamp ? copy->block : crdt::copy_entry(record);
   }
   finish(entry, std::move(decision), record.meta);
+}
+
+void Following::finish_first_confirming() {
+  const auto entry = confirming_.front();
+  confirming_.pop_front();
+  finish(entry, {.outcome = Outcome::written, .stamp = entry->second.write});
 }
 
 void Following::finish(Table::iterator entry, Decision decision, const crdt::Meta& meta) {

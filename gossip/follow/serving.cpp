@@ -8,6 +8,8 @@ namespace {
 /// Limits on pending calls, beyond which calls are answered as unreachable. Plain writes still run at once.
 constexpr std::size_t calls_per_follower_max = 8'192, served_calls_max = 131'072;
 constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
+/// While this many plain writes of a follower await confirmations, its further writes share the next one.
+constexpr std::size_t confirmations_per_follower_max = 64;
 
 }  // namespace
 
@@ -27,8 +29,8 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   if (errand.kind == loaded) return on_loaded(now, follower, call);
   if (errand.kind <= erase && store_.clock().tick(now.wall) > call.time)
     return followers_.close(now, follower, "its write has come too late");
+  if (errand.kind == set || errand.kind == erase) return write(now, follower, call);
   const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(call.id));
-  if (errand.kind == set || errand.kind == erase) return write(now, follower, call, number);
   const Running running{
       .asker = {follower.link, call.id},
       .hash = errand.hashes.empty() ? store_.hash(call.operation.key) : errand.hashes.front(),
@@ -36,7 +38,9 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
       .is_listed = call.terms.is_alone,
       .keeps_entry = call.operation.action != crdt::Operation::Action::increment,
       .bytes = call.operation.key.size() + call.operation.value.size()};
-  if (!begin(now, follower, number, running)) return;
+  if (!has_room(follower, running) || running_.contains(number))
+    return followers_.send(now, follower, {.id = call.id, .outcome = Outcome::unreachable});
+  begin(follower, number, running);
   if (errand.kind == decide) {
     if (const auto decision = deciding_.decide(now, {CallId{number}, call.operation, call.terms}))
       take(now, *decision);
@@ -50,16 +54,17 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   }
 }
 
-bool Serving::begin(Now now, Follower& follower, std::uint64_t number, const Running& call) {
-  if (follower.calls >= calls_per_follower_max || running_.size() + grants_.size() >= served_calls_max ||
-      running_bytes_ + call.bytes > served_bytes_max || !running_.emplace(number, call).second) {
-    followers_.send(now, follower, {.id = call.asker.id, .outcome = Outcome::unreachable});
-    return false;
-  }
+bool Serving::has_room(const Follower& follower, const Running& call) const {
+  return follower.calls < calls_per_follower_max && running_.size() + grants_.size() < served_calls_max &&
+         running_bytes_ + call.bytes <= served_bytes_max;
+}
+
+void Serving::begin(Follower& follower, std::uint64_t number, const Running& call) {
+  running_.emplace(number, call);
   running_bytes_ += call.bytes;
   ++follower.calls;
   if (call.is_write) ++follower.writes;
-  return true;
+  if (call.is_confirmation) ++follower.confirmations;
 }
 
 /// Removes a running call and returns it with its follower, which is null if the call or link has ended.
@@ -70,10 +75,11 @@ std::pair<Serving::Follower*, Serving::Running> Serving::end(std::uint64_t numbe
   Follower* const follower = followers_.find(call.mapped().asker.link);
   if (follower != nullptr) --follower->calls;
   if (follower != nullptr && call.mapped().is_write) --follower->writes;
+  if (follower != nullptr && call.mapped().is_confirmation) --follower->confirmations;
   return {follower, call.mapped()};
 }
 
-void Serving::write(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number) {
+void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
   const crdt::Operation& operation = call.operation;
   FollowerUpdate update{.id = call.id, .outcome = Outcome::written};
   const auto note = [&](crdt::KeyHash hash, const crdt::Written& written) {
@@ -94,11 +100,20 @@ void Serving::write(Now now, Follower& follower, const FollowerCall& call, std::
                                           : caller_store_.erase({}, hash, now.wall));
   }
   follower.written = update.write.hlc;
-  const bool is_confirming = update.is_confirming =
-      call.terms.confirms && !deciding_.wait(now, CallId{number}, {update.write});
+  update.is_confirming = call.terms.confirms && await_confirmation(now, follower, call.id, update.write);
   followers_.send(now, follower, std::move(update));
-  if (is_confirming)
-    static_cast<void>(begin(now, follower, number, {.asker = {follower.link, call.id}, .is_write = true}));
+}
+
+/// Returns false if the write has nothing to wait for.
+bool Serving::await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp) {
+  if (follower.confirmations >= confirmations_per_follower_max) {
+    follower.deferred = {id, stamp};
+    return true;
+  }
+  const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(id));
+  if (running_.contains(number) || deciding_.wait(now, CallId{number}, {stamp}).has_value()) return false;
+  begin(follower, number, {.asker = {follower.link, id}, .is_write = true, .is_confirmation = true});
+  return true;
 }
 
 void Serving::read(Now now, const FollowerCall& call, std::uint64_t number) {
@@ -120,8 +135,12 @@ void Serving::read(Now now, const FollowerCall& call, std::uint64_t number) {
 // -- Answers -----------------------------------------------------------------------------------------
 
 void Serving::answer(Now now, std::uint64_t number, Outcome outcome) {
-  if (const auto [follower, call] = end(number); follower != nullptr)
-    followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome});
+  const auto [follower, call] = end(number);
+  if (follower == nullptr) return;
+  followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome});
+  if (const auto next = std::exchange(follower->deferred, std::nullopt);
+      next && !await_confirmation(now, *follower, next->first, next->second))
+    followers_.send(now, *follower, {.id = next->first, .outcome = Outcome::written});
 }
 
 /// Answers with the key's current record. Sends `found` instead if the store has no value, or if `found` is a

@@ -38,7 +38,7 @@ class Serving : Component {
     Asker asker;
     crdt::KeyHash hash{};
     bool is_write = false;  // The member answers such a call before it says goodbye.
-    bool is_listed = false, keeps_entry = false;
+    bool is_listed = false, keeps_entry = false, is_confirmation = false;
     std::size_t bytes = 0;
   };
   struct Claimant {
@@ -64,9 +64,11 @@ class Serving : Component {
   using Flights = std::map<crdt::KeyHash, Flight>;
 
   [[nodiscard]] static std::uint64_t number_of(LinkId link, std::uint64_t id);
-  [[nodiscard]] bool begin(Now now, Follower& follower, std::uint64_t number, const Running& call);
+  [[nodiscard]] bool has_room(const Follower& follower, const Running& call) const;
+  void begin(Follower& follower, std::uint64_t number, const Running& call);
   [[nodiscard]] std::pair<Follower*, Running> end(std::uint64_t number);
-  void write(Now now, Follower& follower, const FollowerCall& call, std::uint64_t number);
+  void write(Now now, Follower& follower, const FollowerCall& call);
+  [[nodiscard]] bool await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp);
   void read(Now now, const FollowerCall& call, std::uint64_t number);
   void answer(Now now, std::uint64_t number, Outcome outcome);
   void answer_with_value(Now now, std::uint64_t number, Outcome outcome = Outcome::kept,
