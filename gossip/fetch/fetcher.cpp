@@ -14,7 +14,7 @@ constexpr unsigned restarts_max = 3;
 void Fetcher::fetch(Now now, std::span<const FetchRequest> requests) {
   for (const FetchRequest& request : requests)
     serve(now, {.request = request, .give_up_at = now.steady + options_.fetch_timeout});
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 void Fetcher::fetch_from(Now now, const Link& holder, std::span<const crdt::KeyHash> hashes) {
@@ -25,7 +25,7 @@ void Fetcher::fetch_from(Now now, const Link& holder, std::span<const crdt::KeyH
     fetching->holder = holder.id;
     extend(now, hash, *fetching, within_region, now.steady + options_.fetch_timeout);
   }
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 /// Makes a local caller wait for the fetch of its key, and starts that fetch if necessary.
@@ -211,7 +211,7 @@ void Fetcher::on_transferred(Now now, const Transfers::Ended& transfer) {
       serve(now, reader);
     }
   }
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 /// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
@@ -301,7 +301,7 @@ void Fetcher::on_tick(Now now) {
       timers_.schedule_by(Timer::fetches, fetching.hedge_at);
     }
   }
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 std::string_view Fetcher::check() const {
@@ -363,7 +363,7 @@ void Fetcher::on_fetched(Now now, Link& link, const ReceivedFetched& fetched) {
     probes_.on_answer(now, link.id, hash, nullptr);
     if (Fetching* fetching = mark_answered(link, hash, nullptr)) request_next(now, hash, *fetching);
   }
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& fetching) {

@@ -29,14 +29,14 @@ class Fetcher : Component {
  public:
   /// `is_joining` returns Health::joining.
   Fetcher(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership,
-          const Leases& leases, Transfers& transfers, std::function<bool(Now)> is_joining)
+          const Leases& leases, Transfers& transfers, Sender& sender, std::function<bool(Now)> is_joining)
       : Component{context},
         replica_{replica},
         ownership_{ownership},
         leases_{leases},
         transfers_{transfers},
         is_joining_{std::move(is_joining)},
-        sources_{context, replica, ownership, membership},
+        sources_{context, replica, ownership, membership, sender},
         probes_{context, policy_, sources_} {}
 
   /// See Engine::fetch().

@@ -17,7 +17,7 @@ void Fetcher::ask_ahead(Now now, crdt::KeyHash hash) {
     denials_.insert_or_assign(hash, Denials{*version, until});
     if (Fetching* const fetching = find_or_add(now, hash, true))
       extend(now, hash, *fetching, within_region, until);
-    sources_.send_requests();
+    sources_.send_requests(now);
   } catch (const std::bad_alloc&) {
     // Drops the early fetch, which is optional. An exception would leave the caller's claim behind.
     fetching_.erase(hash);

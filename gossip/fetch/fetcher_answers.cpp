@@ -8,7 +8,7 @@ namespace geolru::gossip {
 
 void Fetcher::on_fetch(Now now, Link& link, const Fetch& fetch) {
   accept(now, link, {.fetch = fetch});
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 /// Answers a request as far as the send window allows, and queues the rest. A correct peer waits for at most
@@ -32,7 +32,7 @@ void Fetcher::resume(Now now, Link& link) {
     if (!waiting.requests.front().is_answered()) break;
   }
   if (waiting.requests.empty()) waiting_.erase(found);
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 /// Answers the keys of a request until the send window is full. An expired request gets no values, since its

@@ -87,7 +87,7 @@ void Fetcher::on_joining_tick(Now now) {
       release(now, waiter, false);
     }
   }
-  sources_.send_requests();
+  sources_.send_requests(now);
 }
 
 }  // namespace geolru::gossip

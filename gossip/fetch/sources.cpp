@@ -138,12 +138,17 @@ void Sources::ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer) 
   link.activity.on_value_requested(now.steady);
   Fetch& fetch = unsent_[link.id];
   fetch.wanted.push_back(wanted);
+  if (wanted.version.origin == store_.self()) asks_for_own_write_ = true;
   if (or_newer || ownership_.owners() != nullptr || wanted.version == crdt::Version{}) fetch.or_newer = true;
   ++stats_.fetch_asks_out;
   if (!link.is_near()) ++stats_.remote_fetches;
 }
 
-void Sources::send_requests() {
+void Sources::send_requests(Now now) {
+  // A full store may evict its own write before the peers have it. The request must not overtake that write.
+  if (std::exchange(asks_for_own_write_, false)) {
+    for (const auto& [origin, link] : links_.established()) sender_.pump(now, *link);
+  }
   for (auto& [id, fetch] : std::exchange(unsent_, {})) {
     if (Link* link = links_.find(id)) outbox_.send(*link, std::move(fetch));
   }

@@ -10,6 +10,7 @@
 #include "gossip/fetch/reach_policy.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
+#include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
 
@@ -23,8 +24,13 @@ struct Source {
 
 class Sources : Component {
  public:
-  Sources(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership)
-      : Component{context}, replica_{replica}, ownership_{ownership}, membership_{membership} {}
+  Sources(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership,
+          Sender& sender)
+      : Component{context},
+        replica_{replica},
+        ownership_{ownership},
+        membership_{membership},
+        sender_{sender} {}
 
   /// Returns the peers to ask for a key, best first. `version` is zero for a key without a stub.
   [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace);
@@ -43,7 +49,7 @@ class Sources : Component {
 
   /// Queues a request. The requests for one peer are sent together, by send_requests().
   void ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer = false);
-  void send_requests();
+  void send_requests(Now now);
   void on_answer(const Link& link) { has_timed_out_[link] = false; }
   void on_timeout(LinkId source);
 
@@ -56,8 +62,10 @@ class Sources : Component {
   Replica& replica_;
   const Ownership& ownership_;
   const Membership& membership_;
+  Sender& sender_;
   std::map<LinkId, Fetch> unsent_;
-  double holder_hit_rate_ = 1;  // This moving average tells how often a likely holder has had the value.
+  bool asks_for_own_write_ = false;  // A request in `unsent_` names a version that this node wrote.
+  double holder_hit_rate_ = 1;       // This moving average tells how often a likely holder has had the value.
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
   std::string large_region_;             // Empty if there is none.
   std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.

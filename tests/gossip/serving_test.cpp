@@ -11,6 +11,7 @@ struct Served {
     Setup setup;
     setup.engine.serves_followers = true;
     setup.store.capacity_entries = 100;
+    setup.store.reserve_bytes = 1 << 20;
     return setup;
   }
   Setup following() {
@@ -82,6 +83,41 @@ TEST_CASE("serving: a follower that reads nothing is sent few values, and its wa
   for (std::uint64_t id = 1; id < 8'300; ++id) fleet.look(id);
   CHECK(fleet.member.stats().bytes_out < 2 * limits::link_window_bytes);
   CHECK(std::get<FollowerUpdate>(decoded(fleet.odd.heard.back())).outcome == Outcome::unreachable);
+}
+
+TEST_CASE("serving: no write of a burst returns before the neighbour has it", "[follow]") {
+  Served fleet;
+  Wires& wires = fleet.wires;
+  constexpr std::uint64_t writes = 8'300;
+  wires.stall(fleet.member, fleet.neighbour);
+  wires.act(fleet.follower, [&](Engine& engine, Now at) {
+    for (std::uint64_t id = 1; id <= writes; ++id) {
+      const std::string value = std::to_string(id);
+      static_cast<void>(engine.decide(at, {.id = CallId{id},
+                                           .operation = {.key = "k", .value = value, .ttl = hour},
+                                           .terms = {.confirms = true},
+                                           .errand = {.kind = Errand::Kind::set}}));
+    }
+  });
+  REQUIRE(wires.run_until([&] { return wires.get(fleet.member, "k") == std::to_string(writes); }));
+  wires.run(20ms);
+  CHECK(fleet.follower.decisions.size() == 0);
+  wires.stall(fleet.member, fleet.neighbour, false);
+  REQUIRE(wires.run_until([&] { return fleet.follower.decisions.size() == writes; }));
+  CHECK(wires.get(fleet.neighbour, "k") == std::to_string(writes));
+  CHECK(fleet.follower.stats().links_lost == 0);
+}
+
+TEST_CASE("serving: a follower's fetch does not overtake its member's write of the key", "[follow]") {
+  Served fleet;
+  Wires& wires = fleet.wires;
+  crdt::Store& store = *fleet.member.store;
+  static_cast<void>(store.set("k", "v", hour, wires.wall(fleet.member)));
+  for (int i = 0; store.peek(store.hash("k")).value().block; ++i)
+    static_cast<void>(store.set(std::to_string(i), "v", hour, wires.wall(fleet.member)));
+  wires.say(fleet.odd, FollowerCall{.id = CallId{1}, .errand = {Errand::Kind::fetch, {store.hash("k")}}});
+  wires.run(100ms);
+  CHECK(fleet.member.stats().fetches_found == 1);
 }
 
 TEST_CASE("serving: a follower's hits keep their key in a full member, whatever the follower's clock",
