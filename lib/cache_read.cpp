@@ -145,7 +145,7 @@ std::optional<Value> Cache::get(std::string_view key) {
       [&] { return impl().get_missed(key); });
 }
 
-bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit) {
+bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit, const ReaderRef* before_wait) {
   return get_with(
       key,
       [&](const crdt::Block& block) {
@@ -155,23 +155,11 @@ bool Cache::read_in_place(std::string_view key, ReaderRef reader, bool& hit) {
       },
       [&] {
         hit = false;
+        if (before_wait != nullptr && (impl().peers.follows() || impl().default_loader)) (*before_wait)(key);
         const std::optional<Value> loaded = impl().get_missed(key);
         if (loaded) reader(loaded->view());
         return loaded.has_value();
       });
-}
-
-bool Cache::read_or_wait(std::string_view key, ReaderRef reader, ReaderRef before_wait) {
-  const auto on_hit = [&](const crdt::Block& block) {
-    reader(block.value());
-    return true;
-  };
-  return get_with(key, on_hit, [&] {
-    if (impl().peers.follows() || impl().default_loader) before_wait(key);
-    const std::optional<Value> value = impl().get_missed(key);
-    if (value) reader(value->view());
-    return value.has_value();
-  });
 }
 
 std::optional<Value> Cache::fetch(std::string_view key) { return fetch(key, {}); }

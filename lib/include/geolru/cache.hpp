@@ -570,7 +570,9 @@ class GEOLRU_API Cache {
   bool read(std::string_view key, Reader&& reader, BeforeWait&& before_wait) {
     auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
     auto warn = [&before_wait](std::string_view) { std::invoke(before_wait); };
-    return read_or_wait(key, ReaderRef::to(call), ReaderRef::to(warn));
+    const ReaderRef warning = ReaderRef::to(warn);
+    bool hit = false;
+    return read_in_place(key, ReaderRef::to(call), hit, &warning);
   }
 
   /// Like `fetch_many_async`, but each key has its own options, and `done` receives entries. Each request
@@ -652,8 +654,8 @@ class GEOLRU_API Cache {
   // The reading calls for TypedCache. `hit` and `hits` receive whether the store counted a key as a hit.
   // Pointers may be null.
   enum class Reading : std::uint8_t { get, fetch };
-  bool read_in_place(std::string_view key, ReaderRef reader, bool& hit);
-  bool read_or_wait(std::string_view key, ReaderRef reader, ReaderRef before_wait);
+  bool read_in_place(std::string_view key, ReaderRef reader, bool& hit,
+                     const ReaderRef* before_wait = nullptr);
   /// Like `fetch`.
   std::optional<Value> look_up(std::string_view key, bool& hit, FetchOptions options);
   std::vector<std::optional<Value>> look_up_many(std::span<const std::string_view> keys, Reading reading,
