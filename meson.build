@@ -37,6 +37,10 @@ endif
 # Catch2 would take longer than all that these programs ever run in development.
 unoptimized = declare_dependency(compile_args : ['-O0', '-U_FORTIFY_SOURCE'])
 front_end = get_option('quick') ? unoptimized : declare_dependency()
+if get_option('quick') and cpp.get_id() == 'gcc'
+  # g++ then collects its garbage only beyond 1 GiB, instead of several times for each unit.
+  add_project_arguments('--param=ggc-min-heapsize=1048576', language : 'cpp')
+endif
 
 if get_option('optimization') == '3'
   # There g++ 12 takes moved variants for uninitialized.

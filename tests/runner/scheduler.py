@@ -13,6 +13,8 @@ from own_network import take_own_network
 
 CPUS = len(os.sched_getaffinity(0))
 SECONDS_BETWEEN_SIGNS_OF_LIFE = 120
+# Compilers and linters fill gigabytes with small objects, and run faster on a heap of huge pages.
+HUGE_HEAP = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"}
 
 
 class Load(enum.Enum):
@@ -126,9 +128,10 @@ class Scheduler:
                 os.nice(19)
 
         job.log.parent.mkdir(exist_ok=True)
+        environment = os.environ | (HUGE_HEAP if job.load is Load.ALL_CPUS else {})
         with open(job.log, "wb") as log:
             process = subprocess.Popen(job.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                       process_group=0, preexec_fn=enter)
+                                       env=environment, process_group=0, preexec_fn=enter)
         self._running[process.pid] = (job, process, time.monotonic())
 
     def _wait_for_one(self) -> Job:

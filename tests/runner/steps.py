@@ -126,8 +126,9 @@ def asan(plan):
     plan.check("build-asan: 8 random clusters",
                "UBSAN_OPTIONS=halt_on_error=1 build-asan/demo/geolru-sim swarm --seeds 0..7", Load.ALL_CPUS,
                folder.build("demo/geolru-sim"))
-    # Clang's warnings, such as those about locks, cover the programs that are not run here.
-    folder.build()
+    # These are not run here, but get Clang's warnings, such as those about locks. The step clang-tidy reports
+    # those warnings for the server.
+    folder.build("tests/test_sim", "tests/service/service")
 
 
 @step("ci")
