@@ -73,7 +73,7 @@ def test_a_pipeline_of_dels_asks_no_other_region(aged):
     whys = client.pipeline([["GEOLRU.WHY", key] for key in evicted])
     assert not any(why.startswith(b"served") for why in whys)
     with aged.counting("remote_fetches") as counted:
-        assert client.pipeline([["DEL", key] for key in evicted]) == [1] * 50
+        assert client.pipeline([["DEL", key] for key in evicted]) == [1] * 50, whys
         assert client.pipeline([["UNLINK", key] for key in keys_of("unknown", 50)]) == [0] * 50
     assert counted["remote_fetches"] == 0
 
