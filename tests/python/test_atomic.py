@@ -73,6 +73,20 @@ def test_counts_begin_anew_in_each_window():
     assert cache.count("hits", 1, 60) == 1
 
 
+def test_a_count_that_overflows_does_not_blame_the_network():
+    cache = geolru.Cache(clock=geolru.ManualClock())
+    cache.count("hits", 2**63 - 1, 60)
+    with pytest.raises(ValueError, match="overflows"):
+        cache.count("hits", 1, 60)
+    assert cache.count("hits", 0, 60) == 2**63 - 1
+
+
+@pytest.mark.parametrize("option", ["fetch_timeout", "load_wait"])
+def test_the_range_of_an_optional_wait_names_zero(option):
+    with pytest.raises(ValueError, match="or to 0"):
+        geolru.Cache(**{option: 61})
+
+
 def test_tasks_on_two_nodes_lose_no_increment_and_see_confirmed_writes(pair):
     async def main():
         sums = await asyncio.gather(*(pair[i % 2].aincrement("n") for i in range(100)))

@@ -148,7 +148,10 @@ def expire(replica: Replica, key: Key, ttl: int, terms: CallTerms) -> Steps[bool
 
 
 def count(replica: Replica, name: Key, amount: int, window: int, terms: CallTerms) -> Steps[int]:
-    return (yield from _result(replica.node.count(name, amount, window, terms))).number
+    result = yield from _result(replica.node.count(name, amount, window, terms))
+    if not result.is_written:
+        raise ValueError(f"geolru: the sum of the counter {name!r} overflows 64 bits")
+    return result.number
 
 
 def modify(replica: Replica, key: Key, function: Callable[[Any], Any], keep_ttl: bool,
