@@ -256,15 +256,16 @@ void Cache::count_async(std::string_view name, std::int64_t amount, std::chrono:
                         CountCallback done, const AtomicOptions& options) {
   count_checked_async(
       name, amount, window,
-      [then = std::move(done)](std::optional<std::int64_t> sum, bool) { deliver(then, sum); }, options);
+      [then = std::move(done)](std::optional<std::int64_t> sum, Decided::Outcome) { deliver(then, sum); },
+      options);
 }
 
 void Cache::count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
-                                Callback<std::optional<std::int64_t>, bool> done,
+                                Callback<std::optional<std::int64_t>, Decided::Outcome> done,
                                 const AtomicOptions& options) {
   Impl& cache = impl();
   auto finish = [then = std::move(done)](Counting::Result result) {
-    deliver(then, result.sum, result.overflows);
+    deliver(then, result.sum, outcome_of({.outcome = result.outcome}));
   };
   run_async<Counting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish), name, amount, window,
                       options);

@@ -176,7 +176,7 @@ void Counting::read_others(Waker& waker) {
 
 void Counting::add_up() {
   const gossip::Decision own = own_->result();
-  result_.overflows = own.outcome == Outcome::declined;
+  result_.outcome = own.outcome;
   if (own.outcome != Outcome::written && own.outcome != Outcome::kept) return;
   std::int64_t sum = own.entry ? crdt::parse_decimal(own.entry->value()).value_or(0) : 0;
   for (std::size_t i = 0; i < other_keys_.size(); ++i) {
@@ -184,10 +184,12 @@ void Counting::add_up() {
     if (!other_values_[i]) calls_.cache().peers.fetch_in_background(other_keys_[i]);
     const std::int64_t cell =
         other_values_[i] ? crdt::parse_decimal(other_values_[i]->view()).value_or(0) : 0;
-    result_.overflows = __builtin_add_overflow(sum, cell, &sum);
-    if (result_.overflows) return;
+    if (__builtin_add_overflow(sum, cell, &sum)) {
+      result_.outcome = Outcome::declined;
+      return;
+    }
   }
-  result_.sum = sum;
+  result_ = {sum, Outcome::written};
 }
 
 // -- Awaiting --------------------------------------------------------------------------------------

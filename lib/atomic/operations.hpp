@@ -76,7 +76,7 @@ class Counting {
  public:
   struct Result {
     std::optional<std::int64_t> sum;
-    bool overflows = false;
+    crdt::Outcome outcome = crdt::Outcome::unreachable;  ///< It is `declined` if the sum overflows.
   };
 
   /// Throws std::invalid_argument for a bad window or bad options, and std::length_error for a long name.

@@ -149,8 +149,8 @@ void count_in_window(Call& call) {
   using Counted = std::pair<std::optional<std::int64_t>, bool>;
   call.session.reply_later<Counted>(
       [&](auto done) {
-        auto report = [then = std::move(done)](std::optional<std::int64_t> sum, bool overflows) {
-          then({sum, overflows});
+        auto report = [then = std::move(done)](std::optional<std::int64_t> sum, Decided::Outcome outcome) {
+          then({sum, outcome == Decided::Outcome::declined});
         };
         call.node.cache.count_checked_async(call.arguments[1], amount, window, std::move(report), options);
       },

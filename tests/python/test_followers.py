@@ -68,6 +68,14 @@ def test_the_member_executes_the_calls(member, follower):
             call()
 
 
+@pytest.mark.parametrize("call, arguments", {"add": [1], "increment": [], "take": [], "expire": [9],
+                                             "modify": [bool], "count": [1, 60]}.items())
+def test_an_atomic_call_without_a_member_says_that_nothing_changed(call, arguments):
+    with reserved_port() as port, geolru.Cache(follow=True, seeds=f"127.0.0.1:{port}") as cache:
+        with pytest.raises(geolru.Unreachable, match="nothing changed"):
+            getattr(cache, call)("k", *arguments)
+
+
 def test_a_follower_that_was_closed_unused_is_local(member):
     cache = geolru.Cache(follow=True, seeds=address_of(member))
     cache.close()
