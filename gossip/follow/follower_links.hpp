@@ -30,9 +30,10 @@ class FollowerLinks : Component {
     std::size_t unsent = 0;
     /// The numbers of unanswered calls, and of those among them that must not be repeated.
     std::size_t calls = 0, writes = 0;
-    std::size_t confirmations =
-        0;  ///< This many of the calls are plain writes that await their confirmation.
-    /// The last write that found no room among those. Its confirmation also covers the writes before it.
+    /// The number of unanswered calls that are plain writes waiting for their confirmation.
+    std::size_t confirmations = 0;
+    /// The latest write that arrived while `confirmations` was at its limit. Its confirmation begins when
+    /// another ends, and also covers all earlier writes.
     std::optional<std::pair<CallId, Stamp>> deferred = {};
     /// Tells when each unacknowledged epoch was sent.
     std::deque<std::pair<std::uint64_t, SteadyMs>> epochs = {};

@@ -99,8 +99,8 @@ class Following : Component {
 
   Table calls_;                              // The keys number the calls in the order of their beginning.
   std::map<CallId, Table::iterator> by_id_;  // Invariant: has the same calls as `calls_`.
-  std::deque<Table::iterator>
-      confirming_;  // Has the calls in Phase::confirming, in the order of their writes.
+  // Lists the calls in Phase::confirming, in the order of their writes.
+  std::deque<Table::iterator> confirming_;
   std::uint64_t last_call_ = 0;
   std::size_t call_bytes_ = 0;
   // The key and stamp of each write that the member's neighbours may lack. The next member erases these keys.

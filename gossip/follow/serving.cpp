@@ -8,7 +8,7 @@ namespace {
 /// Limits on pending calls, beyond which calls are answered as unreachable. Plain writes still run at once.
 constexpr std::size_t calls_per_follower_max = 8'192, served_calls_max = 131'072;
 constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
-/// While this many plain writes of a follower await confirmations, its further writes share the next one.
+/// Maximum number of confirmations under way for one follower. Further writes share one later confirmation.
 constexpr std::size_t confirmations_per_follower_max = 64;
 
 }  // namespace
@@ -104,7 +104,7 @@ void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
   followers_.send(now, follower, std::move(update));
 }
 
-/// Returns false if the write has nothing to wait for.
+/// Begins or defers the confirmation of a follower's write. Returns true if the follower must wait for it.
 bool Serving::await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp) {
   if (follower.confirmations >= confirmations_per_follower_max) {
     follower.deferred = {id, stamp};
