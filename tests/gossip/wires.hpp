@@ -245,7 +245,7 @@ class Wires {
   /// `payload` is copied to where it is aligned.
   void say_bytes(Stranger& stranger, std::span<const std::byte> payload) {
     std::vector<std::uint64_t> words((payload.size() + 7) / 8);
-    std::ranges::copy(payload, std::as_writable_bytes(std::span{words}).begin());
+    std::copy(payload.begin(), payload.end(), std::as_writable_bytes(std::span{words}).begin());
     act(*stranger.node, [&](Engine& engine, Now at) {
       engine.receive(at, stranger.link, std::as_bytes(std::span{words}).first(payload.size()));
     });

@@ -89,7 +89,7 @@ TEST_CASE("frames: cut anywhere and taken out late, they come out whole", "[wire
     reader.feed(left.first(chunk));
     left = left.subspan(chunk);
     if (random() % 3 == 0) {
-      out = out + drain(reader);
+      out = std::move(out) + drain(reader);
     } else if (const auto payload = reader.next()) {
       out.insert(out.end(), payload->begin(), payload->end());
     }

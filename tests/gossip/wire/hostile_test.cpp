@@ -157,11 +157,12 @@ TEST_CASE("hostile: every truncation is rejected", "[wire]") {
 
 TEST_CASE("hostile: every flipped bit is rejected or harmless", "[wire]") {
   for (const Message& message : samples::all()) {
+    INFO(samples::Text{message}.str());
     for (const Words& words : {words_of(message), sent_words(message)}) {
       for (std::size_t bit = 0; bit < words.size() * 64; ++bit) {
         Words flipped = words;
         flipped[bit / 64] ^= std::uint64_t{1} << bit % 64;
-        INFO(samples::Text{message}.str() << "bit " << bit);
+        INFO("bit " << bit);
         REQUIRE(harmless(flipped));
       }
     }
@@ -173,8 +174,9 @@ TEST_CASE("hostile: many changes at once are rejected or harmless", "[wire]") {
   INFO("seed " << seed);
   std::mt19937_64 random{seed};
   for (const Message& message : samples::all()) {
+    const Words unpacked = words_of(message), sent = sent_words(message);
     for (int round = 0; round < 40; ++round) {
-      const Words words = round % 2 == 0 ? words_of(message) : sent_words(message);
+      const Words& words = round % 2 == 0 ? unpacked : sent;
       if (words.size() < 2) continue;
       Words changed = words;
       for (auto changes = 1 + random() % 8; changes > 0; --changes) {
