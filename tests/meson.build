@@ -30,7 +30,7 @@ flags = sanitized ? ['-DGEOLRU_SANITIZED'] : []
 
 # Meson's own unity build would make the helpers of different test files collide. This tool gives each file a namespace.
 join_tests = find_program('../tools/join-tests')
-files_per_unit = 20
+files_per_unit = 25
 # These sources are compiled by themselves. They define or specialize names of other namespaces, or reuse a name from a
 # header that other tests include.
 never_joined = [
@@ -270,6 +270,10 @@ if with_demo.allowed() and have_demo
 endif
 suites += [['sim', sim_tests, sim_test_deps, true, false]]
 
+# Of several copies of a template, the linker keeps the first. These suites link their libraries before their cases, so
+# that the optimized copies run.
+linked_first = {'wire' : [wire_lib], 'gossip' : [engine_lib, wire_lib, crdt_lib], 'crdt' : [crdt_lib]}
+
 programs = {}
 foreach suite : suites
   if for_threads and not suite[4]
@@ -290,8 +294,10 @@ foreach suite : suites
   foreach unit, parts : units
     sources += custom_target(unit, input : parts, output : unit, command : [join_tests, '@OUTPUT@', '@INPUT@'])
   endforeach
-  program = executable('test_' + suite[0], sources, dependencies : [suite[2], catch_dep, unoptimized],
+  cases = static_library('cases_' + suite[0], sources, dependencies : [suite[2], catch, unoptimized],
     include_directories : root_inc, implicit_include_directories : false, cpp_args : flags, override_options : 'unity=off')
+  program = executable('test_' + suite[0], link_whole : [linked_first.get(suite[0], []), cases],
+    dependencies : [suite[2], catch_dep])
   programs += {suite[0] : program}
   labels = ['unit'] + (suite[3] ? [] : ['waits']) + (suite[0] == 'sim' ? ['long'] : [])
   test(suite[0], program, args : test_args, env : test_env, is_parallel : suite[3], timeout : 1800,
