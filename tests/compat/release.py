@@ -35,6 +35,7 @@ class Release:
     @property
     def options(self):
         return ["-Doptimization=0", "-Ddebug=false", "-Dunity=on", "-Dunity_size=100",
+                "-Dcpp_args=-w --param=ggc-min-heapsize=1048576",
                 "-Ddefault_library=shared", *(f"-D{feature}=enabled" for feature in self.features)]
 
     @property
