@@ -60,7 +60,7 @@ VALUES: dict[str, Callable[[random.Random], bytes]] = {
 
 
 def bytes_per_write(build: pathlib.Path, flags: list[str], writes: list[tuple[str, bytes]],
-                    burst: int) -> float:
+                    burst: int, regions: int) -> float:
     """Sends the writes on a new link, `burst` at a time and 4 ms apart."""
     program = build / "server/geolru-server"
     with contextlib.ExitStack() as stack:
@@ -70,17 +70,19 @@ def bytes_per_write(build: pathlib.Path, flags: list[str], writes: list[tuple[st
         near = Server(program, logs / "near", ["--region", "eu", "--listen", f"127.0.0.1:{port}",
                                                "--advertise", proxy.address, *flags])
         stack.callback(near.kill)
-        far = Server(program, logs / "far", ["--region", "us", "--seed", proxy.address, *flags])
+        far = Server(program, logs / "far", ["--region", "us" if regions == 2 else "eu",
+                                             "--seed", proxy.address, *flags])
         stack.callback(far.kill)
         writer, reader = near.connect(), far.connect()
-        assert writer.pipeline([["SET", "linked", 1], ["WAIT", 1, 0]])[1] == 1
+        writer("SET", "linked", 1)
+        eventually(lambda: reader("DBSIZE") == 1)
         before = proxy.passed
         for at in range(0, len(writes), burst):
             passed = proxy.passed
             writer.pipeline([["SET", key, value] for key, value in writes[at:at + burst]])
             time.sleep(0.004)
             eventually(lambda: proxy.passed > passed)  # A busy machine must not merge the messages.
-        assert writer("WAIT", 1, 0) == 1
+        eventually(lambda: reader("DBSIZE") == 1 + len(writes))
         passed = proxy.passed
         assert reader("MGET", *(key for key, _ in writes)) == [value for _, value in writes]
         return (passed - before) / len(writes)
@@ -91,11 +93,14 @@ def main() -> None:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=pathlib.Path)
     parser.add_argument("--baseline", type=pathlib.Path, help="the build folder of another release")
+    parser.add_argument("--regions", type=int, choices=(1, 2), default=2,
+                        help="with 1, compares confirmed and unconfirmed writes inside a region")
     parser.add_argument("--writes", type=int, default=1000)
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
     columns = {"baseline": (arguments.baseline, [])} if arguments.baseline else {}
-    columns |= {"default": (arguments.build, []), "compress": (arguments.build, ["--compress"])}
+    variant = "--compress" if arguments.regions == 2 else "--confirm-writes=false"
+    columns |= {"default": (arguments.build, []), variant[2:]: (arguments.build, [variant])}
     print(f"Bytes per write, for seed {arguments.seed}:\n")
     print(f"| values | at a time | key and value | {' | '.join(columns)} | ratio |")
     for name, make in VALUES.items():
@@ -104,7 +109,8 @@ def main() -> None:
         writes = [(f"item:{number:08}", make(chance)) for number in numbers]
         content = sum(len(key) + len(value) for key, value in writes) / len(writes)
         for burst in (1, 100):
-            costs = [bytes_per_write(build, flags, writes, burst) for build, flags in columns.values()]
+            costs = [bytes_per_write(build, flags, writes, burst, arguments.regions)
+                     for build, flags in columns.values()]
             cells = " | ".join(f"{cost:.0f}" for cost in [content, *costs])
             print(f"| {name} | {burst} | {cells} | {costs[-1] / costs[0]:.2f} |", flush=True)
 
