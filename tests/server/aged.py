@@ -108,7 +108,7 @@ class AgedServers:
                 assert client("WAIT", len(self.regions) - 1, 0) == len(self.regions) - 1
 
     def push_out(self):
-        """Evicts every older value that is not being read, and leaves its stub."""
+        """Evicts every older value that is not being read, and leaves its stub or its fingerprint."""
         self.fill(max(map(sum, self._capacities)) * KIB // len(VALUE) * 5 // 4)
 
     def age(self):

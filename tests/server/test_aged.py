@@ -27,6 +27,12 @@ def aged(pytestconfig):
 
 
 @pytest.fixture
+def aged_with_stubs(pytestconfig):
+    """Even in a flood, a key that is evicted within `max_drift` of its write leaves a stub."""
+    yield from make_cluster(pytestconfig, flags=("--max-drift", "9s"))
+
+
+@pytest.fixture
 def edge_and_centre(pytestconfig):
     yield from make_cluster(pytestconfig, capacities=((256, 256), (8192, 8192, 8192)), is_aged=False)
 
@@ -65,7 +71,8 @@ def test_the_gets_of_a_cache_aside_client_stay_in_its_region(aged, pytestconfig)
     assert misses > 300 and min(counted["remote_fetches"], slow) <= 30, (misses, counted, slow)
 
 
-def test_a_pipeline_of_dels_asks_no_other_region(aged):
+def test_a_pipeline_of_dels_asks_no_other_region(aged_with_stubs):
+    aged = aged_with_stubs
     client, evicted = aged.regions[0][0].connect(), keys_of("evicted", 50)
     writer = aged.regions[1][0].connect()
     assert writer.pipeline([*(["SET", key, VALUE] for key in evicted), ["WAIT", 1, 0]])[-1] == 1
@@ -76,6 +83,24 @@ def test_a_pipeline_of_dels_asks_no_other_region(aged):
         assert client.pipeline([["DEL", key] for key in evicted]) == [1] * 50, whys
         assert client.pipeline([["UNLINK", key] for key in keys_of("unknown", 50)]) == [0] * 50
     assert counted["remote_fetches"] == 0
+
+
+def test_dels_of_keys_with_fingerprints_ask_no_other_region(aged):
+    client, writer = aged.regions[0][0].connect(), aged.regions[1][0].connect()
+    floods = itertools.count()
+
+    def keys_without_stubs():
+        keys = keys_of(f"flooded{next(floods)}", 50)
+        assert writer.pipeline([*(["SET", key, VALUE] for key in keys), ["WAIT", 1, 0]])[-1] == 1
+        time.sleep(0.7)  # Longer than `max_drift` + 100 ms.
+        aged.push_out()
+        return [key for key in keys if client("GEOLRU.WHY", key).startswith(b"never seen")]
+
+    keys = eventually(keys_without_stubs)
+    with aged.counting("remote_fetches") as counted:
+        assert client.pipeline([*(["DEL", key] for key in keys), ["WAIT", 1, 0]])[-1] == 1
+    assert counted["remote_fetches"] == 0
+    assert all(writer("GEOLRU.WHY", key).startswith(b"erased") for key in keys)
 
 
 @pytest.mark.parametrize("is_crash", [False, True], ids=["stop", "crash"])
