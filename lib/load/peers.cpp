@@ -39,13 +39,17 @@ bool Peers::is_chasing(std::string_view key) {
 }
 
 void Peers::fetch_in_background(std::string_view key) {
-  if (!has_any() || follows()) return;
+  if (!has_any()) return;
   const crdt::KeyHash hash = store_.hash(key);
-  if (!store_.may_be_wanted(hash, clock_.now()) || !rate_limiter_.may_ask(hash, gossip::steady_now())) return;
+  if (!follows() && !store_.may_be_wanted(hash, clock_.now())) return;
+  if (!rate_limiter_.may_ask(hash, gossip::steady_now())) return;
+  // A follower sends a look that nobody waits for. If that misses, its member fetches in the background.
   const gossip::FetchRequest request{.hash = hash,
+                                     .id = gossip::FetchId{follows() ? ++last_id_ : 0},
                                      .reach = static_cast<gossip::Reach>(limits_.reach),
-                                     .purpose = FetchPurpose::background,
-                                     .kind = gossip::kind_of_key(key)};
+                                     .purpose = follows() ? FetchPurpose::fetch : FetchPurpose::background,
+                                     .kind = gossip::kind_of_key(key),
+                                     .is_look = follows()};
   loop_.fetch({&request, 1});
 }
 

@@ -94,6 +94,21 @@ TEST_CASE("follower: an atomic call that finds an evicted key absent ends its co
   CHECK(eventually([&] { return !fleet.two.peek("k"); }));
 }
 
+TEST_CASE("follower: a count regains the share of another region that its member has evicted", "[lib][net]") {
+  Followed fleet{Options{.capacity_entries = 100}};
+  Cache distant{Options{.region = "distant", .seeds = {fleet.address}}};
+  REQUIRE(distant.wait_ready(60s));
+  const auto window = 24h;
+  REQUIRE(distant.count("rate", 5, window) == 5);
+  REQUIRE(distant.wait(distant.set("later", "1"), {.regions = 1}, 60s));
+  for (int i = 0; i < 1'000; ++i) {
+    fleet.member->set(std::to_string(i), "filler");
+    static_cast<void>(fleet.member->get(std::to_string(i)));
+  }
+  REQUIRE(fleet.one.count("rate", 1, window) == 1);
+  CHECK(eventually([&] { return fleet.one.count("rate", 0, window) == 6; }));
+}
+
 TEST_CASE("follower: its other calls have the results of a member's", "[lib][net]") {
   Followed fleet;
   Cache& cache = fleet.one;
