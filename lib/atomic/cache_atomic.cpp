@@ -256,16 +256,16 @@ void Cache::count_async(std::string_view name, std::int64_t amount, std::chrono:
                         CountCallback done, const AtomicOptions& options) {
   count_checked_async(
       name, amount, window,
-      [then = std::move(done)](std::optional<std::int64_t> sum, Decided::Outcome) { deliver(then, sum); },
+      [then = std::move(done)](std::optional<std::int64_t> sum, const Decided&) { deliver(then, sum); },
       options);
 }
 
 void Cache::count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
-                                Callback<std::optional<std::int64_t>, Decided::Outcome> done,
+                                Callback<std::optional<std::int64_t>, Decided> done,
                                 const AtomicOptions& options) {
   Impl& cache = impl();
   auto finish = [then = std::move(done)](Counting::Result result) {
-    deliver(then, result.sum, outcome_of({.outcome = result.outcome}));
+    deliver(then, result.sum, Impl::to_decided({.outcome = result.outcome, .stamp = result.stamp}));
   };
   run_async<Counting>(cache.async.callbacks(), cache.atomic_calls, std::move(finish), name, amount, window,
                       options);

@@ -177,6 +177,7 @@ void Counting::read_others(Waker& waker) {
 void Counting::add_up() {
   const gossip::Decision own = own_->result();
   result_.outcome = own.outcome;
+  if (own.outcome == Outcome::written) result_.stamp = own.stamp;
   if (own.outcome != Outcome::written && own.outcome != Outcome::kept) return;
   std::int64_t sum = own.entry ? crdt::parse_decimal(own.entry->value()).value_or(0) : 0;
   for (std::size_t i = 0; i < other_keys_.size(); ++i) {
@@ -189,7 +190,7 @@ void Counting::add_up() {
       return;
     }
   }
-  result_ = {sum, Outcome::written};
+  result_ = {sum, Outcome::written, result_.stamp};
 }
 
 // -- Awaiting --------------------------------------------------------------------------------------

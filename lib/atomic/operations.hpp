@@ -77,6 +77,7 @@ class Counting {
   struct Result {
     std::optional<std::int64_t> sum;
     crdt::Outcome outcome = crdt::Outcome::unreachable;  ///< It is `declined` if the sum overflows.
+    crdt::Stamp stamp = {};                              ///< Names the write of this region's cell.
   };
 
   /// Throws std::invalid_argument for a bad window or bad options, and std::length_error for a long name.

@@ -146,16 +146,19 @@ void count_in_window(Call& call) {
                        std::to_string(call.node.settings.cache.max_ttl.count()) + " ms (max_ttl)"};
   AtomicOptions options = call.node.keyspace.atomic_options();
   options.has_fetched = false;
-  using Counted = std::pair<std::optional<std::int64_t>, bool>;
+  using Counted = std::pair<std::optional<std::int64_t>, Decided>;
   call.session.reply_later<Counted>(
       [&](auto done) {
-        auto report = [then = std::move(done)](std::optional<std::int64_t> sum, Decided::Outcome outcome) {
-          then({sum, outcome == Decided::Outcome::declined});
+        auto report = [then = std::move(done)](std::optional<std::int64_t> sum, const Decided& decided) {
+          then({sum, decided});
         };
         call.node.cache.count_checked_async(call.arguments[1], amount, window, std::move(report), options);
       },
-      [](Counted counted, Reply& reply) {
-        const auto [sum, overflows] = counted;
+      [&keyspace = call.node.keyspace, &client = call.client](const Counted& counted, Reply& reply) {
+        const auto& [sum, decided] = counted;
+        // A count needs no confirmation, because every reader in the region asks the decider.
+        if (decided.token != WriteToken{}) keyspace.note_token(client, decided.token, true);
+        const bool overflows = decided.outcome == Decided::Outcome::declined;
         sum ? reply.integer(*sum)
             : reply.error(overflows ? sum_overflows : "TRYAGAIN the counter's decider did not answer");
       });

@@ -35,6 +35,8 @@ class Keyspace {
   [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key,
                                                                const Draft& draft) const;
   [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
+  /// Adds a write to those that the client's next WAIT covers.
+  void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;
   /// Called when a decider has written a key for the client.
   void note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed = false);
 
@@ -49,7 +51,6 @@ class Keyspace {
  private:
   [[nodiscard]] SetOptions options_for(unsigned database, Lifetime lifetime,
                                        std::vector<std::string> tags) const;
-  void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;
 
   Cache& cache_;
   Tracking& tracking_;

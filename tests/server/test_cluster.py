@@ -61,6 +61,17 @@ def test_wait_counts_regions_and_blocks_only_its_client(regions, pair):
     assert [eu.read(), eu.read()] == [1, "PONG"]
 
 
+@pytest.mark.parametrize("write", [
+    "GEOLRU.COUNT n 1 60000", "GEOLRU.ERASETAG t", "FLUSHDB", "MSET a 2 b 2", "DEL a", "INCR a", "GETDEL a",
+    "EXPIRE a 100", "HSET h f 1", "RENAME a b", "EVAL redis.call('INCR',KEYS[1]) 1 a"])
+def test_wait_covers_each_kind_of_write(regions, pair, write):
+    eu = pair[0]
+    replicated(eu, "SET", "a", 1)
+    with regions[1].frozen():
+        assert eu.pipeline([write.split(), ["WAIT", 1, 50]])[1] == 0
+    assert eu("WAIT", 1, 0) == 1
+
+
 def test_a_getdel_that_misses_writes_nothing(pair):
     eu = pair[0]
     assert eu("GETDEL", "never written") is None

@@ -219,8 +219,8 @@ Ref node_swap(Node& node, Arguments arguments) {
 
 Ref node_count(Node& node, Arguments arguments) {
   return begin_pending(0, [&](const SharedPending& pending) {
-    const auto finish = [pending](std::optional<std::int64_t> sum, Decided::Outcome outcome) {
-      pending->finish({.outcome = outcome, .number = sum.value_or(0)});
+    const auto finish = [pending](std::optional<std::int64_t> sum, const Decided& decided) {
+      pending->finish({.outcome = decided.outcome, .number = sum.value_or(0)});
     };
     node.cache().count_checked_async(key_of(arguments[0]), amount_of(arguments[1]), duration_of(arguments[2]),
                                      finish, atomic_options_of(node, arguments[3]));

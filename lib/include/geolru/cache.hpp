@@ -615,9 +615,9 @@ class GEOLRU_API Cache {
   void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                   SwappedCallback done, const AtomicOptions& options = {});
 
-  /// Like `count_async`. The outcome tells why there is no sum, and is `declined` for an overflow.
+  /// Like `count_async`. Also passes the write's token and the outcome, which is `declined` for an overflow.
   void count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
-                           Callback<std::optional<std::int64_t>, Decided::Outcome> done,
+                           Callback<std::optional<std::int64_t>, Decided> done,
                            const AtomicOptions& options = {});
 
   /// For callers that decode values themselves, as TypedCache does. Counts a value that did not decode in
