@@ -190,7 +190,8 @@ void Counting::add_up() {
       return;
     }
   }
-  result_ = {sum, Outcome::written, result_.stamp};
+  result_.sum = sum;
+  result_.outcome = Outcome::written;
 }
 
 // -- Awaiting --------------------------------------------------------------------------------------

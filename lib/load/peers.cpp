@@ -43,13 +43,16 @@ void Peers::fetch_in_background(std::string_view key) {
   const crdt::KeyHash hash = store_.hash(key);
   if (!follows() && !store_.may_be_wanted(hash, clock_.now())) return;
   if (!rate_limiter_.may_ask(hash, gossip::steady_now())) return;
-  // A follower sends a look that nobody waits for. If that misses, its member fetches in the background.
+  if (follows()) {
+    // This is the request of a `get`, so a member that lacks the value fetches it in the background.
+    const gossip::FetchRequest request = request_for({.key = key, .value = nullptr, .is_look = true}, false);
+    loop_.fetch({&request, 1});
+    return;
+  }
   const gossip::FetchRequest request{.hash = hash,
-                                     .id = gossip::FetchId{follows() ? ++last_id_ : 0},
                                      .reach = static_cast<gossip::Reach>(limits_.reach),
-                                     .purpose = follows() ? FetchPurpose::fetch : FetchPurpose::background,
-                                     .kind = gossip::kind_of_key(key),
-                                     .is_look = follows()};
+                                     .purpose = FetchPurpose::background,
+                                     .kind = gossip::kind_of_key(key)};
   loop_.fetch({&request, 1});
 }
 

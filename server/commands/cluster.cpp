@@ -156,7 +156,7 @@ void count_in_window(Call& call) {
       },
       [&keyspace = call.node.keyspace, &client = call.client](const Counted& counted, Reply& reply) {
         const auto& [sum, decided] = counted;
-        // A count needs no confirmation, because every reader in the region asks the decider.
+        // The reply need not wait for the neighbours, because they read the counter from its decider.
         if (decided.token != WriteToken{}) keyspace.note_token(client, decided.token, true);
         const bool overflows = decided.outcome == Decided::Outcome::declined;
         sum ? reply.integer(*sum)
