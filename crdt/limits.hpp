@@ -119,6 +119,8 @@ inline constexpr std::size_t log_lines_max = 1'024;
 inline constexpr std::size_t link_window_bytes = 1024 * 1024;
 /// Unsent bytes beyond the window up to which a peer is still asked for values.
 inline constexpr std::size_t link_request_bytes = link_window_bytes / 2;
+/// Maximum number of answers and confirmations that wait for space in one link's window. Others are dropped.
+inline constexpr std::size_t deferred_frames_max = 2 * atomic_calls_max;
 /// Maximum bytes of records, with their values, that one link holds back until the peer's clock admits them.
 /// One more frame may be added.
 inline constexpr std::size_t held_back_bytes_max = 1024 * 1024;

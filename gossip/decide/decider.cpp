@@ -123,20 +123,19 @@ bool Decider::accepts_part(const Request& request, const std::string& upload) co
   return bytes < uploads_bytes_max;
 }
 
-/// Executes and answers a request. `upload` holds the earlier parts of a large value. Does nothing if the
-/// answer could not be sent; the caller then times out.
+/// Executes and answers a request. `upload` holds the earlier parts of a large value. If the link has no
+/// room for the result, executes nothing and tells the caller to ask again.
 Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation operation,
                                std::string upload) {
-  if (now.steady >= request.deadline || (request.large_bytes != 0 && !accepts_part(request, upload))) {
+  const Link* const link = links_.find(request.asker.link);
+  const bool can_answer = request.asker.is_local() || (link != nullptr && has_room_for_calls(*link));
+  if (!can_answer || now.steady >= request.deadline ||
+      (request.large_bytes != 0 && !accepts_part(request, upload))) {
     answer(request.asker, {.outcome = Outcome::moved});
     return {};
   }
   crdt::Execution how{.copy = request.copy.get(), .held_by_caller = request.held};
-  const Link* const link = links_.find(request.asker.link);
-  if (!request.asker.is_local()) {
-    if (link == nullptr || !has_room_for_calls(*link)) return {};
-    how.value_bytes_max = limits::whole_value_bytes_max;
-  }
+  if (!request.asker.is_local()) how.value_bytes_max = limits::whole_value_bytes_max;
   if (request.large_bytes != 0) {
     upload.resize(request.offset);
     upload.reserve(request.large_bytes);
@@ -239,7 +238,8 @@ void Decider::answer(const Asker& asker, Decision decision) {
   decision.id = asker.id;
   if (asker.is_local()) return answers_.push_back(std::move(decision));
   Link* const link = links_.find(asker.link);
-  if (link == nullptr || !has_room_for_calls(*link)) return;
+  // A notice that the request is queued is not deferred, because it is repeated anyway.
+  if (link == nullptr || (decision.outcome == Outcome::queued && !has_room_for_calls(*link))) return;
   DecideAnswer message{.id = asker.id, .outcome = decision.outcome, .is_confirming = decision.is_confirming};
   // The stub of an entry that is merely stale here would keep its value from the caller's store.
   if (decision.meta && (decision.entry || decision.meta->deleted || decision.outcome == Outcome::lacks))
@@ -247,7 +247,7 @@ void Decider::answer(const Asker& asker, Decision decision) {
   if (decision.entry && crdt::is_large(*decision.entry))
     message.attributes = decision.entry->attributes().bytes();
   if (decision.taken && !crdt::is_large(*decision.taken)) message.taken = decision.taken->value();
-  outbox_.send(*link, message);
+  outbox_.send_or_defer(*link, message);
 }
 
 }  // namespace geolru::gossip

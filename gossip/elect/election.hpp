@@ -28,12 +28,6 @@ namespace geolru::gossip {
   return link.peer().version >= protocol_version_of_large_calls;
 }
 
-/// Returns true if a request or an answer may be sent. Each has a caller that waits, and a send window is often
-/// full for only a moment, so they may exceed it a little.
-[[nodiscard]] inline bool has_room_for_calls(const Link& link) {
-  return link.window.unsent() < limits::link_window_bytes + limits::link_request_bytes / 2;
-}
-
 /// The state of this node from which its rank follows.
 struct Fitness {
   bool is_copying = false;

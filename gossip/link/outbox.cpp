@@ -40,6 +40,13 @@ void Outbox::send(Link& link, Frame frame) {
   ++stats_.frames_out;
 }
 
+void Outbox::send_or_defer(Link& link, Frame frame) {
+  if (has_room_for_calls(link)) return send(link, std::move(frame));
+  link.window.is_blocked_ = true;
+  std::vector<Frame>& frames = link.window.deferred_.frames;
+  if (frames.size() < limits::deferred_frames_max) frames.push_back(std::move(frame));
+}
+
 std::size_t Outbox::send(LinkId link, const Message& message) {
   const Frame frame = encode_once(message);
   add(Send{link, frame});

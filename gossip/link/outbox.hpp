@@ -23,6 +23,12 @@ enum class Priority : std::uint8_t { data, control };
 
 [[nodiscard]] std::uint64_t values_in(std::span<const crdt::Outgoing> records);
 
+/// Returns true if a request or an answer may be sent. Each has a caller that waits, and a send window is often
+/// full for only a moment, so they may exceed it a little.
+[[nodiscard]] inline bool has_room_for_calls(const Link& link) {
+  return link.window.unsent() < limits::link_window_bytes + limits::link_request_bytes / 2;
+}
+
 class Outbox {
  public:
   explicit Outbox(EngineStats& stats) : stats_{stats} {}
@@ -47,6 +53,9 @@ class Outbox {
 
   void send(Link& link, const Message& message) { send(link, encode_for(link, message)); }
   void send(Link& link, Frame frame);
+  /// Sends a message that a caller waits for. Without has_room_for_calls(), it is deferred and must be small.
+  void send_or_defer(Link& link, const Message& message) { send_or_defer(link, encode_for(link, message)); }
+  void send_or_defer(Link& link, Frame frame);
   /// Sends a message on a link between a follower and a member. No send window applies, so the caller must
   /// bound the queued bytes itself. Returns the size of the frame.
   std::size_t send(LinkId link, const Message& message);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gossip/core/timing.hpp"
+#include "gossip/wire/codec.hpp"
 
 namespace geolru::gossip {
 
@@ -75,7 +76,7 @@ class ReceiptWatch {
   std::uint64_t awaited_bytes_ = 0;
 };
 
-/// Messages deferred because the send window was full. Each is sent once, built from the state at send time.
+/// Messages deferred because the send window was full. All but `frames` are built when they are sent.
 struct Deferred {
   struct CatchUp {
     Hlc resync_up_to;
@@ -93,10 +94,11 @@ struct Deferred {
   std::optional<Refused> refused;
   std::vector<crdt::KeyHash> ended_leases;  ///< Keys whose lease has ended; at most limits::claims_max.
   std::optional<CatchUp> catch_up;
+  std::vector<Frame> frames;  ///< The messages of Outbox::send_or_defer(), oldest first.
 
   [[nodiscard]] bool any() const {
     return heartbeat || receipt || members || stopped || request || report || digest || refused || catch_up ||
-           !ended_leases.empty();
+           !ended_leases.empty() || !frames.empty();
   }
 };
 

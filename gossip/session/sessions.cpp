@@ -84,6 +84,7 @@ void Sessions::resume(Now now, Link& link) {
   if (deferred.receipt) replication_.receiver.send_receipt(link);
   if (deferred.heartbeat) replication_.receiver.send_acknowledgements(now, link);
   for (const crdt::KeyHash hash : deferred.ended_leases) leases_.send_deferred_end(now, hash, link);
+  for (const Frame& frame : deferred.frames) outbox_.send_or_defer(link, frame);
   if (deferred.members) cluster_.roster.send_members(now, link);
   if (const auto& catch_up = deferred.catch_up)
     replication_.sender.start_catch_up(now, link, catch_up->resync_up_to, catch_up->is_push, catch_up->from);

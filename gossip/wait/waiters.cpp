@@ -19,8 +19,8 @@ std::optional<bool> Waiters::begin(Now now, Asker asker, const Wait& wait) {
   if (question.goal == Goal::confirmed) {
     if (wait.write.origin != store_.self()) {
       Link* const writer = links_.with(wait.write.origin);
-      if (writer == nullptr || !speaks_decide(*writer) || !has_room_for_calls(*writer)) return false;
-      outbox_.send(*writer, Confirmation{.id = asker.id, .write = wait.write.hlc});
+      if (writer == nullptr || !speaks_decide(*writer)) return false;
+      outbox_.send_or_defer(*writer, Confirmation{.id = asker.id, .write = wait.write.hlc});
       await_writer(now, asker.id, *writer);
       return std::nullopt;
     }
@@ -155,8 +155,8 @@ void Waiters::end(const Question& question, CallId id, bool result) {
   if (link == nullptr) return;
   if (question.goal == Goal::relayed && result) send_watermark(*link);
   using Kind = Confirmation::Kind;
-  if (question.goal == Goal::noticed && has_room_for_calls(*link))
-    outbox_.send(*link, Confirmation{id, result ? Kind::applied : Kind::skipped, {}});
+  if (question.goal == Goal::noticed)
+    outbox_.send_or_defer(*link, Confirmation{id, result ? Kind::applied : Kind::skipped, {}});
 }
 
 bool Waiters::has_applied(Now now, const Stamp& write) const {

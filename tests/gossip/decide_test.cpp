@@ -53,6 +53,17 @@ struct Deciders : Region {
     REQUIRE(wires.run_until([&] { return !node.confirmed.empty(); }, 10s));
     return node.confirmed.front().is_everywhere;
   }
+  /// Begins calls of `caller` whose answers fill the send window of `first` several times over.
+  std::vector<CallId> overfill_window_to(Node& caller) {
+    const std::string value(200'000, 'v');
+    call(first, {.key = "k", .action = Action::set, .value = value, .ttl = hour});
+    wires.run(1s);
+    wires.stall(first, caller);
+    std::vector<CallId> ids(20);
+    for (CallId& id : ids) id = begin(caller, {.key = "k", .action = Action::keep}, {.timeout = 1s});
+    wires.run(20ms);
+    return ids;
+  }
   template <typename Work>
   Ms time_of(Work work) {
     const SteadyMs began = wires.steady;
@@ -301,6 +312,16 @@ TEST_CASE("decide: a swap that has lost gets the next turn, but holds other call
   }
 }
 
+TEST_CASE("decide: calls whose answers exceed the decider's send window are all executed once", "[decide]") {
+  Deciders region;
+  const std::vector<CallId> ids = region.overfill_window_to(region.third);
+  for (const Engine::LinkView& link : region.first.engine->links())
+    CHECK(link.unsent <= limits::link_unsent_bytes_max);
+  region.wires.stall(region.first, region.third, false);
+  for (const CallId id : ids) REQUIRE(region.await(region.third, id).outcome == Outcome::kept);
+  CHECK(region.first.engine->stats().decisions == 1 + ids.size());
+}
+
 TEST_CASE("decide: calls beyond the limit are refused at once", "[decide]") {
   Deciders region;
   region.wires.stall(region.third, region.first);
@@ -448,6 +469,23 @@ TEST_CASE("confirm: a decider confirms its write for the caller", "[decide]") {
   const Decision decision = region.await(region.third, id);
   CHECK((is_in_call || region.confirm(region.third, decision.stamp)));
   CHECK(region.wires.get(region.second, "k") == "1");
+}
+
+TEST_CASE("confirm: a full send window delays a request or its result, and loses neither", "[decide]") {
+  Deciders region;
+  const bool delays_request = GENERATE(true, false);
+  Node& asker = delays_request ? region.first : region.third;
+  Node& writer = delays_request ? region.third : region.first;
+  const Stamp write = region.call(writer, plus_one("n"), {.is_alone = true}).stamp;
+  REQUIRE(region.confirm(writer, write));
+  region.overfill_window_to(region.third);
+  region.wires.act(asker, [&](Engine& engine, Now at) {
+    CHECK_FALSE(engine.wait(at, CallId{++region.last_id}, {write}).has_value());
+  });
+  region.wires.run(20ms);
+  region.wires.stall(region.first, region.third, false);
+  REQUIRE(region.wires.run_until([&] { return !asker.confirmed.empty(); }, 10s));
+  CHECK(asker.confirmed.front().is_everywhere);
 }
 
 TEST_CASE("confirm: an invented write fails at once, and no neighbour is skipped for it", "[decide]") {
