@@ -22,7 +22,7 @@ MemberView view_of(Now now, const Context& s, const Freshness& freshness, const 
   view.lag = view.self ? Ms{0} : freshness.lag_of(now, origin);
   if (const Link* link = s.links.with(origin)) {
     view.linked = true;
-    view.round_trip = link->clock.round_trip();
+    if (link->clock.is_measured()) view.round_trip = link->clock.round_trip();
     view.congestion = link->session.congestion();
     view.held_back = sender.held_back(*link).size();
     if (const auto offset = link->clock.peer().offset(now.steady, now.wall))

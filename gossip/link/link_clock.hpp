@@ -43,10 +43,17 @@ class LinkClock {
       const Ms round_trip = elapsed - std::min(held, elapsed);
       peer_.measured(heartbeat.wall, now, round_trip);
       round_trip_ = std::min(round_trip, timing::round_trip_max);
-      if (measurements_ == 0) recent_.fill(round_trip_);
+      if (!is_measured()) recent_.fill(round_trip_);
       recent_[measurements_++ % recent_.size()] = round_trip_;
     }
     return sent_at;
+  }
+
+  /// Sets the round trip that applies until the first measurement.
+  void assume(Ms round_trip) {
+    if (is_measured()) return;
+    round_trip_ = round_trip;
+    recent_.fill(round_trip);
   }
 
   /// Adds the wall time and a ping to an outgoing heartbeat. If `echoes` is set, echoes the peer's last ping.
@@ -65,7 +72,8 @@ class LinkClock {
     return SteadyMs{Ms{static_cast<Ms::rep>(to_ping(time - timing::rounding) + *ping_offset_)}};
   }
   [[nodiscard]] const PeerClock& peer() const { return peer_; }
-  /// Returns the last measured round trip, or zero if there is none yet.
+  [[nodiscard]] bool is_measured() const { return measurements_ != 0; }
+  /// Returns the last measured round trip, else the assumed one, else zero.
   [[nodiscard]] Ms round_trip() const { return round_trip_; }
   /// Returns the shortest recent round trip, which a busy moment at either end does not lengthen.
   [[nodiscard]] Ms least_round_trip() const { return *std::ranges::min_element(recent_); }

@@ -87,6 +87,20 @@ class Links {
     link.session.phase_ = LinkSession::Phase::established;
     const Origin peer = link.peer().origin;
     established_.emplace(std::ranges::upper_bound(established_, peer, {}, &Established::first), peer, &link);
+    share_round_trip(link);
+  }
+  /// Gives the unmeasured links into the region of `link` the round trip of a measured one. An idle link has
+  /// no heartbeats, so it would otherwise seem to be the shortest.
+  void share_round_trip(const Link& link) {
+    if (link.is_near()) return;
+    const auto is_parallel = [&](const Link* each) { return each->peer().region == link.peer().region; };
+    const auto measured = std::ranges::find_if(established_, [&](const auto& each) {
+      return each.second->clock.is_measured() && is_parallel(each.second);
+    });
+    if (measured == established_.end()) return;
+    for (const auto& [origin, each] : established_) {
+      if (is_parallel(each)) each->clock.assume(measured->second->clock.least_round_trip());
+    }
   }
   using Established = std::pair<Origin, Link*>;
   /// Returns the established links, sorted by the peer's origin and then from oldest to newest.

@@ -217,8 +217,11 @@ void Receiver::on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat) {
   if (acknowledged > link.progress.watermarks().find(store_.self())) sender_.on_ack(link);
   link.progress.on_watermarks(heartbeat.acknowledged);
   link.progress.on_heartbeat(heartbeat, acknowledged);
-  if (const auto sent_at = link.clock.on_heartbeat(now.steady, heartbeat))
+  const bool was_measured = link.clock.is_measured();
+  if (const auto sent_at = link.clock.on_heartbeat(now.steady, heartbeat)) {
+    if (!was_measured) links_.share_round_trip(link);
     sender_.on_pong(now, link, *sent_at);
+  }
   // The peer's clock may have been corrected, so held-back records may be due sooner.
   sender_.await_held(now, link);
   if (!skips(link, heartbeat.stream)) take_watermarks(now, link, heartbeat);

@@ -188,6 +188,26 @@ TEST_CASE("reach: a load waits only if the expected saving exceeds the round tri
   CHECK(ocean.waits(ocean.held_key(), load_of(2s)));
 }
 
+TEST_CASE("reach: a link without heartbeats is as distant as its region") {
+  Wires wires;
+  const bool is_nearby = GENERATE(false, true);
+  wires.latency = is_nearby ? 2ms : 40ms;
+  Node& near = wires.add(holding(1, "near"));
+  // The other region's nodes dial their seed either before or after it has measured the first link.
+  const Ms between_starts = GENERATE(0ms, 1'500ms);
+  Node& far = wires.add(joining({&near}, holding(300, "far")));
+  Node& neighbour = wires.add(joining({&near}, holding(1, "near")));
+  wires.run(between_starts);
+  for (int i = 0; i < 5; ++i) wires.add(joining({&near, &neighbour}, holding(300, "far")));
+  for (int i = 0; i < 50; ++i) wires.set(far, std::to_string(i), "v");
+  wires.run(1'500ms);
+  int key = 1;
+  for (Node* node : {&near, &neighbour}) {
+    wait_for_fetch(wires, *node, std::to_string(key++), load_of(2ms));
+    CHECK(node->fetched.back().found == is_nearby);
+  }
+}
+
 TEST_CASE("reach: a rewrite of a key with a stub always waits, and so does `everywhere`") {
   Ocean ocean;
   ocean.learn_that_waiting_is_futile();

@@ -97,8 +97,6 @@ def with_more_rows_than_room(setup: Setup) -> Setup:
 
 
 def expect_reads_to_stay_in_their_region(cluster: Cluster, phase: str) -> None:
-    cluster.serve_reads(3000)
-    cluster.report(f"before {phase}")
     before = cluster.counter("remote_fetches")
     cluster.serve_reads(3000)
     requests = cluster.counter("remote_fetches") - before
