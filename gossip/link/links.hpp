@@ -4,7 +4,9 @@
 #pragma once
 
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -87,19 +89,19 @@ class Links {
     link.session.phase_ = LinkSession::Phase::established;
     const Origin peer = link.peer().origin;
     established_.emplace(std::ranges::upper_bound(established_, peer, {}, &Established::first), peer, &link);
-    share_round_trip(link);
+    if (const auto known = round_trips_.find(link.peer().region); known != round_trips_.end())
+      link.clock.assume(known->second);
   }
-  /// Gives the unmeasured links into the region of `link` the round trip of a measured one. An idle link has
-  /// no heartbeats, so it would otherwise seem to be the shortest.
+  /// Remembers the round trip of `link` for the unmeasured links into its region, present and future. An idle
+  /// link has no heartbeats, so it would otherwise seem to be the shortest.
   void share_round_trip(const Link& link) {
-    if (link.is_near()) return;
-    const auto is_parallel = [&](const Link* each) { return each->peer().region == link.peer().region; };
-    const auto measured = std::ranges::find_if(established_, [&](const auto& each) {
-      return each.second->clock.is_measured() && is_parallel(each.second);
-    });
-    if (measured == established_.end()) return;
+    if (link.is_near() || !link.clock.is_measured()) return;
+    if (round_trips_.size() > remembered_regions_max) round_trips_.clear();
+    const Ms round_trip = link.clock.least_round_trip();
+    const bool is_new_region = round_trips_.insert_or_assign(link.peer().region, round_trip).second;
+    if (!is_new_region) return;
     for (const auto& [origin, each] : established_) {
-      if (is_parallel(each)) each->clock.assume(measured->second->clock.least_round_trip());
+      if (each->peer().region == link.peer().region) each->clock.assume(round_trip);
     }
   }
   using Established = std::pair<Origin, Link*>;
@@ -140,6 +142,9 @@ class Links {
   [[nodiscard]] const Origins& origins() const { return origins_; }
 
  private:
+  static constexpr std::size_t remembered_regions_max = 256;
+
+  std::map<std::string, Ms> round_trips_;  // Holds the last known round trip to each other region.
   std::uint64_t next_id_ = 1;
   Origins origins_;
   std::vector<bool> slots_used_;

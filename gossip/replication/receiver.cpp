@@ -217,9 +217,8 @@ void Receiver::on_heartbeat(Now now, Link& link, const Heartbeat& heartbeat) {
   if (acknowledged > link.progress.watermarks().find(store_.self())) sender_.on_ack(link);
   link.progress.on_watermarks(heartbeat.acknowledged);
   link.progress.on_heartbeat(heartbeat, acknowledged);
-  const bool was_measured = link.clock.is_measured();
   if (const auto sent_at = link.clock.on_heartbeat(now.steady, heartbeat)) {
-    if (!was_measured) links_.share_round_trip(link);
+    links_.share_round_trip(link);
     sender_.on_pong(now, link, *sent_at);
   }
   // The peer's clock may have been corrected, so held-back records may be due sooner.

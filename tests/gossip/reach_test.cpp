@@ -208,6 +208,14 @@ TEST_CASE("reach: a link without heartbeats is as distant as its region") {
   }
 }
 
+TEST_CASE("reach: a region stays distant when its only link is replaced") {
+  Ocean ocean;
+  const std::uint64_t links = ocean.near.stats().links_opened;
+  ocean.wires.snap(ocean.near, ocean.far);
+  REQUIRE(ocean.wires.run_until([&] { return ocean.near.stats().links_opened > links; }));
+  for (int i = 0; i < 10; ++i) CHECK_FALSE(ocean.waits(ocean.held_key(), load_of(2ms)));
+}
+
 TEST_CASE("reach: a rewrite of a key with a stub always waits, and so does `everywhere`") {
   Ocean ocean;
   ocean.learn_that_waiting_is_futile();
