@@ -13,6 +13,17 @@ constexpr double large_region_factor = 4;
 /// moving average over about `hit_rate_answers` answers.
 constexpr double certain_hit_rate = 0.8, hit_rate_answers = 32;
 
+/// An empty name stands for every region but this node's.
+const Link* nearest_in(const Links& links, std::string_view region, const auto& is_eligible) {
+  const Link* nearest = nullptr;
+  for (const auto& [origin, link] : links.established()) {
+    if (link->is_near() || (!region.empty() && link->peer().region != region)) continue;
+    const bool is_nearer = nearest == nullptr || link->clock.round_trip() < nearest->clock.round_trip();
+    if (is_nearer && is_eligible(*link)) nearest = link;
+  }
+  return nearest;
+}
+
 }  // namespace
 
 Ms hedge_delay(const Link& link) {
@@ -48,8 +59,15 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   for (const auto& [origin, link] : links_.established()) {
     if (!owners && options_.copies != 0 && link->is_near()) add(link);
   }
-  add(nearest_in({}));
-  if (has_large_region()) add(nearest_in(large_region()));
+  const auto is_usable = [&](const Link& link) { return usable(now, link.id, version) != nullptr; };
+  const auto add_nearest_in = [&](std::string_view region) {
+    // An unusable peer stays in the order, because an atomic call must know that it may hold the value.
+    const Link* const nearest = nearest_in(links_, region, [](const Link&) { return true; });
+    add(nearest);
+    if (nearest != nullptr && !is_usable(*nearest)) add(nearest_in(links_, region, is_usable));
+  };
+  add_nearest_in({});
+  if (has_large_region()) add_nearest_in(large_region());
   return order;
 }
 
@@ -86,16 +104,6 @@ bool Sources::are_asked_together(crdt::KeyHash hash, crdt::Version version) cons
 void Sources::on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value) {
   if (has_likely_holder(hash, version))
     holder_hit_rate_ += ((has_value ? 1 : 0) - holder_hit_rate_) / hit_rate_answers;
-}
-
-/// An empty name stands for every region but this node's.
-const Link* Sources::nearest_in(const std::string& region) const {
-  const Link* nearest = nullptr;
-  for (const auto& [origin, link] : links_.established()) {
-    if (link->is_near() || (!region.empty() && link->peer().region != region)) continue;
-    if (nearest == nullptr || link->clock.round_trip() < nearest->clock.round_trip()) nearest = link;
-  }
-  return nearest;
 }
 
 const std::string& Sources::large_region() {

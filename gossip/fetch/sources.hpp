@@ -55,7 +55,6 @@ class Sources : Component {
 
  private:
   [[nodiscard]] std::vector<Source> rank_by_distance(Now now, crdt::Version version) const;
-  [[nodiscard]] const Link* nearest_in(const std::string& region) const;
   [[nodiscard]] const std::string& large_region();
   [[nodiscard]] bool has_likely_holder(crdt::KeyHash hash, crdt::Version version) const;
 

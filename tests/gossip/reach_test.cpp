@@ -235,6 +235,39 @@ TEST_CASE("reach: `region` asks no other region, and `automatic` always asks a n
   CHECK(zones.requests() == before);
 }
 
+TEST_CASE("reach: another distant node is asked while the nearest is frozen") {
+  Wires wires;
+  wires.latency = 40ms;
+  // The writer and the largest region are asked anyway, so the frozen node is both.
+  const bool is_first_frozen = GENERATE(true, false);
+  const auto distant = [](std::string region, bool is_largest) {
+    Setup setup = in_region(std::move(region));
+    setup.store.capacity_bytes *= is_largest ? 8 : 4;
+    return setup;
+  };
+  Node& first = wires.add(distant("east", is_first_frozen));
+  Node& second = wires.add(joining({&first}, distant("west", !is_first_frozen)));
+  Setup small = sharing(joining({&first, &second}, in_region("near")));
+  small.store.capacity_bytes = 64 << 10;
+  Node& near = wires.add(small);
+  wires.add(small);
+  wires.run(5s);
+  Node& frozen = is_first_frozen ? first : second;
+  for (int i = 0; i < 3'000; ++i) {
+    wires.set(frozen, std::to_string(i), std::string(500, 'v'));
+    if (i % 50 == 0) wires.run(500ms);
+  }
+  wires.stall(frozen, near);
+  int misses = 0;
+  for (int key = 2'000; key < 2'010; ++key) {
+    wait_for_fetch(wires, near, std::to_string(key), {.reach = Reach::everywhere});
+    if (!near.fetched.back().found) ++misses;
+    wires.run(200ms);
+  }
+  CHECK(misses <= 1);  // The first request shows that the node is frozen.
+  CHECK(near.stats().remote_fetches_found >= 9);
+}
+
 TEST_CASE("reach: background fetches follow the rule of fetches") {
   Ocean ocean;
   for (int i = 0; i < 100; ++i) {
