@@ -70,16 +70,17 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
     return enqueue(now, reservation->second, request, operation);
   Step step = execute(now, request, operation,
                       is_reserved ? std::exchange(reservation->second.upload, {}) : std::string{});
-  if (is_reserved) {
-    // A holder can still lose to ordinary writes. It then goes to the back of the queue with its next attempt.
-    const bool has_advanced =
-        step.outcome == Outcome::more ||
-        (step.outcome == Outcome::conflict && reservation->second.last == Outcome::too_large);
-    if (!step.patience || (!has_advanced && !reservation->second.queue.empty()))
-      return pass_on(now, reservation);
+  if (is_reserved && step.patience && !reservation->second.queue.empty() &&
+      !reservation->second.is_advanced_by(step.decision.outcome)) {
+    // The holder has lost to an ordinary write, so its request goes to the back of the queue. It is answered
+    // only when its turn comes, because the queued requests would outdate an earlier answer.
+    enqueue(now, reservation->second, request, operation);
+    return pass_on(now, reservation);
   }
   if (step.patience && (is_reserved || reservations_.size() < limits::atomic_calls_max))
-    reserve(now, reservations_[hash], request.asker, std::move(step));
+    return reserve(now, reservations_[hash], request.asker, std::move(step));
+  answer(request.asker, std::move(step.decision));
+  if (is_reserved) pass_on(now, reservation);
 }
 
 /// Fetches a value that the caller reports as lost, because the caller may have no link to the node that
@@ -123,17 +124,15 @@ bool Decider::accepts_part(const Request& request, const std::string& upload) co
   return bytes < uploads_bytes_max;
 }
 
-/// Executes and answers a request. `upload` holds the earlier parts of a large value. If the link has no
-/// room for the result, executes nothing and tells the caller to ask again.
+/// Executes a request, and returns the answer without sending it. `upload` holds the earlier parts of a large
+/// value. If the link has no room for the result, executes nothing, and the answer is `moved`.
 Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation operation,
                                std::string upload) {
   const Link* const link = links_.find(request.asker.link);
   const bool can_answer = request.asker.is_local() || (link != nullptr && has_room_for_calls(*link));
   if (!can_answer || now.steady >= request.deadline ||
-      (request.large_bytes != 0 && !accepts_part(request, upload))) {
-    answer(request.asker, {.outcome = Outcome::moved});
-    return {};
-  }
+      (request.large_bytes != 0 && !accepts_part(request, upload)))
+    return {{.outcome = Outcome::moved}};
   crdt::Execution how{.copy = request.copy.get(), .held_by_caller = request.held};
   if (!request.asker.is_local()) how.value_bytes_max = limits::whole_value_bytes_max;
   if (request.large_bytes != 0) {
@@ -149,21 +148,20 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
   if (is_partial && result.outcome == Outcome::kept) result = {.outcome = Outcome::more};
   if (result.outcome == Outcome::too_large && (link == nullptr || !speaks_large_calls(*link)))
     result = {.outcome = Outcome::too_large};
-  const Outcome outcome = result.outcome;
-  const crdt::BlockRef& entry = result.entry;
-  Step step{outcome};
+  Step step{std::move(result)};
+  const Outcome outcome = step.decision.outcome;
+  const crdt::BlockRef& entry = step.decision.entry;
   if (outcome == Outcome::conflict || outcome == Outcome::more || (outcome == Outcome::too_large && entry))
     step.patience =
         reservation_time + Ms{(entry ? entry->value().size() : request.large_bytes) / bytes_per_reserved_ms};
   if (outcome == Outcome::more) step.upload = std::move(upload);
   if (outcome == Outcome::written) {
-    election_.on_decided(result.stamp.hlc);
+    election_.on_decided(step.decision.stamp.hlc);
     if (!links_.empty()) timers_.now(Timer::pump);
-    result.is_confirming =
-        request.confirms && !waiters_.begin(now, request.asker, {result.stamp}).has_value();
+    step.decision.is_confirming =
+        request.confirms && !waiters_.begin(now, request.asker, {step.decision.stamp}).has_value();
   }
   if (outcome <= Outcome::declined) ++stats_.decisions;
-  answer(request.asker, std::move(result));
   return step;
 }
 
@@ -187,13 +185,15 @@ void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
   notify_queued(now, reservation.queue.back().request);
 }
 
+/// Reserves the key for the next step of `holder`, and sends the answer that asks for that step.
 void Decider::reserve(Now now, Reservation& reservation, const Asker& holder, Step step) {
   reservation.holder = holder;
-  reservation.last = step.outcome;
+  reservation.last = step.decision.outcome;
   reservation.patience = *step.patience;
   reservation.upload = std::move(step.upload);
   reservation.until = now.steady + reservation.patience;
   timers_.schedule_by(Timer::reservations, now.steady + reservation_time);
+  answer(holder, std::move(step.decision));
 }
 
 /// Executes the queued requests in order, until one has a conflict and becomes the holder. Otherwise ends the
@@ -204,11 +204,10 @@ void Decider::pass_on(Now now, Reservations::iterator reservation) {
     const Queued next = std::move(queue.front());
     queue.pop_front();
     queued_bytes_ -= next.operation.bytes() + queued_overhead;
-    if (!still_decides) {
-      answer(next.request.asker, {.outcome = Outcome::moved});
-    } else if (Step step = execute(now, next.request, next.operation.view()); step.patience) {
-      return reserve(now, reservation->second, next.request.asker, std::move(step));
-    }
+    Step step =
+        still_decides ? execute(now, next.request, next.operation.view()) : Step{{.outcome = Outcome::moved}};
+    if (step.patience) return reserve(now, reservation->second, next.request.asker, std::move(step));
+    answer(next.request.asker, std::move(step.decision));
   }
   reservations_.erase(reservation);
 }

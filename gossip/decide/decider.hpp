@@ -50,7 +50,7 @@ class Decider : Component {
   void submit(Now now, const Request& request, const crdt::Operation& operation);
   /// Executes a local call at once, whoever decides its key.
   void submit_alone(Now now, const Request& request, const crdt::Operation& operation) {
-    execute(now, request, operation);
+    answer(request.asker, execute(now, request, operation).decision);
   }
   void on_request(Now now, Link& link, const ReceivedDecideRequest& request);
   /// Called when a fetch that begin_fetch() started has ended. Such fetches have the id zero.
@@ -75,17 +75,23 @@ class Decider : Component {
     Outcome last = Outcome::moved;  // The outcome that was last sent to `holder`.
     Ms patience{};                  // The time that the holder has for its next step.
     std::string upload;             // The parts of the holder's large value that have arrived.
+
+    /// Returns true if `next` is the expected outcome of the holder's next step, and so no lost attempt.
+    [[nodiscard]] bool is_advanced_by(Outcome next) const {
+      return next == Outcome::more || (next == Outcome::conflict && last == Outcome::too_large);
+    }
   };
-  /// What an execution means for the key's reservation.
+  /// The answer to a request, and what it means for the key's reservation.
   struct Step {
-    Outcome outcome = Outcome::moved;
+    Decision decision;
     // If set, the key stays reserved this long for the caller's next step.
     std::optional<Ms> patience = std::nullopt;
     std::string upload = {};
   };
   using Reservations = std::map<crdt::KeyHash, Reservation>;
 
-  Step execute(Now now, const Request& request, crdt::Operation operation, std::string upload = {});
+  [[nodiscard]] Step execute(Now now, const Request& request, crdt::Operation operation,
+                             std::string upload = {});
   [[nodiscard]] bool accepts_part(const Request& request, const std::string& upload) const;
   [[nodiscard]] bool begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
                                  const crdt::Operation& operation);

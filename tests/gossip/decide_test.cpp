@@ -312,6 +312,26 @@ TEST_CASE("decide: a swap that has lost gets the next turn, but holds other call
   }
 }
 
+TEST_CASE("decide: a touch costs a swap only one more attempt, although other calls wait", "[decide]") {
+  Deciders region;
+  region.call(region.first, plus_one("k"));
+  crdt::Operation swap{
+      .key = "k", .condition = Condition::unchanged, .action = Action::amend, .value = "10", .ttl = hour};
+  const auto retry = [&](const Decision& lost) {
+    REQUIRE(lost.outcome == Outcome::conflict);
+    swap.seen = crdt::identify_entry(lost.entry.get());
+    return region.await(region.third, region.begin(region.third, swap, {}, lost.id));
+  };
+  const Decision first_loss = region.call(region.third, swap);
+  const CallId waiting = region.begin(region.first, plus_one("k"));
+  const crdt::Operation touch{.key = "k", .action = Action::expire, .ttl = 60s};
+  REQUIRE(region.first.store->execute(touch, {}, region.wires.wall(region.first)).outcome ==
+          Outcome::written);
+  const Decision second_loss = retry(first_loss);
+  CHECK(value_of(region.await(region.first, waiting)) == "2");
+  CHECK(retry(second_loss).outcome == Outcome::written);
+}
+
 TEST_CASE("decide: calls whose answers exceed the decider's send window are all executed once", "[decide]") {
   Deciders region;
   const std::vector<CallId> ids = region.overfill_window_to(region.third);
