@@ -37,7 +37,7 @@ bool is_copy_from_start(const crdt::Walked& value, const crdt::Owners& owners) {
 
 }  // namespace
 
-HandoverSender::HandoverSender(Context& context, const Replica& replica, Ownership& ownership)
+HandoverSender::HandoverSender(Context& context, Replica& replica, Ownership& ownership)
     : Component{context}, replica_{replica}, ownership_{ownership}, settled_{{.origin = store_.self()}} {}
 
 void HandoverSender::drain(Now now) {
@@ -151,8 +151,10 @@ void HandoverSender::begin_walk() {
   std::erase_if(gone, [&](const auto& member) { return includes_value(members, member); });
   // A member that joins only takes keys from the others, so nothing moves until it asks for its share.
   if (!members.empty() && (!needy.empty() || !gone.empty())) {
-    Walk walk{.before = {settled_, store_.self(), options_.copies},
-              .after = {members, store_.self(), options_.copies}};
+    Walk walk{
+        .before = {settled_, store_.self(), options_.copies},
+        .after = {members, store_.self(), options_.copies},
+        .keeps_idle_values = ownership_.is_draining() && options_.saves_store && replica_.has_evicted()};
     Members gaining = members;
     std::erase_if(gaining, [&](const auto& member) {
       return includes_value(settled_, member) && !includes_value(needy, member.origin);
@@ -201,8 +203,7 @@ void HandoverSender::distribute(const crdt::Walked& value) {
   const bool may_be_in_use = walk_->order.may_be_in_use(value.band);
   const crdt::KeyHash hash = value.meta.hash;
   const auto owns = [&](const crdt::Owners& viewpoint) { return viewpoint.owns(hash); };
-  // Idle values will return with this node's snapshot, so they must not displace the neighbours' entries.
-  const bool comes_back = ownership_.is_draining() && options_.saves_store && !may_be_in_use;
+  const bool comes_back = walk_->keeps_idle_values && !may_be_in_use;
   const bool may_be_last = ownership_.is_draining() && value.block->use().read && !comes_back;
   if (!may_be_last && !walk_->affected.empty() && std::ranges::none_of(walk_->affected, owns)) return;
   const std::vector<Origin> before = walk_->before.ranked(hash, options_.copies);

@@ -19,7 +19,7 @@ namespace geolru::gossip {
 
 class HandoverSender : Component {
  public:
-  HandoverSender(Context& context, const Replica& replica, Ownership& ownership);
+  HandoverSender(Context& context, Replica& replica, Ownership& ownership);
 
   /// Gives up this node's share for good. A second call changes nothing.
   void drain(Now now);
@@ -66,6 +66,9 @@ class HandoverSender : Component {
   };
   struct Walk {
     crdt::Owners before, after;
+    /// If set, idle values return with this node's snapshot, so they must not displace the neighbours' entries.
+    /// A node that has never evicted has no idle values, because it has not replaced its memory yet.
+    bool keeps_idle_values = false;
     /// The owners as seen by each member that joined, left or needs its share. A key that none of those
     /// members owns needs no offer. Empty if there are too many members for this test to save time.
     std::vector<crdt::Owners> affected = {};
@@ -86,7 +89,7 @@ class HandoverSender : Component {
   void send_values(Link& link, Handover& message);
   void end_walk();
 
-  const Replica& replica_;
+  Replica& replica_;
   Ownership& ownership_;
   Members settled_;             // The owners for which the last complete hand-over was made.
   std::uint64_t revision_ = 0;  // The revision of the owners when the last walk began.

@@ -211,6 +211,17 @@ TEST_CASE("handover: a drain gives a full region the keys in use, also those tha
   for (const std::string& key : hot) CHECK(FullRegion::holds(*region.owners_of(key)[0], key));
 }
 
+TEST_CASE("handover: all keys of a node that has never evicted are in use, so it offers a full region all") {
+  FullRegion region{1, 1'000, 1, true};
+  Wires::Node& large = *region.nodes[0];
+  region.room = 20;
+  Wires::Node& small = region.join();
+  REQUIRE(region.warms(small));
+  region.write(60);
+  REQUIRE(region.drains(large));
+  CHECK(region.handed_to(small).size() >= 60 - 20);
+}
+
 TEST_CASE(
     "reads: an owner keeps a key that is read only through a copy, and gets it back if it has lost it") {
   FullRegion region{3, 100, 1};
