@@ -53,7 +53,8 @@ class Outbox {
 
   void send(Link& link, const Message& message) { send(link, encode_for(link, message)); }
   void send(Link& link, Frame frame);
-  /// Sends a message that a caller waits for. Without has_room_for_calls(), it is deferred and must be small.
+  /// Sends a message for which an atomic call or a confirmation waits. If the send window is full, queues the
+  /// message until there is space. That queue limits only the number of messages, so they must be small.
   void send_or_defer(Link& link, const Message& message) { send_or_defer(link, encode_for(link, message)); }
   void send_or_defer(Link& link, Frame frame);
   /// Sends a message on a link between a follower and a member. No send window applies, so the caller must
