@@ -334,6 +334,7 @@ Fetcher::Fetching* Fetcher::mark_answered(const Link& link, crdt::KeyHash hash,
   if (attempt == nullptr) return nullptr;
   Fetching& fetching = it->second;
   attempt->answered = true;
+  drop_substitutes(fetching.order, fetching.next, link.id);
   sources_.on_answer(link);
   if (link.is_near() && !fetching.order.empty() && fetching.order.front().link == link.id)
     sources_.on_first_answer(hash, fetching.version, record != nullptr);

@@ -35,6 +35,7 @@ bool Probes::on_answer(Now now, LinkId from, crdt::KeyHash hash, const crdt::Inc
   Probe& probe = it->second;
   const bool found =
       record != nullptr && probe.question.is_answered_by(*record) && now.steady <= probe.give_up_at;
+  drop_substitutes(probe.order, probe.next, from);
   if (record == nullptr && ask_next(now, hash, probe)) return true;
   policy_.on_probe_ended(probe.question, found);
   probes_.erase(it);

@@ -13,7 +13,8 @@ constexpr double large_region_factor = 4;
 /// moving average over about `hit_rate_answers` answers.
 constexpr double certain_hit_rate = 0.8, hit_rate_answers = 32;
 
-/// An empty name stands for every region but this node's.
+/// Returns the link with the shortest round trip among the eligible links into `region`, or null. If `region`
+/// is empty, considers the links into all other regions.
 const Link* nearest_in(const Links& links, std::string_view region, const auto& is_eligible) {
   const Link* nearest = nullptr;
   for (const auto& [origin, link] : links.established()) {
@@ -30,9 +31,15 @@ Ms hedge_delay(const Link& link) {
   return std::clamp(2 * link.clock.round_trip(), timing::hedge_after_min, timing::hedge_after_max);
 }
 
+void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answerer) {
+  const auto untried = order.begin() + static_cast<std::ptrdiff_t>(next);
+  order.erase(std::ranges::remove(untried, order.end(), answerer, &Source::substitutes_for).begin(),
+              order.end());
+}
+
 /// The order is: a draining owner of the key, its owners in this region, the member next in line to own it,
-/// the node that wrote `version`, the nearest node of another region, and the nearest node of a much larger
-/// region. A node of another region asks that region's owners.
+/// the node that wrote `version`, the nearest node of another region, the nearest node of a much larger
+/// region, and a substitute for each of the last two. A node of another region asks that region's owners.
 std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace) {
   const crdt::Owners* const owners = ownership_.owners();
   if (!owners && (version != crdt::Version{} || has_trace)) return rank_by_distance(now, version);
@@ -59,15 +66,20 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   for (const auto& [origin, link] : links_.established()) {
     if (!owners && options_.copies != 0 && link->is_near()) add(link);
   }
-  const auto is_usable = [&](const Link& link) { return usable(now, link.id, version) != nullptr; };
-  const auto add_nearest_in = [&](std::string_view region) {
-    // An unusable peer stays in the order, because an atomic call must know that it may hold the value.
-    const Link* const nearest = nearest_in(links_, region, [](const Link&) { return true; });
-    add(nearest);
-    if (nearest != nullptr && !is_usable(*nearest)) add(nearest_in(links_, region, is_usable));
+  // An unusable peer stays in the order, because an atomic call must know that it may hold the value.
+  const auto any = [](const Link&) { return true; };
+  const Link* const nearest = nearest_in(links_, {}, any);
+  const Link* const nearest_large = has_large_region() ? nearest_in(links_, large_region(), any) : nullptr;
+  add(nearest);
+  add(nearest_large);
+  const auto add_substitute = [&](const Link* first, std::string_view region) {
+    if (first == nullptr) return;
+    const Link* const second = nearest_in(
+        links_, region, [&](const Link& link) { return &link != first && usable(now, link.id, version); });
+    if (second != nullptr) order.push_back({second->id, distance_of(*second), first->id});
   };
-  add_nearest_in({});
-  if (has_large_region()) add_nearest_in(large_region());
+  add_substitute(nearest, {});
+  add_substitute(nearest_large, large_region());
   return order;
 }
 

@@ -16,8 +16,12 @@ namespace geolru::gossip {
 
 struct Source {
   LinkId link{};
-  Ms distance{};  ///< See distance_of().
+  Ms distance{};             ///< See distance_of().
+  LinkId substitutes_for{};  ///< If set, this source is asked only while that peer has not answered.
 };
+
+/// Called when a peer has answered. Removes its substitutes from `order`, except those before index `next`.
+void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answerer);
 
 /// Returns how long a fetch waits for a peer before it also asks the next one.
 [[nodiscard]] Ms hedge_delay(const Link& link);

@@ -235,9 +235,9 @@ TEST_CASE("reach: `region` asks no other region, and `automatic` always asks a n
   CHECK(zones.requests() == before);
 }
 
-TEST_CASE("reach: another distant node is asked while the nearest is frozen") {
+TEST_CASE("reach: another distant node is asked only if the nearest freezes or dies") {
   Wires wires;
-  wires.latency = 40ms;
+  wires.latency = 20ms;  // The neighbour, the hedge delay and the second request then fit into fetch_timeout.
   // The writer and the largest region are asked anyway, so the frozen node is both.
   const bool is_first_frozen = GENERATE(true, false);
   const auto distant = [](std::string region, bool is_largest) {
@@ -257,15 +257,29 @@ TEST_CASE("reach: another distant node is asked while the nearest is frozen") {
     wires.set(frozen, std::to_string(i), std::string(500, 'v'));
     if (i % 50 == 0) wires.run(500ms);
   }
-  wires.stall(frozen, near);
-  int misses = 0;
-  for (int key = 2'000; key < 2'010; ++key) {
-    wait_for_fetch(wires, near, std::to_string(key), {.reach = Reach::everywhere});
-    if (!near.fetched.back().found) ++misses;
-    wires.run(200ms);
+  const FetchRequest everywhere{.reach = Reach::everywhere};
+  SECTION("it freezes") {
+    wires.stall(frozen, near);
+    for (int key = 2'000; key < 2'010; ++key) {
+      wait_for_fetch(wires, near, std::to_string(key), everywhere);
+      CHECK(near.fetched.back().found);
+      wires.run(200ms);
+    }
+    CHECK(near.stats().remote_fetches_found == 10);
   }
-  CHECK(misses <= 1);  // The first request shows that the node is frozen.
-  CHECK(near.stats().remote_fetches_found >= 9);
+  SECTION("it dies while the request is under way") {
+    wires.fetch(near, "2000", everywhere);
+    REQUIRE(wires.run_until([&] { return near.stats().remote_fetches != 0; }));
+    wires.cut(frozen, near);
+    REQUIRE(wires.run_until([&] { return !near.fetched.empty(); }));
+    CHECK(near.fetched.back().found);
+  }
+  SECTION("it answers that it has no value") {
+    near.store->adopt_gc_horizons({{frozen.origin(), Hlc::at(wires.wall(near) - 60s)}});
+    wait_for_fetch(wires, near, "unknown", everywhere);
+    wires.run(1s);
+    CHECK(near.stats().remote_fetches == (is_first_frozen ? 1 : 2));
+  }
 }
 
 TEST_CASE("reach: background fetches follow the rule of fetches") {
