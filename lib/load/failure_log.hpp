@@ -20,7 +20,7 @@ class FailureLog {
 
   /// Logs the message of `error`. Ignores an exception without a message.
   void note(const std::exception_ptr& error) noexcept;
-  /// Logs that a loader's `as_of` lies `lead` in the future, and so cannot guard against a lagging source.
+  /// Logs that a loader's `as_of` is `lead` ahead of the clock. Such a time cannot reveal a lagging source.
   void note_source_ahead(crdt::Ms lead);
   /// Logs nothing from now on.
   void mute() { next_line_at_ = crdt::WallMs::max(); }

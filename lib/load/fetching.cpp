@@ -45,9 +45,9 @@ Poll Fetching::poll() {
   return finished;
 }
 
-/// Accepts a fetched value even if it is no longer stored, since the values of a large fetch can evict each
-/// other. Rejects it if a later write is known. On a follower, or if a write overtook the fetch, the engine
-/// has already checked the value's version.
+/// Fills in the request's miss. Uses the fetched value even if the store no longer has it, since the values
+/// of a large fetch can evict each other, but not if a later write is known. The version check is skipped on
+/// a follower, and if a write overtook the fetch, because the engine has then checked the version.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
   if (peers_.held().take(miss)) return;

@@ -17,7 +17,7 @@ class Fetching {
   enum class Then : std::uint8_t { returns, loads };
 
   /// Sends the first requests. The fetch ends after `fetch_timeout`, or at `deadline` if that is earlier.
-  /// Only a read of a large value that is overwritten during its transfer waits longer.
+  /// A plain read waits longer while it receives a large value that was overwritten during the transfer.
   Fetching(Peers& peers, std::span<const Miss> misses, Then then, Waker& waker,
            gossip::SteadyMs deadline = no_deadline);
 

@@ -1,5 +1,6 @@
-// lib/load/key_load_following.cpp – the steps of KeyLoad on a follower, whose member holds the lease and
-// stores the result. The follower's own crdt::Load only tells whether more callers may join the flight.
+// lib/load/key_load_following.cpp – the steps of KeyLoad on a follower. The member that serves the follower
+// holds the lease, gives the follower a grant (permission to load), and stores the result. The follower's own
+// crdt::Load only tells whether more callers may join the flight.
 #include "lib/load/key_load.hpp"
 
 namespace geolru {
@@ -27,7 +28,8 @@ Poll KeyLoad::ask_member(bool shares) {
       if (!refresh_) stop_waiting();
       leave_flight();
     } else if (answer.outcome == kept || answer.outcome == conflict) {
-      request_grant(Kind::load_alone);  // The member's value is unusable, so this asks to load anyway.
+      // The member's value is unusable, so the follower asks for a grant regardless of other loads.
+      request_grant(Kind::load_alone);
     }
   }
   return finished;
@@ -49,7 +51,8 @@ void KeyLoad::request_grant(gossip::Errand::Kind kind) {
           .errand = {.kind = kind, .load_time = fetch.load_time}});
 }
 
-/// Ends the grant without awaiting the member's answer: the link delivers later calls after this result.
+/// Sends the load's result to the member, which ends the grant. There is no need to await the answer, because
+/// the link delivers this follower's later calls after the result.
 void KeyLoad::return_grant(const gossip::LoadResult& result) noexcept {
   asking_.reset();
   if (!grant_) return;

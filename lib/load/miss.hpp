@@ -19,7 +19,8 @@ struct Miss {
   const Value* rejected = nullptr;  ///< A value that the caller cannot decode. It counts as absent.
   FetchOptions options = {};
   crdt::BlockRef* block = nullptr;  ///< If not null, receives the entry of the result.
-  bool is_look = false;             ///< If set, a follower's member answers without asking other nodes.
+  /// On a follower: the member answers from its own memory, and does not wait for other nodes.
+  bool is_look = false;
 
   [[nodiscard]] bool accepts(const crdt::Block& entry) const {
     if (entry.is_hash()) return block != nullptr;

@@ -44,7 +44,7 @@ void Peers::fetch_in_background(std::string_view key) {
   if (!follows() && !store_.may_be_wanted(hash, clock_.now())) return;
   if (!rate_limiter_.may_ask(hash, gossip::steady_now())) return;
   if (follows()) {
-    // This is the request of a `get`, so a member that lacks the value fetches it in the background.
+    // Sends the same request as a `get`. If the member lacks the value, it fetches it in the background.
     const gossip::FetchRequest request = request_for({.key = key, .value = nullptr, .is_look = true}, false);
     loop_.fetch({&request, 1});
     return;

@@ -37,7 +37,7 @@ class Peers {
   [[nodiscard]] const Limits& limits() const { return limits_; }
   [[nodiscard]] HeldValues held() const { return {store_, clock_}; }
   [[nodiscard]] bool is_closed() const { return closed_.load(std::memory_order_acquire); }
-  /// Returns true on a follower until `close`, after which it is a local cache.
+  /// Returns whether this node is a follower. After `close`, a follower acts as a local cache.
   [[nodiscard]] bool follows() const { return limits_.follows && !is_closed(); }
   /// Returns false in a cache that never asks other nodes, and after `close`.
   [[nodiscard]] bool may_ask() const { return limits_.fetch_timeout != crdt::Ms::zero() && !is_closed(); }

@@ -26,7 +26,7 @@ class Verifications {
     Round round = Round::first;
   };
 
-  /// Only stores the references, so their objects may be constructed later.
+  /// Only stores the references, so the store and the clock may be constructed later.
   Verifications(crdt::CallerStore& store, const gossip::NodeClock& clock) : store_{store}, clock_{clock} {}
 
   /// Called after a read. Returns the check that the caller should make, if any. Most calls neither take a
@@ -41,7 +41,7 @@ class Verifications {
   static constexpr std::size_t checks_per_second_max = 10;
   /// Minimum time between first checks. It reserves a part of the rate limit for rechecking suspects.
   static constexpr crdt::Ms first_check_interval{125};
-  /// The time that a writer has between its commit and its erase.
+  /// Time allowed for a writer to erase a key after committing to the source. A suspect waits this long.
   static constexpr crdt::Ms erase_wait{5'000};
   /// After this long without a check, a suspect's slot may be reused.
   static constexpr crdt::Ms suspect_lifetime{60'000};
@@ -55,7 +55,8 @@ class Verifications {
   };
   /// The suspects form a set-associative table, in which a key's hash selects one set.
   using Set = std::array<Suspect, 4>;
-  /// Each thread draws from one of several sequences, so that hits do not contend for a cache line.
+  /// A counter from which `is_drawn` derives random numbers. Threads are spread over several counters, so
+  /// that hits do not contend for one cache line.
   struct alignas(64) Draws {
     std::atomic<std::uint64_t> count{0};
   };

@@ -368,7 +368,8 @@ class TypedCache : public TypedAtomicCalls<T> {
     const std::optional<Value> first =
         cache_->load(wanted, Cache::LoaderRef::to(call), options, nullptr, &hit);
     if (!first) return std::nullopt;
-    // After a hit, `first` is decoded even if the loader ran: a refresh or verification may not replace it.
+    // On a hit, the loader may have run for a refresh or verification that left the cached value in place. So
+    // the loader's result is returned directly only after a miss.
     if (own && !hit) return own;
     if (std::optional<T> decoded = decode(*cache_, first, hit)) return decoded;
 

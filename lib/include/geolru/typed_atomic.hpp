@@ -46,7 +46,7 @@ class TypedAtomicCalls {
   TypedDecided<T> add(std::string_view key, const T& value, const AtomicOptions& options = {}) {
     return typed(bytes().add(prefixed(key), detail::encode_to_string(value), options));
   }
-  /// Declines a value that does not decode.
+  /// If the value does not decode, leaves it in place and reports the outcome `declined`.
   TypedDecided<T> take(std::string_view key, AtomicOptions options = {}) {
     options.can_read = decodes;
     return typed(bytes().take(prefixed(key), options));
@@ -61,8 +61,9 @@ class TypedAtomicCalls {
   TypedDecided<T> modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     return typed(bytes().modify(prefixed(key), on_bytes(std::ref(change)), options));
   }
-  /// Adds `amount` by a `modify`, because the counter has the encoding of `T`. It declines a value that does
-  /// not decode. If `T` has at least four bytes, it also declines decimal text, which it would misread.
+  /// Adds `amount` through `modify`, because the counter is stored as an encoded `T`. The outcome is
+  /// `declined` if the stored value does not decode. If `T` has at least four bytes, decimal text is declined
+  /// too, because it would be misread as a `T`.
   TypedDecided<T> increment(std::string_view key, T amount,
                             AtomicOptions options = {}) requires std::integral<T> {
     options.set.keep_ttl = true;
@@ -70,7 +71,7 @@ class TypedAtomicCalls {
     return modify(key, adding(amount), options);
   }
 
-  // These three forms take only a TTL.
+  // These overloads take a TTL in place of the options.
   template <typename Rep, typename Period>
   TypedDecided<T> add(std::string_view key, const T& value, std::chrono::duration<Rep, Period> ttl) {
     return add(key, value, {.set = detail::options_with_ttl(ttl)});

@@ -14,12 +14,13 @@
 
 namespace geolru {
 
-/// Like `Loaded`: a loader's value, with a TTL, tags or a time that depend on what the loader read.
+/// Like `Loaded`: a loader's value, with options that depend on what the loader read.
 template <typename T>
 struct TypedLoaded {
   T value;
   SetOptions options = {};
-  std::optional<std::chrono::system_clock::time_point> as_of = std::nullopt;  ///< See `Loaded::as_of`.
+  /// The time up to which the source had every commit; see `Loaded::as_of`.
+  std::optional<std::chrono::system_clock::time_point> as_of = std::nullopt;
 };
 
 namespace detail {
