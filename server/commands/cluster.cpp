@@ -12,7 +12,7 @@ namespace {
 
 using Steady = std::chrono::steady_clock;
 
-/// Returns a write that the wanted members have yet to acknowledge, if there is one.
+/// Returns the first of `writes` that lacks the acknowledgements in `wanted`, if there is one.
 std::optional<WriteToken> first_lacking(Cache& cache, const WriteSet& writes, WaitFor wanted) {
   for (const WriteToken write : writes.tokens())
     if (!cache.wait(write, wanted, Ms::zero())) return write;
@@ -39,8 +39,9 @@ struct RegionWait {
   std::size_t regions = 0;
   Steady::time_point deadline, spare_deadline;
 
-  /// Returns a write that should still wait for a neighbour's acknowledgement, if any. Only a neighbour's
-  /// copy is sure to survive a crash, as a full remote region may acknowledge a write and keep only its stub.
+  /// Returns a write that no neighbour has acknowledged, or nullopt after `spare_deadline` or without
+  /// neighbours. WAIT waits for a neighbour too, because only that copy is sure to survive this node's crash:
+  /// a full remote region may acknowledge a write and keep only its stub.
   [[nodiscard]] std::optional<WriteToken> write_without_spare() const {
     const auto is_neighbour = [&](const Member& member) {
       return member.linked && !member.self && member.region == node.settings.cache.region;
@@ -51,7 +52,7 @@ struct RegionWait {
   }
 
   void step(Reply& reply, unsigned hasty_steps = 0) const {
-    // Bounds the consecutive steps that return early, as all do in a closed or overloaded cache.
+    // Maximum number of consecutive steps that end early. In a closed or overloaded cache, every step does.
     constexpr unsigned hasty_steps_max = 200;
     const WriteSet& writes = session.client.writes;
     const std::optional<WriteToken> unsafe = write_without_spare();
@@ -156,7 +157,7 @@ void count_in_window(Call& call) {
       },
       [&keyspace = call.node.keyspace, &client = call.client](const Counted& counted, Reply& reply) {
         const auto& [sum, decided] = counted;
-        // The reply need not wait for the neighbours, because they read the counter from its decider.
+        // The write counts as confirmed, because neighbours read the counter from its decider.
         if (decided.token != WriteToken{}) keyspace.note_token(client, decided.token, true);
         const bool overflows = decided.outcome == Decided::Outcome::declined;
         sum ? reply.integer(*sum)

@@ -1,4 +1,4 @@
-// server/config/setting_names.hpp – the other names by which people write settings. Thread-safe.
+// server/config/setting_names.hpp – aliases of settings, and their names in redis-server. Thread-safe.
 #pragma once
 
 #include <array>

@@ -44,8 +44,8 @@ std::optional<Expiry> Draft::expiry() const {
                 .is_persistent = ttl >= rules_.max_ttl};
 }
 
-/// Reports a replacement that keeps the tags but changes the expiry (SET KEEPTTL, then EXPIRE) as an
-/// amendment, because only an amendment can do both.
+/// Returns the kind of change to commit. A replacement that keeps the tags but changes the expiry (SET
+/// KEEPTTL, then EXPIRE) counts as an amendment, because a set cannot keep the tags without the expiry.
 Draft::Change Draft::change() const {
   const bool keeps_only_tags = !has_new_tags_ && lifetime_.kind != Lifetime::Kind::kept;
   return change_ == Change::replaced && keeps_only_tags && !seen_->tags.empty() ? Change::amended : change_;

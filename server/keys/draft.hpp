@@ -98,7 +98,7 @@ class Draft {
   // -- For the commit ------------------------------------------------------------------------------------
 
   [[nodiscard]] Change change() const;
-  /// Returns whether the change keeps a part of `seen()` or relies on its absence, unlike a blind write.
+  /// Returns whether the change keeps a part of `seen()`, or relies on the key being absent.
   [[nodiscard]] bool depends_on_seen() const;
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
   /// The amount of the last `add`.

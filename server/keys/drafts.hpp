@@ -21,14 +21,14 @@ class Drafts {
     if (is_read && !fetches_.knows(key)) unfetched_.emplace_back(key);
     return insert(key, fetches_.entry(key));
   }
-  /// Adds the draft of a key whose entry the caller knows.
+  /// Adds a draft that starts from the entry `seen`, without looking the key up.
   Draft& insert(std::string_view key, std::optional<FetchedEntry>&& seen) {
     bytes_ += 2 * (sizeof(Draft) + key.size());
     return drafts_.try_emplace(std::string{key}, std::move(seen), rules_, bytes_).first->second;
   }
 
   [[nodiscard]] DraftsByKey& all() { return drafts_; }
-  /// Called after each command of a script, with each of its keys.
+  /// Records the first key that a script has changed. Called for each key after each command of the script.
   void note_use(std::string_view key) {
     const auto found = first_written_ ? drafts_.end() : drafts_.find(key);
     if (found != drafts_.end() && found->second.change() != Draft::Change::none)

@@ -1,4 +1,4 @@
-// server/keys/key_locks.hpp – the keys on which commands of this server wait for other nodes. Loop-bound.
+// server/keys/key_locks.hpp – locks on the keys of commands that are waiting for other nodes. Loop-bound.
 #pragma once
 
 #include <cstdint>
@@ -12,19 +12,20 @@
 
 namespace geolru::server {
 
-/// Keeps a multi-key command atomic on its server, although it waits between its reads and its writes. Each
-/// key has a readers-writer lock. Single-key proposals share the lock, because their decider orders them. A
-/// multi-key command locks exclusively, and new proposals queue behind it so that it cannot starve. A blocked
-/// client must release its keys, so there is no deadlock.
+/// Keeps a multi-key command atomic on its server, although the command waits between its reads and writes.
+///
+/// Each key has a readers-writer lock. Proposals, which change one key through its decider, share the lock
+/// because the decider orders them. A multi-key command locks exclusively. While it waits for a lock, new
+/// proposals queue behind it, so it cannot starve. A blocked client must release its keys, to avoid deadlock.
 class KeyLocks {
  public:
   enum class Access : std::uint8_t {
-    plain,     ///< A read, or a write that depends on nothing.
+    plain,     ///< A read, or a write that does not depend on the current entry.
     proposal,  ///< A change of one key through its decider.
     exclusive,
   };
 
-  /// `resume` is called for the clients that were held back, in the order in which they came.
+  /// When a lock becomes free, `resume` is called for each client in its queue, in order of arrival.
   explicit KeyLocks(std::function<void(ClientId)> resume) : resume_{std::move(resume)} {}
 
   [[nodiscard]] bool has_owners() const { return !owned_.empty(); }

@@ -9,8 +9,8 @@ namespace geolru::server {
 
 namespace {
 
-/// Minimum wait for a decider. A call that times out may take effect twice, so the wait must outlast a busy
-/// host's delays, and also the 3 s after which a silent decider's successor takes over.
+/// Minimum timeout of a call to a decider. A command that times out may take effect twice if it is retried.
+/// So the timeout must outlast a busy host's delays, and the 3 s until a silent decider is replaced.
 constexpr Ms decider_timeout_min{4'000};
 
 EntryChange::Kind kind_of(Draft::Change change) {
@@ -43,7 +43,7 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
   if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
   auto [change, options] = swap_for(key, draft);
   note_write(writer, cache_.set(key, change.value, options.set), key);
-  // Corrects an absolute expiry with a swap: a set's TTL starts at its stamp, so it may be off by about 1 ms.
+  // A TTL counts from the write's stamp, so an absolute expiry may be about 1 ms off. A swap corrects that.
   const std::optional<FetchedEntry> written = change.expires ? cache_.peek(key) : std::nullopt;
   if (!written || written->expires == *change.expires || written->value.view() != change.value) return;
   options.alone = true;
@@ -63,7 +63,7 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   options.set.is_hash = draft.type() == Type::hash;
   if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == options.set.ttl)
     change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
-  // Lets this node decide a large value alone if need be, because a decider of version 0.3 rejects it.
+  // A decider of version 0.3 rejects large values, so this node must be allowed to decide such a write alone.
   if (std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
     options.alone_if_unreachable = true;
   return {change, std::move(options)};

@@ -1,4 +1,4 @@
-// server/keys/keyspace.hpp – the writes of clients. Loop-bound.
+// server/keys/keyspace.hpp – applies the writes of clients to the cache. Loop-bound.
 #pragma once
 
 #include <span>
@@ -28,14 +28,15 @@ class Keyspace {
 
   /// Throws CommandError if a changed key is too long. Called before any of the changes is written.
   static void check_keys(const DraftsByKey& drafts);
-  /// Writes a draft that does not depend on the entry that it saw, without asking a decider.
+  /// Writes a draft without asking a decider. The change must not depend on the key's previous entry.
   void commit(Client& writer, std::string_view key, const Draft& draft);
 
   /// Returns the arguments of `Cache::swap_async` that commit a draft. They refer to the draft.
   [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key,
                                                                const Draft& draft) const;
   [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
-  /// Adds a write to those that the client's next WAIT covers.
+  /// Records a write for the client's next WAIT. With `confirm_writes`, the reply also waits until the
+  /// neighbours have applied the write, unless `is_confirmed` is set.
   void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;
   /// Called when a decider has written a key for the client.
   void note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed = false);

@@ -7,7 +7,7 @@
 namespace geolru::server {
 namespace {
 
-/// Some clients keep a cursor in 32 bits.
+/// The largest cursor number. Some clients keep a cursor in 32 bits.
 constexpr std::uint64_t scan_name_max = (std::uint64_t{1} << 31) - 1;
 constexpr std::size_t suspended_scans_max = 8192;
 

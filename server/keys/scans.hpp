@@ -18,8 +18,8 @@ struct ScanState {
   [[nodiscard]] bool is_done() const { return asks_peers() ? peers.done() : local.done(); }
 };
 
-/// Maps cursor numbers to scan states, and drops the oldest state when full. A cursor is not a bare position,
-/// because each node orders its keys differently, and another server would then skip keys.
+/// Maps cursor numbers to scan states, and drops the oldest state when full. A cursor does not encode the
+/// position itself: each node orders its keys differently, so another server would skip keys if it got one.
 class Scans {
  public:
   /// `seed` picks the first name, so that a cursor of another server or an earlier run is unlikely to be one.

@@ -104,7 +104,7 @@ void Connection::on_woken() {
   guarded([&] { serve({}); });
 }
 
-/// May destroy this connection.
+/// Runs the remaining work of a session whose client is gone. May destroy this connection.
 void Connection::serve_unfinished() {
   try {
     for (Buffer discarded; unfinished_ && unfinished_->is_unfinished() && !unfinished_->is_waiting();

@@ -52,8 +52,8 @@ class Connection final : private Transport {
   /// Reads no more requests, and closes once those already read are answered.
   void finish();
 
-  /// Closes at once. The server destroys the connection later, when libuv has let go of it and the
-  /// session has finished what it began.
+  /// Closes at once. The server destroys the connection later, when libuv has released the socket and the
+  /// session has finished any running transaction or commit.
   void close();
 
   /// Closes at once, because the client holds too much memory.
@@ -94,8 +94,9 @@ class Connection final : private Transport {
   Stream socket_{};
   uv_write_t write_{};
   std::unique_ptr<TlsStream> tls_;
-  std::unique_ptr<Session> session_;     // Null while the connection closes.
-  std::unique_ptr<Session> unfinished_;  // A session without a client, whose replies are discarded.
+  std::unique_ptr<Session> session_;  // Null while the connection closes.
+  // An ended session that must finish a transaction or commit. Its replies are discarded.
+  std::unique_ptr<Session> unfinished_;
 
   Buffer input_;    // Requests that are incomplete or wait for their turn.
   Buffer output_;   // Bytes that wait for `writing_`.

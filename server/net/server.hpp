@@ -66,7 +66,8 @@ class Server {
 
   /// Drops the clients with the largest buffers while all together exceed `max_total_buffer_bytes`.
   void on_buffers_changed(std::size_t old_bytes, std::size_t new_bytes);
-  /// Returns true if the buffers exceed `max_total_buffer_bytes`, and then wakes `id` once they have shrunk.
+  /// Returns true if client `id` must pause because all buffers together exceed `max_total_buffer_bytes`. The
+  /// server wakes a paused client once the buffers are within the limit again.
   [[nodiscard]] bool postpones(ClientId id);
   /// Whether connections should produce replies only as fast as their clients read them.
   [[nodiscard]] bool is_short_of_buffers() const {

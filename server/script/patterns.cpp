@@ -63,8 +63,8 @@ bool is_in_set(unsigned char c, std::string_view set) {
   return is_negated;
 }
 
-/// Matches one pattern at a position of the subject. Positions in the pattern are called items. A malformed
-/// pattern or an exceeded limit raises a Lua error.
+/// Matches one pattern at a position of the subject. In this class, `at` indexes the subject and `item` the
+/// pattern. A malformed pattern or an exceeded limit raises a Lua error.
 class Matcher {
  public:
   using End = std::optional<std::size_t>;
@@ -93,7 +93,7 @@ class Matcher {
     return whole_.end;
   }
 
-  /// Pushes a capture of the last match. Number 0 is the whole match, and so is 1 if there are no captures.
+  /// Pushes capture `number` of the last match. 0 means the whole match, as does 1 if there are no captures.
   void push_capture(std::size_t number) {
     require(number <= 1 || number <= captures_.size(), "invalid capture index");
     const Capture& capture = number != 0 && has_captures() ? captures_[number - 1] : whole_;

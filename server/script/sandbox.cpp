@@ -143,8 +143,8 @@ int call_guarded(lua_State* lua) {
   return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
-/// Implements `a .. b`. Lua itself must never call __concat: Debian 12's build then writes to freed memory if
-/// the metamethod has moved the stack.
+/// Implements `a .. b`. Calls a __concat metamethod directly instead of through lua_concat, because Debian
+/// 12's build of Lua writes to freed memory there if the metamethod reallocates the stack.
 int join(lua_State* lua) {
   if (lua_isstring(lua, 1) != 0 && lua_isstring(lua, 2) != 0) {
     for (const int index : {1, 2}) checked_text(lua, index);

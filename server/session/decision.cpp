@@ -8,7 +8,8 @@
 namespace geolru::server {
 namespace {
 
-/// Reservations let a command succeed at its second try, unless plain writes of its key keep arriving.
+/// Maximum number of conflicts per command. After a conflict the decider reserves the key, so the second try
+/// succeeds unless plain writes of the key keep arriving.
 constexpr unsigned conflicts_max = 100;
 
 }  // namespace
@@ -49,7 +50,8 @@ void Decision::propose(Proposal proposal) {
   for (const auto& [each, unused] : pending_->proposal.drafts) node_.locks.own(client_.id, each);
 }
 
-/// Runs `step` in a cache callback, and catches exceptions. The keys stay locked if the command must rerun.
+/// Runs `step` for one answer of a decider, and saves any exception for `conclude`. After the last answer,
+/// unlocks the keys, except that exclusive locks stay if the command must run again.
 template <typename Step>
 void Decision::take_answer(Step step) {
   try {
@@ -77,13 +79,14 @@ void Decision::on_answer(Swapped answer) {
 }
 
 /// Writes one of the command's remaining keys after the first has been committed. The write goes through the
-/// key's decider, because a concurrent EXPIRE could beat a change that this node made alone.
+/// key's decider, because a concurrent EXPIRE could override a write that bypassed the decider.
 void Decision::write_further(const std::string& key, const std::optional<FetchedEntry>& seen,
                              std::uint64_t turn) {
   std::pair<EntryChange, AtomicOptions> swap =
       node_.keyspace.swap_for(key, pending_->proposal.drafts.at(key));
   swap.first.turn = turn;
-  swap.second.alone_if_unreachable = true;  // The first key is committed, so TRYAGAIN is no option.
+  // The first key is already committed, so the command can no longer fail with TRYAGAIN.
+  swap.second.alone_if_unreachable = true;
   ++pending_->unanswered;
   try {
     waits_.start<Swapped>(
@@ -107,7 +110,8 @@ void Decision::on_further_answer(const std::string& key, const Swapped& answer) 
       answer.entry && draft.seen() &&
       (draft.change() != Draft::Change::amended || answer.entry->value.view() == draft.seen()->value.view());
   if (still_applies) return write_further(key, answer.entry, answer.turn);
-  // Drops this write, as if the conflicting change had overwritten it. An empty swap ends the reservation.
+  // Drops this write, as if the conflicting change had overwritten it. The decider reserved the key for a
+  // retry, so a swap that changes nothing releases the key.
   node_.cache.swap_async(key, answer.entry, {.turn = answer.turn}, {}, node_.keyspace.atomic_options());
 }
 

@@ -18,7 +18,7 @@
 
 namespace geolru::server {
 
-/// Throws TRYAGAIN unless a decider has answered.
+/// Throws TRYAGAIN if the decider was unreachable, or if the outcome is unknown.
 void check_outcome(Decided::Outcome outcome);
 /// Increments `conflicts`, and throws TRYAGAIN if the command has had too many.
 void count_conflict(unsigned& conflicts);
@@ -44,7 +44,7 @@ class Decision {
   /// The answer may come during the call, or else the session waits for it.
   void propose(Proposal proposal);
   [[nodiscard]] bool is_proposed() const { return pending_ != nullptr; }
-  /// Whether a decider has yet to answer. The session must last until then.
+  /// Returns whether a decider has yet to answer. The session must not be destroyed while this is true.
   [[nodiscard]] bool is_under_way() const { return pending_ && pending_->unanswered != 0; }
 
   /// Called once the answer is there. Writes the reply, or returns false if the command must run again. Throws
@@ -71,7 +71,7 @@ class Decision {
     Proposal proposal;
     Swapped answer = {};
     std::size_t unanswered = 1;          ///< The number of outstanding requests to deciders.
-    bool is_shared = false;              ///< The proposal shares the lock of its key.
+    bool is_shared = false;              ///< The proposal holds its key's lock in shared mode.
     std::exception_ptr error = nullptr;  ///< The error from writing one of the other keys, if any.
   };
   struct Reservation {

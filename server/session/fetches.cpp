@@ -43,8 +43,9 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   return false;
 }
 
-/// Confirms that each missed key is absent with a no-op atomic call, which waits while a live node may hold
-/// the value. A fetch also misses values that are merely late, and a decider checks only one key per request.
+/// Confirms that the keys which the fetch missed are really absent. Returns false if the session must wait. A
+/// fetch also misses a value that is merely late, and the decider checks only one of the request's keys. So
+/// each missed key gets a no-op atomic call, which waits while a live node may hold the value.
 bool Fetches::prove_absences() {
   for (Results::value_type& each : results_) {
     const std::string& key = each.first;

@@ -39,9 +39,12 @@ class Fetches {
   /// Fetches the current request's keys for `entry()`. Returns false if the session must wait, and then call
   /// this again. Throws TRYAGAIN if a value that is to be rewritten exists, but does not arrive.
   [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
-  /// Adds keys that the current request turned out to need to the next `gather`. Throws CommandError after
-  /// too many rounds. From the third round on, the `decided` key is not reread, as other servers could keep
-  /// changing it. If its entry is outdated, the decider reports a conflict and reserves the key.
+  /// Adds `keys` to the next `gather`, because the current request turned out to need them. Throws
+  /// CommandError after too many rounds.
+  ///
+  /// `decided` is the key whose decider will commit the request. From the third round on it is not reread,
+  /// because other servers could keep changing it. If its entry is outdated, the decider reports a conflict
+  /// and reserves the key.
   void gather_also(const std::vector<std::string>& keys, std::optional<std::string_view> decided);
   /// Called when the request waits for something else, so that other clients may write its keys meanwhile.
   void on_waiting() {
@@ -52,7 +55,7 @@ class Fetches {
   void correct(std::string_view key, std::optional<FetchedEntry> entry);
   /// Returns whether the key was gathered, or this node can tell its state without a fetch.
   [[nodiscard]] bool knows(std::string_view key);
-  /// Returns whether a round has fetched the key for a rewrite, with a result that still holds.
+  /// Returns whether a fetch has left a result for the key that is still valid as the basis of a rewrite.
   [[nodiscard]] bool has_result(std::string_view key) {
     return results_.contains(key) && settle(key, Need::rewrite);
   }
@@ -110,7 +113,7 @@ class Fetches {
   std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
   unsigned further_rounds_ = 0;
   std::optional<std::string> pinned_;  // The key that is not reread between rounds; see `gather_also`.
-  bool is_unavailable_ = false;        // A value of the current request exists, but has not arrived.
+  bool is_unavailable_ = false;        // A value that the current request needs exists, but has not arrived.
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
   Values strings_;

@@ -9,7 +9,8 @@ namespace {
 
 constexpr std::size_t overlapped_commands_max = 512;
 constexpr std::size_t overlapped_bytes_max = std::size_t{512} << 10;
-/// Deciders confirm their own writes for up to this many keys, which saves a round trip but costs messages.
+/// Maximum number of keys for which each decider waits for the neighbours to confirm its write. That saves a
+/// round trip, but takes more messages than one confirmation of all writes afterwards.
 constexpr std::size_t confirmed_at_once_max = 4;
 
 }  // namespace
@@ -25,7 +26,7 @@ bool Overlap::takes(const Command& command, Arguments arguments) {
 
 bool Overlap::add(const Command& command, Arguments arguments, std::string_view key) {
   if (!steps_.empty()) {
-    // GETDEL never overlaps with other commands, because clients use it to release locks.
+    // GETDEL always runs alone. Clients use it to release locks, so it must keep its place in the order.
     if (command.name == "getdel" || steps_.front().command->name == "getdel") return false;
     if (steps_.size() == overlapped_commands_max || bytes_ > overlapped_bytes_max) return false;
     if (has_guessed_ && lanes_.size() >= keys_per_round(node_)) return false;
@@ -39,7 +40,8 @@ bool Overlap::add(const Command& command, Arguments arguments, std::string_view 
     has_guessed_ = has_guessed_ || (!lane.draft->seen() && !lane.is_fetched &&
                                     node_.cache.presence(key) != KeyPresence::absent);
   } else if (!lane.draft->seen() && command.name == "getex") {
-    return false;  // Defers a further GETEX of a value of unknown size, since each reply could be large.
+    // The key's value has not arrived, so its size is unknown. Repeated GETEX replies could be huge.
+    return false;
   }
   Step& step = steps_.emplace_back(Step{&command, {arguments.begin(), arguments.end()}});
   lane.steps.push_back(steps_.size() - 1);
@@ -119,7 +121,8 @@ void Overlap::propose(Lanes::iterator entry, bool is_followed) {
   swap.second.is_followed = is_followed;
   swap.second.confirm = confirms_at_once_;
   swap.second.has_fetched = lane.is_fetched;
-  // Only a swap can carry an entry that this node has fetched and evicted again.
+  // Sends increments as one sum, unless the lane started from a fetched entry. This node may have evicted
+  // that entry since, and only a swap passes the entry along with the call.
   if (lane.added && !(lane.is_fetched && lane.draft->seen())) {
     waits_.start<Decided>(
         [&](auto done) { node_.cache.increment_async(key, *lane.added, std::move(done), swap.second); },
@@ -137,8 +140,8 @@ void Overlap::on_sum(Lanes::iterator entry, const Decided& answer) {
   Lane& lane = entry->second;
   check_outcome(answer.outcome);
   const std::int64_t added = *std::exchange(lane.added, std::nullopt);
-  // Retries a declined increment as a swap. A conflict returns the decider's entry, on which the commands run
-  // again to get their individual replies.
+  // If the decider declined the sum, proposes the lane's draft as a swap instead. A conflict then returns the
+  // decider's entry, and the commands run again on that entry, so that each gets its own reply.
   if (!answer) return propose(entry);
   node_.keyspace.note_write(session_.client, answer.token, entry->first, confirms_at_once_);
   const std::int64_t sum = to_integer(answer.value.value().view()).value();
@@ -167,7 +170,7 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
       throw CommandError{"ERR the replies for this key exceed max_buffer_bytes; nothing was changed"};
   }
   if (lane.draft->change() != Draft::Change::none) return propose(entry);
-  // The commands change nothing in the decider's entry, so an empty swap just ends the key's reservation.
+  // On the decider's entry, the commands change nothing. A no-op swap releases the key that it reserved.
   if (lane.turn != 0)
     node_.cache.swap_async(key, lane.draft->seen(), {.turn = lane.turn}, {}, node_.keyspace.atomic_options());
   end(entry);

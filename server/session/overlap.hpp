@@ -1,5 +1,5 @@
-// server/session/overlap.hpp – runs consecutive commands that each rewrite one key, and takes their keys to
-// the deciders at the same time. Loop-bound.
+// server/session/overlap.hpp – runs consecutive single-key read-modify-write commands, and sends their
+// changes to the keys' deciders concurrently. Loop-bound.
 #pragma once
 
 #include <map>
@@ -33,7 +33,7 @@ class Overlap {
   /// Runs a command on its key's draft. Returns false if the command must wait until the earlier commands
   /// have finished. The first command is always accepted.
   bool add(const Command& command, std::span<const std::string_view> arguments, std::string_view key);
-  /// Returns true if another node may hold a key that was taken as absent.
+  /// Returns true if a lane assumed that its key is absent, although another node may hold the key.
   [[nodiscard]] bool has_guessed() const { return has_guessed_; }
   /// Sends each lane's change to its decider. Once all lanes have ended, which may be at once, the replies
   /// are appended in order. `is_last` says that no request follows.
@@ -51,7 +51,7 @@ class Overlap {
     std::vector<std::size_t> steps;
     std::optional<Drafts> drafts;
     Draft* draft = nullptr;
-    // The sum of the steps, as long as all are increments in one direction.
+    // The total that the steps add. Nullopt unless all steps are increments with the same sign.
     std::optional<std::int64_t> added = 0;
     bool is_fetched = false, has_succeeded = false, is_shared = false;
     std::uint64_t turn = 0;
@@ -76,8 +76,9 @@ class Overlap {
   Buffer& replies_;
   std::vector<Step> steps_;
   Lanes lanes_;
-  std::size_t bytes_ = 0;    // Estimates the memory of the steps and drafts.
-  std::size_t running_ = 0;  // Counts the lanes that have not ended, and the calls that are using the lanes.
+  std::size_t bytes_ = 0;  // Estimates the memory of the steps and drafts.
+  // The number of unfinished lanes, plus the calls in progress that need `lanes_` to stay alive.
+  std::size_t running_ = 0;
   bool has_guessed_ = false, confirms_at_once_ = false;
 };
 

@@ -102,7 +102,7 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
 /// Replies wait until the neighbours have applied the writes before them, so that the client's next request
 /// sees those writes on any server of the region.
 void Session::hold_until_confirmed(Buffer& out) {
-  // Holds the replies and defers confirming until the running commands have written, to confirm all at once.
+  // While commands are still writing, holds the replies back, so that all writes can be confirmed together.
   if (!client.unconfirmed_writes.tokens().empty() && confirmations_ == 0 &&
       (overlap_.is_under_way() || decision_.is_under_way())) {
     if (!out.empty()) unconfirmed_replies_ = std::exchange(out, {});

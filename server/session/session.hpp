@@ -70,7 +70,7 @@ class Session {
   [[nodiscard]] bool is_unfinished() const {
     return (is_executing_transaction() && !has_ended_) || decision_.is_under_way() || overlap_.is_under_way();
   }
-  /// Called when the node has joined its cluster, or when the lock of a key is free.
+  /// Wakes a session that was held back. Called when the node has joined its cluster, or a key is unlocked.
   void resume();
 
   // -- For commands --------------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 // server/session/session_batches.cpp – turns consecutive GETs or SETs of a pipeline into one call of the
-// cache, which overlaps the memory accesses of their keys. Passes consecutive commands that need a decider to
-// Overlap.
+// cache, so that the memory accesses for their keys run in parallel. Consecutive commands that need a decider
+// go to class Overlap instead.
 #include <algorithm>
 
 #include "server/commands/table.hpp"

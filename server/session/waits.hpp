@@ -1,4 +1,4 @@
-// server/session/waits.hpp – the asynchronous calls of the cache that one session waits for. Loop-bound.
+// server/session/waits.hpp – tracks the asynchronous cache calls that one session waits for. Loop-bound.
 #pragma once
 
 #include <thread>
@@ -29,7 +29,7 @@ class Waits {
         if (node.find_session(id) == nullptr) return;
         --pending_;
         take(std::move(late));
-        transport_.wake();  // Comes after `take`, so that clients that it has unblocked run first.
+        transport_.wake();  // Wakes this session last, so that the clients which `take` unblocked run first.
       });
     };
     const Starting starting{node_, &is_answered};
