@@ -5,7 +5,8 @@
 namespace geolru::gossip {
 namespace {
 
-/// Grace period for an overdue member, because this node may have stalled with the answer unread.
+/// Grace period before an overdue member counts as lost. This node may itself have stalled, and may not yet
+/// have read an answer that has arrived.
 constexpr Ms last_reading{10};
 
 }  // namespace

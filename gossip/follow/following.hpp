@@ -1,9 +1,10 @@
-// gossip/follow/following.hpp – the engine of a follower, which has its member execute every call.
+// gossip/follow/following.hpp – the engine of a follower, which forwards every call to one member.
 // Not thread-safe: the engine serialises all calls.
 //
-// A write stays in `listed_` until the member's neighbours have it. If the link ends first, the next member
-// erases its key. An unanswered write returns only at its deadline, after which no member would stamp it, so
-// it cannot overwrite a later write. following.cpp keeps the link, and following_calls.cpp the calls.
+// A write stays in `listed_` until the member's neighbours have it. If the link ends first, the follower asks
+// its next member to erase the key. A write that gets no answer returns only at its deadline. No member
+// executes a write after its deadline, so the write cannot overwrite the caller's later writes. following.cpp
+// manages the link, and following_calls.cpp the calls.
 #pragma once
 
 #include <deque>
@@ -25,7 +26,7 @@ class Following : Component {
   [[nodiscard]] MemberSearch& search() { return search_; }
   [[nodiscard]] const FollowerCopies& copies() const { return copies_; }
 
-  /// See the methods of the same names in engine.hpp.
+  /// Engine delegates to these methods when the node is a follower. engine.hpp documents them.
   void receive(Now now, LinkId from, const Received& message);
   void disconnected(Now now, LinkId link, const std::string& reason);
   void refused_credentials(LinkId link) { refused_ = link; }
@@ -37,7 +38,7 @@ class Following : Component {
   [[nodiscard]] bool is_ready() const { return state_ == State::attached || state_ == State::parting; }
   [[nodiscard]] Health health(Now now) const;
   [[nodiscard]] Origin member() const { return is_ready() ? member_->hello->origin : Origin::none; }
-  /// Returns the number of updates that have arrived.
+  /// Returns the number of FollowerUpdate messages received from members.
   [[nodiscard]] std::uint64_t updates() const { return updates_; }
 
   /// Each call ends with one output: FetchEnded for a fetch, Confirmed for a wait, and otherwise a Decision.
@@ -45,7 +46,8 @@ class Following : Component {
   void fetch(Now now, const FetchRequest& request);
 
  private:
-  /// While parting, this node has asked its member for a goodbye, and keeps new calls for the next member.
+  /// In the state `parting`, this node has asked its member to end the link with a goodbye. New calls then
+  /// wait for the next member.
   enum class State : std::uint8_t { searching, attaching, attached, parting, gone };
   struct Call {
     CallId id{};
@@ -55,7 +57,8 @@ class Following : Component {
     SteadyMs began{}, sent_at{};
     Hlc deadline = {};
     Stamp write = {};
-    /// A write is `lost` if its link ended before the answer. It may have run, so it waits for its deadline.
+    /// A write is `lost` if its link ended before the answer. The member may still execute the write, so the
+    /// call returns only at its deadline.
     enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
 
     [[nodiscard]] bool is_plain_write() const {
@@ -92,12 +95,12 @@ class Following : Component {
   State state_ = State::searching;
   std::optional<MemberSearch::Contact> member_, next_member_;
   SteadyMs heard_at_{}, told_at_{};
-  SteadyMs patient_until_;  // Calls wait for a link until this time.
+  SteadyMs patient_until_;  // The time at which calls stop waiting for a link to a member.
   std::optional<SteadyMs> suspected_at_, leave_by_;
   LinkId refused_{};
   std::uint64_t updates_ = 0;
 
-  Table calls_;                              // The keys number the calls in the order of their beginning.
+  Table calls_;  // The pending calls, keyed by a sequence number that gives their sending order.
   std::map<CallId, Table::iterator> by_id_;  // Invariant: has the same calls as `calls_`.
   // Lists the calls in Phase::confirming, in the order of their writes.
   std::deque<Table::iterator> confirming_;

@@ -6,17 +6,19 @@
 namespace geolru::gossip {
 namespace {
 
-/// These bits keep the ids of fetches and of repeated erases apart from those of other calls.
+/// Bits that mark the ids of fetches, and of the erases that resume_calls() sends, so that these ids differ
+/// from those of other calls.
 constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62, repetition_bit = std::uint64_t{1} << 61;
-/// Maximum number of unreplicated writes that are tracked by key, so that the next member can erase them all
-/// within the deadline. Beyond this number, that member clears the cache instead.
+/// Maximum number of unreplicated writes that are tracked by key. The limit lets the next member erase all
+/// their keys within the deadline. With more writes, that member is asked to clear the cache.
 constexpr std::size_t listed_max = std::size_t{1} << 18;
-/// While the unanswered calls have this many bytes, a set only erases its key, and a load is not stored.
+/// Above this many bytes of pending calls, a set only erases its key, and a loaded value is not stored.
 constexpr std::size_t call_bytes_max = std::size_t{128} << 20;
-/// A write is not sent with less time left than this, because the member closes the link on a late write.
+/// A write is sent only if at least this much time remains until its deadline, because the member closes the
+/// link if a write arrives late.
 constexpr Ms sending_margin{200};
 
-/// Decides an operation on a key that has no value.
+/// Returns the outcome that an operation has if its key has no value.
 Decision decide_on_nothing(const crdt::Operation& operation, const crdt::Meta& write) {
   using enum crdt::Operation::Action;
   using Condition = crdt::Operation::Condition;
@@ -51,11 +53,13 @@ void Following::fetch(Now now, const FetchRequest& request) {
 void Following::call(Now now, const CallRequest& request) {
   if (by_id_.contains(request.id)) return outbox_.add(Decision{.id = request.id});
   const auto entry = add(now, request);
-  // Drops the old copy now, because the loader's caller does not wait for the answer and could read it again.
+  // Drops the key's old copy now. The caller that ran the loader does not wait for the member's answer, and
+  // could otherwise read the old copy again.
   if (request.errand.kind == Errand::Kind::loaded &&
       request.operation.action != crdt::Operation::Action::keep)
     store_.drop_copies(store_.hash(request.operation.key));
-  // Fails a wait for a write that no member is known to have made. Its stamp has this node's origin.
+  // A stamp with this node's origin comes from give_up(): no member is known to have executed that write. A
+  // wait for such a write fails at once.
   if (request.errand.wait.write.origin == store_.self() || gone()) return give_up(now, entry);
   if (state_ == State::attached) return send(now, entry->second);
   timers_.now(Timer::following);
@@ -115,7 +119,7 @@ void Following::resume_calls(Now now) {
   }
 }
 
-/// Called when the link has ended. After a goodbye, no unanswered call has run.
+/// Called when the link has ended. If the member said goodbye, it has executed none of the unanswered calls.
 void Following::interrupt_calls(Now now, bool is_goodbye) {
   while (!confirming_.empty()) finish_first_confirming();
   for (auto& [number, call] : calls_) {
@@ -134,7 +138,7 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
 }
 
 void Following::review_calls(Now now) {
-  // Shortens the wait for the very first link once a whole round of the search for a member has failed.
+  // If this node has never had a member and a whole search round has failed, calls stop waiting sooner.
   if (updates_ == 0 && search_.has_failed())
     patient_until_ = std::min(patient_until_, now.steady + timing::member_wait);
   for (auto each = calls_.begin(); each != calls_.end();) {
@@ -198,7 +202,8 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
   }
   Decision decision{.outcome = answer.outcome, .stamp = answer.write, .was_alone = answer.was_alone};
   const crdt::Incoming record = answer.record.value_or(crdt::Incoming{});
-  // Discards a value that may be outdated, except for an atomic call, whose decider has already acted on it.
+  // Discards the answer's value if it may be outdated. An atomic call keeps the value, because the decider
+  // has already acted on it.
   if (answer.record && !copies_.take(now, record, answer.has_row) &&
       call.errand.kind != Errand::Kind::decide) {
     if (answer.outcome == Outcome::kept) decision.outcome = Outcome::conflict;

@@ -28,7 +28,8 @@ void MemberSearch::learn(const Members& members) {
   });
 }
 
-/// Returns the targets that are left in this round, and that are better than the present member.
+/// Returns the addresses that this round has not tried yet, best first. If the follower has a member, returns
+/// only the addresses that rank above that member.
 std::vector<std::string> MemberSearch::targets() const {
   std::vector<std::string> all = members_;
   if (!options_.preferred_member.empty()) all.insert(all.begin(), options_.preferred_member);

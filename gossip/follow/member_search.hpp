@@ -1,10 +1,10 @@
 // gossip/follow/member_search.hpp – finds the member that a follower should link to. Not thread-safe: the
 // engine serialises all calls.
 //
-// A round tries one address at a time: the preferred one, then the serving members of the region in
-// rendezvous order, and then the seeds. Every node that answers names the members. While the follower has a
-// member, occasional rounds try only the better addresses, so the follower returns to its place after a
-// failover.
+// A round tries one address at a time: the preferred member, then the region's serving members in the order
+// of rendezvous hashing, and then the seeds. Every node that answers sends its list of members. While the
+// follower has a member, occasional rounds try only the addresses that rank higher, so that the follower
+// returns to its best member after a failover.
 #pragma once
 
 #include <deque>
@@ -16,7 +16,7 @@ namespace geolru::gossip {
 
 class MemberSearch : Component {
  public:
-  /// A connection that this class has opened.
+  /// A connection to a candidate member.
   struct Contact {
     LinkId link{};
     std::string target;
@@ -31,13 +31,14 @@ class MemberSearch : Component {
   void on_resolved(Now now, const std::string& name, const std::vector<Address>& addresses,
                    const std::string& problem);
   void on_connected(Now now, LinkId link);
-  /// Hands the connection over to the caller once it leads to the best member that would serve this node.
+  /// Handles a message from the contacted node. If that node is the best available member that serves
+  /// followers, returns the connection, which the caller then owns.
   [[nodiscard]] std::optional<Contact> on_message(Now now, const Received& message);
   void fail(Now now, const Words& reason, bool is_refusal = false);
   [[nodiscard]] bool has(LinkId link) const { return contact_ && contact_->link == link; }
 
   void learn(const Members& members);
-  /// Begins a round in which the lost member comes last.
+  /// Called when the member's link has ended. If the follower was attached, the next round skips that member.
   void on_member_lost(const Contact& lost, bool was_attached);
   [[nodiscard]] bool has_failed() const { return rounds_failed_ != 0; }
   void add_to(Health& health) const;
@@ -52,7 +53,7 @@ class MemberSearch : Component {
   std::vector<std::string> members_;  // Has the addresses of the region's serving members, best first.
   std::set<std::string> tried_;       // These targets were already tried in this round of the search.
   std::optional<Contact> contact_, present_;
-  // The name being tried has resolved to these addresses, which are still untried.
+  // The untried addresses to which the current target's name has resolved.
   std::vector<Address> addresses_;
   unsigned rounds_failed_ = 0;
   std::deque<std::pair<std::string, Words>>

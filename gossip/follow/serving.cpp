@@ -8,12 +8,14 @@ namespace {
 /// Limits on pending calls, beyond which calls are answered as unreachable. Plain writes still run at once.
 constexpr std::size_t calls_per_follower_max = 8'192, served_calls_max = 131'072;
 constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
-/// Maximum number of confirmations under way for one follower. Further writes share one later confirmation.
+/// Maximum number of confirmations under way for one follower. Writes beyond the limit all wait for one later
+/// confirmation, that of the newest write.
 constexpr std::size_t confirmations_per_follower_max = 64;
 
 }  // namespace
 
-/// Maps a follower's call id to a local one. A retried compare-and-swap keeps both, and so its reservation.
+/// Derives the local id of a call from the follower's link and call id. A retried compare-and-swap has the
+/// same link and call id, so the decider recognises it as the caller for which it has reserved the key.
 std::uint64_t Serving::number_of(LinkId link, std::uint64_t id) {
   return crdt::mix(crdt::mix(static_cast<std::uint64_t>(link)) + id) | Outbox::follower_bit;
 }
@@ -67,7 +69,8 @@ void Serving::begin(Follower& follower, std::uint64_t number, const Running& cal
   if (call.is_confirmation) ++follower.confirmations;
 }
 
-/// Removes a running call and returns it with its follower, which is null if the call or link has ended.
+/// Removes a running call, and returns its follower and the call. The follower is null if the call had
+/// already ended or the link has closed.
 std::pair<Serving::Follower*, Serving::Running> Serving::end(std::uint64_t number) {
   const auto call = running_.extract(number);
   if (call.empty()) return {};
@@ -183,10 +186,11 @@ void Serving::take(Now now, const Decision& decision) {
                         .write = decision.stamp};
   if (call.is_listed) follower->written = std::max(follower->written, decision.stamp.hlc);
   const crdt::BlockRef& entry = decision.entry;
-  // Invalidates the followers' copies if the key is absent, since a copy can outlive the members' entries.
+  // If the call found no entry, invalidates the followers' copies of the key. A follower may still hold a
+  // copy after the members have dropped their entries.
   if (!entry && decision.outcome <= Outcome::conflict)
     store_.follower_rows().record_came({.hash = call.hash});
-  // Lets the follower cache the entry, except after an increment: the next one would invalidate the copy.
+  // Lets the follower cache the entry, except after an increment, as the next increment would invalidate it.
   std::optional<crdt::Outgoing> record =
       entry && call.keeps_entry ? followers_.watch(now, *follower, call.hash) : store_.peek(call.hash);
   update.has_row = entry && call.keeps_entry && record &&

@@ -1,8 +1,9 @@
 // gossip/follow/serving.hpp – executes the calls of followers as this node's own. Not thread-safe: the engine
 // serialises all calls.
 //
-// A call that must wait passes through the same components as a call of the application. Its id has
-// Outbox::follower_bit, so its result comes back here. serving_loads.cpp has the loads.
+// A follower's call that must wait passes through the same components as a call of the local application. The
+// call's id has Outbox::follower_bit set, so the Outbox routes the result back to this class.
+// serving_loads.cpp implements the loads.
 #pragma once
 
 #include "crdt/store/store.hpp"
@@ -27,7 +28,7 @@ class Serving : Component {
         read_reports_{read_reports} {}
 
   void on_call(Now now, Follower& follower, const FollowerCall& call);
-  /// Called when the follower has read some of its answers.
+  /// Called when the follower's link has room again. Sends the answers that were postponed.
   void resume(Now now, Follower& follower);
   /// Called after every input. Answers the calls that have ended.
   void settle(Now now);
@@ -37,21 +38,23 @@ class Serving : Component {
   struct Running {
     Asker asker;
     crdt::KeyHash hash{};
-    bool is_write = false;  // The member answers such a call before it says goodbye.
+    bool is_write = false;  // If set, this node answers the call before it says goodbye to the follower.
     bool is_listed = false, keeps_entry = false, is_confirmation = false;
     std::size_t bytes = 0;
   };
   struct Claimant {
     std::uint64_t call = 0;
-    std::uint64_t seen = 0;  // The follower has no use for the entry with this identity.
+    std::uint64_t seen = 0;  // The identify_entry() of a value that must not answer this call, or 0.
     Hlc floor = {};
     SteadyMs patient_until{}, alone_at{};
-    bool may_share = true;  // No write had invalidated the running load when the call began.
+    // The call may take the running load's result: no write had invalidated the load when the call began.
+    bool may_share = true;
   };
-  /// All followers that miss a key share one claim, one fetch and one grant.
+  /// The load of one key. All followers that miss the key (the claimants) share one claim of the lease, one
+  /// fetch from peers, and one grant, which is the permission for one follower to run its loader.
   struct Flight {
     std::string key;
-    FetchRequest fetch;  // The fetch and the later claim of the lease use the same id.
+    FetchRequest fetch;  // Its id also serves as the id of the lease claim.
     std::vector<Claimant> claimants = {};
     bool is_loading = false;  // A loader runs, on a follower of this node or elsewhere.
     std::uint64_t grant = 0;
@@ -95,7 +98,8 @@ class Serving : Component {
   ReadReports& read_reports_;
   std::map<std::uint64_t, Running> running_;
   std::size_t running_bytes_ = 0;
-  /// These calls wait for room in their link, each with a value that the store may evict meanwhile.
+  /// The calls whose answers wait for room in their link. Each holds a reference to its value, because the
+  /// store may evict the value meanwhile.
   std::map<LinkId, std::deque<std::pair<std::uint64_t, crdt::Outgoing>>> postponed_;
   Flights flights_;
   std::map<std::uint64_t, Grant> grants_;

@@ -1,6 +1,6 @@
 // gossip/follow/serving_loads.cpp – the part of Serving that runs the loads of followers. This node claims
-// the lease, fetches, and begins the load in its own store. Only then does a grant let one follower run its
-// loader.
+// the key's lease, tries to fetch the value from peers, and registers the load in its own store. Only then
+// does it send one follower a grant, which is the permission to run the loader.
 #include "gossip/follow/serving.hpp"
 
 namespace geolru::gossip {
@@ -12,7 +12,8 @@ void Serving::on_load(Now now, Follower& follower, const FollowerCall& call, std
                     now.steady + call.terms.timeout, now.steady + options_.load_wait};
   if (call.errand.kind == Errand::Kind::reload) caller_store_.supersede_loads(hash);
   if (call.errand.kind != Errand::Kind::load) return grant(now, key, claimant);
-  // Subscribes the follower to the key, so that after a write it lets no further caller join this load.
+  // Subscribes the follower to the key's invalidations. If the key is written during this load, the follower
+  // then stops new callers from joining the load.
   followers_.watch(now, follower, hash);
   const FetchRequest fetch{.hash = hash,
                            .reach = call.terms.reach,
@@ -29,7 +30,8 @@ void Serving::on_load(Now now, Follower& follower, const FollowerCall& call, std
   if (serve_claimants(now, flight) && is_new) claim(now, flight);
 }
 
-/// Answers the claimants for whom there is a fresh value. Returns false if that has ended the flight.
+/// Answers the waiting calls for which a fresh value exists. Returns false if the flight was erased, because
+/// no call waits any more and no grant is outstanding.
 bool Serving::serve_claimants(Now now, Flights::iterator flight, const crdt::Outgoing& found) {
   const crdt::Outgoing held = store_.give(flight->first, now.wall).value_or(found);
   const bool is_fresh =
@@ -86,7 +88,8 @@ void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
                    Grant{follower->link, caller_store_.begin_load(key, now.wall, claimant.floor)})
           .second)
     ++follower->calls;
-  answer_with_value(now, claimant.call, Outcome::granted);  // Includes any old value, as a stale fallback.
+  // The answer includes the key's old value, if any, which the follower may use as a stale fallback.
+  answer_with_value(now, claimant.call, Outcome::granted);
 }
 
 void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
@@ -113,8 +116,8 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
     caller_store_.finish_load_empty(std::move(load), operation.key, now.wall, source);
   }
   timers_.now(Timer::pump);
-  // Sends the stored result back for the follower to cache, unless the link's window is full. The follower
-  // then fetches the value on demand.
+  // Sends the stored result back for the follower to cache. If the link's send window is full, the answer
+  // omits the result, and the follower fetches the value when a caller next reads the key.
   const bool has_row = stored && follower.unsent < limits::link_window_bytes;
   const Outcome outcome = stored ? Outcome::written : is_behind ? Outcome::conflict : Outcome::declined;
   followers_.send(now, follower, {.id = call.id, .outcome = outcome, .has_row = has_row},
@@ -128,7 +131,8 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   land(now, flight, result);
 }
 
-/// Ends a flight's load. The claimants that cannot take its result begin again.
+/// Ends a flight's load and gives its result to the waiting calls. After a failed load, each call gets its
+/// own grant. If other calls remain that cannot use the result, claims the lease again for them.
 void Serving::land(Now now, Flights::iterator flight, const LoadResult& result) {
   Flight& landed = flight->second;
   fetcher_.end_ahead(flight->first);

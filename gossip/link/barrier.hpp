@@ -1,8 +1,9 @@
 // gossip/link/barrier.hpp – delays confirmations until this node's followers have applied the earlier
 // invalidation notices. Not thread-safe: the engine serialises all calls.
 //
-// Notices leave in numbered batches, called epochs. An epoch is settled once every follower that got a part
-// of it or of an earlier one has acknowledged that part, has left, or is skipped.
+// Notices are sent in numbered batches, called epochs. An epoch is settled once every follower has
+// acknowledged its notices of that epoch and of all earlier ones. A follower that has left, or that is
+// skipped because it acknowledges too slowly, is not waited for.
 #pragma once
 
 #include <map>
@@ -27,7 +28,8 @@ class Barrier {
     skips_follower_ = skips_follower;
   }
 
-  /// Records in the heartbeat which of the neighbour's writes up to `applied` have reached the followers.
+  /// Completes a heartbeat to a neighbour, whose writes this node has applied up to `applied`. If the
+  /// followers lag behind that stamp, the heartbeat also says up to which stamp they have applied the writes.
   void complete(const Link& link, Hlc applied, Heartbeat& heartbeat) {
     Held& held = held_[link];
     if (applied > std::exchange(held.applied, applied)) held.by_epoch[epoch()] = applied;
@@ -44,7 +46,8 @@ class Barrier {
  private:
   struct Held {
     Hlc applied, noticed;
-    std::map<std::uint64_t, Hlc> by_epoch;  // The neighbour's watermark to report once each epoch settles.
+    // Maps each epoch to the watermark that may be reported to the neighbour once the epoch has settled.
+    std::map<std::uint64_t, Hlc> by_epoch;
   };
 
   const crdt::FollowerRows& rows_;

@@ -31,7 +31,8 @@ class LinkClock {
     }
     const SteadyMs sent_at{Ms{static_cast<Ms::rep>(heartbeat.pong)}};
     const Ms elapsed = now - sent_at, held{heartbeat.held_ms};
-    // Resets the offset if it exceeds this round trip's upper bound: the peer's clock has fallen behind.
+    // This round trip gives an upper bound on the offset. If the stored offset exceeds that bound, the peer's
+    // steady clock has fallen behind, so the estimate starts afresh.
     if (is_above(*ping_offset_, heartbeat.ping - heartbeat.held_ms - heartbeat.pong))
       ping_offset_ = least_offset;
     // `held` is how long the peer waited before echoing the ping. It can exceed `elapsed` (plus 2 ms of

@@ -92,8 +92,8 @@ class Links {
     if (const auto known = round_trips_.find(link.peer().region); known != round_trips_.end())
       link.clock.assume(known->second);
   }
-  /// Remembers the round trip of `link` for the unmeasured links into its region, present and future. An idle
-  /// link has no heartbeats, so it would otherwise seem to be the shortest.
+  /// Makes the round trip of `link` the assumed one for all unmeasured links to the same region, including
+  /// future links. An idle link has no heartbeats to measure, so it would otherwise seem to be the fastest.
   void share_round_trip(const Link& link) {
     if (link.is_near() || !link.clock.is_measured()) return;
     if (round_trips_.size() > remembered_regions_max) round_trips_.clear();

@@ -23,8 +23,8 @@ enum class Priority : std::uint8_t { data, control };
 
 [[nodiscard]] std::uint64_t values_in(std::span<const crdt::Outgoing> records);
 
-/// Returns true if a request or an answer may be sent. Each has a caller that waits, and a send window is often
-/// full for only a moment, so they may exceed it a little.
+/// Returns true if the link has room for a request or an answer. Such messages may exceed the send window a
+/// little, because a caller waits for each of them and the window is often full for only a moment.
 [[nodiscard]] inline bool has_room_for_calls(const Link& link) {
   return link.window.unsent() < limits::link_window_bytes + limits::link_request_bytes / 2;
 }
@@ -33,7 +33,8 @@ class Outbox {
  public:
   explicit Outbox(EngineStats& stats) : stats_{stats} {}
 
-  /// The result of a request whose id has this bit is for a follower, and stays within the engine.
+  /// Set in the id of a request that this node makes for a follower. add() queues the result of such a
+  /// request for take_for_followers(), instead of passing it out of the engine.
   static constexpr std::uint64_t follower_bit = std::uint64_t{1} << 63;
   template <typename Result>
   void add(Result output) {
@@ -53,8 +54,8 @@ class Outbox {
 
   void send(Link& link, const Message& message) { send(link, encode_for(link, message)); }
   void send(Link& link, Frame frame);
-  /// Sends a message for which an atomic call or a confirmation waits. If the send window is full, queues the
-  /// message until there is space. That queue limits only the number of messages, so they must be small.
+  /// Sends a message that an atomic call or a confirmation waits for. If the send window is full, queues the
+  /// message until there is space. The queue is bounded by count and not by bytes, so messages must be small.
   void send_or_defer(Link& link, const Message& message) { send_or_defer(link, encode_for(link, message)); }
   void send_or_defer(Link& link, Frame frame);
   /// Sends a message on a link between a follower and a member. No send window applies, so the caller must

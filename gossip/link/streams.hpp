@@ -20,13 +20,13 @@ class PeerProgress {
     learn_stamps(gc_horizons_, digest.gc_horizons);
   }
   void on_watermarks(const Stamps& reported) { watermarks_.learn(reported); }
-  /// `acknowledged` is the heartbeat's stamp for this node's writes.
+  /// `acknowledged` is the stamp up to which the heartbeat acknowledges this node's writes.
   void on_heartbeat(const Heartbeat& heartbeat, Hlc acknowledged) {
     noticed_ = std::max(noticed_, heartbeat.noticed.is_zero() ? acknowledged : heartbeat.noticed);
     skips_follower_ = heartbeat.skips_follower;
   }
-  /// Returns the stamp up to which the peer's followers, except skipped ones, have applied this node's
-  /// writes.
+  /// Returns the stamp up to which the peer's followers have applied this node's writes. Followers that the
+  /// peer skips for being too slow do not count.
   [[nodiscard]] Hlc noticed() const { return noticed_; }
   [[nodiscard]] bool skips_follower() const { return skips_follower_; }
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
@@ -69,7 +69,7 @@ class LinkRoles {
   [[nodiscard]] bool is_full() const { return is_full_; }
   /// Returns true if the peer has given up its share of the keys.
   [[nodiscard]] bool is_draining() const { return is_draining_; }
-  /// Returns true if the peer is a neighbour that confirmations need not wait for. See Admission.
+  /// Returns true if the peer is a neighbour that is still joining. Confirmations do not wait for it.
   [[nodiscard]] bool is_joining() const { return candidacy_.is_joining; }
   /// Returns true if the peer is a neighbour that is warm, and so has all confirmed writes.
   [[nodiscard]] bool is_warm() const { return candidacy_.rank == Rank::full; }
@@ -80,7 +80,7 @@ class LinkRoles {
   Role role_ = Role::none, peer_role_ = Role::none;
   bool is_full_ = false;
   bool is_draining_ = false;
-  Candidacy candidacy_;  // The peer's latest Candidacy on this link.
+  Candidacy candidacy_;  // The peer's latest report of its rank and of whether it is joining.
 };
 
 /// The state of a link's outbound and inbound streams. Each catch-up begins a stream with a higher number.

@@ -76,7 +76,8 @@ class ReceiptWatch {
   std::uint64_t awaited_bytes_ = 0;
 };
 
-/// Messages deferred because the send window was full. All but `frames` are built when they are sent.
+/// Messages deferred because the send window was full. The entries of `frames` are already encoded. The other
+/// messages are built from the state at send time.
 struct Deferred {
   struct CatchUp {
     Hlc resync_up_to;

@@ -130,11 +130,14 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;
-      // A peer needs no stubs for writes from before it started, because it never held the values that those
-      // writes replaced, unless it has them from a snapshot. But it adopts its source's watermarks, which
-      // lag, and would resync if writes above those were forgotten. Even a peer's own writes wait for its
-      // report on this link: they may have come by a faster path, and forgetting them would make the link
-      // unsafe.
+      // `implied` is the stamp up to which the peer needs no stubs, even without a report. A peer never held
+      // the values that were replaced before it started, unless it restored them from a snapshot.
+      //
+      // `began` lies a margin before the peer's start, because a new peer adopts the lagging watermarks of
+      // its catch-up's source. The peer would resync if this node forgot writes above those watermarks.
+      //
+      // The peer's own writes are no exception. They may have arrived by a faster path than this link. If
+      // this node forgot them before the peer's report, the peer would seem to have missed them.
       const Hlc began =
           digests_.may_be_restored(*link) ? Hlc{} : Hlc::at(link->peer().began - acknowledgement_margin);
       const Hlc implied = std::min(watermark, began);

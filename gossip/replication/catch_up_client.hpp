@@ -133,7 +133,7 @@ class CatchUpClient : Component {
   Resync resync_;
   bool is_due_ = false;
   bool ever_caught_up_ = false;
-  bool has_met_source_ = false;  // A catch-up has ended from a peer that was not joining itself.
+  bool has_met_source_ = false;  // A catch-up from a peer that had finished joining has completed.
   bool is_restored_ = options_.restart.restored.has_value();  // The store has values to lose from the start.
   Source source_;
   std::map<Origin, CatchUp> cut_off_;  // Catch-ups that lost their link and can resume, by sender.

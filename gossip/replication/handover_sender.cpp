@@ -27,8 +27,8 @@ bool includes_value(const Range& range, const Value& value) {
   return std::ranges::find(range, value) != range.end();
 }
 
-/// Returns true if the value was restored from a snapshot, or copied while this node was the only known
-/// owner. Such values must not displace the neighbours' entries.
+/// Returns true if the value was restored from a snapshot, or came in a catch-up or resync while this node
+/// knew of no other owner. Such values must not displace the neighbours' entries.
 bool is_copy_from_start(const crdt::Walked& value, const crdt::Owners& owners) {
   using enum crdt::Provenance;
   const bool is_copied = value.provenance == caught_up || value.provenance == resynced;
@@ -122,7 +122,8 @@ bool HandoverSender::announce_drain() {
     if (recipient.knows_of_drain) outbox_.send(*link, Handover{.kind = HandoverKind::draining});
     has_told_all = has_told_all && recipient.knows_of_drain;
     if (!recipient.knows_of_drain || recipient.offered) continue;
-    outbox_.send(*link, Handover{.kind = HandoverKind::offer});  // See awaits_notice().
+    // The neighbour's answer to this empty offer acknowledges the drain.
+    outbox_.send(*link, Handover{.kind = HandoverKind::offer});
     recipient.offered.emplace();
   }
   return has_told_all;
@@ -170,8 +171,9 @@ void HandoverSender::begin_walk() {
   must_restart_ = false;
 }
 
-/// Returns true while the walk waits for the neighbours to acknowledge the drain by answering an empty offer.
-/// Until then they leave new values to this node, and the walk would miss those in flight.
+/// Returns true while the walk must wait for the neighbours to acknowledge the drain, which they do by
+/// answering an empty offer. Until then they still treat this node as an owner of new values, and the walk
+/// would miss the values that are in flight.
 bool HandoverSender::awaits_notice(Now now) const {
   return ownership_.is_draining() && now.steady < drain_began_at_ + drain_notice_wait &&
          std::ranges::any_of(links_.established(), [&](const auto& entry) {
@@ -197,8 +199,9 @@ void HandoverSender::advance_walk(Now now) {
   if (!walk_->is_complete) timers_.schedule_by(Timer::handover, next_step_at_);
 }
 
-/// Queues a value for each of its owners that may lack it. A draining node may have the last copy of any
-/// value that it owns or reads, so it gives all those up, also to the members that owned them before.
+/// Queues a value for each of its owners that may lack it. A draining node may hold the region's last copy of
+/// any value that has been read here. So it offers such a value to all the key's owners, even to those that
+/// owned the key before.
 void HandoverSender::distribute(const crdt::Walked& value) {
   const bool may_be_in_use = walk_->order.may_be_in_use(value.band);
   const crdt::KeyHash hash = value.meta.hash;
@@ -224,7 +227,8 @@ void HandoverSender::distribute(const crdt::Walked& value) {
       release(item);
       continue;
     }
-    // Groups the values used during the walk at the front, because an offer covers only one recency band.
+    // A value that was used during the walk has a more recent band than the current pass. Such values are
+    // grouped at the front of the queue, because all values of one offer must have the same band.
     value.band < walk_->order.band ? recipient.queued.push_front(item) : recipient.queued.push_back(item);
     recipient.expects_last = true;
   }
@@ -272,8 +276,8 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
   for (std::size_t i = 0, bytes = 0; i < items.size(); ++i) {
     const Item& item = items[i];
     const bool is_wanted = i < wanted.size() && wanted[i];
-    // The value is looked up again, because the key may have been written or erased since the offer. A newer
-    // value has just been used, and may be larger.
+    // Looks the value up again, because the key may have been written or erased since the offer. A newer
+    // value is sent in band 0, as just used. It may also be larger, so the bytes are counted again.
     auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
     const bool is_served = held && store_.serves(*held, now.wall);
     const std::uint8_t band = is_served && held->meta.version() == item.meta.version() ? item.band : 0;

@@ -66,8 +66,9 @@ class HandoverSender : Component {
   };
   struct Walk {
     crdt::Owners before, after;
-    /// If set, idle values return with this node's snapshot, so they must not displace the neighbours' entries.
-    /// A node that has never evicted has no idle values, because it has not replaced its memory yet.
+    /// Set if this node drains and will save a snapshot. Its idle values (those not used recently) are
+    /// restored at its restart, so it offers them only as extra copies, which displace no entry of a
+    /// neighbour. Never set before the first eviction: no value counts as idle until the store is full.
     bool keeps_idle_values = false;
     /// The owners as seen by each member that joined, left or needs its share. A key that none of those
     /// members owns needs no offer. Empty if there are too many members for this test to save time.

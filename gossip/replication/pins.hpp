@@ -1,5 +1,5 @@
-// gossip/replication/pins.hpp – keeps the large values that peers have fetched until they have all chunks,
-// even if the keys are overwritten meanwhile. Not thread-safe: the engine serialises all calls.
+// gossip/replication/pins.hpp – holds on to a large value while a peer downloads its chunks after a fetch,
+// even if the key is overwritten meanwhile. Not thread-safe: the engine serialises all calls.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +22,7 @@ class Pins {
     if (pins_.size() < limits::transfers_max && bytes <= bytes_max) pins_.push_back({link, value, now});
   }
 
-  /// Returns the pinned value that a chunk belongs to, if any. A request for the last chunk unpins it.
+  /// Returns the pinned value of the requested chunk, if any. A request for the last chunk unpins the value.
   [[nodiscard]] std::optional<crdt::Outgoing> use(SteadyMs now, LinkId link, const ChunkRequest& request) {
     const auto pin = std::ranges::find_if(pins_, [&](const Pin& each) {
       return each.link == link &&

@@ -29,11 +29,11 @@ class Replica : Component {
   [[nodiscard]] const Stamps& gc_horizons();
   /// Returns the GC horizons that are above the peer's watermarks. The result is cached for each link.
   [[nodiscard]] const Stamps& gc_horizons_above(const Link& link);
-  /// Returns the GC horizons that have risen since the last call for this link, and at first all of them.
+  /// Returns the GC horizons that have risen since the last call for this link. The first call returns all.
   [[nodiscard]] Stamps take_unsent_gc_horizons(const Link& link);
-  /// Returns all origins of which the store may hold writes above their watermarks, and few others.
+  /// Returns the origins that may have writes in the store above their watermarks, plus a few that have none.
   [[nodiscard]] const std::set<Origin>& recent_writers() const { return recent_writers_; }
-  /// Drops the GC horizons that have expired, and the writers that have ended.
+  /// Drops expired GC horizons, and the recent writers that have stalled with no write above their watermark.
   void on_gossip_round(Now now);
   /// Called during a resync with the GC horizons that this node will adopt at its end. Incoming records are
   /// checked against those horizons from now on.
@@ -121,10 +121,12 @@ class Replica : Component {
   }
 
  private:
-  /// The GC horizons that still concern one peer.
+  /// The subsets of `gc_horizons_` that are tracked for one peer. An unset subset stands for all horizons.
   struct PeerHorizons {
-    std::optional<Stamps> above, unsent;  // Each is a subset of `gc_horizons_`. Unset stands for all of them.
-    std::uint64_t losses = 0;             // See StampColumn::losses().
+    // `above` holds the horizons above the peer's watermarks, and `unsent` those not yet sent to the peer.
+    std::optional<Stamps> above, unsent;
+    // StampColumn::losses() when `above` was computed. A change means that a watermark may have fallen.
+    std::uint64_t losses = 0;
   };
 
   void raise_gc_horizon(Origin origin, Hlc to);

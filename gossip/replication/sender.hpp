@@ -78,7 +78,7 @@ class Sender : Component {
 
   enum class Audience : std::uint8_t { all, neighbours };
   /// Advances this node's own watermark to now and schedules heartbeats. `answer` requests prompt replies.
-  /// If `awaited` is not zero, the peers that have acknowledged that write of this node are left out.
+  /// If `awaited` is not zero, skips the peers that have acknowledged this node's writes up to that stamp.
   void begin_round(Now now, bool answer, Audience audience = Audience::all, Hlc awaited = {});
   /// Makes the next round send this link a watermark, even if nothing has changed.
   void request_watermark(const Link& link);

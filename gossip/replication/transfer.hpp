@@ -16,8 +16,9 @@ namespace geolru::gossip {
 struct Transfer {
   crdt::Meta meta;
   crdt::Version version;
-  bool is_pinned = false;  // The peer keeps this version, so the transfer goes on if the key is overwritten.
-  /// The latest announcement of a newer value, which waits for the end of a pinned transfer.
+  // The sending peer holds on to this version, so the transfer continues even if the key is overwritten.
+  bool is_pinned = false;
+  /// The newest version announced during a pinned transfer. It is downloaded once the pinned transfer ends.
   struct Successor {
     LinkId link{};
     crdt::Incoming record;

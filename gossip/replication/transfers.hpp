@@ -16,8 +16,10 @@ namespace geolru::gossip {
 
 /// A stream or a fetch delivers the record of a large value without the value. The receiver stores a stub,
 /// pulls the chunks, and then gives the stub its value. A key has at most one transfer, for the version of
-/// its stub, and a link runs at most one at a time. A value that is overwritten faster than it travels would
-/// never arrive, so a peer pins the version that a reader has fetched, and that transfer outlives its stub.
+/// its stub, and a link runs at most one transfer at a time.
+///
+/// A value that is overwritten faster than it can be transferred would never arrive. So a peer that answers a
+/// fetch pins (holds on to) that version, and the transfer continues even if a newer stub arrives.
 class Transfers : Component {
  public:
   /// `on_over` is called with the key of each transfer that has completed or been abandoned.
@@ -55,7 +57,8 @@ class Transfers : Component {
     crdt::KeyHash hash{};
     bool is_here = false;
     bool is_relayed = false;
-    crdt::Outgoing overtaken = {};  ///< The value of a pinned transfer that was not stored.
+    /// The value of a completed pinned transfer, if the store did not take it. Waiting readers may use it.
+    crdt::Outgoing overtaken = {};
   };
   /// Returns the outcome if the chunk completes a value. The caller must handle it, and then call resume().
   [[nodiscard]] std::optional<Ended> on_chunk(Now now, Link& link, const ReceivedChunk& chunk);
@@ -81,12 +84,12 @@ class Transfers : Component {
   [[nodiscard]] bool has_requests(const Link& link) const { return !queues_[link].to_answer.empty(); }
   void on_chunk_request(Now now, Link& link, const ChunkRequest& request);
   void send_chunks(Now now, Link& link);
-  /// Called when the answer to a peer's fetch names a large value.
+  /// Called when this node answers a fetch of a large value. Keeps the value for the peer's chunk requests.
   void pin(Now now, const Link& link, const crdt::Outgoing& value) {
     if (link.peer().version >= protocol_version_of_large_calls)
       pins_.add(now.steady, link.id, value, store_.options().capacity_bytes / limits::transfers_share);
   }
-  /// Returns when the peer was last sent a chunk, or nullopt unless that chunk belonged to this key.
+  /// Returns when the peer was last sent a chunk, if that chunk belonged to this key, and otherwise nullopt.
   [[nodiscard]] std::optional<SteadyMs> served_at(const Link& link, crdt::KeyHash hash) const {
     return queues_[link].served == hash ? std::optional{queues_[link].served_at} : std::nullopt;
   }
@@ -119,7 +122,7 @@ class Transfers : Component {
   std::deque<crdt::KeyHash> sourceless_;  // The transfers for which no peer is known to hold the value.
   bool lacks_space_ = false;              // A transfer could not start because too many are in progress.
   bool has_freed_space_ = false;          // A transfer has stopped while another was waiting for space.
-  // Announcements of newer values that were waiting for the transfers which have just been dropped.
+  // The newer versions that waited for transfers which have now ended. await_successors() queues them.
   std::vector<Transfer::Successor> successors_;
   Pins pins_;
 

@@ -26,7 +26,7 @@ class HealthMonitor : Component {
         unresolved_seeds_{options_.seeds.begin(), options_.seeds.end()} {}
 
   void on_caught_up() { has_copied_ = true; }
-  /// Called once all neighbours wait for this node when they confirm a write. See Admission.
+  /// Called once this node is admitted: every neighbour now waits for it when confirming a write.
   void on_admitted() { is_admitted_ = true; }
   /// Called when this node has first pulled its share of the keys.
   void on_warm() { was_warm_ = true; }
@@ -41,11 +41,11 @@ class HealthMonitor : Component {
   void on_dial_failed(Now now, const Address& seed, bool were_credentials_refused);
   void on_refusal(Now now, const Words& reason) { refusal_ = {now.steady, reason}; }
 
-  /// Returns true once this node has copied a peer's data, and its neighbours have admitted it or have had
-  /// `connect_timeout` for that.
+  /// Returns true once this node has copied a peer's data and its neighbours have admitted it. Admission is
+  /// no longer required once `connect_timeout` has passed since the start.
   [[nodiscard]] bool is_ready(Now now) const { return has_copied(now) && (is_admitted_ || is_overdue(now)); }
-  /// Returns Health::joining. A node without seeds is ready at once, but its former peers may dial it to
-  /// confirm a snapshot.
+  /// Returns Health::joining. `withholds_snapshot` says that restored values are hidden until a peer confirms
+  /// them. Even a node without seeds, which is ready at once, then waits, because former peers may dial it.
   [[nodiscard]] bool is_joining(Now now, bool withholds_snapshot) const {
     return (!has_copied_ || !is_admitted_ || withholds_snapshot) && may_wait(now);
   }
@@ -61,7 +61,8 @@ class HealthMonitor : Component {
     Words reason;
   };
 
-  /// Returns true after a catch-up, or after `connect_timeout` without one, so that an isolated node serves.
+  /// Returns true after a catch-up. Also returns true once no peer has streamed to this node for
+  /// `connect_timeout`, so that an isolated node serves.
   [[nodiscard]] bool has_copied(Now now) const {
     return has_copied_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
   }

@@ -173,8 +173,8 @@ void Sessions::finish_leaving(Now now) {
     return link->is_established() &&
            (replication_.sender.is_draining(*link) || link->activity.is_serving_chunks(now.steady));
   };
-  // Announces that this node never wrote. That stays true for the peers, because all links close below and no
-  // snapshot can carry a later write.
+  // If this node never wrote, tells the peers so. No later write can reach them, because all links close
+  // below and this node saves no snapshot.
   if (!links_.empty() && !options_.saves_store && std::ranges::none_of(links_.each(), is_busy) &&
       store_.newest(store_.self()).is_zero())
     cluster_.roster.write_self(now, true, true);

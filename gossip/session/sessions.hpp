@@ -38,9 +38,9 @@ class Sessions : Component {
   void on_hello(Now now, Link& link, const Hello& hello);
   void on_goodbye(Now now, Link& link, const Goodbye& goodbye);
 
-  /// Returns why this node cannot link with the sender of a hello, if it cannot.
+  /// Returns the reason why this node cannot link with the hello's sender, or nullopt if it can.
   [[nodiscard]] std::optional<Words> mismatch(const Hello& hello) const;
-  /// Answers the hello of a follower, and forgets its link without closing it.
+  /// Answers a follower's hello, and removes the link from `links_`. The caller takes over the connection.
   void give_away(Now now, Link& link) {
     send_hello(now, link);
     forget_link(now, link, Ended::normally);

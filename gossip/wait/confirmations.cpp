@@ -11,14 +11,15 @@ constexpr Ms lateness_remembered{30'000};
 
 /// Returns true if the peer is a neighbour that has yet to acknowledge the write.
 bool Confirmations::is_awaited(const Link& link, Hlc write, LinkId asker) const {
-  // A node without an address streams to one neighbour, which relays a write before it acknowledges it.
+  // A node without an address waits only for the one neighbour that it streams to, because that neighbour
+  // relays a write before it acknowledges it. Other nodes wait for every neighbour that is not joining.
   const bool is_exempt =
       options_.advertise.empty() ? link.roles.role() == Role::none : link.roles.is_joining();
   return link.is_near() && !is_exempt && link.id != asker && link.confirmed(store_.self()) < write;
 }
 
 std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_overdue) {
-  // A node that is still joining does not know its neighbours.
+  // A joining node does not know all its neighbours yet, so it waits, or reports that it has skipped some.
   bool has_skipped = admission_.is_joining();
   if (has_skipped && !has_missed_joining_ && !is_overdue) return std::nullopt;
   has_missed_joining_ = has_missed_joining_ || has_skipped;

@@ -1,8 +1,8 @@
 // gossip/wait/confirmations.hpp – decides when a write of this node counts as confirmed, and notices slow
 // neighbours. Not thread-safe: the engine serialises all calls.
 //
-// A neighbour that does not acknowledge a write in time is skipped until it has done so. One that is joining
-// is not waited for; see Admission.
+// If a neighbour does not acknowledge a write in time, later confirmations skip that neighbour until it has
+// acknowledged the write. Confirmations do not wait for a neighbour that is still joining; see Admission.
 #pragma once
 
 #include <array>
@@ -12,9 +12,11 @@
 
 namespace geolru::gossip {
 
-/// The neighbours are asked again at this interval, because a stream that is not live passes no request on.
+/// Interval at which the neighbours are asked again to acknowledge a write. Retries are needed because a
+/// stream that is not live yet does not deliver the request.
 inline constexpr Ms confirmation_retry{25};
-/// A neighbour is late after this many requests for one write. A stall of this node adds only one round.
+/// A neighbour counts as late after this many requests for one write. Counting requests instead of time keeps
+/// a stall of this node, which adds only one request, from making a neighbour look late.
 inline constexpr unsigned rounds_when_late = 3;
 
 class Confirmations : Component {
@@ -22,8 +24,8 @@ class Confirmations : Component {
   Confirmations(Context& context, Election& election, const Admission& admission)
       : Component{context}, election_{election}, admission_{admission} {}
 
-  /// Returns nullopt while the confirmation must wait, and false if a neighbour was skipped. The neighbour
-  /// that has asked for the confirmation, if any, is not waited for.
+  /// Returns nullopt while the confirmation must wait, false if a neighbour or follower was skipped, and
+  /// otherwise true. Does not wait for `asker`, the neighbour that requested the confirmation, if any.
   [[nodiscard]] std::optional<bool> result_of(Hlc write, LinkId asker, bool is_overdue);
   void note_late(Now now, Hlc write, LinkId asker);
   void add_to(Health& health, Now now) const;
@@ -34,7 +36,7 @@ class Confirmations : Component {
     static constexpr std::size_t times_reported = 5;
     Hlc write;  // The last delayed write. No further delay is counted until the neighbour acknowledges it.
     std::size_t count = 0;
-    std::array<SteadyMs, times_reported> times{};  // The array is used as a ring.
+    std::array<SteadyMs, times_reported> times{};  // The times of the latest delays, as a ring.
   };
 
   [[nodiscard]] bool is_awaited(const Link& link, Hlc write, LinkId asker) const;

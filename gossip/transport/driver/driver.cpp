@@ -261,7 +261,8 @@ void Driver::run_engine(Now now) {
   const std::uint64_t acknowledgements = engine_->acknowledgements();
   engine_->wake(clock_.read());
   progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
-  // Pauses to batch only the application's writes. A decider's writes have waiting callers and come batched.
+  // Only the application's writes make the loop pause to collect a batch. The writes that this node makes as
+  // a decider already come in batches, and callers wait for them.
   busy_ = calls.writes && engine_->changes_found() >= busy_writes;
   note_input();
 }

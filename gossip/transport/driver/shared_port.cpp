@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t standby_interval_ms = 200;
 
-/// The bound address is numeric, so the loop thread never waits for DNS when it retries.
+/// Returns the socket's address. It is numeric, so a Standby that retries the bind never waits for DNS.
 HostPort bound_to(const FileDescriptor& socket) {
   return parse_host_port(local_address(socket.get())).value();
 }
@@ -32,8 +32,9 @@ OpenedPort open_beside(const HostPort& shared, EngineOptions& engine) {
           .beacon = open_beacon(sibling_seed(taken), to_dial(host, port))};
 }
 
-/// Adds the other processes that share the port as seeds, so that this node is not ready before it has their
-/// entries. They may have outlived the port's last holder, and would redial the port only after a while.
+/// Called when this process has bound the shared port. Other processes may still be running from the time of
+/// the port's previous holder, and would redial the port only after a while. Adds those processes as seeds,
+/// so that this node does not become ready before it has their entries.
 OpenedPort join_siblings(FileDescriptor socket, EngineOptions& engine) {
   const auto [host, port] = bound_to(socket);
   const std::string seed = sibling_seed(gossip::to_address(host, port));

@@ -15,13 +15,15 @@ namespace geolru::gossip::transport {
 
 struct OpenedPort {
   FileDescriptor socket;
-  std::string taken = {};  ///< The numeric address that another process holds, or empty if this one got it.
-  FileDescriptor beacon = {};  ///< See siblings.hpp.
+  /// The shared address, in numeric form, if another process holds it. Empty if this process bound it.
+  std::string taken = {};
+  /// A Unix socket whose name tells the other processes that share the port where this process listens.
+  FileDescriptor beacon = {};
 };
 
 /// Listens at `options.listen`. If that port is in use and `options.share_port` is set, listens on a free
-/// port instead, adds the shared port to the seeds, and makes the node advertise the free port. A node that
-/// gets a shared port takes the processes that stand by for it as seeds. Throws like listen_at().
+/// port instead, adds the shared port to the seeds, and makes the node advertise the free port. If this
+/// process binds a shared port, adds the port's standby processes to the seeds. Throws like listen_at().
 [[nodiscard]] OpenedPort open_port(LoopOptions& options);
 
 /// Retries to bind an address, and accepts connections there once it has succeeded. The node keeps

@@ -1,9 +1,10 @@
-// gossip/transport/net/siblings.hpp – lets the processes that share a port find each other without that port.
-// The functions are thread-safe.
+// gossip/transport/net/siblings.hpp – lets the processes that share a port find each other, even while none
+// of them listens on that port. The functions are thread-safe.
 //
 // Each process holds a *beacon*: a Unix socket in the abstract namespace, whose name contains the shared
-// address and the process's own. The kernel lists such names for each network namespace, and removes them
-// with their process. A beacon carries no traffic, and a link to its address is authenticated like any other.
+// address and the process's own address. The kernel lists these names per network namespace, and removes a
+// name when its process exits. A beacon carries no traffic. A link to an address found in a beacon is
+// authenticated like any other link.
 #pragma once
 
 #include <string>
@@ -14,12 +15,12 @@
 
 namespace geolru::gossip::transport {
 
-/// Returns the name of a seed that resolves to the addresses of the beacons for `shared`.
+/// Returns a pseudo host name, for use as a seed, that resolves to the processes which share `shared`.
 [[nodiscard]] std::string sibling_seed(const Address& shared);
 [[nodiscard]] bool is_sibling_seed(std::string_view seed);
-/// Returns no address if the system does not list its sockets.
+/// Returns the addresses in the beacons for `seed`, or none if the system does not list its sockets.
 [[nodiscard]] std::vector<Address> find_siblings(const std::string& seed);
-/// Returns no descriptor if the system refuses the socket.
+/// Opens a beacon that publishes `own` under `seed`. Returns no descriptor if the system refuses the socket.
 [[nodiscard]] FileDescriptor open_beacon(const std::string& seed, const Address& own);
 
 }  // namespace geolru::gossip::transport

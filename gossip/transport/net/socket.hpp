@@ -53,7 +53,7 @@ struct Lookup {
 /// `where` is malformed, and std::system_error if it cannot be bound.
 [[nodiscard]] FileDescriptor listen_at(const std::string& where);
 
-/// Returns a Unix socket that holds `name` in the abstract namespace and accepts nothing, or no descriptor.
+/// Binds a Unix socket to `name` in the abstract namespace, without listening. Returns none on failure.
 [[nodiscard]] FileDescriptor bind_abstract(const std::string& name);
 
 /// Returns the address that a socket is bound to, or an empty string if it is unknown.
