@@ -135,8 +135,8 @@ Ref Node::confirmed(WriteToken token) {
   return to_python(token);
 }
 
-/// Arguments: the key; the value, or None to erase the key; and the entry's options. On a member, the call
-/// has ended when it returns, and is not confirmed.
+/// Begins a set or erase. Arguments: the key; the value, or None to erase the key; and the entry's options.
+/// On a member, the write is complete when this function returns, but the caller still has to confirm it.
 Ref node_begin_write(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   const bool erases = arguments[1] == Py_None;
@@ -193,8 +193,9 @@ Ref node_expire(Node& node, Arguments arguments) {
 
 Ref node_peek(Node& node, Arguments arguments) { return wrap_entry(node.cache().peek(key_of(arguments[0]))); }
 
-/// Arguments: the key; the entry that was seen, or None; the new value, None to keep the entry, or False to
-/// erase it; whether to keep the TTL; the turn; and the terms.
+/// Begins a compare-and-swap. Arguments: the key; the expected entry, or None; the new value, None to keep
+/// the entry, or False to erase it; whether to keep the TTL; the `Swapped::turn` of the previous conflict, or
+/// 0; and a `geolru._atomic.CallTerms`.
 Ref node_swap(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   std::optional<FetchedEntry> seen;

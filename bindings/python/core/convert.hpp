@@ -34,7 +34,7 @@ using Ms = std::chrono::milliseconds;
 [[nodiscard]] std::optional<Reach> reach_of(PyObject* object);
 /// Reads None or a `geolru._options.EntryOptions`.
 [[nodiscard]] SetOptions set_options_of(PyObject* object);
-/// Reads the bytes of a loader's result, and the options that it chose.
+/// Builds a loader's result from its encoded value and the entry options that the loader chose.
 [[nodiscard]] Loaded loaded_of(PyObject* data, PyObject* options);
 
 // -- To Python ---------------------------------------------------------------------------------------------

@@ -16,8 +16,9 @@ namespace geolru::python {
 /// The content of a `_core.Node`: an open cache whose values are bytes.
 class Node {
  public:
-  /// On a member, the binding confirms writes itself, so that it can release the GIL and `aset` need not
-  /// block. On a follower, the library confirms each write within the write's own request.
+  /// Opens the cache. On a member, the binding applies `confirm_writes` in the library's place, so that it
+  /// can release the GIL and `aset` need not block. On a follower, the library confirms each write as part of
+  /// the request that carries the write.
   explicit Node(Options options)
       : follows_{options.follow},
         confirms_writes_{std::exchange(options.confirm_writes, follows_ && options.confirm_writes) &&
@@ -35,11 +36,11 @@ class Node {
   [[nodiscard]] Ref confirmed(WriteToken token);
 
   [[nodiscard]] bool follows() const { return follows_; }
-  /// Returns true if a read of `key` would wait for this follower's member.
+  /// Returns true if this node is a follower that lacks `key`, so a read would block to ask a member.
   [[nodiscard]] bool must_ask(std::string_view key) const {
     return follows_ && cache_->presence(key) != KeyPresence::held;
   }
-  /// Calls `body`, which writes about `bytes` bytes, and returns its token as `confirmed` does.
+  /// Calls `body`, which writes about `bytes` bytes and returns a token. Returns `confirmed(token)`.
   template <typename Body>
   [[nodiscard]] Ref write(std::size_t bytes, Body body) {
     return confirmed(follows_ ? without_gil(body) : run_write(bytes, body));

@@ -102,7 +102,8 @@ Ref options_summary(Options& options, Arguments) {
       .take();
 }
 
-/// Returns the name of a setting that prevents following a member with the given options, or None.
+/// Compares a follower's options, `own`, with a member's options, the argument. Returns the name of the first
+/// setting on which they are incompatible, or None.
 Ref options_mismatch(Options& own, Arguments arguments) {
   const Options& member = Box<Options>::unwrap(arguments[0]);
   const std::pair<std::string_view, bool> agreements[] = {

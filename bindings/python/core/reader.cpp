@@ -74,7 +74,7 @@ Copy copy_of(const Reader& reader, std::string_view bytes) {
   return {to_bytes(bytes), reader.decode == nullptr};
 }
 
-/// Returns the value, or `missing` if the codec refuses it.
+/// Returns the decoded value. If the codec raises an Exception, counts a decode miss and returns `missing`.
 Ref decoded(PyObject* decode, Node& node, Copy copy, bool was_hit = true) {
   if (copy.is_decoded) return std::move(copy.object);
   if (PyObject* const value = call_function(decode, copy.object.get())) return Ref{value};
