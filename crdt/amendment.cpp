@@ -9,11 +9,14 @@ namespace {
 constexpr std::uint64_t change_step = 16;
 constexpr std::uint64_t ticks_per_ms = 1 << 16;
 
-/// Returns by how many ticks an entry's first TTL raises its version. The step must beat concurrent changes,
-/// or a counter would never expire. The full step of 1 ms can advance the hybrid clock, so it shrinks as
-/// `held` gets ahead of wall time; otherwise many new counters would push the clock beyond max_drift. A
-/// peer's fast clock may cause that lead, so below a lead of max_drift / 2, the step is at least 1/64 of the
-/// time since the previous step, up to 1 ms.
+/// Returns by how many ticks an entry's version rises when the entry first gets a TTL. The step must beat
+/// concurrent changes of the value, or a counter would never expire.
+///
+/// The full step is 1 ms, which can advance the hybrid clock. The step therefore shrinks as the version
+/// `held` gets ahead of wall time, or many new counters would push the clock beyond max_drift.
+///
+/// A peer's fast clock can also put `held` ahead. So while the lead is below max_drift / 2, the step is at
+/// least 1/64 of the time since this node's previous step, up to 1 ms.
 std::uint64_t first_ttl_step(Hlc held, const AmendmentRules& rules) {
   constexpr Ms idle_for_full_step{64};
   const auto lead = static_cast<std::uint64_t>(std::clamp(held.ms() - rules.wall, Ms{0}, Ms{31}).count());

@@ -98,7 +98,7 @@ inline constexpr Ms load_wait_max{60'000};
 /// Maximum number of atomic calls of one node that wait for a decider, of confirmations that wait, and of keys
 /// that a decider has reserved.
 inline constexpr std::size_t atomic_calls_max = 4096;
-/// Maximum number of invalidations queued for followers. On overflow, all followers drop all their values.
+/// Maximum number of invalidations queued for followers. On overflow, every follower drops all its values.
 inline constexpr std::size_t notices_max = 65'536;
 
 // Audits.
@@ -119,7 +119,7 @@ inline constexpr std::size_t log_lines_max = 1'024;
 inline constexpr std::size_t link_window_bytes = 1024 * 1024;
 /// Unsent bytes beyond the window up to which a peer is still asked for values.
 inline constexpr std::size_t link_request_bytes = link_window_bytes / 2;
-/// Maximum number of answers and confirmations that wait for space in one link's window. Others are dropped.
+/// Maximum number of answers and confirmations deferred while a link's window is full. Any more are dropped.
 inline constexpr std::size_t deferred_frames_max = 2 * atomic_calls_max;
 /// Maximum bytes of records, with their values, that one link holds back until the peer's clock admits them.
 /// One more frame may be added.

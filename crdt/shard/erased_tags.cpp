@@ -147,7 +147,7 @@ std::vector<std::pair<Tag, Hlc>> ErasedTags::namespaces() {
   const Lock lock{mutex_};
   std::vector<std::pair<Tag, Hlc>> erased;
   if (!namespaces_) return erased;
-  // This reverses row_of_namespace(). The bucket has the high bits of a namespace, and the id has the others.
+  // Reverses row_of_namespace(): the bucket number holds a namespace's high bits, and `id` its low bits.
   namespaces_->for_each_row([&](std::size_t bucket, std::uint32_t id, std::uint64_t at) {
     const std::uint64_t bits =
         (bucket << namespace_bits) / namespace_buckets | id >> (tag_bits - namespace_bits);

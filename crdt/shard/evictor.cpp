@@ -92,8 +92,9 @@ bool Evictor::has_entries_to_spare(Place near) const {
   return shares_keys() && unread >= spare_min;
 }
 
-/// The entry count gives a lower bound, since each insertion advances the tick, as do reads. Values that are
-/// evicted unread advance it too, so the age measured at eviction (`victim_age_`) is often much greater.
+/// Returns the greater of two estimates. The entry count gives a lower bound, because insertions and reads
+/// advance the tick. Values that are evicted unread advance the tick too, so the age of the last victim that
+/// had been read (`victim_age_`) is often much greater.
 std::size_t Evictor::span_of_uses() const {
   return std::max<std::size_t>(3 * index_.size() / 2 * tick_step_, victim_age_);
 }
@@ -103,7 +104,8 @@ void Evictor::place(const Block& block, unsigned part, unsigned whole) const {
   const std::uint32_t used = block.use().tick;
   std::uint32_t placed = tick() - age;
   if (!is_lru_) {
-    // Non-LRU policies keep flags in the tick, so the newer half gets a normal read and the rest is aged.
+    // Other policies keep flags in the tick, so it cannot be set freely. An entry that belongs in the newer
+    // half is treated as just read. Any other entry has its own tick moved back.
     placed = 2 * part < whole ? tick_after_read(block) : used - age;
   } else if (used % 2 == 1 && ticks::age_of(used, tick()) < age) {
     placed = used;

@@ -67,7 +67,7 @@ class Evictor {
   }
   /// Estimates for how many ticks an entry stays after its last use, once the shard is full.
   [[nodiscard]] std::size_t span_of_uses() const;
-  /// Undoes the tick advance from storing a handed-over value, which must not age the other entries.
+  /// Takes back the tick that storing a handed-over value consumed, so that a hand-over ages no other entry.
   void uncount_tick() {
     if (is_lru_) ticks_.store((tick() - tick_step_) & ticks::mask, std::memory_order_relaxed);
   }
@@ -117,7 +117,7 @@ class Evictor {
   /// instead.
   template <typename Reap, typename Evict>
   bool evict_copy(const Block* spare, WallMs now, Reap reap, Evict evict);
-  /// Counts an eviction. The shard calls this when compaction forces one.
+  /// Counts an eviction. Public because the shard also evicts entries itself, during compaction.
   void note_eviction() {
     ++evictions_;
     copies_.note_turnover();
@@ -184,7 +184,8 @@ class Evictor {
   // Number of evictions until the hand looks for unread entries again.
   std::uint32_t unread_sampled_for_ = 0;
   std::uint32_t copies_sampled_for_ = 0;  // The same for copies.
-  std::uint32_t victim_age_ = 0;  // The age in ticks of the last entry that was evicted although it was read.
+  // Age in ticks, at its eviction, of the last victim that was marked as read.
+  std::uint32_t victim_age_ = 0;
   std::uint64_t evictions_ = 0;
   TickHistory tick_history_;
   Pool copy_victims_{Pool::Holds::copies};

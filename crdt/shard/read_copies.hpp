@@ -1,5 +1,5 @@
-// crdt/shard/read_copies.hpp – finds the copies that were read, so that their owners can be told. Guarded by
-// the shard's lock.
+// crdt/shard/read_copies.hpp – finds the copies that this node's callers have read, so that the keys' owners
+// can count those reads. Guarded by the shard's lock.
 //
 // A hit only stamps its entry with the shard's tick. A pass over the index later collects the copies that
 // were stamped since the previous pass. Passes are triggered by insertions and evictions, which all nodes of
@@ -18,9 +18,8 @@ class Evictor;
 
 class ReadCopies {
  public:
-  /// Called for each entry that enters or is evicted from a shard of `size` entries. Returns true if that
-  /// makes a pass due. A replacement counts twice, so a full shard makes eight passes while its memory turns
-  /// over.
+  /// Called when an entry is added to or evicted from a shard of `size` entries. Returns true if a pass is
+  /// due. Replacing an entry takes two calls, so a full shard makes eight passes while replacing every entry.
   [[nodiscard]] bool note_turnover(std::size_t size) {
     ++turnover_;
     return is_due(size);
@@ -35,8 +34,9 @@ class ReadCopies {
   [[nodiscard]] bool is_due(std::size_t size) const { return turnover_ > size / 4; }
 
   std::size_t turnover_ = 0;
-  std::optional<Place> next_;            // Where the running pass continues.
-  std::uint32_t since_ = 0, began_ = 0;  // The ticks at which the previous and the latest pass began.
+  std::optional<Place> next_;  // Where the running pass continues.
+  // The ticks at which the previous pass (`since_`) and the latest pass (`began_`) began.
+  std::uint32_t since_ = 0, began_ = 0;
 };
 
 }  // namespace geolru::crdt

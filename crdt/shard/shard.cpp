@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t entries_explained_max = 1'024;
 /// A table of fewer stubs is in the processor's cache, so `find_entry` gains nothing by skipping it.
 constexpr std::size_t stubs_skipped_min = 128;
-/// `cleared_at()` returns this while replicas are hidden, so that every hit is checked by `unless_hidden`.
+/// `cleared_at()` returns this during `hide_replicas`, so that every hit goes through `unless_hidden`.
 constexpr Hlc end_of_time{~std::uint64_t{0}};
 
 }  // namespace
@@ -60,10 +60,10 @@ Known Shard::find(const LookupKey& key) const {
   return &block;
 }
 
-/// Finishes a look-up that has found a version at or below `cleared_at()`. Hits of a node that hides nothing
-/// never come here, so they pay nothing for the check.
+/// Finishes a look-up that found a version at or below `cleared_at()`. Returns the entry, or null if it is
+/// cleared, withheld or hidden. Ordinary hits come here only while other nodes' writes are hidden.
 [[gnu::noinline, gnu::cold]] const Block* Shard::unless_hidden(const Block& block, WallMs now) {
-  // Rereads `cleared_at()`, because hiding may have just ended. Only a cleared or withheld block misses here.
+  // Rejects a cleared or withheld block without the lock. Rereads `cleared_at()`, as hiding may have ended.
   if (const Hlc at = cleared_at(); at != end_of_time && block.as_of() <= at) return nullptr;
   const std::lock_guard lock{mutex};
   // Looks the key up again under the lock: `block` may have been replaced, and a retired block has no flags.
@@ -380,7 +380,8 @@ void Shard::publish_cleared_at() {
   if (key.hash == clear_hash || is_tag_erase(meta) || meta.version() <= cleared_ || withholds(meta.as_of))
     return;
   if (stored != nullptr && hides(*stored)) {
-    // Reports only the removal of a visible old value. The new value is reported when hiding ends.
+    // The new value is hidden, so the listener is told of it only when hiding ends. If it replaced a visible
+    // value, the listener is told now that the old value is gone.
     if (replaced == nullptr || hides(*replaced)) return;
     return listener->on_change({.hash = key.hash, .key = replaced->key()});
   }

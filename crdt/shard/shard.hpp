@@ -65,8 +65,9 @@ class Shard {
   // -- Without the lock, under a guard of the epoch domain ------------------------------------------------
 
   [[nodiscard]] Index::Probe probe_for(Place place) const { return index_.probe_for(place); }
-  /// Returns the time of the last clear, or the later time up to which values are withheld or hidden. Readers
-  /// must call this before `probe_for`.
+  /// Returns the version time up to which a hit needs a further check: the later of the last clear and
+  /// `withheld_up_to()`, or the maximum time during `hide_replicas`. Readers must call this before
+  /// `probe_for`.
   [[nodiscard]] Hlc cleared_at() const { return Hlc{cleared_at_.load(std::memory_order_acquire)}; }
   /// Returns the entry of `key` and records the read. Returns null if no entry may be served at `now`.
   [[nodiscard, gnu::always_inline]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at,
@@ -122,9 +123,9 @@ class Shard {
     const bool is_served = known.cell && is_hit(*known.block(), now) && known.block()->key() == key.key;
     return is_served ? known.block() : nullptr;
   }
-  /// See `EngineStore::hide_replicas`.
+  /// Starts or stops hiding from the application the entries that this node did not write or load.
   void hide_replicas(bool hides);
-  /// Returns whether the entry is hidden from the application's reads. Peers may still be served it.
+  /// Returns whether the entry is hidden from the application's reads. A hidden entry is still sent to peers.
   [[nodiscard]] bool hides(const Block& entry) const {
     return hides_replicas_ && !is_own_write(entry.provenance());
   }

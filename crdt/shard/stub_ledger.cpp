@@ -187,7 +187,8 @@ void StubLedger::raise_threshold(Hlc to, Forgets which) {
   threshold_ = std::max(threshold_, to);
   for (Origins::Row& row : origins_.rows()) {
     if (row.held() == 0 && row.newest <= std::min(row.kept_above, row.gc_horizon)) {
-      row.kept_above = row.newest;  // Fast path: most origins have ended and have no records here.
+      // Fast path for an origin that has no entry or stub here. Most origins are such ended incarnations.
+      row.kept_above = row.newest;
       continue;
     }
     row.kept_above = std::max(forgettable_up_to(row.origin, Forgets::acknowledged),

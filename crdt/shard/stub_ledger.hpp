@@ -129,7 +129,7 @@ class StubLedger {
   /// the hard limit is exceeded. Returns the highest GC horizon that rose since the last call, or zero. A
   /// caller that may have added stubs must call this before it releases the lock.
   Hlc trim(WallMs now, std::size_t added);
-  /// Adds to `risen` at least those GC horizons that have risen since the last call.
+  /// Adds to `risen` every GC horizon that has risen since the last call. May add unchanged horizons too.
   void take_risen(Stamps& risen);
   /// Returns false if `trim` would do nothing.
   [[nodiscard]] bool is_trim_due() const {

@@ -24,11 +24,13 @@ struct UseOrder {
 
   /// The walk's state in one shard. Times are ticks of that shard.
   struct Visit {
-    std::uint32_t began = 0;                     ///< When the first pass began.
-    std::uint32_t previous_pass = 0, pass = 0;   ///< When the previous and the current pass began.
-    std::array<std::uint32_t, bands> age_max{};  ///< The greatest age at `began` of an entry of each band.
-    unsigned bands_in_use = 0;  ///< Only this many of the first bands can hold keys that are in use.
-    Place next{};               ///< The current pass has visited all places before this.
+    std::uint32_t began = 0;                    ///< When the first pass began.
+    std::uint32_t previous_pass = 0, pass = 0;  ///< When the previous and the current pass began.
+    /// The upper age limit of each band. An entry's age is the number of ticks from its last use to `began`.
+    std::array<std::uint32_t, bands> age_max{};
+    /// Number of bands, from the newest, that may hold keys in use. See `may_be_in_use`.
+    unsigned bands_in_use = 0;
+    Place next{};  ///< The place in the index at which the current pass continues.
     unsigned passes_begun = 0, passes_ended = 0;  ///< These differ while a pass is under way.
   };
 
@@ -37,7 +39,8 @@ struct UseOrder {
   std::size_t turn = 0;            ///< The shard that is visited next. The shards take turns.
   std::size_t shards_done = 0;     ///< Number of shards in which the pass for `band` has ended.
 
-  /// Returns false if the values of a band were last used too long ago to be in use; see docs/guarantees.md.
+  /// Returns whether band `which` may hold keys "in use": keys used so recently that the region guarantees
+  /// not to evict them (see docs/guarantees.md).
   [[nodiscard]] bool may_be_in_use(unsigned which) const {
     return std::ranges::any_of(visits, [&](const Visit& visit) { return which < visit.bands_in_use; });
   }
@@ -47,8 +50,9 @@ struct UseOrder {
 struct Walked {
   Meta meta;
   BlockRef block;
-  unsigned band = 0;        ///< The band of the pass, or 0 if the value was used during the walk.
-  Provenance provenance{};  ///< A copy of the block's provenance, which can be read without the shard's lock.
+  unsigned band = 0;  ///< The entry's band, or 0 if the entry was used during the walk.
+  /// Copied from the block, so that the caller can read it without the shard's lock.
+  Provenance provenance{};
 };
 
 }  // namespace geolru::crdt

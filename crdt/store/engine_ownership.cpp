@@ -127,7 +127,8 @@ void EngineStore::drop_copies(KeyHash key_hash) {
 }
 
 std::vector<Meta> EngineStore::erased_namespaces() {
-  // Takes each shard's lock once, to wait for running erases that did not notify a newly added follower.
+  // Waits for running erases by taking each shard's lock once. An erase that began before a follower was
+  // added queues no invalidation for that follower, so the result must include the erase.
   each_shard([](const Shard&) {});
   std::vector<Meta> erases;
   for (const auto& [tag, at] : erased_tags_.namespaces())

@@ -33,9 +33,10 @@ bool lacks_value(Shard& shard, const Known& known, WallMs now) {
          (known.absence() == Absence::never_came || known.absence() == Absence::doubtful);
 }
 
-/// Returns true if an entry is served and no pending resync covers its version. Then no garbage-collected
-/// write beats that entry or any higher version. Incoming amendments need this check, because their versions
-/// are so old that they would be doubted whenever the sender lags a little.
+/// Returns true if the key's entry `served` proves that no forgotten write beats its version or a higher one.
+/// That holds if there is such an entry, and its version is above the GC horizon of any pending resync.
+/// Without this check, `apply` would discard the value of an amendment whenever the sender lags a little,
+/// because an amendment's version is about as old as the value that it amends.
 bool rules_out_forgotten(const Block* served, const GcFloor& gc_floor) {
   return served != nullptr && !gc_floor.is_pending_for(served->as_of());
 }
@@ -293,7 +294,7 @@ void EngineStore::new_incarnation(Origin self) {
 
 void EngineStore::begin_from_nothing(Origin self, WallMs wall) {
   const Lock clearing{clear_mutex_};
-  // Holds off atomic writes, because an amendment could advance the restarted clock to an old version.
+  // Blocks atomic writes, because an amendment of an old entry could push the restarted clock ahead again.
   const Raised under_way{is_clearing_};
   std::vector<std::unique_ptr<Index::Table>> prepared;
   each_shard([&](Shard& shard) { prepared.push_back(shard.prepare_forgetting()); });

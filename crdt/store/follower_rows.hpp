@@ -11,16 +11,19 @@
 
 namespace geolru::crdt {
 
-/// A *row* records that one follower holds one key, and outlives the key's eviction here. The key's next
-/// write or a full table removes the row, which always queues a *notice* (an invalidation) for the follower.
-/// The rows of departed followers are freed gradually.
+/// A *row* records that one follower (a *holder*) has one key. The row stays if this node evicts the key. It
+/// is removed when the key is next written, or to make room in a full table. Each removal queues a *notice*
+/// (an invalidation) for the follower. The rows of departed followers are freed gradually.
 class FollowerRows {
  public:
   using Holder = std::uint64_t;
   static constexpr Holder everyone = 0;
   struct Notices {
-    std::vector<std::pair<Holder, Meta>> stubs;  ///< A stub with a zero stamp names only its key.
-    bool drops_all = false;                      ///< Any value may have changed.
+    /// The queued notices, each with its recipient and the write that caused it. A zero stamp means that the
+    /// notice describes no write, and only tells the follower to drop the key.
+    std::vector<std::pair<Holder, Meta>> stubs;
+    /// If set, every follower must drop all its values, for example because the queue overflowed.
+    bool drops_all = false;
   };
 
   /// Tracks up to `rows_max` (key, follower) pairs, of which one follower may use at most half.
@@ -28,7 +31,8 @@ class FollowerRows {
 
   void add_holder(Holder holder);
   void remove_holder(Holder holder);
-  /// Subscribes a follower to a key, before the key is read for it. A duplicate of write `held` is ignored.
+  /// Adds a row. Must be called before the key is read for the follower. `held` is the stamp of the key's
+  /// current write, which causes no notice if it arrives again.
   void add(KeyHash hash, Holder holder, const Stamp& held);
   /// Frees some rows of followers that have left.
   void sweep();

@@ -22,8 +22,9 @@ struct Operation {
   };
   enum class Action : std::uint8_t {
     keep,
-    expire,     ///< Amends the expiry of an entry. Declined if the key is absent.
-    amend,      ///< Amends the value and adds the tags of `entry` that fit, or sets an absent key.
+    expire,  ///< Amends the expiry of an entry. Declined if the key is absent.
+    /// Amends the value, and adds as many of `entry.tags` as fit. If the key is absent, acts like `set`.
+    amend,
     set,        ///< An ordinary write.
     erase,      ///< An ordinary erase.
     increment,  ///< Like `amend`, with the sum of `amount` and the decimal value.
@@ -51,34 +52,38 @@ struct Execution {
   /// A copy of the key's value. It is used if the store holds only the stub of the same write.
   const Block* copy = nullptr;
   std::size_t value_bytes_max = limits::value_bytes_max;  ///< A larger entry is left alone.
-  Stamp held_by_caller = {};   ///< The caller has this write's value, so `value_bytes_max` is waived.
-  bool lacks_nothing = false;  ///< A key without a value here is absent.
+  /// The stamp of a write whose value the caller already has. `value_bytes_max` does not apply to that value.
+  Stamp held_by_caller = {};
+  /// If set, a key without a value here counts as absent, even if another node may hold the value.
+  bool lacks_nothing = false;
   /// Makes `expire` optional: it writes nothing if it adds less than this, or if a resync would then drop the
   /// value.
   std::optional<Ms> slack = std::nullopt;
 };
 
-/// Identifies an atomic call or a confirmation among those of one node, which chooses it.
+/// Identifies an atomic call or a confirmation. The calling node chooses a locally unique id.
 enum class CallId : std::uint64_t {};
 
-/// How a call, or one attempt at it, has ended. The protocol carries these numbers.
+/// The outcome of an atomic call, or of one attempt at it. The numeric values are part of the wire protocol.
 enum class Outcome : std::uint8_t {
   written,
-  kept,      ///< The condition held, and nothing had to be written.
-  declined,  ///< The key's presence or absence fails the condition, or it cannot be incremented or taken.
-  conflict,  ///< The entry is not the one that was seen.
+  kept,  ///< The condition held, and nothing had to be written.
+  /// The `absent` or `present` condition failed, or the value does not suit the action: a hash cannot
+  /// be taken (read and erased), and an increment needs an integer and a sum that does not overflow.
+  declined,
+  conflict,  ///< The key's entry is no longer the one that `Operation::seen` identifies.
 
-  // The next five outcomes end only one attempt, so the caller never sees them.
-  lacks,      ///< Another node may hold the key's value.
+  // After the next five outcomes the call continues, so the application never sees them.
+  lacks,      ///< The executing node lacks the key's value, and another node may hold it.
   too_large,  ///< The entry exceeds `Execution::value_bytes_max`.
   moved,      ///< The node is not the key's decider now, or the request is too late. Nothing was done.
   queued,     ///< The key is reserved for another call. The request waits, and a further answer follows.
-  more,       ///< The decider has a part of a large value, and keeps the key reserved for the next part.
+  more,       ///< The decider has received part of a large value, and reserves the key for the next part.
 
   // A decider never sends the remaining outcomes.
-  unreachable,  ///< No decider took the call.
+  unreachable,  ///< No decider accepted the call.
   unknown,      ///< The decider did not answer, so the call may have taken effect.
-  granted,      ///< The follower may run its loader.
+  granted,      ///< Answers a follower's request to load a key: the follower may run its loader.
 };
 
 [[nodiscard]] constexpr bool ends_call(Outcome outcome) {
@@ -94,8 +99,10 @@ struct Decision {
   BlockRef taken = {};                      ///< The entry that `erase` removed.
   std::optional<Meta> meta = std::nullopt;  ///< The key's entry or stub after the operation.
   bool wake = false;                        ///< See `Written::wake`.
-  bool is_confirming = false;  ///< The decider has begun to confirm the write, under the call's id.
-  bool was_alone = false;      ///< The caller's node decided, whether or not it is the key's decider.
+  /// If set, the decider is confirming the write, and a confirmation with the same `id` follows.
+  bool is_confirming = false;
+  /// If set, the call bypassed the key's decider, and the caller's node executed it on its own.
+  bool was_alone = false;
 };
 
 /// Returns a number that differs between any two entries of a key, on every node. It is 0 only for null.

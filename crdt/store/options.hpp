@@ -28,7 +28,8 @@ struct StoreOptions {
   std::size_t reserve_bytes = 0;
   Eviction eviction = Eviction::lru;
   EpochDomain::FenceAll fence_all = nullptr;  ///< Null: each reader fences itself.
-  /// Maximum number of (key, follower) pairs. Default: one per 256 bytes of capacity, at least 65,536.
+  /// Maximum number of (key, follower) pairs that the store tracks in order to invalidate followers' values.
+  /// Default: one per 256 bytes of capacity, and at least 65,536.
   std::optional<std::size_t> follower_rows = std::nullopt;
 
   /// Returns how long a slot is remembered after its stamp. After that time, no node can hold or send an

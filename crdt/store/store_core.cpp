@@ -158,7 +158,7 @@ void StoreCore::note_tag_erase(const Meta& erase) {
 
 void StoreCore::supersede_loads(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
-  // Reports a dummy version that no load can have begun from, which voids every running load of the key.
+  // `record_came` spares only the loads that began from the given version. No load began from this dummy one.
   locked.shard.loads.record_came(key_hash, {Hlc{1}});
 }
 
