@@ -25,8 +25,8 @@ class Freshness : Component {
   /// Returns how far this node lags behind the writes of each other region. The `age` field leaves out
   /// members whose watermark has not advanced for `stall_max`, unless that is true of the whole region.
   [[nodiscard]] std::map<std::string, RegionStaleness> staleness(Now now, Ms stall_max) const;
-  /// Returns the oldest watermarks of the other members. A member no longer counts once it has left or was
-  /// replaced, or once its region has been heard for timing::member_lifetime without it.
+  /// Returns the oldest watermarks of the other members. Ignores a member that has left or was replaced, and
+  /// a member whose watermark is at least timing::member_lifetime behind the newest one in its region.
   [[nodiscard]] crdt::AppliedBefore applied_before(Now now) const;
   /// Returns true if this node lags at most a few seconds behind the writes that its live peers can supply.
   [[nodiscard]] bool is_caught_up(Now now) const;

@@ -34,7 +34,8 @@ class OwnedOperation {
   return fetch_timeout > Ms{0} ? fetch_timeout : Ms{250};
 }
 
-/// A caller that may decide alone waits this long, so that a silent decider's successor takes over first.
+/// A timeout for calls that may be decided locally if no decider answers. It is long enough for another node
+/// to replace a silent decider first.
 inline constexpr Ms patience_for_takeover{4'000};
 
 /// An atomic call, for Engine::decide().
@@ -44,15 +45,16 @@ struct CallRequest {
   CallId id{};
   crdt::Operation operation;
   CallTerms terms = {};
-  /// The key's value as the caller saw it, which the store may have evicted since.
+  /// The key's entry as the caller saw it. It is used if the store has since evicted the value.
   crdt::BlockRef copy = {};
-  Errand errand = {};  ///< A follower also makes its writes and loads by such a request.
+  Errand errand = {};  ///< Says what a follower asks of the member that serves it, such as a write or a load.
 };
 
 /// The result of Engine::wait().
 struct Confirmed {
   CallId id{};
-  bool is_everywhere = false;  ///< False after a timeout, or if a neighbour was skipped.
+  /// Whether the write reached the nodes waited for. False after a timeout, or if a neighbour was skipped.
+  bool is_everywhere = false;
 };
 
 }  // namespace geolru::gossip

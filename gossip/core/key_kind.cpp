@@ -24,7 +24,8 @@ bool is_version(std::string_view word) {
   return word.starts_with('v') ? is_number(word.substr(1)) : word.size() <= 2 && is_number(word);
 }
 
-/// Returns false if the word looks like an id: it has a digit or, unless `is_first`, an inner capital.
+/// Returns whether the word is a constant part of the key rather than an id. A word counts as an id if it has
+/// a digit. Unless `is_first`, it also counts as an id if it has a capital after its first letter.
 bool is_fixed(std::string_view word, bool is_first) {
   return std::ranges::none_of(word, is_ascii_digit) &&
          (is_first || std::ranges::none_of(word.substr(1), is_ascii_capital));

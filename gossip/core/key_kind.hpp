@@ -1,4 +1,4 @@
-// gossip/core/key_kind.hpp – groups keys that an application uses alike, by their spelling. A pure function.
+// gossip/core/key_kind.hpp – groups keys by prefix, since an application tends to use such keys alike.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,7 @@
 
 namespace geolru::gossip {
 
-/// Keys without a usable prefix have the kind `none`.
+/// Identifies a group of keys with the same prefix. Keys without a usable prefix have the kind `none`.
 enum class KeyKind : std::uint64_t { none };
 
 /// Returns a hash of the key's leading words, up to its first variable part. Prefixes that name a database or

@@ -18,19 +18,19 @@ enum class Timer : std::uint8_t {
   hedge,      ///< Considers a second relay in a region when the first is late in confirming what it was sent.
   departure,  ///< A leaving node gives up delivering its last writes.
   handover,   ///< Resumes the walk that offers values to their new owners.
-  protection,    ///< Resumes the pass that protects the entries which this node has come to own.
+  protection,    ///< Resumes the pass that protects newly owned entries from eviction.
   restoration,   ///< Checks whether the values of a snapshot may be served, or must be dropped.
-  joining,       ///< Checks on the fetches that wait for this node to join.
-  election,      ///< A wait for a neighbour's link, writes or yield ends.
-  calls,         ///< An atomic call is asked again, or times out.
-  reservations,  ///< The reservation of a contended key ends.
-  waiters,       ///< Peers are asked for the watermarks that a caller waits for, or a wait times out.
-  spares,        ///< Resumes the pass that gives neighbours the values which a caller waits for.
+  joining,       ///< Resumes or ends the fetches that wait for this node to join.
+  election,      ///< Rechecks the election of deciders, which waits for a neighbour's link, writes or yield.
+  calls,         ///< Retries atomic calls, or times them out.
+  reservations,  ///< Ends a decider's expired reservations of contended keys.
+  waiters,       ///< Asks peers for the watermarks that callers wait for, or times those waits out.
+  spares,        ///< Resumes sending neighbours the values of the writes that callers wait for.
   reads,         ///< Resumes the search for copies that were read.
-  followers,     ///< A member attends to the links of its followers.
-  grants,        ///< A follower's wait for another caller's loader times out.
-  search,        ///< A follower tries the next address of a member.
-  following,     ///< A follower's call or member is overdue.
+  followers,     ///< On a member: attaches followers, sends them heartbeats and checks their timeouts.
+  grants,        ///< On a member: times out followers' loads, and their waits for another caller's load.
+  search,        ///< On a follower: tries the next address in the search for a member.
+  following,     ///< On a follower: checks whether a call has timed out or the member has gone silent.
   fetches,
   claims,
   leases,

@@ -31,7 +31,7 @@ inline constexpr Ms store_update_interval{1'000};  ///< Interval for passing wat
 /// A watermark is kept this much longer than the writes up to it, because the nodes' clocks may differ.
 inline constexpr Ms rows_linger{10'000};
 
-/// A follower waits this long for an answer of its member, or for a new member.
+/// How long a follower waits for an answer from the member that serves it, or for a replacement member.
 inline constexpr Ms member_wait{1'000};
 
 // Catching up.

@@ -44,15 +44,17 @@ struct EngineOptions {
   /// Determines this node's share of the region's keys, so that a restart with the same identity gets the
   /// same share. 0 means that the origin, which is new in every run, determines the share.
   std::uint64_t identity = 0;
-  /// True if the store is saved after leave(). The peers then keep the stubs that this node will need. Its
-  /// idle values displace nothing that a neighbour owns, so that stopping a whole region node by node does
-  /// not evict the last nodes' shares.
+  /// True if the store is saved to a snapshot after leave(). The peers then keep the stubs that this node
+  /// will need on its return. Also, when this node drains, the values that it has not used recently do not
+  /// displace entries that a neighbour owns. Otherwise, stopping a region node by node would evict the last
+  /// nodes' keys.
   bool saves_store = false;
   RestartOptions restart = {};
   bool compresses = false;  ///< The driver can compress links, so the hello offers that to other regions.
   bool serves_followers = false;
-  bool follows = false;               ///< The node is a follower, and `advertise` is empty.
-  std::string preferred_member = {};  ///< A follower tries this "host:port" first, unless it is empty.
+  bool follows = false;  ///< If true, the node is a follower, and `advertise` must be empty.
+  std::string preferred_member =
+      {};  ///< The "host:port" of the member that a follower tries first, or empty.
 };
 
 /// Asks the driver to look up a name, and then to call resolved().
@@ -93,15 +95,16 @@ struct FetchRequest {
   std::optional<std::chrono::microseconds> load_time = std::nullopt;
   bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
   KeyKind kind = KeyKind::none;
-  bool is_look = false;  ///< A follower asks only its member's memory.
+  bool is_look = false;  ///< On a follower: the serving member answers without asking other nodes.
 };
 struct FetchEnded {
   crdt::KeyHash hash;
   bool found;  ///< True if the value was stored; false if it is unavailable or no longer needed.
   crdt::Outgoing record = {};  ///< What the store holds. A value may be evicted before its reader runs.
   FetchId id{};
-  bool is_unavailable = false;  ///< No value came, but a responsive peer may hold it.
-  bool is_overtaken = false;  ///< `record` is not stored, because a newer write arrived during its transfer.
+  bool is_unavailable = false;  ///< True if no value arrived, although a responsive peer may hold one.
+  /// True if `record` was not stored, because a newer write arrived while its value was being transferred.
+  bool is_overtaken = false;
 };
 /// Identifies one call of claim(). The caller chooses it, and does not reuse it.
 enum class ClaimId : std::uint64_t {};
@@ -149,7 +152,8 @@ struct EngineStats : ReplicationCounters {
   std::uint64_t catch_ups_resumed = 0;  ///< Catch-ups that continued from a resume token.
   std::uint64_t fetch_asks_out = 0;     ///< Requests for values that were sent to peers.
   std::uint64_t chunks_in = 0, chunks_out = 0;
-  std::uint64_t follower_loads_not_stored = 0, follower_loads_behind = 0;  ///< See LoadCounters.
+  /// A follower's part of the public counters `loads_not_stored` and `loads_behind`.
+  std::uint64_t follower_loads_not_stored = 0, follower_loads_behind = 0;
   std::uint64_t large_values_in = 0;      ///< Large values whose chunks have all arrived.
   std::uint64_t audit_parts_unequal = 0;  ///< Key sets whose checksum differed from a peer's twice in a row.
 };
