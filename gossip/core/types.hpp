@@ -53,8 +53,8 @@ struct EngineOptions {
   bool compresses = false;  ///< The driver can compress links, so the hello offers that to other regions.
   bool serves_followers = false;
   bool follows = false;  ///< If true, the node is a follower, and `advertise` must be empty.
-  std::string preferred_member =
-      {};  ///< The "host:port" of the member that a follower tries first, or empty.
+  /// The "host:port" of the member that a follower tries first, or empty.
+  std::string preferred_member = {};
 };
 
 /// Asks the driver to look up a name, and then to call resolved().
