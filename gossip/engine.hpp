@@ -69,11 +69,12 @@ class Engine {
 
   // -- Requests of the application -------------------------------------------------------------------
 
-  /// Fetches missed keys from peers. Each request that has a caller gets one FetchEnded output within
-  /// `fetch_timeout`, even if its key is unknown, unless is_chasing() holds.
+  /// Fetches missed keys from peers. Each request that has a caller gets one FetchEnded output, even if its
+  /// key is unknown. The output comes within `fetch_timeout`, or later while is_chasing() is true.
   void fetch(Now now, std::span<const FetchRequest> requests);
-  /// Returns true while fetching a large value that is overwritten faster than it can be transferred. The
-  /// value will not be stored for a later reader, so the fetch outlasts its timeout while chunks arrive.
+  /// Returns true while this node fetches a large value whose key is overwritten faster than the value can be
+  /// transferred. Such a fetch outlasts its timeout while chunks arrive, because the outdated value will not
+  /// be stored, and so a later reader would have to start again.
   [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const;
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
@@ -85,11 +86,11 @@ class Engine {
   /// The caller must offer a loaded value to the store first.
   void end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult& result);
   /// Has the key's decider execute an atomic call. Returns the result if there is nothing to wait for.
-  /// Otherwise one Decision output follows. The store must be replicated. A follower's writes and loads take
-  /// this way too; see Errand.
+  /// Otherwise one Decision output follows. The store must be replicated. A follower also passes its writes
+  /// and loads to its member through this method, with `request.errand` giving the kind of call.
   [[nodiscard]] std::optional<Decision> decide(Now now, const CallRequest& request);
-  /// Waits until a write has reached the nodes that `wait` specifies. Returns Confirmed::is_everywhere if
-  /// there is nothing to wait for. Otherwise one Confirmed output follows.
+  /// Waits until a write has reached the nodes that `wait` specifies. If the wait ends at once, returns
+  /// whether all those nodes have the write. Otherwise returns nullopt, and one Confirmed output follows.
   [[nodiscard]] std::optional<bool> wait(Now now, CallId id, const Wait& wait);
   /// Returns the other regions that have had a member within the last `max_ttl`, until the next input.
   [[nodiscard]] const std::vector<std::string>& other_regions(Now now);
@@ -140,7 +141,8 @@ class Engine {
   [[nodiscard]] const EngineStats& stats() const;
   /// Returns how far the peers' median clock was ahead of this node's at the last check. Negative if behind.
   [[nodiscard]] Ms clock_offset() const;
-  /// Returns a follower's wall time minus its steady time, once a member has told it the time.
+  /// On a follower, returns the member's clock minus this node's steady clock. Returns nullopt on a member,
+  /// and until a member has sent its time.
   [[nodiscard]] std::optional<Ms> member_clock() const;
   [[nodiscard]] std::size_t followers() const;
   /// Returns the current median of the peers' clock offsets, for WallTime::on_tick().

@@ -34,9 +34,12 @@ struct Engine::State : Context {
   ReadReports read_reports{*this, cluster.ownership, fetcher};
   FollowerLinks followers{*this, cluster, replication, sessions};
   Serving serving;
-  /// Set on a follower. The components of a member then get no inputs, and only `cluster` answers queries.
+  /// Set only if this node is a follower. `following` then handles the engine's inputs in place of the
+  /// components above, of which only `cluster` still answers queries.
   std::optional<Following> following;
-  std::optional<SteadyMs> leave_by;  // A member leaves only once its followers have gone.
+  // The deadline for leaving the cluster, set by Engine::leave() on a member. The member first dismisses its
+  // followers, and begins its own departure once they have all gone.
+  std::optional<SteadyMs> leave_by;
 
  private:
   struct Dispatch;

@@ -39,7 +39,8 @@ class WallTime {
   [[nodiscard]] WallMs at(SteadyMs now) const { return WallMs{now.time_since_epoch() + offset()}; }
   [[nodiscard]] Ms offset() const { return Ms{offset_.load(std::memory_order_relaxed)}; }
 
-  /// Sets the offset of a follower, which runs on its member's clock. Must be serialised with on_tick().
+  /// Sets the offset directly. A follower calls this to run on the clock of the member that serves it. Must
+  /// be serialised with on_tick().
   void set_offset(Ms offset) { offset_.store(offset.count(), std::memory_order_relaxed); }
 
   /// Adjusts the wall time towards the system clock. Must be called at least once a second.

@@ -11,10 +11,12 @@ namespace {
 constexpr Backoff call_retry{Ms{1}, Ms{16}};
 /// A request carries a larger value of the caller only after the decider has said that it lacks it.
 constexpr std::size_t carried_bytes_max = 1'024;
-/// Maximum number of fetches that extend a call's timeout. Each new write of the key can cause another fetch.
+/// Maximum number of fetches whose duration is added to a call's timeout. A limit is needed because each new
+/// write of the key can cause another fetch.
 constexpr unsigned free_fetches_max = 3;
 
-/// Returns the large value that an answer omits: the value that the call wrote, or else the caller's `copy`.
+/// Returns the large value that a decider's answer leaves out because this node already has it. That is the
+/// value that the call wrote, or else `copy`, the value that the caller read.
 std::string_view omitted_value(const crdt::Operation& operation, const crdt::BlockRef& copy,
                                Outcome outcome) {
   if (outcome == Outcome::written && operation.action != crdt::Operation::Action::expire)
@@ -37,7 +39,8 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
   if (request.terms.has_fetched && !request.copy)
     call.operation.set_lost(store_.wanted(call.hash, now.wall) ? fetcher_.lost_version(call.hash)
                                                                : crdt::Version{});
-  // Starts asking the neighbours for an unknown key, which may still exist if stubs were garbage-collected.
+  // This node has no record of the key, but the key may exist, because stubs were garbage-collected. So the
+  // neighbours are asked for the value now, in parallel with the request to the decider.
   if (!call.copy && !call.terms.has_fetched && !call.terms.is_alone && !replica_.gc_horizons().empty() &&
       !election_.decides(call.hash) && !store_.peek(call.hash))
     fetcher_.ask_ahead(now, call.hash);
@@ -178,7 +181,8 @@ void Calls::take(Now now, Table::iterator entry, Decision decision) {
     case Outcome::lacks:
       return supply(now, entry, decision.meta ? decision.meta->version() : crdt::Version{});
     case Outcome::too_large:
-      // If the answer names the record, fetches its large value. The decider reserves the key meanwhile.
+      // The entry is too large for an answer. If the answer at least identifies the entry, this node fetches
+      // the value, while the decider keeps the key reserved for this call.
       if (decision.meta && options_.fetch_timeout != Ms::zero()) return fetch(now, entry, std::nullopt);
       return give_up(now, entry, Outcome::unreachable);
     case Outcome::more:
@@ -194,14 +198,15 @@ void Calls::take(Now now, Table::iterator entry, Decision decision) {
   call.decision = std::move(decision);
 }
 
-/// Asks again with the value that the decider lacks, after fetching it if necessary.
+/// Called when the decider lacks the key's value. Repeats the request with the value attached, and first
+/// fetches the value if this node lacks it too.
 void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
   Call& call = entry->second;
   call.carries_value = true;
   const std::optional<crdt::Outgoing> own = own_record(now, call);
   if (!own || !own->block || now.steady > call.give_up_at) return fetch(now, entry, lacked);
   call.copy = own->block;
-  // Backs off while a remote decider pulls the large value, which it does once a request has named it.
+  // A request only names a large value, and a remote decider then pulls it. The call backs off meanwhile.
   call.awaits_value = crdt::is_large(*own->block) && call.asked != LinkId{};
   if (call.awaits_value) return pause(now, call);
   // Marks the version as lost, so that a decider which cannot use the value treats the key as absent instead
@@ -267,7 +272,8 @@ void Calls::review(Now now, bool has_changed) {
     const bool is_withdrawn = call.state == State::asking_withdrawn;
     const Link* const link = is_remote ? links_.find(call.asked) : nullptr;
     const bool is_lost = is_remote && link == nullptr;
-    // Retries with the next decider before deciding locally, because two local decisions could both win.
+    // With `alone_if_unreachable`, a call whose decider is gone or silent is repeated with the next decider.
+    // Deciding locally is the last resort, because two nodes that did so could both win.
     const bool is_repeated =
         is_remote && call.terms.alone_if_unreachable && (is_lost || !election_.is_live(*link));
     const bool is_under_way = is_remote && !(is_lost && is_withdrawn) && !is_repeated;
@@ -290,7 +296,8 @@ void Calls::review(Now now, bool has_changed) {
 void Calls::give_up(Now now, Table::iterator entry, Outcome outcome) {
   Call& call = entry->second;
   ++stats_.atomic_calls_unanswered;
-  // Never falls back to a local decision while the key's value is missing, as that would overwrite the value.
+  // A call that still waits for the key's value fails even with `alone_if_unreachable`. A local decision
+  // would treat the key as absent and overwrite the value.
   if (!call.terms.alone_if_unreachable || call.awaits_value) return finish(entry, {.outcome = outcome});
   call.terms.is_alone = true;
   call.give_up_at = now.steady + call.terms.timeout;

@@ -1,9 +1,13 @@
-// gossip/decide/calls.hpp – takes this node's atomic calls to their deciders, and ends each with one
-// Decision. Not thread-safe: the engine serialises all calls.
+// gossip/decide/calls.hpp – sends each atomic call of this node to the key's decider (the node that executes
+// such calls for the region), and ends the call with one Decision.
+// Not thread-safe: the engine serialises all calls.
 //
-// A call has at most one request under way. It is asked again only after an answer which says that nothing
-// was done, so it takes effect at most once. Only `alone_if_unreachable` may repeat an unanswered call. A
-// value counts as lost only once every responsive peer has denied holding it.
+// A call takes effect at most once: it has one request under way at a time, and the request is sent again
+// only if the decider answered that it did nothing. The exception is a call with `alone_if_unreachable`,
+// whose request may also be repeated when no answer comes.
+//
+// If the decider lacks the key's value, this node supplies or fetches the value. This node reports the value
+// as lost only after every responsive peer has denied holding it.
 #pragma once
 
 #include <map>
@@ -46,14 +50,15 @@ class Calls : Component {
   [[nodiscard]] std::string_view check() const;
 
  private:
-  /// A call may pass through the first five states several times.
+  /// A call may return to any state except `confirming` several times.
   enum class State : std::uint8_t {
     pausing,      ///< No decider is available. The call is retried at `since`, or when the deciders change.
     asking_self,  ///< This node's own decider has the call, and is certain to answer.
     asking_neighbour,  ///< A request is under way. If its link closes, the outcome is unknown.
     asking_withdrawn,  ///< The asked neighbour no longer decides. If its link closes, the call is retried.
-    fetching,          ///< The decider or this node lacks the key's value, and a fetch has run since `since`.
-    confirming,        ///< The write is made, and `decision` waits until the neighbours have applied it.
+    /// A fetch of the key's value, which this node or the decider lacks, began at `since`.
+    fetching,
+    confirming,  ///< The write is made, and `decision` waits until the neighbours have applied it.
   };
 
   struct Call {
@@ -67,17 +72,19 @@ class Calls : Component {
     SteadyMs since{};
     LinkId asked{};  // The link of the latest request, or zero if this node was asked.
     unsigned pauses = 0, fetches = 0;
-    std::uint32_t uploaded = 0;  // The decider has this many bytes of the operation's large value.
-    // The version that the decider lacks. The running fetch may show that it is lost.
+    std::uint32_t uploaded = 0;  // Bytes of the operation's large value that the decider has received.
+    // The version whose value the decider lacks. It is reported as lost if the fetch finds no holder.
     std::optional<crdt::Version> lacked = std::nullopt;
-    bool awaits_value = false;   // The decider answers, but it or this node has yet to get the key's value.
+    // The decider is reachable, but the decider or this node still lacks the value.
+    bool awaits_value = false;
     bool carries_value = false;  // The decider lacks the value, so requests carry it whatever its size.
     Decision decision = {};
 
     [[nodiscard]] bool is_remote() const {
       return state == State::asking_neighbour || state == State::asking_withdrawn;
     }
-    /// Returns true if the call needs a timeout. Otherwise another component of this node ends the wait.
+    /// Returns true if Timer::calls must end the call's wait. In the other states, this node's Decider,
+    /// Fetcher or Waiters ends the wait.
     [[nodiscard]] bool needs_timer() const { return state == State::pausing || is_remote(); }
   };
   using Table = std::map<CallId, Call>;

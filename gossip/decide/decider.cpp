@@ -7,9 +7,10 @@ namespace {
 
 /// How long a key stays reserved for a caller that does not come back.
 constexpr Ms reservation_time{50};
-/// A reservation lasts 1 ms longer per this many bytes of the value, which the caller must copy and modify.
+/// A reservation lasts 1 ms longer for each this many bytes of the value, because the caller needs time to
+/// copy and modify the value.
 constexpr std::size_t bytes_per_reserved_ms = 4 * 1024;
-/// No further upload of a large value begins while those under way take this many bytes.
+/// The decider accepts no new upload of a large value while its unfinished uploads occupy this many bytes.
 constexpr std::size_t uploads_bytes_max = 4 * limits::value_bytes_max;
 /// Maximum bytes of all queued requests, each of which counts `queued_overhead` beyond its key and value.
 constexpr std::size_t queued_bytes_max = 16 * 1024 * 1024;
@@ -72,8 +73,8 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
                       is_reserved ? std::exchange(reservation->second.upload, {}) : std::string{});
   if (is_reserved && step.patience && !reservation->second.queue.empty() &&
       !reservation->second.is_advanced_by(step.decision.outcome)) {
-    // The holder has lost to an ordinary write, so its request goes to the back of the queue. It is answered
-    // only when its turn comes, because the queued requests would outdate an earlier answer.
+    // The reservation's holder has lost again, to an ordinary write, so its request goes to the back of the
+    // queue. The holder gets no answer now, because the queued requests would make that answer outdated.
     enqueue(now, reservation->second, request, operation);
     return pass_on(now, reservation);
   }
@@ -83,8 +84,8 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
   if (is_reserved) pass_on(now, reservation);
 }
 
-/// Fetches a value that the caller reports as lost, because the caller may have no link to the node that
-/// holds it. Returns true if the request now waits for the fetch.
+/// If the caller reports the key's value as lost, tries to fetch the value first, because the caller may have
+/// no link to the node that holds it. Returns true if the request is now queued until the fetch ends.
 bool Decider::begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
                           const crdt::Operation& operation) {
   if (!operation.lost || request.copy || request.asker.is_local() || options_.fetch_timeout == Ms::zero() ||
@@ -106,7 +107,7 @@ bool Decider::begin_fetch(Now now, crdt::KeyHash hash, const Request& request,
 void Decider::on_fetched(Now now, const FetchEnded& ended) {
   const auto reservation = reservations_.find(ended.hash);
   if (reservation == reservations_.end() || reservation->second.holder != Asker{}) return;
-  // Attaches the value to the first queued request, because a full store may evict it before that runs.
+  // Attaches the value to the first queued request, because a full store may evict the value meanwhile.
   std::deque<Queued>& queue = reservation->second.queue;
   if (!queue.empty()) queue.front().request.copy = ended.record.block;
   for (Queued& queued : queue) {
@@ -115,8 +116,8 @@ void Decider::on_fetched(Now now, const FetchEnded& ended) {
   pass_on(now, reservation);
 }
 
-/// Returns false if the earlier parts of a large value are gone with their reservation, or if there is no
-/// room.
+/// Returns true if the request's part of a large value can be added to `upload`. A first part needs room
+/// under `uploads_bytes_max`. A later part needs the earlier parts, which are lost if the reservation ends.
 bool Decider::accepts_part(const Request& request, const std::string& upload) const {
   if (request.offset != 0) return request.offset == upload.size();
   std::size_t bytes = 0;
@@ -125,7 +126,8 @@ bool Decider::accepts_part(const Request& request, const std::string& upload) co
 }
 
 /// Executes a request, and returns the answer without sending it. `upload` holds the earlier parts of a large
-/// value. If the link has no room for the result, executes nothing, and the answer is `moved`.
+/// value. Executes nothing and answers `moved` if the link has no room for the result, the caller's deadline
+/// has passed, or accepts_part() refuses the request.
 Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation operation,
                                std::string upload) {
   const Link* const link = links_.find(request.asker.link);
@@ -165,7 +167,8 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
   return step;
 }
 
-/// Tells a caller that its request is queued. The caller then waits longer, if the notice arrives in time.
+/// Tells a caller that its request is queued, which makes the caller extend its timeout. Extends the
+/// request's deadline too, if the notice will reach the caller before that timeout.
 void Decider::notify_queued(Now now, Request& request) {
   const Link* const link = links_.find(request.asker.link);
   if (link != nullptr && has_room_for_calls(*link) &&
@@ -185,7 +188,8 @@ void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
   notify_queued(now, reservation.queue.back().request);
 }
 
-/// Reserves the key for the next step of `holder`, and sends the answer that asks for that step.
+/// Reserves the key for the next request of `holder`, which is a retry or the next part of an upload. Then
+/// sends `holder` the answer in `step`.
 void Decider::reserve(Now now, Reservation& reservation, const Asker& holder, Step step) {
   reservation.holder = holder;
   reservation.last = step.decision.outcome;
@@ -237,7 +241,7 @@ void Decider::answer(const Asker& asker, Decision decision) {
   decision.id = asker.id;
   if (asker.is_local()) return answers_.push_back(std::move(decision));
   Link* const link = links_.find(asker.link);
-  // A notice that the request is queued is not deferred, because it is repeated anyway.
+  // Drops a `queued` notice if the link has no room, rather than deferring it, because on_tick() repeats it.
   if (link == nullptr || (decision.outcome == Outcome::queued && !has_room_for_calls(*link))) return;
   DecideAnswer message{.id = asker.id, .outcome = decision.outcome, .is_confirming = decision.is_confirming};
   // The stub of an entry that is merely stale here would keep its value from the caller's store.

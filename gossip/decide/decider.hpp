@@ -1,9 +1,9 @@
 // gossip/decide/decider.hpp – executes the atomic calls on the keys that this node decides, for itself and
 // for its neighbours. Not thread-safe: the engine serialises all calls.
 //
-// A caller that loses a compare-and-swap gets the key reserved for its next attempt. Other requests for that
-// key wait in the order of their arrival, so a slow or distant caller cannot starve. Requests wait in the
-// same way while the decider fetches a value that their caller could not find.
+// When a caller loses a compare-and-swap, the decider reserves the key for that caller's next attempt. Other
+// requests for the key wait in the order of their arrival, so a slow or distant caller cannot starve.
+// Requests also wait while the decider fetches a value that a caller could not find.
 //
 // No message carries a large value whole. A neighbour must first fetch a large entry, and it sends a large
 // new value in parts. The key stays reserved for that neighbour while either transfer progresses.
@@ -41,10 +41,11 @@ class Decider : Component {
   struct Request {
     Asker asker;
     bool confirms = false;
-    crdt::BlockRef copy = {};                   ///< See crdt::Execution::copy.
-    SteadyMs deadline = SteadyMs::max();        ///< After this time, the caller may have timed out.
-    Stamp held = {};                            ///< The write whose large value the caller holds.
-    std::uint32_t large_bytes = 0, offset = 0;  ///< See DecideRequest.
+    crdt::BlockRef copy = {};             ///< The key's value, for use if the store has only its stub.
+    SteadyMs deadline = SteadyMs::max();  ///< After this time, the caller may have timed out.
+    Stamp held = {};                      ///< The stamp of the large value that the caller already has.
+    /// If `large_bytes` is not zero, the operation carries the part at `offset` of a value of that size.
+    std::uint32_t large_bytes = 0, offset = 0;
   };
   /// Executes, queues or refuses an operation. Each answer to a local asker goes to take_answers().
   void submit(Now now, const Request& request, const crdt::Operation& operation);
@@ -69,22 +70,23 @@ class Decider : Component {
     OwnedOperation operation;
   };
   struct Reservation {
-    Asker holder;  // The key is reserved for this call, or for none while its value is being fetched.
+    Asker holder;  // The call for which the key is reserved. Empty while the decider fetches the value.
     SteadyMs until{};
     std::deque<Queued> queue;
     Outcome last = Outcome::moved;  // The outcome that was last sent to `holder`.
-    Ms patience{};                  // The time that the holder has for its next step.
+    Ms patience{};                  // How long the key stays reserved for the holder's next request.
     std::string upload;             // The parts of the holder's large value that have arrived.
 
-    /// Returns true if `next` is the expected outcome of the holder's next step, and so no lost attempt.
+    /// Returns true if the outcome `next` of the holder's request is normal progress rather than a lost race:
+    /// the holder has uploaded another part, or has its first conflict after fetching a large value.
     [[nodiscard]] bool is_advanced_by(Outcome next) const {
       return next == Outcome::more || (next == Outcome::conflict && last == Outcome::too_large);
     }
   };
-  /// The answer to a request, and what it means for the key's reservation.
+  /// The result of executing one request: the answer, and the reservation that the caller needs next.
   struct Step {
     Decision decision;
-    // If set, the key stays reserved this long for the caller's next step.
+    // If set, the key is reserved this long for the caller's next request.
     std::optional<Ms> patience = std::nullopt;
     std::string upload = {};
   };

@@ -16,7 +16,8 @@ bool Admission::update(Now now) {
   return has_announced || is_admitted_;
 }
 
-/// Returns true if this node has a link with every running neighbour, and live streams with those that serve.
+/// Returns true if this node has a link with every running neighbour, and the streams that it exchanges with
+/// those neighbours are live. The streams of a neighbour that is itself joining do not count.
 bool Admission::is_linked(Now now) {
   const auto lacks_stream = [&](const auto& entry) {
     const Link& link = *entry.second;

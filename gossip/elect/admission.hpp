@@ -1,15 +1,18 @@
-// gossip/elect/admission.hpp – admits a new node to the set whose acknowledgements a confirmed write waits
-// for. Not thread-safe: the engine serialises all calls.
+// gossip/elect/admission.hpp – admits a new node to the set of nodes that must acknowledge a confirmed write.
+// Not thread-safe: the engine serialises all calls.
 //
-//   1. While the node copies, its Candidacy says that it is joining. Its neighbours do not wait for it, and
-// it      hides their values, any of which a confirmed write may have replaced.   2. Once it has caught up
-// and is linked, it says so in a new term. Each neighbour then waits for it, and      yields, naming the last
-// write that it confirmed without waiting for the node.   3. The node is admitted, and serves, once it has
-// all yields and named writes, and all streams are live.
+// Admission has three steps:
+//   1. While the new node copies the cache, its Candidacy says that it is joining. Confirmed writes do not
+//      wait for the node, so the copied values may be outdated, and the node hides them from its callers.
+//   2. Once the node has caught up and is linked, it announces a new election term. From then on, each
+//      neighbour's confirmed writes wait for the node. The neighbour yields (acknowledges the term), and
+//      names the last write that it confirmed without waiting for the node.
+//   3. The node is admitted, and serves the values, once every neighbour has yielded, the named writes have
+//      arrived, and all streams are live.
 //
-// Of two nodes that join at once, a common neighbour tells the later one of the earlier one. So the later one
-// waits for the link between them. When Health::joining ends for another reason, the node serves all the
-// same.
+// If two nodes join at once, a common neighbour tells the later node about the earlier node, so the later
+// node waits until the two are linked. If Health::joining ends for another reason, the node serves without
+// completing these steps.
 #pragma once
 
 #include "gossip/elect/election.hpp"

@@ -1,12 +1,17 @@
 // gossip/elect/election.hpp – determines which node of the region decides each key's atomic calls.
 // Not thread-safe: the engine serialises all calls.
 //
-// A key's decider is the first in rendezvous order among the live neighbours of the highest rank. While links
-// work, every node's view of another's rank is at least the rank at which that node acts, so at most one node
-// sees itself first. A node acts at a higher rank only after its neighbours have yielded to it, and acts at a
-// lower rank before it announces that. A yield or a lower rank counts only once the sender's last decision
-// has arrived, so a key's next decider has all earlier decisions. A node that has stalled may have been
-// replaced, so it acts again only after its neighbours have yielded anew.
+// Each node announces a rank, which says how fit it is to decide, in a Candidacy message. Each change of rank
+// begins a new term of that node. A neighbour *yields* by acknowledging the term. A key's decider is the
+// first in rendezvous order among the live nodes of the highest rank.
+//
+// While links work, at most one node considers itself a key's decider, because no node acts at a higher rank
+// than its neighbours assume. A node raises the rank at which it acts only after its neighbours have yielded,
+// and lowers that rank before it announces the change. A node that has stalled may have been replaced, so it
+// acts again only after its neighbours have yielded anew.
+//
+// A yield or a lower rank takes effect only once the sender's last decided write has arrived, so a key's next
+// decider has all earlier decisions.
 #pragma once
 
 #include <algorithm>
@@ -53,7 +58,8 @@ class Election : Component {
   /// this node writes as a decider, or confirms a write without waiting for a joining neighbour.
   void on_decided(Hlc stamp) { last_decision_ = std::max(last_decision_, stamp); }
 
-  /// Makes the neighbours' confirmed writes wait for this node. Returns false if it was called before.
+  /// Begins a term in which this node no longer announces that it is joining, so that the neighbours'
+  /// confirmed writes wait for it. Returns false, and does nothing, on every call but the first.
   bool end_joining();
   /// Returns true if every live neighbour has yielded since end_joining().
   [[nodiscard]] bool have_all_admitted() const;
@@ -69,7 +75,7 @@ class Election : Component {
   [[nodiscard]] bool is_copying() const { return !has_copied_; }
   /// Returns false once the neighbour has been silent for so long that other nodes decide its keys.
   [[nodiscard]] bool is_live(const Link& link) const;
-  /// Returns true once after this node has stalled for so long that other nodes may be deciding its keys.
+  /// Returns true, once per stall, if this node has stalled for so long that other nodes may decide its keys.
   [[nodiscard]] bool take_stalled() { return std::exchange(has_stalled_, false); }
   /// Returns true once after the links or the deciders have changed.
   [[nodiscard]] bool take_changed() { return std::exchange(has_changed_, false); }
@@ -81,9 +87,9 @@ class Election : Component {
   enum class State : std::uint8_t {
     bystander,  ///< The node has no rank, and decides nothing.
     candidate,  ///< The node has announced a rank, but decides at `granted_` until its neighbours yield.
-    /// The node decides nothing, as a neighbour that may be deciding has not yielded in any term.
+    /// The node decides nothing, because a neighbour that may be deciding has yielded to none of its terms.
     contested,
-    elected,  ///< Every live neighbour has yielded or timed out, and it decides at the announced rank.
+    elected,  ///< All live neighbours have yielded or timed out. The node decides at `rank_`.
   };
 
   struct Neighbour {
@@ -124,11 +130,13 @@ class Election : Component {
   std::optional<SteadyMs> meeting_since_;   // Since when a higher rank waits for links to all neighbours.
   std::map<Origin, Neighbour> neighbours_;  // Those with a link, or whose link has just closed.
   PerLink<std::optional<Candidacy>> told_{links_};
-  // The deciders, computed with this node at `rank_` and at `granted_` respectively.
+  // `announced_` maps keys to deciders with this node at `rank_`, and routes calls to neighbours. `acting_`
+  // does so with this node at `granted_`, and tells which calls this node may execute.
   std::optional<crdt::Owners> announced_, acting_;
 
   SteadyMs updated_at_{};
-  SteadyMs resuming_until_{};  // Until then, the silence of a neighbour may be due to this node's stall.
+  // Until this time, silent neighbours stay live, because this node's own stall may explain their silence.
+  SteadyMs resuming_until_{};
   bool is_due_ = true, has_stalled_ = false, has_changed_ = false, is_watermark_due_ = false;
   std::uint64_t links_opened_ = 0, watermarks_revision_ = 0;
   std::size_t links_established_ = 0;

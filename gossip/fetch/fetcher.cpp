@@ -97,14 +97,15 @@ Link* Fetcher::next_source(Now now, crdt::KeyHash hash, Fetching& fetching, bool
   return nullptr;
 }
 
-/// Updates a fetch to the version that the store now lacks. Returns false if the fetch should end.
+/// Returns false if the fetch should end, because the store no longer wants the value. If a newer write has
+/// arrived meanwhile, may restart the fetch for the new version.
 bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
   const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
   // Accepts any version if a full store has dropped the key's stub during the fetch.
   if (wanted == crdt::Version{}) fetching.version = {};
   if (wanted <= fetching.version) return wanted == fetching.version;
-  // The store has only the stub of a new write, because it is full or the value is large. So the peers are
-  // asked again, except for another region whose answer is still under way.
+  // A newer write has arrived, but the store has only its stub, because the store is full or the value is
+  // large. The fetch starts over, but does not ask a peer in another region again while its answer is due.
   fetching.is_overtaken = true;
   if (transfers_.pinned(hash) == nullptr && fetching.restarts++ < restarts_max) {
     fetching.version = *wanted;
@@ -121,12 +122,12 @@ bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
 void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
   if (!is_still_wanted(now, hash, fetching)) return end(now, hash, false);
   const Transfers::Turn turn = transfers_.note_miss(hash);
-  // Waits for a transfer that is under way. But if the key was overwritten and the transfer is not pinned,
-  // asks again for a pinned one, which the next write cannot abort.
+  // If the value is being transferred, waits for it and asks no further peer. The exception is an overwritten
+  // key whose transfer is not pinned, which the next write would abort. The fetch then asks for a pinned one.
   if (transfers_.pinned(hash) != nullptr || (turn == Transfers::Turn::now && !fetching.is_overtaken)) {
     fetching.hedge_at = fetching.give_up_at;
   } else if (fetching.awaits_region && fetching.is_awaited() && now.steady < fetching.hedge_at) {
-    // No other region is asked before all neighbours have answered, or are late.
+    // Asks no other region until all neighbours have answered or `hedge_at` has passed.
   } else if (Link* const link = next_source(now, hash, fetching, false)) {
     fetching.hedge_at = std::min(now.steady + hedge_delay(*link), fetching.give_up_at);
     const bool asks_all = link->is_near() && sources_.are_asked_together(hash, fetching.version);
@@ -190,8 +191,8 @@ bool Fetcher::is_chasing(Now now, crdt::KeyHash hash) const {
           (found->second.is_overtaken || store_.wanted(hash, now.wall) != transfer->version));
 }
 
-/// If the key was overwritten during the transfer, gives the value only to readers that knew of no newer
-/// version when they began. The other readers wait for a second transfer.
+/// If the key was overwritten during the transfer, the value is already outdated. A reader still gets it if
+/// the reader knew of no newer version when its call began. Any other reader waits for one more transfer.
 void Fetcher::on_transferred(Now now, const Transfers::Ended& transfer) {
   std::vector<Waiter> readers;
   if (const auto found = fetching_.find(transfer.hash);
@@ -214,7 +215,7 @@ void Fetcher::on_transferred(Now now, const Transfers::Ended& transfer) {
   sources_.send_requests(now);
 }
 
-/// Ends the fetch of a key, if there is one, and answers the remote peers that waited for the value.
+/// Ends the fetch of a key, if there is one, and answers the local callers and the peers that waited for it.
 void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   const auto ended = fetching_.extract(hash);
   if (ended.empty()) return;
@@ -232,8 +233,9 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   answer_requesters(now, fetching);
 }
 
-/// Returns true if the key is known to have a value, and a responsive peer has not denied holding it.
-/// `fetching` is null if the caller has had no fetch.
+/// Returns true if a peer may still hold the key's value, so that the value must not be reported as lost.
+/// That is so if the key is known to have a value, and some responsive source has not denied holding it.
+/// `fetching` is null if no fetch ran for this caller.
 bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
   const crdt::KeyHash hash = waiter.request.hash;
   const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
@@ -371,7 +373,8 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
   crdt::Version& wanted = fetching.version;
-  // Updates the wanted version if the stub was dropped since the request, or now names the received write.
+  // The store's stub may have changed since the request. If the stub is gone, any version is now wanted. If
+  // the stub has the version of `record`, that version is wanted.
   if (const auto stub = store_.wanted(hash, now.wall); stub == crdt::Version{} || stub == version)
     wanted = *stub;
   bool is_stored = false;

@@ -2,9 +2,9 @@
 // Not thread-safe: the engine serialises all calls.
 //
 // A key has at most one fetch, which all its callers share. Each caller has a radius: the distance of the
-// farthest peer for which it waits. The fetch asks the sources within the largest radius, and releases a caller
-// as soon as no source within that caller's radius is left. A peer whose request this node forwards is a
-// caller that waits for this region only.
+// farthest peer for which it waits. The fetch asks the sources within the largest radius, and releases a
+// caller as soon as no source within that caller's radius is left. A peer whose request this node forwards is
+// a caller that waits for this region only.
 #pragma once
 
 #include <deque>
@@ -41,23 +41,26 @@ class Fetcher : Component {
 
   /// See Engine::fetch().
   void fetch(Now now, std::span<const FetchRequest> requests);
-  /// Fetches values of which a neighbour has copies, as far as that leaves room for the callers' fetches.
+  /// Fetches values in the background, and asks the neighbour `holder` first, because it has copies of them.
+  /// Stops once half of limits::fetches_max is in use, to leave room for the fetches of callers.
   void fetch_from(Now now, const Link& holder, std::span<const crdt::KeyHash> hashes);
-  /// Asks the neighbours for a key while a claim or an atomic call is on its way. If that load or call then
-  /// has to fetch the key, it skips the neighbours that have already denied holding it.
+  /// Starts asking the neighbours for a key's value while a lease request or an atomic call is under way. If
+  /// the load or call later has to fetch the key, that fetch skips the neighbours that lacked the value.
   void ask_ahead(Now now, crdt::KeyHash hash);
   /// Discards the negative answers to ask_ahead(), because the key may have been written since.
   void end_ahead(crdt::KeyHash hash) { denials_.erase(hash); }
-  /// Called before Leases handles the message.
+  /// Called with each Claim message, before Leases handles it. Calls end_ahead() unless the message grants
+  /// the lease, and tells Sources whether the key's owner had the value.
   void on_claim(Now now, const ReceivedClaim& claim);
   /// Returns the results for the requests with `is_for_call` that have ended since the last call.
   [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
   void on_fetched(Now now, Link& link, const ReceivedFetched& fetched);
   /// Called when the last chunk of a large value has arrived.
   void on_transferred(Now now, const Transfers::Ended& transfer);
-  /// See Engine::is_chasing().
+  /// Returns true while the key's fetch transfers a large value that a newer write has already replaced.
   [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const;
-  /// Returns the version, if any, whose value no peer could supply in the key's last fetch for a rewrite.
+  /// Returns the version whose value no peer could supply when the key was last fetched with
+  /// Purpose::rewrite. Returns nullopt if no such loss is recorded.
   [[nodiscard]] std::optional<crdt::Version> lost_version(crdt::KeyHash hash) const {
     const auto found = lost_.find(hash);
     return found != lost_.end() ? std::optional{found->second} : std::nullopt;
@@ -104,10 +107,10 @@ class Fetcher : Component {
     crdt::Version version;  // The wanted version, or zero if this node knows no version of the key.
     Question question;      // Has the first `version`, which a large value's record may replace.
     Ms radius = Ms::min();
-    LinkId holder{};             // A neighbour that is known to have had the value, and is asked first.
-    unsigned restarts = 0;       // How often a newer write has made the fetch begin again.
-    bool awaits_region = false;  // The last request went to all neighbours among the sources.
-    bool is_ahead = false;  // Only ask_ahead() wants the value, so the statistics have not counted the fetch.
+    LinkId holder{};              // A neighbour that is known to have had the value, and is asked first.
+    unsigned restarts = 0;        // How often a newer write has made the fetch begin again.
+    bool awaits_region = false;   // The last request went to all neighbours in `order` at once.
+    bool is_ahead = false;        // Only ask_ahead() wants the value, so `stats_.fetches` omits this fetch.
     bool is_overtaken = false;    // The key was written since the fetch began.
     bool is_announced = false;    // A peer has answered that it holds the value, which is large.
     bool may_probe = false;       // A caller has left the radius to ReachPolicy.
@@ -129,19 +132,19 @@ class Fetcher : Component {
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
   };
 
-  /// The answers to ask_ahead().
+  /// The neighbours that told ask_ahead() that they lack `version`. A later fetch skips them until `until`.
   struct Denials {
     crdt::Version version;
     SteadyMs until{};
     std::vector<Fetching::Attempt> attempts = {};
   };
 
-  /// A caller that waits for this node to join.
+  /// A caller that must wait, because this node is still joining and cannot tell whether a key is absent.
   struct Early {
     Waiter waiter;
     bool has_asked = false;
   };
-  /// A request to a warm neighbour, on behalf of one caller.
+  /// A request that asks a warm neighbour for a key's current value, on behalf of one Early caller.
   struct Vouching {
     crdt::KeyHash hash{};
     std::uint64_t early = 0;  // The caller's key in `early_`.
@@ -207,13 +210,14 @@ class Fetcher : Component {
   Sources sources_;
   Probes probes_;
   std::map<crdt::KeyHash, Fetching> fetching_;  // Invariant: at most limits::fetches_max.
-  // Up to limits::fetches_max fetches wait here for the node to join, oldest first.
+  // The callers that wait for this node to join, by sequence number. Invariant: at most limits::fetches_max.
   std::map<std::uint64_t, Early> early_;
   std::uint64_t last_early_ = 0;
-  std::map<crdt::KeyHash, Denials> denials_;         // Invariant: at most limits::fetches_max.
-  PerLink<std::vector<Vouching>> vouching_{links_};  // Oldest first. At most limits::fetches_max.
+  std::map<crdt::KeyHash, Denials> denials_;  // Invariant: at most limits::fetches_max.
+  // The unanswered requests to each neighbour, oldest first. Invariant: at most limits::fetches_max per link.
+  PerLink<std::vector<Vouching>> vouching_{links_};
   std::vector<FetchEnded> ended_for_calls_;
-  std::map<crdt::KeyHash, crdt::Version> lost_;  // See lost_version(). It is emptied at limits::fetches_max.
+  std::map<crdt::KeyHash, crdt::Version> lost_;  // The results of lost_version(). Cleared when full.
   std::map<LinkId, Waiting> waiting_;            // Invariant: no queue is empty.
 };
 

@@ -1,5 +1,5 @@
-// gossip/fetch/fetcher_ahead.cpp – the part of Fetcher that searches the region while a key's owner or
-// decider is being asked, so that both take one round trip together.
+// gossip/fetch/fetcher_ahead.cpp – the part of Fetcher that asks the neighbours for a value while a request
+// to the key's owner or decider is under way. The two requests overlap, which saves one round trip.
 #include <utility>
 
 #include "gossip/fetch/fetcher.hpp"
@@ -19,7 +19,8 @@ void Fetcher::ask_ahead(Now now, crdt::KeyHash hash) {
       extend(now, hash, *fetching, within_region, until);
     sources_.send_requests(now);
   } catch (const std::bad_alloc&) {
-    // Drops the early fetch, which is optional. An exception would leave the caller's claim behind.
+    // Abandons this fetch, which is only an optimisation. If the exception escaped, the caller's request for
+    // the lease would stay registered, and nobody would end it.
     fetching_.erase(hash);
     denials_.erase(hash);
   }

@@ -1,8 +1,9 @@
 // gossip/fetch/fetcher_joining.cpp – the part of Fetcher that serves the callers of a joining node.
 //
-// Such a node cannot know that a key is absent, so its callers wait. While it hides the values that it has
-// copied, each caller asks a warm neighbour instead. That answer has every write which was confirmed before
-// the call began, so callers never share one.
+// A joining node cannot know that a key is absent, so its callers wait. The node may also hide the values
+// that it has copied, because a confirmed write may have replaced them. It then asks a warm neighbour, which
+// has all confirmed writes, to "vouch" for the key by sending the current value. Callers never share a
+// request, because an earlier request could miss a write that was confirmed before the later call began.
 #include <algorithm>
 #include <utility>
 
@@ -18,7 +19,7 @@ void Fetcher::wait_for_joining(Now now, const Waiter& waiter) {
 
 void Fetcher::ask_to_vouch(Now now, std::uint64_t number, Early& early) {
   const crdt::KeyHash hash = early.waiter.request.hash;
-  // Does not ask while the key is being fetched, because the two answers would be indistinguishable.
+  // Does not ask during a fetch of the key, because the fetch's answer could be mistaken for this request's.
   if (early.has_asked || !store_.hides_replicas() || early.waiter.request.is_for_call ||
       fetching_.contains(hash))
     return;
@@ -46,7 +47,8 @@ const Link* Fetcher::voucher_of(Now now, crdt::KeyHash hash) const {
   return nullptr;
 }
 
-/// Handles an answer to ask_to_vouch(), or returns false. `record` is null if the neighbour lacks the value.
+/// Handles a neighbour's answer to ask_to_vouch(). Returns false if no such request for the key is pending on
+/// the link. `record` is null if the neighbour lacks the value.
 bool Fetcher::on_vouched(Now now, Link& link, crdt::KeyHash hash, const crdt::Incoming* record) {
   std::vector<Vouching>& asked = vouching_[link];
   const auto request = std::ranges::find(asked, hash, &Vouching::hash);

@@ -45,7 +45,8 @@ class Leases : Component {
     return it == claiming_.end() ? nobody : it->second.owner;
   }
 
-  /// Returns true while this node's first request for the lease of a key is on its way to another node.
+  /// Returns true while this node waits for an owner to answer its request for the key's lease, unless an
+  /// owner has already said that another node holds the lease.
   [[nodiscard]] bool awaits_owner(crdt::KeyHash hash) const {
     const auto it = claiming_.find(hash);
     return it != claiming_.end() && it->second.phase == Claiming::Phase::requesting && !it->second.is_held;

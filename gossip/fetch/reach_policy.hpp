@@ -2,10 +2,12 @@
 // Not thread-safe: the engine serialises all calls.
 //
 // Waiting pays only if the other region probably has the value. So the policy keeps an exponentially weighted
-// moving average of the share of misses that were found there. Keys with a live stub and keys without any
-// record have separate averages, because a stub shows that the value existed a moment ago. While callers do
-// not wait, probes keep the averages current. Each frequent kind of key has averages of its own, so that
-// misses of pages do not stop the fetches of sessions.
+// moving average of the share of misses that were found there. While callers do not wait, occasional
+// background requests (probes) keep the average current.
+//
+// Keys with a live stub and keys without any record have separate averages, because a stub shows that the
+// value existed a moment ago. Each frequent kind of key (keys with the same prefix) also has its own
+// averages. For example, futile fetches of "page:" keys then do not stop the fetches of "session:" keys.
 #pragma once
 
 #include <map>
@@ -32,9 +34,9 @@ struct Question {
   KeyKind kind = KeyKind::none;
 
   [[nodiscard]] bool has_stub() const { return version != crdt::Version{} || has_trace; }
-  /// Returns true if the record shows that the other region had a value at the time of the miss. Later writes
-  /// are excluded, because the caller's own write after its miss can overtake the request. A large value for
-  /// a key with a stub is accepted at any age, because frequent overwrites often cause such misses.
+  /// Returns true if `record` shows that the other region had a value at the time of the miss. A value
+  /// written after the miss does not count, because the caller's own write can overtake the request. The
+  /// exception is a large value for a key with a stub, because frequent overwrites often cause such misses.
   [[nodiscard]] bool is_answered_by(const crdt::Incoming& record) const {
     if (record.large_bytes != 0 && has_stub()) return true;
     const bool has_value = record.has_value || record.large_bytes != 0;
@@ -44,7 +46,7 @@ struct Question {
 
 class ReachPolicy {
  public:
-  /// Called for each miss of a local caller, before radius_of().
+  /// Counts a miss of a key of this kind. Called for each miss of a local caller, before radius_of().
   void count(KeyKind kind);
   /// Returns the greatest distance of a peer for which the request waits. `has_large_region` is true if
   /// another region has so much more capacity that it holds keys which this region has forgotten.
@@ -65,14 +67,14 @@ class ReachPolicy {
 
   struct Row {
     History with_stub{.share = 1};
-    // This initial share justifies a fetch only if the loader is very slow.
+    // A key without a stub starts with a low share, so only a very slow loader makes its miss wait.
     History without_stub{.share = 0.25};
     unsigned misses = 0;
   };
 
   [[nodiscard]] History& history_of(const Question& question);
 
-  std::map<KeyKind, Row> rows_;  // Invariant: at most `kinds_max`.
+  std::map<KeyKind, Row> rows_;  // The frequent kinds. Invariant: at most `kinds_max`.
   Row shared_;                   // Kinds that have no room in `rows_` share this row.
   bool has_overflowed_ = false;
 };

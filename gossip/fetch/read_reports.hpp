@@ -1,8 +1,8 @@
-// gossip/fetch/read_reports.hpp – tells the owners of keys that this node's callers read copies of them, and
-// acts on such reports. Not thread-safe: the engine serialises all calls.
+// gossip/fetch/read_reports.hpp – tells a key's owners when this node's callers have read a local copy of the
+// key, and handles such reports from neighbours. Not thread-safe: the engine serialises all calls.
 //
-// A hit on a copy never reaches the owner, which would evict the region's most used keys. Reports are best
-// effort: a key that is still in use is reported again by the next pass.
+// An owner does not see hits on other nodes' copies, so without reports it would evict the region's most used
+// keys. A report may be lost, because the next scan of the store reports the key again if it is still in use.
 #pragma once
 
 #include "gossip/fetch/fetcher.hpp"
@@ -17,7 +17,7 @@ class ReadReports : Component {
   /// Called after each message and wake-up. Cheap unless a report is due.
   void send_if_due();
   void on_report(Now now, const Link& link, const ReadReport& reads);
-  /// Counts the hits of a follower as uses, here and at the owners of their keys.
+  /// Marks the keys that a follower has read from its own store as recently used, here and at their owners.
   void on_follower_hits(Now now, const std::vector<crdt::KeyHash>& hits);
 
  private:

@@ -9,7 +9,8 @@ namespace geolru::gossip {
 namespace {
 
 constexpr double large_region_factor = 4;
-/// A key's likely holder is asked alone while its hit rate is at least `certain_hit_rate`. The rate is a
+/// A fetch asks the key's likely holder (see has_likely_holder()) before the other neighbours, instead of all
+/// at once, while such holders have the value in at least `certain_hit_rate` of their answers. The rate is a
 /// moving average over about `hit_rate_answers` answers.
 constexpr double certain_hit_rate = 0.8, hit_rate_answers = 32;
 
@@ -37,9 +38,11 @@ void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answe
               order.end());
 }
 
-/// The order is: a draining owner of the key, its owners in this region, the member next in line to own it,
-/// the node that wrote `version`, the nearest node of another region, the nearest node of a much larger
-/// region, and a substitute for each of the last two. A node of another region asks that region's owners.
+/// Orders the sources as follows. Nodes of another region pass the request on to that region's owners.
+///   1. A draining owner of the key, the key's owners in this region, and the member next in line to own it.
+///   2. The node that wrote `version`.
+///   3. The nearest node of another region, and the nearest node of a much larger region.
+///   4. A substitute for each node of step 3, in case that node does not answer.
 std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace) {
   const crdt::Owners* const owners = ownership_.owners();
   if (!owners && (version != crdt::Version{} || has_trace)) return rank_by_distance(now, version);
@@ -54,7 +57,7 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
     for (const Link* owner : ownership_.owners_by_rank(hash)) {
       if (order.size() == enough) break;
       add(owner);
-      // Adds one more source for each owner whose hand-over is still running, because it may lack the key.
+      // An owner whose hand-over is still running may lack the key, so one more member is asked.
       if (owner != nullptr && owner->roles.is_moving_keys()) ++enough;
     }
   }
@@ -66,7 +69,8 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   for (const auto& [origin, link] : links_.established()) {
     if (!owners && options_.copies != 0 && link->is_near()) add(link);
   }
-  // An unusable peer stays in the order, because an atomic call must know that it may hold the value.
+  // These two peers are listed even if they cannot be asked now. Otherwise an atomic call could conclude that
+  // the value is lost while one of them holds it.
   const auto any = [](const Link&) { return true; };
   const Link* const nearest = nearest_in(links_, {}, any);
   const Link* const nearest_large = has_large_region() ? nearest_in(links_, large_region(), any) : nullptr;
@@ -147,8 +151,8 @@ Link* Sources::usable(Now now, LinkId source, crdt::Version version) {
   return link;
 }
 
-/// Distrusts a peer that may have missed an overwrite whose stub this node has dropped, because this node
-/// could not tell whether that peer's value is stale.
+/// A peer is not trusted if it is quarantined, or if it may have missed an overwrite whose stub this node has
+/// dropped. Without that stub, this node could not tell whether the peer's value is stale.
 bool Sources::is_trusted(const Link& link, crdt::Version version) {
   if (link.progress.is_quarantined()) return false;
   return version == crdt::Version{} || version.as_of > replica_.unsafe_for(link);
@@ -165,7 +169,8 @@ void Sources::ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer) 
 }
 
 void Sources::send_requests(Now now) {
-  // A full store may evict its own write before the peers have it. The request must not overtake that write.
+  // A full store may evict this node's own write before the peers have it. Sends the pending writes first, so
+  // that a peer has the write by the time it is asked for the value.
   if (std::exchange(asks_for_own_write_, false)) {
     for (const auto& [origin, link] : links_.established()) sender_.pump(now, *link);
   }

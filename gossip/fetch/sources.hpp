@@ -16,11 +16,11 @@ namespace geolru::gossip {
 
 struct Source {
   LinkId link{};
-  Ms distance{};             ///< See distance_of().
-  LinkId substitutes_for{};  ///< If set, this source is asked only while that peer has not answered.
+  Ms distance{};             ///< The round trip to the peer, or `within_region` for a neighbour.
+  LinkId substitutes_for{};  ///< If set, this source is a fallback, dropped once the named peer answers.
 };
 
-/// Called when a peer has answered. Removes its substitutes from `order`, except those before index `next`.
+/// Called when `answerer` has answered. Removes its substitutes from `order`, from index `next` on.
 void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answerer);
 
 /// Returns how long a fetch waits for a peer before it also asks the next one.
@@ -42,11 +42,11 @@ class Sources : Component {
   [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
   /// Returns false if this node would reject the peer's value of this version.
   [[nodiscard]] bool is_trusted(const Link& link, crdt::Version version);
-  /// Returns true if the neighbours among a key's sources should be asked at the same time. They are asked in
-  /// turn if the first almost certainly has the value, and while values move from earlier sources to later
-  /// ones.
+  /// Returns true if a fetch should ask all neighbours among the key's sources at once. Returns false, so
+  /// that they are asked in turn, if the first source almost certainly has the value. Also returns false
+  /// during a hand-over, because simultaneous requests could miss a value that is moving between two sources.
   [[nodiscard]] bool are_asked_together(crdt::KeyHash hash, crdt::Version version) const;
-  /// Called when the first source of a key has answered.
+  /// Called when the first source of a key has answered. Updates the hit rate that are_asked_together() uses.
   void on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value);
   /// Returns true if another region has at least four times the capacity of this one.
   [[nodiscard]] bool has_large_region() { return !large_region().empty(); }
@@ -67,8 +67,8 @@ class Sources : Component {
   const Membership& membership_;
   Sender& sender_;
   std::map<LinkId, Fetch> unsent_;
-  bool asks_for_own_write_ = false;  // A request in `unsent_` names a version that this node wrote.
-  double holder_hit_rate_ = 1;       // This moving average tells how often a likely holder has had the value.
+  bool asks_for_own_write_ = false;      // A request in `unsent_` names a version that this node wrote.
+  double holder_hit_rate_ = 1;           // Moving average of how often a key's likely holder had the value.
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
   std::string large_region_;             // Empty if there is none.
   std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.

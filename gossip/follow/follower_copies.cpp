@@ -10,13 +10,15 @@ FollowerCopies::FollowerCopies(Context& context, ClusterState& cluster)
 void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
   offset_.reset();
   cluster_.watermarks = Watermarks{};
-  if (floor_ > first.now) {  // Discards all stamps, because an earlier member's clock was ahead.
+  // An earlier member's clock was ahead of the new member's, so all stamps received so far are discarded.
+  if (floor_ > first.now) {
     store_.begin_from_nothing(store_.self(), first.now.ms());
     seen_.clear();
     floor_ = {};
   }
   lacked_ = seen_;
-  store_.drop_copies(crdt::clear_hash);  // Voids loads begun without a member, so that no caller joins one.
+  // Voids the loads that began while this node had no member, so that no later caller shares their results.
+  store_.drop_copies(crdt::clear_hash);
   on_update(now, first, std::nullopt);
 }
 
@@ -33,8 +35,9 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   if (update.drops_all) store_.drop_copies(crdt::clear_hash);
   for (const crdt::Meta& notice : update.notices) {
     merge(now, {.meta = notice});
-    // Voids all running loads when a namespace is erased, because a result may belong to it without its tag.
-    // `Cache::predates_erase` detects that only for stored values, and not for a shared load's result.
+    // When a namespace is erased, voids all running loads, because a load's result may belong to the
+    // namespace without carrying its tag. `Cache::predates_erase` catches such a value only in the store, and
+    // not when the load hands its result directly to the callers that share it.
     if (crdt::is_tag_erase(notice) && crdt::is_namespace(crdt::tag_of(notice.hash)))
       store_.void_loads({.hash = crdt::clear_hash});
     if (notice.hash != crdt::clear_hash || notice.stamp.hlc.is_zero()) store_.drop_copies(notice.hash);
@@ -72,7 +75,8 @@ void FollowerCopies::merge(Now now, const crdt::Incoming& record) {
   if (applied == crdt::Applied::unchanged && record.has_value) store_.revive(record, rules, member_time(now));
 }
 
-/// Returns the stamp of the latest write that this node may have forgotten and its member may lack, or zero.
+/// Returns the stamp up to which the member's values may be stale unnoticed, or zero. It belongs to the
+/// latest write that the present member may lack and whose stub this node may have dropped.
 Hlc FollowerCopies::unsafe() {
   Hlc highest;
   const Stamps horizons = lacked_.empty() ? Stamps{} : store_.gc_horizons();

@@ -1,8 +1,9 @@
-// gossip/follow/follower_copies.hpp – a follower's store and clock, as its member's updates change them.
-// Not thread-safe: the engine serialises all calls.
+// gossip/follow/follower_copies.hpp – updates a follower's store and clock from the messages of the member
+// that serves the follower. Not thread-safe: the engine serialises all calls.
 //
-// The store has values only while the link lasts, and the member tracks each in a row, to invalidate it.
-// Stubs outlast the link, because the next member may lack writes that this node has seen.
+// The store keeps values only while the link to the member lasts. The member tracks each such value in a
+// "row", and sends an invalidation notice when the key changes. Stubs outlast the link, because the next
+// member may lack writes that this node has seen.
 #pragma once
 
 #include "gossip/cluster/cluster_state.hpp"
@@ -13,23 +14,26 @@ class FollowerCopies : Component {
  public:
   FollowerCopies(Context& context, ClusterState& cluster);
 
-  /// Returns the member's hybrid time minus this node's steady time, erring on the early side.
+  /// Returns the member's hybrid time minus this node's steady time. The estimate errs on the low side.
   [[nodiscard]] std::optional<Ms> clock_offset() const { return offset_; }
   [[nodiscard]] WallMs member_time(Now now) const {
     return offset_ ? WallMs{now.steady.time_since_epoch() + *offset_} : now.wall;
   }
-  /// Returns the time that the next member's clock must exceed before it serves this follower.
+  /// Returns the time that the next member's clock must pass before it serves this follower, so that new
+  /// writes are stamped later than every stamp received and every deadline of an unanswered write.
   [[nodiscard]] Hlc floor() const { return floor_; }
   void raise_floor(Hlc deadline) { floor_ = std::max(floor_, deadline); }
-  /// Returns the time that a load's version must exceed for this node to accept its result.
+  /// Returns the time that the version of a newly loaded value must exceed, or this node would reject the
+  /// value as stale. Returns zero if the present member has every write that this node has seen.
   [[nodiscard]] Hlc floor_of(crdt::KeyHash hash);
 
   void on_attached(Now now, const FollowerUpdate& first);
-  /// Applies everything but the answer. The member sent the update after `asked_at`, if that is set.
+  /// Applies an update's time, notices and watermarks, but not the answer to a call that it may carry. If
+  /// set, `asked_at` is when this node sent that call, which bounds the error of the clock offset.
   void on_update(Now now, const FollowerUpdate& update, std::optional<SteadyMs> asked_at);
   void on_members(Now now, const Members& members);
-  /// Merges an answer's record, and keeps its value only if the member will invalidate it (`has_row`).
-  /// Returns false if the value may be outdated.
+  /// Merges the record in a member's answer into the store. Stores the value only with `has_row`, which means
+  /// that the member will report the key's next change. Returns false if the value may be outdated.
   [[nodiscard]] bool take(Now now, const crdt::Incoming& record, bool has_row);
 
  private:

@@ -5,12 +5,14 @@
 namespace geolru::gossip {
 namespace {
 
-/// Maximum backlog per follower, and a quarter of the total allowed. Beyond either, the slowest link closes.
+/// Maximum number of unsent bytes for one follower. All followers together may have four times as many. If
+/// either limit is exceeded, the member closes the link with the most unsent bytes.
 constexpr std::size_t follower_unsent_max = std::size_t{64} << 20;
 constexpr std::size_t awaited_epochs_max = 4'096;
-/// A dismissal waits this long for running writes to replicate, and half as long for the link to close.
+/// How long the member waits for a dismissed follower's writes to replicate before it says goodbye. A leaving
+/// member then waits half as long for the follower to close the link.
 constexpr Ms dismissal_wait{300};
-/// Attachments and dismissals are reviewed at this interval.
+/// Interval at which the member checks whether a dismissed follower's writes have replicated.
 constexpr Ms transition_check{2};
 
 auto holder_of(const FollowerLinks::Follower& follower) {
@@ -153,7 +155,8 @@ void FollowerLinks::send_notices(Now now) {
   for (auto& [link, own] : notices) {
     Follower* const follower = find(link);
     if (follower == nullptr || follower->phase < Phase::attached) continue;
-    // Collapses a full queue into one overdue epoch, so that confirmations stop waiting for this follower.
+    // If the follower has too many unacknowledged epochs, replaces them with one that is already overdue.
+    // That bounds the queue, and makes confirmed writes stop waiting for this follower.
     if (follower->epochs.size() == awaited_epochs_max) follower->epochs = {{epoch - 1, SteadyMs{}}};
     follower->epochs.emplace_back(epoch, now.steady);
     own.insert(own.end(), of_all.begin(), of_all.end());
@@ -220,12 +223,12 @@ void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
   if (now.steady - follower.heard_at >= timing::link_timeout) return close(now, follower, Goodbye::timed_out);
   if (follower.phase == Phase::attaching) {
     const Ms ahead = follower.floor.ms() - store_.clock().now(now.wall);
-    // Delays the attachment until this node's clock exceeds the follower's floor. A floor too far ahead comes
-    // from a wrong clock, so that follower attaches at once and discards its stubs.
+    // Delays the attachment until this node's clock exceeds the follower's floor. A floor that is too far
+    // ahead must come from a wrong clock, so the follower is then attached at once, and discards its stubs.
     if (ahead >= Ms::zero() && ahead <= timing::member_wait + 2 * store_.options().max_drift)
       return timers_.schedule_by(Timer::followers, now.steady + ahead + timing::rounding);
     store_.follower_rows().add_holder(holder_of(follower));
-    // Sets `has_row` so that send() does not flush pending notices yet, which this follower would miss.
+    // `has_row` stops send() from flushing pending notices, which this still unattached follower would miss.
     send_heartbeat(now, follower, {.notices = store_.erased_namespaces(), .has_row = true});
     if (follower.phase == Phase::attaching) follower.phase = Phase::attached;
   } else if (follower.phase == Phase::attached) {

@@ -1,9 +1,9 @@
-// gossip/follow/follower_links.hpp – a member's links with its followers: attachment, notices, heartbeats and
-// goodbyes. Not thread-safe: the engine serialises all calls.
+// gossip/follow/follower_links.hpp – a member's links with its followers: attachment, invalidation notices,
+// heartbeats and goodbyes. Not thread-safe: the engine serialises all calls.
 //
-// These links are not in Links, so no other component sees them. Each is strictly ordered, and the notices
-// that are due leave before every answer. So a value never overtakes the notice that was meant for its
-// predecessor.
+// These links are not in Links, so no other component sees them. Each link delivers in order, and the member
+// sends all pending notices before an answer. So a follower never receives a key's new value ahead of the
+// notice that invalidates the old value.
 #pragma once
 
 #include <deque>
@@ -15,8 +15,8 @@ namespace geolru::gossip {
 
 class FollowerLinks : Component {
  public:
-  /// A dismissed follower's new calls are ignored. It gets the goodbye once its earlier writes are answered
-  /// and have reached the neighbours.
+  /// The phases of a link, in order. The member ignores new calls of a `dismissed` follower, and says goodbye
+  /// (`parted`) once the follower's earlier writes are answered and have reached the neighbours.
   enum class Phase : std::uint8_t { greeted, attaching, attached, dismissed, parted, broken };
   struct Follower {
     LinkId link{};
@@ -24,18 +24,19 @@ class FollowerLinks : Component {
     SteadyMs heard_at{}, told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
     Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.
-    /// The stamp of the follower's last write, and the stamp up to which it was told that writes are
-    /// replicated.
+    /// `written` is the stamp of the follower's last write. `released` is the stamp up to which the follower
+    /// has been told that the neighbours have this node's writes.
     Hlc written = {}, released = {};
     std::size_t unsent = 0;
-    /// The numbers of unanswered calls, and of those among them that must not be repeated.
+    /// `calls` counts the follower's unanswered calls. `writes` counts the atomic calls and confirmations
+    /// among them, which must not be repeated, so the member answers them before it says goodbye.
     std::size_t calls = 0, writes = 0;
     /// The number of unanswered calls that are plain writes waiting for their confirmation.
     std::size_t confirmations = 0;
-    /// The latest write that arrived while `confirmations` was at its limit. Its confirmation begins when
-    /// another ends, and also covers all earlier writes.
+    /// The follower's latest write that arrived while `confirmations` was at its limit. The member starts to
+    /// confirm this write when a running confirmation ends, and thereby confirms all earlier writes too.
     std::optional<std::pair<CallId, Stamp>> deferred = {};
-    /// Tells when each unacknowledged epoch was sent.
+    /// The number (epoch) and send time of each batch of notices that the follower has not acknowledged.
     std::deque<std::pair<std::uint64_t, SteadyMs>> epochs = {};
     std::uint64_t watermarks_revision = 0, members_revision = 0;
   };
@@ -43,15 +44,16 @@ class FollowerLinks : Component {
   FollowerLinks(Context& context, ClusterState& cluster, Replication& replication, Sessions& sessions)
       : Component{context}, cluster_{cluster}, replication_{replication}, sessions_{sessions} {}
 
-  /// Takes over a link whose hello has come from a follower.
+  /// Takes a link out of Links and manages it here. Called when the peer's hello says that it is a follower.
   void adopt(Now now, Link& link);
-  /// Returns null if the link leads to no follower. A follower stays in place until take_closed().
+  /// Returns the follower on a link, or null if there is none or its link is closed. The pointer stays valid
+  /// until take_closed() removes the follower.
   [[nodiscard]] Follower* find(LinkId link);
   void on_attach(Follower& follower, Hlc floor);
   void on_noticed(Follower& follower, std::uint64_t epoch);
   void on_sent(Follower& follower, std::size_t bytes);
   void dismiss(Now now, Follower& follower);
-  /// Closes a link at once. `reason` is empty if the follower has closed the link itself.
+  /// Closes a link at once. Unless `reason` is empty, first sends it to the follower in a goodbye.
   void close(Now now, Follower& follower, const std::string& reason);
   [[nodiscard]] std::vector<LinkId> take_closed();
   void stop_serving() {
@@ -59,12 +61,14 @@ class FollowerLinks : Component {
     timers_.now(Timer::followers);
   }
 
-  /// Subscribes the follower to the key's invalidation, then returns the record, with its value if servable.
+  /// Subscribes the follower to the key's next change. Returns the key's record, which includes the value
+  /// only if the value may be served.
   std::optional<crdt::Outgoing> watch(Now now, Follower& follower, crdt::KeyHash hash);
-  /// Sends an update. One with `has_row` must directly follow watch().
+  /// Sends pending notices and then `update`. An update with `has_row` is sent without the notices, so the
+  /// caller must send it directly after watch(), which has flushed them.
   void send(Now now, Follower& follower, FollowerUpdate update,
             const std::optional<crdt::Outgoing>& record = {});
-  /// Called after every input.
+  /// Called after every input. Sends pending notices, and does the timed work that has become due.
   void settle(Now now);
 
   [[nodiscard]] bool empty() const { return followers_.empty(); }
@@ -89,7 +93,7 @@ class FollowerLinks : Component {
   std::map<LinkId, Follower> followers_;  // Invariant: at most limits::links_max.
   std::vector<LinkId> closed_;
   std::size_t unsent_ = 0;
-  Members members_;  // The followers are told of these members.
+  Members members_;  // The member list that is sent to the followers.
   std::uint64_t members_revision_ = 1;
   // The store's live entries plus evictions when the followers were last asked to report their hits.
   std::uint64_t turnover_ = 0;
