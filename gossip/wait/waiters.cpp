@@ -6,7 +6,8 @@
 namespace geolru::gossip {
 namespace {
 
-/// A wait that finds the table full fails at once. Half of the table is kept for confirmations.
+/// Maximum number of waits. A wait beyond the limit fails at once. Only confirmations may use the second half
+/// of the table.
 constexpr std::size_t waiters_max = std::size_t{1} << 17;
 /// Waits that may involve other regions repeat their request at this interval.
 constexpr Ms wait_retry{100};
@@ -46,7 +47,7 @@ void Waiters::await_writer(Now now, CallId id, const Link& writer) {
 std::optional<bool> Waiters::await_followers(Asker asker, bool is_everywhere) {
   const Question question{.goal = Goal::noticed, .link = asker.link, .has_skipped = !is_everywhere};
   if (const auto result = result_of({}, question, Hlc{barrier_.epoch()}, false)) return result;
-  // The barrier skips a slow follower by itself, so this wait needs no deadline.
+  // The wait needs no deadline, because the barrier stops waiting for a follower that is too slow.
   return add(question, Hlc{barrier_.epoch()}, {asker.id, SteadyMs::max() - Ms{1}}) ? std::nullopt
                                                                                    : std::optional{false};
 }
@@ -66,7 +67,7 @@ bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
   return true;
 }
 
-/// Returns nullopt while the waiter must wait.
+/// Returns whether the wait for `write` has succeeded or failed, or nullopt if it must go on.
 std::optional<bool> Waiters::result_of(Now now, const Question& question, Hlc write, bool is_overdue) {
   if (question.link != LinkId{} && links_.find(question.link) == nullptr) return false;
   if (question.goal == Goal::confirmed) return confirmations_.result_of(write, question.link, is_overdue);
@@ -105,7 +106,7 @@ void Waiters::update(Now now) {
     }
     if (now.steady >= queue.ask_at) {
       ask(question, queue.waiters.rbegin()->first);
-      // Schedules a retry only for the goals of a Wait. A waiting neighbour repeats its request itself.
+      // Only the first three goals repeat their request. If a neighbour waits, that neighbour repeats it.
       queue.ask_at = question.goal > Goal::applied
                          ? SteadyMs::max()
                          : now.steady + (question.goal == Goal::confirmed ? confirmation_retry : wait_retry);

@@ -1,10 +1,10 @@
-// gossip/wait/waiters.hpp – the table of all callers and neighbours that wait until a write has arrived
-// somewhere. Not thread-safe: the engine serialises all calls.
+// gossip/wait/waiters.hpp – the table of the local callers and the neighbours that wait until a write has
+// reached certain nodes. Not thread-safe: the engine serialises all calls.
 //
-// Watermarks answer every such question, and they travel in heartbeats. So a waiter only asks for prompt
-// heartbeats, and asks again because a message may be lost with its link. Waiters with the same question form
-// a queue in the order of their writes. One request serves a whole queue, and a heartbeat examines only its
-// front.
+// Watermarks show whether a write has arrived, and heartbeats carry them. So a waiter only requests prompt
+// heartbeats, and repeats the request because a message may be lost with its link. Waiters with the same
+// condition (a Question) form a queue, ordered by the stamps of their writes. One request serves a whole
+// queue, and after a heartbeat only the front of each queue is examined.
 //
 // waiters.cpp keeps the table, and waiters_peers.cpp exchanges its messages.
 #pragma once
@@ -18,9 +18,9 @@
 
 namespace geolru::gossip {
 
-/// Identifies a call among those of all nodes.
+/// Identifies a call by the node that made it and by that node's id for the call.
 struct Asker {
-  LinkId link{};  ///< Zero stands for this node.
+  LinkId link{};  ///< The link to the calling node, or zero if the call is local.
   CallId id{};
   [[nodiscard]] bool is_local() const { return link == LinkId{}; }
   friend bool operator==(const Asker&, const Asker&) = default;
@@ -32,12 +32,13 @@ class Waiters : Component {
           Confirmations& confirmations)
       : Component{context}, cluster_{cluster}, replication_{replication}, confirmations_{confirmations} {}
 
-  /// Begins a wait. Returns its result if there is nothing to wait for. Otherwise the result goes to
-  /// take_ended() for a local asker, and into a message for a neighbour.
+  /// Begins a wait, and returns its result if that is known at once. Otherwise returns nullopt. A local
+  /// caller then gets the result from take_ended(), and a neighbour gets it in a message.
   [[nodiscard]] std::optional<bool> begin(Now now, Asker asker, const Wait& wait);
-  /// Waits for the result of a confirmation that the neighbour has begun for this node.
+  /// Waits for the neighbour `writer` to confirm one of its own writes on behalf of the local call `id`.
   void await_writer(Now now, CallId id, const Link& writer);
-  /// Runs the last step of a confirmation, which waits for this node's own followers. Returns like begin().
+  /// Runs the last step of a confirmation: waits until this node's followers have applied all invalidations
+  /// so far. `is_everywhere` is false if an earlier step skipped a neighbour. The result is as for begin().
   [[nodiscard]] std::optional<bool> await_followers(Asker asker, bool is_everywhere);
   [[nodiscard]] std::vector<Confirmed> take_ended() { return std::exchange(ended_, {}); }
 
@@ -46,7 +47,8 @@ class Waiters : Component {
   void on_message(Now now, Link& link, const Acknowledgements& message);
   /// Called after the acknowledgements of a heartbeat were recorded.
   void on_heartbeat(const Link& link);
-  /// Called before a leaving peer's link closes. Relays the peer's last watermark, since no later round will.
+  /// Called before a leaving peer's link closes. If this node relays the peer's writes, it sends the peer's
+  /// last watermark to the neighbours now, because later heartbeats will not carry that watermark.
   void on_peer_leaving(Now now, const Link& link);
 
   void schedule() { is_due_ = true; }
@@ -54,7 +56,7 @@ class Waiters : Component {
   /// due.
   void update(Now now);
 
-  /// See the methods of the same names in engine.hpp.
+  /// Returns true if this node has applied `write` and all earlier writes of the same origin.
   [[nodiscard]] bool has_applied(Now now, const Stamp& write) const;
   [[nodiscard]] Acknowledged acknowledged(const Stamp& write) const;
   [[nodiscard]] std::string_view check() const {
@@ -62,28 +64,29 @@ class Waiters : Component {
   }
 
  private:
-  /// The first three are the goals of a Wait.
+  /// What a waiter waits for. The first three enumerators equal those of Wait::Goal.
   enum class Goal : std::uint8_t {
     confirmed,
     acknowledged,
     applied,
-    delegated,  // The writer runs the confirmation. The queue is keyed by call id instead of stamp.
-    noticed,    // This node's followers must apply a Barrier epoch. The queue is keyed by epoch.
+    delegated,  // A neighbour confirms its own write for this node. The queue is keyed by call id.
+    noticed,    // This node's followers must apply a batch of invalidations. Keyed by Barrier epoch.
     relayed,    // A neighbour waits for the watermark of a writer whose stream this node relays.
-    reported,   // A neighbour is told of each acknowledgement of this node's write.
+    reported,   // A neighbour wants a report whenever a peer acknowledges a write of this node.
   };
   struct Question {
     Goal goal{};
     Origin writer{};
-    LinkId link{};  // The link leads to the asking neighbour, or with Goal::delegated to the writer.
+    // The link to the asking neighbour, or zero. With Goal::delegated, the link to the writer.
+    LinkId link{};
     Acknowledged wanted = {};
-    bool has_skipped = false;  // With Goal::noticed, the confirmation has already skipped a neighbour.
+    bool has_skipped = false;  // With Goal::noticed: true if the confirmation has skipped a neighbour.
     friend auto operator<=>(const Question&, const Question&) = default;
   };
   struct Waiter {
     CallId id{};
     SteadyMs give_up_at{};
-    unsigned rounds = 0;  // Counts the intervals of `confirmation_retry` in which the write was asked for.
+    unsigned rounds = 0;  // Number of `confirmation_retry` intervals in which this wait was pending.
     SteadyMs next_round_at{};
   };
   struct Queue {
@@ -91,12 +94,12 @@ class Waiters : Component {
     SteadyMs ask_at{}, review_at = SteadyMs::max();
   };
   struct PeerState {
-    Hlc acknowledged;  // The peer had acknowledged this node's writes up to here at its last heartbeat.
-    Stamps reported;   // For each member, the stamp up to which it has acknowledged the peer's writes.
+    Hlc acknowledged;  // The peer's watermark for this node's writes, as of the peer's last heartbeat.
+    Stamps reported;   // The peer's report of how far each member has acknowledged the peer's writes.
   };
   /// The heartbeats that the queues have asked for during one update.
   struct Round {
-    Hlc of_neighbours;  // The neighbours that lack this write are asked to acknowledge it.
+    Hlc of_neighbours;  // Neighbours that have not acknowledged this stamp are asked for a heartbeat.
     bool of_all = false, has_answers = false;
   };
 
@@ -119,7 +122,9 @@ class Waiters : Component {
   std::vector<Confirmed> ended_;
   PerLink<PeerState> peers_{links_};
   Round round_;
-  std::uint64_t progress_ = 0;  // Changes when a watermark has risen or spare copies have arrived.
+  // The sum of the counters of watermark changes, spare-copy passes and settled Barrier epochs at the last
+  // update(). A different sum means that a wait may have ended.
+  std::uint64_t progress_ = 0;
   bool is_due_ = false;
 };
 

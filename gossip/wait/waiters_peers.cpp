@@ -1,14 +1,15 @@
-// gossip/wait/waiters_peers.cpp – the part of Waiters that asks peers for prompt watermarks, and answers
-// them.
+// gossip/wait/waiters_peers.cpp – the part of Waiters that requests prompt watermarks from peers, and answers
+// such requests from peers.
 //
-// Heartbeats acknowledge a write only to its writer. So a node that waits for a neighbour's write, such as a
-// decider's, asks that neighbour. The wait then takes one local round trip more.
+// Heartbeats acknowledge a write only to its writer. So a node that waits for a neighbour's write, such as
+// the result of an atomic call, asks that neighbour to report the acknowledgements. The wait then takes one
+// more local round trip.
 #include "gossip/wait/waiters.hpp"
 
 namespace geolru::gossip {
 namespace {
 
-/// A neighbour gets reports for this long after its last request.
+/// How long this node keeps reporting acknowledgements to a neighbour after the neighbour's last request.
 constexpr Ms reports_last{1'000};
 
 bool speaks_reports(const Link& link) {
@@ -30,7 +31,8 @@ void Waiters::ask(const Question& question, Hlc write) {
   }
 }
 
-/// Requests the writer's watermark: directly if it streams to this node, or else from relaying neighbours.
+/// Requests a watermark that includes `write`. Asks the writer if it streams its writes to this node, and
+/// otherwise the neighbours that relay those writes.
 void Waiters::request_watermark(const Stamp& write) {
   const Link* const writer = links_.with(write.origin);
   const bool is_direct = writer != nullptr && writer->roles.peer_role() != Role::none;

@@ -18,10 +18,10 @@ using crdt::Outcome;
 
 enum class Reach : std::uint8_t;
 
-/// How an atomic call finds its decider. See geolru::AtomicOptions.
+/// The options of an atomic call, or of a follower's call. Most mirror a member of geolru::AtomicOptions.
 struct CallTerms {
   crdt::Ms timeout{250};
-  Reach reach{};  ///< A value that the decider lacks is fetched with this reach.
+  Reach reach{};  ///< Which nodes are asked for the key's value if the decider lacks it.
   bool alone_if_unreachable = false;
   bool is_alone = false;
   bool has_fetched = false;
@@ -36,16 +36,16 @@ struct Acknowledged {
   friend auto operator<=>(const Acknowledged&, const Acknowledged&) = default;
 };
 
-/// A wait for a write, for Engine::wait().
+/// The argument of Engine::wait(): a write, and how far it must have spread for the wait to succeed.
 struct Wait {
   crdt::Stamp write;
   enum class Goal : std::uint8_t {
     confirmed,     ///< Every live neighbour has applied the write, which this node or a neighbour has made.
-    acknowledged,  ///< The `wanted` peers have acknowledged it. See geolru::Cache::wait.
-    applied,       ///< This node has applied it.
+    acknowledged,  ///< As many regions and neighbours as `wanted` says have acknowledged the write.
+    applied,       ///< This node has applied the write.
   } goal = Goal::confirmed;
   Acknowledged wanted = {};
-  crdt::Ms timeout{};  ///< A confirmation ignores this, and waits for `fetch_timeout`.
+  crdt::Ms timeout{};  ///< The longest wait. Goal::confirmed uses `fetch_timeout` instead.
 };
 
 /// How fit a node is to decide. The nodes of the highest rank in a region divide all keys among them.
@@ -61,9 +61,11 @@ struct Candidacy {
   Rank rank = Rank::none;
   std::uint32_t term = 0;       ///< Rises whenever the sender's rank changes.
   std::uint32_t yields_to = 0;  ///< The receiver's latest term that the sender respects, or 0.
-  /// The last write that the sender made as a decider, or confirmed without waiting for a joining node.
+  /// The stamp of the last write that the sender made as a decider, or confirmed without waiting for a
+  /// joining node. The receiver waits for that write to arrive before it fully acts on this message.
   crdt::Hlc after;
-  /// The sender serves no value of other nodes, so confirmations do not wait for it.
+  /// The sender is joining. It serves no value written by other nodes yet, so confirmations do not wait for
+  /// it.
   bool is_joining = false;
 };
 
@@ -75,9 +77,11 @@ struct BasicDecideRequest {
   bool confirms = false;  ///< The decider is to confirm a resulting write with its neighbours.
   /// At most one: the sender's record of the key. If it `is_held`, the sender has omitted its value.
   std::vector<Record> records = {};
-  /// When the caller may give up, on the steady clock of the receiver. Zero if the sender cannot tell.
+  /// The time at which the caller may give up, on the receiver's steady clock, or zero if the sender does not
+  /// know. The receiver does not execute the request after this time.
   crdt::SteadyMs deadline = {};
-  /// If not zero, the size of a large value, of which the operation has the part at `offset`.
+  /// A large value is sent in several requests. `large_bytes` is then its total size, and `operation.value`
+  /// is the part that begins at `offset`. Otherwise `large_bytes` is zero.
   std::uint32_t large_bytes = 0, offset = 0;
 };
 using DecideRequest = BasicDecideRequest<crdt::Outgoing>;
@@ -92,7 +96,8 @@ struct BasicDecideAnswer {
   std::vector<Record> records = {};
   /// The value that an erase removed, unless it is large.
   std::optional<std::string_view> taken = std::nullopt;
-  std::string_view attributes = {};  ///< The attributes of a large value, whose bytes the caller already has.
+  /// The attributes of a large value. The answer omits the value itself, because the caller already has it.
+  std::string_view attributes = {};
 };
 using DecideAnswer = BasicDecideAnswer<crdt::Outgoing>;
 using ReceivedDecideAnswer = BasicDecideAnswer<crdt::Incoming>;

@@ -56,11 +56,11 @@ inline constexpr std::uint32_t protocol_version_of_acknowledgements = 7;
 inline constexpr std::uint32_t protocol_version_of_packed_records = 7;
 /// The first protocol version in which a link can be compressed.
 inline constexpr std::uint32_t protocol_version_of_compression = 7;
-/// The first protocol version with ReadReport, DecideRequest::deadline, Candidacy::is_joining, and the
-/// band of an offer.
+/// The first protocol version with ReadReport, DecideRequest::deadline, Candidacy::is_joining, and
+/// Handover::band in an `offer`.
 inline constexpr std::uint32_t protocol_version_of_read_reports = 8;
-/// Since this version, atomic calls take large values and expiry times, and a peer pins a large value that it
-/// has named in the answer to a fetch.
+/// The first protocol version in which atomic calls accept large values and absolute expiry times. Also, a
+/// node that answers a fetch with the version of a large value keeps the value for the chunk requests.
 inline constexpr std::uint32_t protocol_version_of_large_calls = 8;
 /// The first protocol version with the messages of follower_messages.hpp.
 inline constexpr std::uint32_t protocol_version_of_followers = 8;
@@ -91,7 +91,7 @@ struct Hello {
   /// If both hellos say so and name different regions, all bytes after the hellos are compressed.
   bool compresses = false;
   bool follows = false;  ///< The sender is a follower.
-  bool serves = false;   ///< The sender is a member that takes followers.
+  bool serves = false;   ///< The sender is a member that accepts followers.
 };
 
 /// The last message of a link. Gives the reason for closing, which both sides log.
@@ -114,9 +114,9 @@ struct Member {
   std::string address;         ///< "host:port", or empty if the member cannot be dialled.
   std::uint64_t capacity = 0;  ///< Capacity of the member's store in bytes.
   bool returns = false;        ///< With `left`: the member saves a snapshot, from which it may return.
-  /// The member has said goodbye without ever having written. It implies `left`.
+  /// The member left the cluster without ever having written. If this is set, so is `left`.
   bool never_wrote = false;
-  bool serves = false;  ///< The member takes followers.
+  bool serves = false;  ///< The member accepts followers.
 
   friend bool operator==(const Member&, const Member&) = default;
 };
@@ -213,9 +213,10 @@ struct Heartbeat {
   std::uint32_t held_ms = 0;  ///< Time between receiving that ping and sending this heartbeat.
   /// The sender is full, or has kept only the stub of some value since its previous heartbeat on this link.
   bool lacks_values = false;
-  /// Unless this is zero, the sender's followers have applied the receiver's writes only up to here.
+  /// The stamp up to which the sender's followers have applied the invalidations for the receiver's writes.
+  /// Zero means that the followers have applied them for all writes that the sender acknowledges.
   Hlc noticed = {};
-  bool skips_follower = false;  ///< A follower of the sender is late, and `noticed` leaves it out.
+  bool skips_follower = false;  ///< A follower of the sender is late, so `noticed` does not account for it.
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.
@@ -259,7 +260,8 @@ struct Fetch {
   bool or_newer = false;  ///< A later version of the same key is also acceptable.
 };
 
-/// Tells an owner which of its keys the sender's callers have read from their copies.
+/// Lists keys that the receiver owns and that callers have read from the sender's local copies. The owner
+/// does not see those hits, and without the report it would evict the keys as unused.
 struct ReadReport {
   std::vector<crdt::KeyHash> hashes;
 };
@@ -431,7 +433,8 @@ struct HeldShare {
 template <typename Record>
 struct BasicHandover {
   HandoverKind kind = HandoverKind::ask;
-  /// The records' band of crdt::UseOrder. `values` carries it, and so does `offer` since protocol 8.
+  /// How recently the records were used, as a band of crdt::UseOrder; 0 is the most recent. Set in `values`,
+  /// and since protocol 8 also in `offer`.
   std::uint8_t band = 0;
   /// In `want` and `lacks`: one mark for each offered record. Empty in `spare`. Otherwise one mark for each of
   /// `records`, which is set if the sender has given up the key. Only such a value may displace entries that
