@@ -78,7 +78,8 @@ KeyPresence Cache::presence(std::string_view key) const {
 }
 
 bool Cache::is_current(const FetchedEntry& entry) const {
-  // A follower that no longer stores the value may miss its invalidation, so the entry is not current.
+  // A follower may miss the invalidation of a value that it no longer stores. So it cannot report such an
+  // entry as current.
   if (entry.block && impl().peers.follows() &&
       !impl().store.get_unused(entry.block->key(), impl().clock.now()))
     return false;

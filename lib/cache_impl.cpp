@@ -48,7 +48,7 @@ Cache::Impl::Impl(Setup&& setup, Options&& options)
             clock,
             loop,
             {.fetch_timeout = options.follow
-                                  ? 2 * crdt::limits::fetch_timeout_max  // The member's timeout applies.
+                                  ? 2 * crdt::limits::fetch_timeout_max  // The member times out first.
                               : replicated ? options.fetch_timeout
                                            : crdt::Ms::zero(),
              .load_wait = options.load_wait,
@@ -117,7 +117,7 @@ void Cache::Impl::close() {
     const crdt::Lock lock{close_mutex};
     if (!closed.load(std::memory_order_relaxed)) {
       loop.close(flush_for);
-      store.set_applied_before({});  // No further write can arrive.
+      store.set_applied_before({});  // No remote write can arrive now, so loads need not allow for any.
       closed.store(true, std::memory_order_release);
       peers.close();
       atomic_calls.close();

@@ -67,9 +67,10 @@ struct GEOLRU_HIDDEN Cache::Impl {
                                                             const OnAttributes& on_attributes = nullptr);
   /// Called when `get` hits an entry with attributes. Starts a refresh with `Options::loader` if one is due.
   void refresh_if_due(const crdt::Block& hit);
-  /// Starts a verification with `Options::loader` if one is due.
+  /// If this hit is sampled for verification (`verify_share`), checks the value against `Options::loader`.
   void verify_if_due(std::string_view key);
-  /// Called after `find`. If `due` is empty and the key is due for verification, stores the attempt in `due`.
+  /// Called after a hit of `find`, with the same `due`. Unless a refresh is already due, samples the hit for
+  /// verification (`verify_share`). If the hit is chosen, sets `due`, so that the caller runs its loader.
   void note_if_verified(std::string_view key, const SetOptions& options,
                         std::optional<Refreshes::Attempt>& due);
   [[nodiscard]] Why why(std::string_view key);
@@ -120,7 +121,8 @@ struct GEOLRU_HIDDEN Cache::Impl {
   void modify_async(std::string_view key, ValueChange change, DecidedCallback done,
                     const AtomicOptions& options);
 
-  // The next methods, in following.cpp, pass a follower's calls to its member. Arguments must be validated.
+  // The following methods send a follower's calls to the member that serves it, and are defined in
+  // following.cpp. They do not check their arguments, so the caller must have done so.
   [[nodiscard]] gossip::CallRequest set_request(std::string_view key, std::string_view value,
                                                 const SetOptions& options);
   WriteToken set_at_member(std::span<const std::pair<std::string_view, std::string_view>> entries,
@@ -168,7 +170,7 @@ struct GEOLRU_HIDDEN Cache::Impl {
     return confirmed(token);
   }
 
-  /// Waits until `holds` returns true. Returns false after `timeout`, or when the cache is closed.
+  /// Waits until the predicate `holds` is true. Returns false after `timeout`, or when the cache is closed.
   [[nodiscard, gnu::visibility("hidden")]] bool wait_for_engine(
       const std::function<bool(gossip::Engine&, gossip::Now)>& holds, crdt::Ms timeout);
   void note_progress();

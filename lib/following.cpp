@@ -1,5 +1,5 @@
-// lib/following.cpp – the calls of a Cache that a follower passes to its member, and the asynchronous writes;
-// see geolru/cache.hpp. Followers and members share the code for fetches, loads, atomic calls and waits.
+// lib/following.cpp – the Cache calls that a follower sends to the member that serves it, and `set_async` and
+// `erase_async`. Fetches, loads, atomic calls and waits are not here: members use the same code.
 #include <list>
 #include <stdexcept>
 

@@ -43,7 +43,8 @@ class Waker {
 /// Runs operations to their end on the calling thread.
 class Sleeper final : public Waker {
  public:
-  /// Followers set `spins`, because a member on the same host often answers faster than a sleep and wake-up.
+  /// With `spins`, the thread busy-waits briefly before it sleeps. Followers use this, because a member on
+  /// the same host often answers in less time than a sleep and a wake-up take.
   explicit Sleeper(bool spins) : spins_{spins} {}
 
   template <typename Operation>

@@ -56,7 +56,8 @@ class AtomicCalls {
   [[nodiscard]] gossip::CallRequest prepare(crdt::Operation operation, const AtomicOptions& options);
   /// Throws std::length_error if a call with these terms cannot write a value of this size.
   void check_value(std::size_t bytes, const gossip::CallTerms& terms) const;
-  /// Throws std::invalid_argument if the entry, which may be null, has no room for the tags of an amendment.
+  /// Throws std::invalid_argument if the tags of `entry` and `added` together exceed the limit for one entry.
+  /// `entry` may be null.
   static void check_added_tags(const crdt::Block* entry, const crdt::Tags& added);
   /// Returns true if no other node can take part in a call, because the cache is local or closed.
   [[nodiscard]] bool is_local() const {
@@ -65,7 +66,7 @@ class AtomicCalls {
   /// Executes an operation on this node's store alone.
   [[nodiscard]] crdt::Decision execute_here(const crdt::Operation& operation, crdt::Execution how);
 
-  /// Returns a follower's request to erase keys, tags or everything.
+  /// Returns the request with which a follower erases `hashes`. Each hash names a key, a tag or a clear.
   [[nodiscard]] gossip::CallRequest erase_request(std::vector<crdt::KeyHash> hashes, bool confirms) {
     return {.id = next_id(),
             .terms = {.confirms = confirms},

@@ -135,7 +135,7 @@ Counting::Counting(AtomicCalls& calls, std::string_view name, std::int64_t amoun
   request.operation.keeps_expiry = true;
   request.operation.entry = {};
   request.operation.entry.tags.add(cache.store.tag(name));
-  // Asks other regions for the counter only if a stub shows that this region has evicted it.
+  // Limits a fetch of the cell to this region, unless a stub shows that the cell exists and was evicted.
   const std::optional<crdt::Version> stub = cache.store.wanted(cache.store.hash(key), cache.clock.now());
   if (stub.value_or(crdt::Version{}) == crdt::Version{}) request.terms.reach = gossip::Reach::region;
   request.terms.confirms = false;  // Every reader in the region asks the decider.

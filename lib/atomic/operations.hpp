@@ -15,7 +15,8 @@
 
 namespace geolru {
 
-/// One request to a key's decider, or to a follower's member.
+/// Sends one request and waits for its Decision. A member sends the request to the key's decider, and a
+/// follower sends it to the member that serves it. A local cache executes an atomic call itself.
 class Asking {
  public:
   using Result = gossip::Decision;
@@ -37,7 +38,8 @@ class Asking {
   gossip::SteadyMs deadline_{};
 };
 
-/// A follower's asynchronous write.
+/// A follower's asynchronous set or erase. It is a separate type so that AtomicJob can exempt it from the
+/// queue of atomic calls, which keeps the writes in order.
 class Writing : public Asking {
  public:
   using Asking::Asking;
@@ -51,7 +53,8 @@ class Modifying {
     std::exception_ptr error = nullptr;
   };
 
-  /// `request` has the key and the terms of the write. Without `change`, the call takes the value.
+  /// `request` has the key and the options of the write. If `change` is empty, the call erases the key and
+  /// returns its value, as `Cache::take` does.
   Modifying(AtomicCalls& calls, const gossip::CallRequest& request, ValueChange change,
             const AtomicOptions& options);
 
@@ -76,8 +79,8 @@ class Counting {
  public:
   struct Result {
     std::optional<std::int64_t> sum;
-    crdt::Outcome outcome = crdt::Outcome::unreachable;  ///< It is `declined` if the sum overflows.
-    crdt::Stamp stamp = {};                              ///< Names the write of this region's cell.
+    crdt::Outcome outcome = crdt::Outcome::unreachable;  ///< `declined` means that the sum overflowed.
+    crdt::Stamp stamp = {};                              ///< The stamp of the write to this region's cell.
   };
 
   /// Throws std::invalid_argument for a bad window or bad options, and std::length_error for a long name.
@@ -104,7 +107,7 @@ class Counting {
 /// Returns whether a key is that of a counter's cell, which listings leave out.
 [[nodiscard]] bool is_counter_cell(std::string_view key);
 
-/// Waits until the wanted members have acknowledged a write.
+/// Waits until a write is confirmed, acknowledged or applied, as the goal of the gossip::Wait demands.
 class Awaiting {
  public:
   using Result = bool;

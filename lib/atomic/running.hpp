@@ -47,8 +47,9 @@ class AtomicJob final : public Scheduler::Job {
   }
 
   Poll advance() {
-    // Queues for a turn, which limits the number of concurrent calls. Awaiting is exempt because it may take
-    // long and needs no slot in the engine's call table. Writing is exempt so that writes stay in order.
+    // Queues for a turn, which limits the number of concurrent calls. An `Awaiting` skips the queue, because
+    // it may take long and needs no slot in the engine's call table. A `Writing` skips the queue so that
+    // writes stay in order.
     if (!turn_ && !std::is_same_v<Operation, Awaiting> && !std::is_same_v<Operation, Writing>)
       turn_.emplace(calls_.turns(), 1, *this);
     const Poll until = !turn_ || turn_->is_granted() ? operation_->poll(*this) : no_deadline;

@@ -106,8 +106,8 @@ GEOLRU_API geolru_status geolru_entry_options_add_tag(geolru_entry_options* opti
                                                       size_t tag_size);
 /// Makes geolru_update keep the expiry and the tags of the entry that it replaces.
 GEOLRU_API geolru_status geolru_entry_options_keep_ttl(geolru_entry_options* options, bool keep);
-/// For geolru_result_set and geolru_promise_set: the source had every commit up to this time, in milliseconds
-/// since 1970. See geolru::Loaded::as_of.
+/// Declares that the loader's source had every commit up to `unix_ms`, in milliseconds since 1970. Applies to
+/// geolru_result_set and geolru_promise_set. See geolru::Loaded::as_of.
 GEOLRU_API geolru_status geolru_entry_options_as_of(geolru_entry_options* options, int64_t unix_ms);
 GEOLRU_API void geolru_entry_options_free(geolru_entry_options* options);
 
@@ -116,7 +116,8 @@ GEOLRU_API void geolru_entry_options_free(geolru_entry_options* options);
 /// Receives the value that a callback produces.
 typedef struct geolru_result geolru_result;
 
-/// Copies the value. `options` may choose its TTL, add tags and give the source's time, as in geolru::Loaded.
+/// Makes a copy of `value` the callback's result. `options` may set the value's TTL, add tags, and say how
+/// current the source was (geolru_entry_options_as_of), as in geolru::Loaded.
 GEOLRU_API geolru_status geolru_result_set(geolru_result* result, const char* value, size_t value_size,
                                            const geolru_entry_options* options);
 
@@ -332,10 +333,10 @@ GEOLRU_API geolru_status geolru_erase_tag(geolru_cache* cache, const char* tag, 
                                           geolru_token* out);
 GEOLRU_API geolru_status geolru_clear(geolru_cache* cache, geolru_token* out);
 
-/// Receives the token of a write. It is called like a geolru_done.
+/// Receives the token of an asynchronous write. The rules of geolru_done say when and where it runs.
 typedef void (*geolru_write_done)(void* context, geolru_token token);
-/// These return at once, also on a follower and with `confirm_writes`. The writes keep the order of the
-/// calls.
+/// Like geolru_set_with and geolru_erase, but these return at once, even on a follower or with
+/// `confirm_writes`. The writes take effect in the order of the calls.
 GEOLRU_API geolru_status geolru_set_async(geolru_cache* cache, const char* key, size_t key_size,
                                           const char* value, size_t value_size,
                                           const geolru_entry_options* options, geolru_write_done done,
@@ -510,7 +511,7 @@ typedef struct geolru_health {
   bool warm;
   bool joining;
   size_t followers;
-  const char* member;  ///< The name of this follower's member, or "".
+  const char* member;  ///< On a follower, the name of the member that serves it. Otherwise "".
 } geolru_health;
 
 GEOLRU_API geolru_status geolru_health_get(const geolru_cache* cache, geolru_health** out);

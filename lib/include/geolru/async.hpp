@@ -131,7 +131,8 @@ struct LoadReport {
   Outcome outcome = Outcome::absent;
   std::optional<Value> value = std::nullopt;
   std::exception_ptr error = nullptr;
-  /// With `refresh_due`: the loader's result will only be compared with the value (`Options::verify_share`).
+  /// With `refresh_due`: true if the loader runs only to check the held value (`Options::verify_share`), and
+  /// not to replace it.
   bool is_verification = false;
 };
 /// When an asynchronous load replaces a value that this node holds.

@@ -32,17 +32,18 @@ struct TouchOptions {
 
 /// The options of the atomic calls.
 struct AtomicOptions {
-  /// The TTL and tags of an entry that the call creates; `modify` also adds the tags to an existing one.
-  /// `reach` applies if the value must be fetched first.
+  /// The TTL and tags of an entry that the call creates. `modify` also adds the tags to an existing entry.
+  /// `set.reach` says which nodes are asked if the key's value must be fetched first.
   SetOptions set = {};
 
   /// How long the call waits for the key's decider. A fetch of the value, and the wait behind other calls on
   /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero.
   std::optional<std::chrono::milliseconds> timeout = std::nullopt;
 
-  /// If no decider answers in time, this node decides by itself. The call is then atomic on this node only,
-  /// and may take effect twice if only the answer was lost. It is still `unreachable` if the key's value is
-  /// known to exist, but does not arrive. This option also allows new values of more than 256 KiB.
+  /// If true and no decider answers in time, this node executes the call itself. The call is then atomic on
+  /// this node only, and may take effect twice if only the decider's answer was lost. The outcome is still
+  /// `unreachable` if the key's value is known to exist but does not arrive. This option also allows new
+  /// values of more than 256 KiB.
   bool alone_if_unreachable = false;
 
   /// See `TouchOptions::renews`.
@@ -56,15 +57,16 @@ struct AtomicOptions {
   /// This node decides at once, so the call is atomic on this node only.
   bool alone = false;
 
-  /// The caller has just fetched the key with `FetchOptions::rewrites`. If that has shown the value to be
-  /// lost, the call does not look for it again.
+  /// Set this if the caller has just fetched the key with `FetchOptions::rewrites`. If that fetch showed that
+  /// the value is lost, the call does not ask other nodes for the value again.
   bool has_fetched = false;
 
   /// Whether a call that writes waits until every live neighbour has applied the write. Unset:
   /// `Options::confirm_writes`.
   std::optional<bool> confirm = std::nullopt;
 
-  /// For bindings. If set, `take` and `modify` decline a hash, and a value for which this returns false.
+  /// For bindings: tells whether the caller can decode a value. If this is set, `take` and `modify` are
+  /// `declined` for a value that it rejects, and for a hash (`SetOptions::is_hash`).
   std::function<bool(std::string_view)> can_read = nullptr;
   /// For pipelines. Set this on an asynchronous call if another atomic call follows at once. The request may
   /// then be delayed so that both share a packet.
@@ -93,8 +95,8 @@ struct EntryChange {
   enum class Kind : std::uint8_t {
     keep,    ///< Nothing. The result only tells whether the entry is still current.
     expire,  ///< Gives the entry the TTL of `AtomicOptions::set`, like `Cache::expire`.
-    /// Changes the value, like `Cache::modify`: the entry keeps its tags, gains those of the call, and loses
-    /// to a concurrent set or erase. For an absent key it is the same as `set`.
+    /// Changes the value, like `Cache::modify`. The entry keeps its tags and gains the tags of the call. A
+    /// concurrent set or erase wins over the change. For an absent key, `amend` is the same as `set`.
     amend,
     set,  ///< Writes a new entry, like `Cache::set`. With `keeps_ttl`, it has the tags of the old one.
     erase,
@@ -105,7 +107,8 @@ struct EntryChange {
   bool keeps_ttl = true;
   /// When a swap is repeated after a conflict: the `Swapped::turn` of that conflict.
   std::uint64_t turn = 0;
-  /// If set, the exact expiry for the TTL of `AtomicOptions::set`. A decider of version 0.3 ignores it.
+  /// If set, the entry expires at exactly this time instead of after the TTL of `AtomicOptions::set`. A
+  /// decider of version 0.3 ignores this time and uses the TTL.
   std::optional<std::chrono::system_clock::time_point> expires = std::nullopt;
 };
 
@@ -115,8 +118,8 @@ struct Swapped {
   Decided::Outcome outcome = Decided::Outcome::unreachable;
   std::optional<FetchedEntry> entry = std::nullopt;  ///< The key's entry after the call, if it has one.
   WriteToken token = {};                             ///< Names the write, if there was one.
-  /// After a conflict, the decider holds other calls on the key back for about 50 ms, until a swap with this
-  /// `EntryChange::turn` arrives. So no caller starves.
+  /// Set after a conflict; pass it as `EntryChange::turn` when repeating the swap. The decider delays other
+  /// calls on the key until that swap arrives, for up to about 50 ms, so that no caller starves.
   std::uint64_t turn = 0;
 };
 

@@ -8,7 +8,7 @@
 //
 //   cache.set("session:7", "user=42", 30min);
 //   auto session = cache.fetch("session:7");  // After a miss, this asks the other nodes.
-//   auto nearby = cache.get("session:7");     // This reads only the memory of a member.
+//   auto nearby = cache.get("session:7");     // This reads only local memory, except on a follower.
 //   if (session) std::cout << session->view();
 //
 // A hit is a memory read. A write is seen here at once, and everywhere else a network hop later.
@@ -96,7 +96,7 @@ class GEOLRU_API Cache {
   ///     another caller in the region does so. If that loader throws, the call returns the held value.
   ///   - With `stale_if_error`, the call returns the expired value instead of an exception, and instead of
   ///     waiting past `wait_at_most` for a loader of this node or another.
-  ///   - With `verify_share`, some hits also run the loader, to check the value that they return.
+  ///   - With `verify_share`, some hits also run the loader, to check that the cached value is still right.
   ///   - The TTL counts from the return of the loader. The entry expires at most `max_ttl` after the time as
   ///     of which it competes with writes.
   ///
@@ -107,9 +107,10 @@ class GEOLRU_API Cache {
   /// The value then also loses to the erase of every commit that it lacks, and is not stored if that erase
   /// may be known.
   ///
-  /// A load must beat the writes of its key that this node knows, and so it may beat an earlier one that has
-  /// yet to arrive. Such a value gets a short life: `Options::max_drift` after a write that has just been
-  /// made, and otherwise as long as this node or the source is behind. docs/mechanisms.md has the rules.
+  /// A loaded value must win over the writes of its key that this node already knows. It may therefore also
+  /// win over an earlier write that has yet to arrive, so such a value gets a short TTL. If the known write
+  /// has just been made, the value expires `Options::max_drift` after that write. Otherwise the TTL is at
+  /// most the time by which this node or the source lags behind. docs/mechanisms.md has the rules.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
   ///
@@ -168,17 +169,17 @@ class GEOLRU_API Cache {
     return set(key, value, detail::options_with_ttl(ttl));
   }
 
-  /// The value of `key`. A miss waits up to `Options::fetch_timeout` for the nodes that hold the key, and
-  /// calls no loader. Use it for values that are only ever `set`, such as sessions: once the nodes of a
-  /// region are full, each holds only a part of the keys, and `get` misses the others. A fetched value counts
-  /// as a miss and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for other
-  /// regions.
+  /// Returns the value of `key`. On a miss, waits up to `Options::fetch_timeout` for the nodes that hold the
+  /// key, and calls no loader. Use `fetch` for values that are only ever `set`, such as sessions: once the
+  /// nodes of a region are full, each holds only some of the keys, and `get` misses the rest. A fetched value
+  /// counts as a miss and in `Stats::fetches_found`. `Options::reach` decides whether the call also waits for
+  /// other regions.
   [[nodiscard]] std::optional<Value> fetch(std::string_view key);
   [[nodiscard]] std::optional<Value> fetch(std::string_view key, FetchOptions options);
 
-  /// The value of `key`, and marks it as used; nullopt: a miss. After a miss, the cache fetches the value in
-  /// the background from the nearest node that holds it. With `Options::loader`, a miss waits for that fetch
-  /// and then calls the loader, like `get_or_load`.
+  /// Returns the value of `key` and marks it as used, or returns nullopt on a miss. After a miss, the cache
+  /// fetches the value in the background from the nearest node that holds it. With `Options::loader`, a miss
+  /// waits for that fetch and then calls the loader, like `get_or_load`.
   [[nodiscard]] std::optional<Value> get(std::string_view key);
 
   // -- More ways to read --------------------------------------------------------------------------------
@@ -195,10 +196,10 @@ class GEOLRU_API Cache {
     return read_in_place(key, ReaderRef::to(call), hit);
   }
 
-  /// The results of `get` for `keys`, in their order. Much faster than single calls where the entries do not
-  /// fit the processor's caches, since the cache misses of several keys overlap. Not a snapshot: other
-  /// threads may write between two keys. With `Options::loader`, misses are loaded one after another, and the
-  /// first exception ends the call.
+  /// Returns the results of `get` for `keys`, in their order. It is much faster than single calls if the
+  /// entries do not fit in the CPU's caches, because the memory accesses for several keys overlap. The result
+  /// is not a snapshot: other threads may write between two keys. With `Options::loader`, misses are loaded
+  /// one after another, and the first exception ends the call.
   [[nodiscard]] std::vector<std::optional<Value>> get_many(std::span<const std::string_view> keys);
   template <KeyRange Keys = detail::KeyList>
   [[nodiscard]] std::vector<std::optional<Value>> get_many(Keys&& keys) {
@@ -380,9 +381,9 @@ class GEOLRU_API Cache {
     return erase_many(detail::KeyViews{keys}.all());
   }
 
-  /// Like `set` and `erase`, but these return at once, also on a follower and with `Options::confirm_writes`.
-  /// They pass the token to `done(WriteToken)`, and the writes keep the order of the calls. See
-  /// `fetch_async`.
+  /// Like `set` and `erase`, but these return at once, even on a follower or with `Options::confirm_writes`.
+  /// They pass the token to `done(WriteToken)`. The writes take effect in the order of the calls. The rules
+  /// of `fetch_async` apply.
   void set_async(std::string_view key, std::string_view value, WriteCallback done, SetOptions options = {});
   void erase_async(std::string_view key, WriteCallback done);
 
@@ -411,9 +412,9 @@ class GEOLRU_API Cache {
   bool wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout);
   /// The same for `regions` other regions.
   bool wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout);
-  /// Like `wait`, but returns at once, and passes the result to `done(bool)`; see `fetch_async`. As Redis'
-  /// WAIT does, it waits for the wanted members to exist, also in a local cache and for a token that names no
-  /// write.
+  /// Like `wait`, but returns at once, and passes the result to `done(bool)`; see `fetch_async`. Unlike
+  /// `wait`, it does not end early in a local cache or for a token that names no write. Like Redis' WAIT, it
+  /// then waits until the wanted number of members exists.
   void wait_async(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout, ConfirmCallback done);
 
   /// Waits until this node has applied the write, wherever it was made, and all earlier writes of the same
@@ -452,7 +453,8 @@ class GEOLRU_API Cache {
   ///     join, drain and close. A call sees this node's earlier writes, and later reads here see its result.
   ///   - **They are no lock for correctness.** Regions and the sides of a partition decide independently, a
   ///     crash can lose a decider's last results, and a key that all nodes have evicted is absent.
-  ///   - A call waits for a value that another node holds, and is `unreachable` if that takes too long.
+  ///   - If only another node holds the key's value, the call waits for that value. The outcome is
+  ///     `unreachable` if the value does not arrive in time.
   ///   - In a cache with peers, a new value of more than 256 KiB throws std::length_error, unless
   ///     `AtomicOptions::alone_if_unreachable` is set.
   ///   - The asynchronous forms follow the rules of `fetch_async`, with 2,048 calls at a time.
@@ -468,9 +470,10 @@ class GEOLRU_API Cache {
   /// outcome `declined` if the key is absent.
   Decided expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options = {});
   /// Like `update`, but atomic in the region. `change` runs on this node, first with the value that this node
-  /// holds, and again if the decider has another. If it returns nullopt, the outcome is `declined`. The entry
-  /// gets the TTL of `options.set` unless `keep_ttl` is set there, and those tags beside its own; more than 8
-  /// together throw std::invalid_argument. An earlier erase of an added tag may remove the entry.
+  /// holds, and again if the decider has a different value. If `change` returns nullopt, the outcome is
+  /// `declined`. The entry gets the TTL of `options.set`, unless `keep_ttl` is set there. It keeps its tags
+  /// and gains those of `options.set`; the call throws std::invalid_argument if that makes more than 8. An
+  /// earlier `erase_tag` of an added tag may remove the entry.
   template <typename Change>
   Decided modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     static_assert(std::is_invocable_r_v<std::optional<std::string>, Change&, std::optional<std::string_view>>,
@@ -541,12 +544,13 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
-  /// Hands the keys that this node owns or reads to their next owners, most recently used first,
-  /// and stops owning keys for good. Call it before `close`. The node goes on serving reads and writes.
-  /// Returns true when the neighbours have answered for every value, or if there is no neighbour. Returns
-  /// false after `timeout` (zero or less: checks once); the hand-over then continues in the background, and
-  /// another call waits for it again. A full neighbour evicts its least recently used entries for the values.
-  /// Nodes of version 0.1 are handed nothing. A local or closed cache returns true at once.
+  /// Hands the keys that this node owns or reads to their next owners, most recently used first, and stops
+  /// owning keys for good. Call it before `close`. The node goes on serving reads and writes. A full
+  /// neighbour evicts its least recently used entries to make room. Nodes of version 0.1 are handed nothing.
+  ///
+  /// Returns true when the neighbours have answered the offer of every value, or if there is no neighbour. A
+  /// local or closed cache returns true at once. Returns false after `timeout` (zero or less: checks once).
+  /// The hand-over then continues in the background, and another call of `drain` waits for it again.
   bool drain(std::chrono::milliseconds timeout);
 
   /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most
@@ -564,8 +568,8 @@ class GEOLRU_API Cache {
 
   // -- For language bindings and the server; applications rarely need these -----------------------------
 
-  /// For bindings that hold an interpreter's lock. Like `read`, but a miss calls `before_wait()` before it
-  /// blocks.
+  /// Like `read`, but calls `before_wait()` before a miss blocks, so that a binding can release its
+  /// interpreter's lock.
   template <std::invocable<std::string_view> Reader, std::invocable BeforeWait>
   bool read(std::string_view key, Reader&& reader, BeforeWait&& before_wait) {
     auto call = [&reader](std::string_view value) { static_cast<void>(std::invoke(reader, value)); };
@@ -584,44 +588,47 @@ class GEOLRU_API Cache {
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
                          SetOptions options, RefreshMode refresh);
 
-  /// This node's entry of `key`; nullopt: a miss. Does not fetch, count a hit or miss, or touch the LRU
-  /// order.
+  /// Returns this node's entry of `key`, or nullopt on a miss. Does not fetch, count a hit or miss, or touch
+  /// the LRU order.
   [[nodiscard]] std::optional<FetchedEntry> peek(std::string_view key) const;
 
   /// Whether `key` exists, as far as this node knows without waiting. Does not touch the LRU order.
   [[nodiscard]] KeyPresence presence(std::string_view key) const;
 
-  /// Whether `entry`, which this cache returned, is still the latest write of its key here and has not
-  /// expired. That stays true after an eviction, as long as this node remembers the key's version.
+  /// Returns whether `entry` is unexpired and still the latest write of its key on this node. `entry` must
+  /// come from this cache. An evicted entry stays current as long as this node remembers the key's version.
   [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
 
-  /// For callers that keep what they have decoded from `entry`, which this cache returned. If `get` would
-  /// return that very entry, and it is not about to be due for a refresh, counts a hit, marks the entry as
-  /// used and returns true. Otherwise the caller reads or loads the key as usual. Takes no lock.
+  /// Lets a caller reuse an object that it has decoded from `entry`, which must come from this cache. Returns
+  /// true if `get` would return the same entry and no refresh is about to be due. The call then counts a hit
+  /// and marks the entry as used. After false, the caller reads or loads the key as usual. Takes no lock.
   [[nodiscard]] bool reuse(const FetchedEntry& entry);
 
   /// The hash by which the nodes of this cluster know a tag. See `FetchedEntry::tags`.
   [[nodiscard]] std::uint64_t tag_hash(std::string_view tag) const;
 
-  /// Whether this node holds an entry of `key`, even an expired or empty one, that is older than the last
-  /// `erase_tag(tag)`. Such an entry lacks the tag. A reader can so treat an entry as erased that should have
-  /// had the tag, but had no room for it or was written by an older program. Takes no lock.
+  /// Returns whether this node holds an entry of `key`, even an expired or empty one, that is older than the
+  /// last `erase_tag(tag)`. Such an entry survived the erase because it lacks the tag. A reader can use this
+  /// call to treat the entry as erased if it should have had the tag, for example if it had no room for
+  /// another tag or an older program wrote it. Takes no lock.
   [[nodiscard]] bool predates_erase(std::string_view key, std::string_view tag) const;
 
-  /// One step of `modify`, for callers that need the entry's TTL or run the loop themselves. Applies `change`
-  /// if the key still has the entry `seen`, which this cache has returned, or is still absent.
+  /// Compare-and-swap: applies `change` if the key still has the entry `seen`, or if `seen` is nullopt and
+  /// the key is still absent. `seen` must come from this cache. This is one step of `modify`, for callers
+  /// that need the entry's TTL or run the retry loop themselves.
   Swapped swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                const AtomicOptions& options = {});
   void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                   SwappedCallback done, const AtomicOptions& options = {});
 
-  /// Like `count_async`. Also passes the write's token and the outcome, which is `declined` for an overflow.
+  /// Like `count_async`, but `done` also receives a `Decided` with the write's token and the outcome. The
+  /// outcome is `declined` if the sum overflows.
   void count_checked_async(std::string_view name, std::int64_t amount, std::chrono::milliseconds window,
                            Callback<std::optional<std::int64_t>, Decided> done,
                            const AtomicOptions& options = {});
 
-  /// For callers that decode values themselves, as TypedCache does. Counts a value that did not decode in
-  /// `Stats::decode_misses`. If the read was counted as a hit, it becomes a miss.
+  /// Counts a value that the caller could not decode in `Stats::decode_misses`. If `was_hit`, the read is
+  /// recounted as a miss. For callers that decode values themselves, as TypedCache does.
   void note_decode_miss(bool was_hit);
 
  private:

@@ -20,16 +20,17 @@ struct Problem {
   ///   - `snapshot_unconfirmed`: the values restored from a snapshot are not served yet.
   ///   - `neighbour_slow`: a neighbour has delayed confirmed writes by 50 ms or more, five times within 30 s.
   ///   - `no_member`: this follower has no link to a member, and so caches nothing.
-  ///   - `follower_slow`: a follower of this member is late with a notice, so confirmations skip it.
+  ///   - `follower_slow`: a follower of this member is late to acknowledge an invalidation, so confirmed
+  ///     writes do not wait for that follower.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };
 
 struct Health {
-  /// Suits a readiness probe. A local cache and a node without seeds are ready at once. Other nodes become
-  /// ready once they have caught up and their neighbours confirm writes with them, or after
-  /// `Options::connect_timeout` without a link. A node stays ready, also when it is cut off. A follower is
-  /// ready while it has a member.
+  /// Whether the node should get traffic; use it for a readiness probe. A local cache and a node without
+  /// seeds are ready at once. Any other member becomes ready once it has caught up and its neighbours include
+  /// it in their confirmed writes, or after `Options::connect_timeout` without a link. A member then stays
+  /// ready, even when it is cut off. A follower is ready while a member serves it.
   bool ready = false;
   /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A
   /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.
@@ -44,7 +45,8 @@ struct Health {
   /// `Options::connect_timeout`.
   bool joining = false;
   std::size_t followers = 0;  ///< The number of followers that are linked to this member.
-  std::string member = {};  ///< The name of this follower's member. It is empty without one, and on a member.
+  /// On a follower, the name of the member that serves it. Empty if none does, and on a member.
+  std::string member = {};
 };
 
 }  // namespace geolru
