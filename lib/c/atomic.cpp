@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "crdt/store/operation.hpp"
@@ -65,17 +64,6 @@ DecidedCallback report_call(geolru_done done, void* context) {
     geolru_value handle;
     if (decided.value) handle.value = *std::move(decided.value);
     done(context, status, status == GEOLRU_OK ? &handle : nullptr);
-  };
-}
-
-ValueChange change_by(geolru_updater updater, void* context) {
-  required(updater, "updater");
-  return [updater, context](std::optional<std::string_view> held) -> std::optional<std::string> {
-    const geolru_bytes current{held ? held->data() : nullptr, held ? held->size() : 0};
-    auto produced =
-        produce([&](geolru_result* result) { return updater(context, held ? &current : nullptr, result); });
-    if (!produced) return std::nullopt;
-    return std::move(produced->value);
   };
 }
 

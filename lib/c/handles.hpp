@@ -113,6 +113,18 @@ std::optional<Loaded> produce(Call call) {
   return std::move(result.loaded);
 }
 
+/// Returns a function that runs a C updater through `produce`.
+inline ValueChange change_by(geolru_updater updater, void* context) {
+  required(updater, "updater");
+  return [updater, context](std::optional<std::string_view> held) -> std::optional<std::string> {
+    const geolru_bytes current{held ? held->data() : nullptr, held ? held->size() : 0};
+    auto produced =
+        produce([&](geolru_result* result) { return updater(context, held ? &current : nullptr, result); });
+    if (!produced) return std::nullopt;
+    return std::move(produced->value);
+  };
+}
+
 }  // namespace geolru::c_api
 
 /// The C functions are defined in the global namespace, where the header declares them.

@@ -74,14 +74,7 @@ geolru_status geolru_update(geolru_cache* cache, const char* key, size_t key_siz
                             void* context, const geolru_entry_options* options, geolru_token* out) {
   c_api::store_token({}, out);
   return c_api::guarded([&] {
-    c_api::required(updater, "updater");
-    const auto change = [&](std::optional<std::string_view> held) -> std::optional<std::string> {
-      const geolru_bytes current{held ? held->data() : nullptr, held ? held->size() : 0};
-      auto produced = c_api::produce(
-          [&](geolru_result* result) { return updater(context, held ? &current : nullptr, result); });
-      if (!produced) return std::nullopt;
-      return std::move(produced->value);
-    };
+    const geolru::ValueChange change = c_api::change_by(updater, context);
     const auto token = c_api::cache_of(cache).update(c_api::bytes_of(key, key_size, "key"), change,
                                                      c_api::options_of(options));
     if (!token) return GEOLRU_MISS;
