@@ -21,10 +21,6 @@ struct OptionSetter : OptionInfo {
 /// Returns one setter for each member of Options that is not a callback.
 [[nodiscard]] std::span<const OptionSetter> option_table();
 
-/// Returns the setter called `name`. Throws std::invalid_argument, which lists the known names, if there is
-/// none.
-[[nodiscard]] const OptionSetter& find_option(std::string_view name);
-
 /// Parses a share such as "0.1" or "10%", without checking its range. Throws std::invalid_argument.
 [[nodiscard]] double parse_share(std::string_view input);
 
