@@ -4,21 +4,11 @@
 #include <stdexcept>
 #include <utility>
 
-#include "crdt/limits.hpp"
 #include "lib/cache_impl.hpp"
 #include "lib/config/setup.hpp"
 #include "lib/inspect.hpp"
 
 namespace geolru {
-namespace {
-
-namespace limits = crdt::limits;
-
-void check_value(std::string_view value) {
-  if (value.size() > limits::value_bytes_max) refuse_size("value", value.size(), limits::value_bytes_max);
-}
-
-}  // namespace
 
 void refuse_size(const char* what, std::size_t bytes, std::size_t most) {
   throw std::length_error{"geolru: the " + std::string{what} + " has " + std::to_string(bytes) +
@@ -125,10 +115,8 @@ WriteToken Cache::set_many(std::span<const std::pair<std::string_view, std::stri
       });
 }
 
-std::optional<WriteToken> Cache::update_with(
-    std::string_view key, const FetchedEntry& fetched,
-    const std::function<std::optional<std::string>(std::optional<std::string_view>)>& change,
-    const SetOptions& options) {
+std::optional<WriteToken> Cache::update_with(std::string_view key, const FetchedEntry& fetched,
+                                             const ValueChange& change, const SetOptions& options) {
   check_key(key);
   impl().policy.check(options);
   if (impl().peers.follows()) return impl().update_at_member(key, change, options);

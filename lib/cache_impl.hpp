@@ -48,6 +48,11 @@ inline constexpr std::size_t batch_bytes_max = 256 * 1024;
 inline void check_key(std::string_view key) {
   if (key.size() > crdt::limits::key_bytes_max) refuse_size("key", key.size(), crdt::limits::key_bytes_max);
 }
+/// Throws std::length_error.
+inline void check_value(std::string_view value) {
+  if (value.size() > crdt::limits::value_bytes_max)
+    refuse_size("value", value.size(), crdt::limits::value_bytes_max);
+}
 
 // Without this attribute, a nested class would be exported like Cache itself.
 #define GEOLRU_HIDDEN [[gnu::visibility("hidden")]]

@@ -119,8 +119,7 @@ void Cache::Impl::write_async(const gossip::CallRequest& request, WriteCallback 
 
 void Cache::set_async(std::string_view key, std::string_view value, WriteCallback done, SetOptions options) {
   check_key(key);
-  if (value.size() > crdt::limits::value_bytes_max)
-    refuse_size("value", value.size(), crdt::limits::value_bytes_max);
+  check_value(value);
   impl().policy.check(options);
   impl().write_async(impl().set_request(key, value, options), std::move(done));
 }
