@@ -72,7 +72,7 @@ bool Cache::wait(WriteToken token, std::size_t regions, std::chrono::millisecond
 
 bool Cache::wait_applied(WriteToken token, std::chrono::milliseconds timeout) {
   Impl& cache = impl();
-  const crdt::Stamp write{.hlc = {token.time_}, .origin = crdt::Origin{token.origin_}};
+  const crdt::Stamp write = Impl::stamp_of(token);
   if (token == WriteToken{} || write.origin == cache.store.self())
     return token == WriteToken{} || !cache.peers.follows();
   if (!cache.replicated) return false;

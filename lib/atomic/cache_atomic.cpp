@@ -10,6 +10,7 @@
 #include "lib/atomic/operations.hpp"
 #include "lib/atomic/running.hpp"
 #include "lib/cache_impl.hpp"
+#include "lib/config/entry_policy.hpp"
 
 namespace geolru {
 namespace {
@@ -125,7 +126,7 @@ std::optional<std::chrono::milliseconds> Cache::touch(std::string_view key, std:
                                                       TouchOptions options) {
   Impl& cache = impl();
   ttl = checked_ttl("touch", ttl, cache.store);
-  if (!(options.slack >= 0 && options.slack <= 1)) {
+  if (!is_share(options.slack)) {
     throw std::invalid_argument{"geolru: TouchOptions::slack is " + std::to_string(options.slack) +
                                 "; set it to a share of the TTL, from 0 to 1"};
   }

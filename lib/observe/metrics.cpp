@@ -10,6 +10,7 @@
 
 #include <geolru/version.hpp>
 
+#include "crdt/hexadecimal.hpp"
 #include "crdt/text.hpp"
 #include "lib/observe/metric_table.hpp"
 
@@ -50,9 +51,8 @@ void append_label_value(std::string& out, std::string_view value) {
   while (!value.empty()) {
     const std::size_t length = utf8_sequence_length(value);
     if (length == 0) {
-      constexpr std::string_view digits = "0123456789abcdef";
-      const auto byte = static_cast<unsigned char>(value[0]);
-      out.append("\\\\x").append({digits[byte >> 4], digits[byte & 0xf]});
+      out += "\\\\x";
+      crdt::append_hexadecimal(out, static_cast<unsigned char>(value[0]), 2);
     } else if (value[0] == '\n') {
       out += "\\n";
     } else {
