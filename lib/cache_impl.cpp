@@ -1,8 +1,6 @@
 // lib/cache_impl.cpp – constructs the parts of a Cache, and closes them.
 #include "lib/cache_impl.hpp"
 
-#include <algorithm>
-#include <chrono>
 #include <stdexcept>
 #include <utility>
 

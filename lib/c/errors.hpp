@@ -5,7 +5,6 @@
 
 #include <exception>
 #include <stdexcept>
-#include <string_view>
 #include <type_traits>
 
 namespace geolru::c_api {

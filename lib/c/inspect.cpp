@@ -5,7 +5,6 @@
 
 #include "crdt/text.hpp"
 #include "lib/c/report.hpp"
-#include "lib/observe/metric_table.hpp"
 
 namespace geolru::c_api {
 namespace {
