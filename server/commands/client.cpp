@@ -3,6 +3,7 @@
 #include <array>
 #include <sstream>
 
+#include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 
 namespace geolru::server {
@@ -46,11 +47,8 @@ void client_list(Call& call) {
   std::string lines;
   if (words.size() > 3 && is_word(words[2], "id")) {
     std::vector<ClientId> ids;
-    for (const std::string_view word : words.subspan(3)) {
-      const std::optional<std::int64_t> id = to_integer(word);
-      if (!id) throw CommandError{"ERR Invalid client ID"};
-      ids.push_back(static_cast<ClientId>(*id));
-    }
+    for (const std::string_view word : words.subspan(3))
+      ids.push_back(static_cast<ClientId>(checked_integer(word, "ERR Invalid client ID")));
     std::ranges::sort(ids);
     for (const auto& [id, session] : call.node.sessions)
       if (std::ranges::binary_search(ids, id)) lines += describe_client(call.node, *session);

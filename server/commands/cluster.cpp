@@ -75,13 +75,12 @@ struct RegionWait {
 /// WAIT regions timeout
 void wait_for_regions(Call& call) {
   const auto wanted = static_cast<std::size_t>(std::max<std::int64_t>(call.integer(1), 0));
-  const std::optional<std::int64_t> timeout_ms = to_integer(call.arguments[2]);
-  if (!timeout_ms) throw CommandError{"ERR timeout is not an integer or out of range"};
-  if (*timeout_ms < 0) throw CommandError{"ERR timeout is negative"};
+  const Ms given{checked_integer(call.arguments[2], "ERR timeout is not an integer or out of range")};
+  if (given < Ms::zero()) throw CommandError{"ERR timeout is negative"};
 
   call.client.has_waited = true;
   constexpr Ms forever = std::chrono::hours{24 * 365};
-  Ms timeout = *timeout_ms == 0 ? forever : std::min(Ms{*timeout_ms}, forever);
+  Ms timeout = given == Ms::zero() ? forever : std::min(given, forever);
   if (wanted == 0 || call.session.is_executing_transaction()) timeout = Ms::zero();
   const Steady::time_point now = Steady::now();
   const Ms spare_timeout = std::min(timeout, call.node.settings.cache.fetch_timeout);

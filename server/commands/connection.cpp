@@ -4,6 +4,7 @@
 
 #include <array>
 
+#include "server/commands/numbers.hpp"
 #include "server/commands/table.hpp"
 #include "server/keys/databases.hpp"
 
@@ -42,10 +43,10 @@ void auth(Call& call) {
 }
 
 Protocol parse_protocol(std::string_view text) {
-  const std::optional<std::int64_t> version = to_integer(text);
-  if (!version) throw CommandError{"ERR Protocol version is not an integer or out of range"};
-  if (*version != 2 && *version != 3) throw CommandError{"NOPROTO unsupported protocol version"};
-  return static_cast<Protocol>(*version);
+  const std::int64_t version =
+      checked_integer(text, "ERR Protocol version is not an integer or out of range");
+  if (version != 2 && version != 3) throw CommandError{"NOPROTO unsupported protocol version"};
+  return static_cast<Protocol>(version);
 }
 
 /// HELLO [version [AUTH user password] [SETNAME name]]

@@ -46,9 +46,7 @@ void setrange(Call& call) {
 
 void add(Call& call, std::int64_t amount) {
   require_conditional_writes(call);
-  const std::optional<std::int64_t> number = to_integer(text_or(call, "0"));
-  if (!number) throw CommandError{not_an_integer};
-  const std::int64_t sum = checked_sum(*number, amount);
+  const std::int64_t sum = checked_sum(checked_integer(text_or(call, "0")), amount);
   call.draft().add(amount, sum);
   call.reply.integer(sum);
 }
@@ -61,10 +59,8 @@ void decrby(Call& call) {
 
 void incrbyfloat(Call& call) {
   require_conditional_writes(call);
-  const std::optional<long double> number = to_float(text_or(call, "0"));
-  const std::optional<long double> amount = to_float(call.arguments[2]);
-  if (!number || !amount) throw CommandError{not_a_float};
-  std::string text = sum_as_text(*number, *amount);
+  const long double number = checked_float(text_or(call, "0"));
+  std::string text = sum_as_text(number, checked_float(call.arguments[2]));
   call.reply.bulk(text);
   call.draft().amend(Type::string, std::move(text));
 }

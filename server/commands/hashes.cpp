@@ -58,9 +58,8 @@ void hincrby(Call& call) {
   require_conditional_writes(call);
   const std::int64_t amount = call.integer(3);
   Fields fields = fields_of(call);
-  const std::optional<std::int64_t> number = to_integer(fields.get(call.arguments[2]).value_or("0"));
-  if (!number) throw CommandError{"ERR hash value is not an integer"};
-  const std::int64_t sum = checked_sum(*number, amount);
+  const std::string_view old = fields.get(call.arguments[2]).value_or("0");
+  const std::int64_t sum = checked_sum(checked_integer(old, "ERR hash value is not an integer"), amount);
   const std::string text = std::to_string(sum);
   fields.set(call.arguments[2], text);
   store_fields(call, fields);
@@ -69,13 +68,11 @@ void hincrby(Call& call) {
 
 void hincrbyfloat(Call& call) {
   require_conditional_writes(call);
-  const std::optional<long double> amount = to_float(call.arguments[3]);
-  if (!amount) throw CommandError{not_a_float};
-  if (std::isinf(*amount)) throw CommandError{"ERR value is NaN or Infinity"};
+  const long double amount = checked_float(call.arguments[3]);
+  if (std::isinf(amount)) throw CommandError{"ERR value is NaN or Infinity"};
   Fields fields = fields_of(call);
-  const std::optional<long double> number = to_float(fields.get(call.arguments[2]).value_or("0"));
-  if (!number) throw CommandError{"ERR hash value is not a float"};
-  const std::string text = sum_as_text(*number, *amount);
+  const std::string_view old = fields.get(call.arguments[2]).value_or("0");
+  const std::string text = sum_as_text(checked_float(old, "ERR hash value is not a float"), amount);
   fields.set(call.arguments[2], text);
   store_fields(call, fields);
   call.reply.bulk(text);

@@ -6,8 +6,10 @@
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
+#include <optional>
 
 #include "server/error.hpp"
+#include "server/resp/words.hpp"
 
 namespace geolru::server {
 namespace {
@@ -17,17 +19,23 @@ constexpr std::size_t float_bytes_max = 5 * 1024;
 
 }  // namespace
 
-std::optional<long double> to_float(std::string_view text) {
+std::int64_t checked_integer(std::string_view text, const char* error) {
+  const std::optional<std::int64_t> number = to_integer(text);
+  if (!number) throw CommandError{error};
+  return *number;
+}
+
+long double checked_float(std::string_view text, const char* error) {
   if (text.empty() || text.size() >= float_bytes_max ||
       std::isspace(static_cast<unsigned char>(text[0])) != 0)
-    return std::nullopt;
+    throw CommandError{error};
   const std::string terminated{text};
   char* end = nullptr;
   errno = 0;
   const long double number = std::strtold(terminated.c_str(), &end);
   const bool is_out_of_range = errno == ERANGE && (std::isinf(number) || number == 0);
   if (end != terminated.c_str() + terminated.size() || is_out_of_range || std::isnan(number))
-    return std::nullopt;
+    throw CommandError{error};
   return number;
 }
 

@@ -1,18 +1,19 @@
-// server/commands/numbers.hpp – the arithmetic of counters, in strings and in hashes. Thread-safe.
+// server/commands/numbers.hpp – parses numbers, and does the arithmetic of counters. Thread-safe.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
 namespace geolru::server {
 
 inline constexpr const char* sum_overflows = "ERR increment or decrement would overflow";
+inline constexpr const char* not_an_integer = "ERR value is not an integer or out of range";
 inline constexpr const char* not_a_float = "ERR value is not a valid float";
 
-/// Parses a number as Redis does: as a long double, without blanks, and not NaN.
-[[nodiscard]] std::optional<long double> to_float(std::string_view text);
+// These parse a number as Redis does, without blanks and not NaN, or throw CommandError with `error`.
+[[nodiscard]] std::int64_t checked_integer(std::string_view text, const char* error = not_an_integer);
+[[nodiscard]] long double checked_float(std::string_view text, const char* error = not_a_float);
 
 // These throw Redis' error if the sum is out of range.
 [[nodiscard]] std::int64_t checked_sum(std::int64_t a, std::int64_t b);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "server/commands/numbers.hpp"
 #include "server/keys/databases.hpp"
 
 namespace geolru::server {
@@ -53,11 +54,7 @@ Need Command::need_of(Arguments arguments) const {
   return Need::nothing;
 }
 
-std::int64_t Call::integer(std::size_t index) const {
-  const std::optional<std::int64_t> number = to_integer(arguments[index]);
-  if (!number) throw CommandError{not_an_integer};
-  return *number;
-}
+std::int64_t Call::integer(std::size_t index) const { return checked_integer(arguments[index]); }
 
 const std::vector<Command>& all_commands() {
   static const std::vector<Command> all = [] {

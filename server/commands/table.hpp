@@ -133,7 +133,6 @@ void list_subcommands(Call& call);
 [[nodiscard]] std::string why_missing(std::string_view name);
 [[nodiscard]] std::string wrong_arity(const Command& command);
 inline constexpr const char* syntax_error = "ERR syntax error";
-inline constexpr const char* not_an_integer = "ERR value is not an integer or out of range";
 
 /// Returns as much of an argument as Redis quotes in an error.
 [[nodiscard]] std::string excerpt(std::string_view argument, std::size_t bytes_max = 128);
