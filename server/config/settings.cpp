@@ -64,6 +64,12 @@ std::size_t read_limit(Text text) {
   return bytes;
 }
 
+/// Refuses an empty value, because an unset shell variable must not turn authentication off.
+Text read_credential(Text text) {
+  if (text.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
+  return text;
+}
+
 LogLevel read_level(Text text) {
   if (is_word(text, "warn")) return LogLevel::warning;
   constexpr std::array names{"debug", "info", "warning", "error"};
@@ -90,16 +96,9 @@ constexpr auto own_settings = std::to_array<OwnSetting>({
     {{"http", "ADDRESS", "PORT on loopback, or HOST:PORT, for /metrics, /healthz and /readyz (off)"},
      [](Settings& s, Text t) { s.http = read_http(t); }},
     {{"password", "TEXT", "Password of clients; other users of the machine can see a flag"},
-     [](Settings& s, Text t) {
-       // An unset shell variable must not turn authentication off.
-       if (t.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
-       s.password = t;
-     }},
+     [](Settings& s, Text t) { s.password = read_credential(t); }},
     {{"password_file", "PATH", "File whose first line is the password of clients"},
-     [](Settings& s, Text t) {
-       if (t.empty()) throw std::invalid_argument{"it is empty; leave the setting out for no password"};
-       s.password_file = t;
-     }},
+     [](Settings& s, Text t) { s.password_file = read_credential(t); }},
     {{"auth_timeout", "TIME", "Time that a client has to send the password; 0 is no limit (10s)"},
      [](Settings& s, Text t) { s.auth_timeout = parse_duration(t); }},
     {{"client_tls_certificate", "PATH", "Certificate chain that the TLS port presents; SIGHUP reloads it"},
