@@ -5,7 +5,6 @@
 
 #include <array>
 #include <list>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>

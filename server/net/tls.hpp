@@ -5,7 +5,6 @@
 #include <openssl/bio.h>
 
 #include <memory>
-#include <string>
 #include <string_view>
 
 #include <geolru/options.hpp>

@@ -99,8 +99,7 @@ bool take_word(std::string_view& rest, std::string& out) {
 Parsed Parser::parse(std::string_view input, const RequestLimits& limits, Request& request) {
   if (input.empty()) return Parsed::incomplete;
   request.arguments.clear();
-  request.is_inline = input.front() != '*';
-  if (request.is_inline) return parse_inline(input, limits, request);
+  if (input.front() != '*') return parse_inline(input, limits, request);
   if (checked_bytes_ != 0) [[unlikely]] {
     // The views of the earlier arguments are gone, so a request that is now complete is parsed once more.
     if (const Parsed rest = parse_array(input, limits, request); rest != Parsed::complete) return rest;

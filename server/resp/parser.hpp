@@ -18,7 +18,6 @@ struct RequestLimits {
 struct Request {
   /// Views of the input, or of `unquoted` for an inline request. Empty for a blank line or an empty array.
   std::vector<std::string_view> arguments;
-  bool is_inline = false;
   std::size_t size = 0;  ///< Number of input bytes that the request took.
   std::string unquoted;
   std::string error;  ///< Why the input is malformed, in Redis' words where Redis has the same check.

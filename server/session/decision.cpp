@@ -2,8 +2,7 @@
 
 #include <utility>
 
-#include "server/commands/table.hpp"
-#include "server/session/session.hpp"
+#include "server/error.hpp"
 
 namespace geolru::server {
 namespace {
