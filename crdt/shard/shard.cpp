@@ -33,8 +33,7 @@ Shard::Shard(const ShardOptions& options, EpochDomain& readers, Arena& arena, Re
 }
 
 Shard::~Shard() {
-  for (std::size_t group = 0; group < index_.groups(); ++group)
-    index_.visit_group(group, [](const Index::Cell& cell) { cell.block()->release(); });
+  index_.visit_all([](const Index::Cell& cell) { cell.block()->release(); });
 }
 
 Index::Cell Shard::cell_of(const LookupKey& key) const {

@@ -183,12 +183,9 @@ Hlc Shard::drop_origins(std::size_t count, const PriorityOf& priority_of) {
   erase_superseded();
   ledger_.drop_origins(goes, highest);
   // Nothing fails from here on.
-  for (std::size_t group = 0; group < index_.groups(); ++group) {
-    index_.visit_group(group, [&](const Index::Cell& cell) {
-      if (goes[cell.block()->origin()])
-        remove_entry(cell, options_.place_of(*cell.block()), Absence::doubtful);
-    });
-  }
+  index_.visit_all([&](const Index::Cell& cell) {
+    if (goes[cell.block()->origin()]) remove_entry(cell, options_.place_of(*cell.block()), Absence::doubtful);
+  });
   for (const std::uint16_t number : least) origins_.drop(number);
   return highest;
 }
@@ -231,17 +228,15 @@ std::string_view Shard::check() const {
   std::size_t bytes = 0;
   std::size_t copies = 0;
   bool is_sound = true;
-  for (std::size_t group = 0; group < index_.groups(); ++group) {
-    index_.visit_group(group, [&](const Index::Cell& cell) {
-      const Block& block = *cell.block();
-      ++held[block.origin()];
-      bytes += block.footprint();
-      copies += evictor_.copies().weight_of(block);
-      const Place place = options_.place_of(block);
-      is_sound = is_sound && (!ledger_.table().locate(place).is_taken || ledger_.is_superseded(place)) &&
-                 block.stamp() <= origins_[block.origin()].newest;
-    });
-  }
+  index_.visit_all([&](const Index::Cell& cell) {
+    const Block& block = *cell.block();
+    ++held[block.origin()];
+    bytes += block.footprint();
+    copies += evictor_.copies().weight_of(block);
+    const Place place = options_.place_of(block);
+    is_sound = is_sound && (!ledger_.table().locate(place).is_taken || ledger_.is_superseded(place)) &&
+               block.stamp() <= origins_[block.origin()].newest;
+  });
   if (!is_sound) return "an entry that is a stub, too, or later than its origin's newest";
   if (bytes != block_bytes_) return "the bytes of blocks";
   if (copies != evictor_.copies().weight()) return "the weight of copies";

@@ -15,14 +15,12 @@ constexpr std::size_t released_reported_max = 16'384;
 /// Notifies the listener of each entry that has become readable. `was_missed(block)` tells whether the entry
 /// was hidden or withheld before.
 void report_released(const Shard& shard, WallMs now, auto was_missed) {
-  for (std::size_t group = 0; group < shard.index().groups(); ++group) {
-    shard.index().visit_group(group, [&](const Index::Cell& cell) {
-      const Block& block = *cell.block();
-      if (was_missed(block) && shard.is_hit(block, now) && !shard.hides(block))
-        shard.listener->on_change(
-            {.hash = shard.options().hash_of(block), .key = block.key(), .value = &block});
-    });
-  }
+  shard.index().visit_all([&](const Index::Cell& cell) {
+    const Block& block = *cell.block();
+    if (was_missed(block) && shard.is_hit(block, now) && !shard.hides(block))
+      shard.listener->on_change(
+          {.hash = shard.options().hash_of(block), .key = block.key(), .value = &block});
+  });
 }
 
 }  // namespace

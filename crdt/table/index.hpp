@@ -245,6 +245,11 @@ class Index {
     Group& group = table().groups[number];
     for (std::uint64_t left = group.taken(); left != 0; left &= left - 1) visit(Cell{group, cell_at(left)});
   }
+  /// Calls `visit(cell)` for each entry, group by group. `visit` may erase the entry.
+  template <typename Visit>
+  void visit_all(Visit visit) const {
+    for (std::size_t group = 0; group < groups(); ++group) visit_group(group, visit);
+  }
   /// Writes the cells of a group's entries to `out`, and returns their number. `out` must have space for a
   /// whole group. Has no branches, since the number of entries is unpredictable.
   std::size_t gather_group(std::size_t number, Cell* out) const {
