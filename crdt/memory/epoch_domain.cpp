@@ -1,6 +1,7 @@
 #include "crdt/memory/epoch_domain.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <new>
 
 namespace geolru::crdt {
@@ -15,11 +16,11 @@ void EpochDomain::for_each_participant(Self& self, Visit visit) {
     const unsigned count = std::min(end - chunk_begin(chunk), chunk_size(chunk));
     for (unsigned i = 0; i < count; ++i) visit(places[i]);
   }
+  visit(self.unnumbered_);
 }
 
 EpochDomain::~EpochDomain() {
   for_each_participant(*this, [this](Participant& each) { each.limbo.free_all(deleters_); });
-  unnumbered_.limbo.free_all(deleters_);
   for (auto& chunk : chunks_) delete[] chunk.load(std::memory_order_relaxed);
 }
 
@@ -81,16 +82,15 @@ void EpochDomain::advance() noexcept {
 }
 
 void EpochDomain::reclaim_all() noexcept {
-  bool is_waiting = unnumbered_.limbo.end_batch(*this);
+  bool is_waiting = false;
   for_each_participant(*this, [&](Participant& each) { is_waiting |= each.limbo.end_batch(*this); });
   if (!is_waiting) return;
   advance();
   for_each_participant(*this, [this](Participant& each) { each.limbo.free_finished(*this, Limbo::all); });
-  unnumbered_.limbo.free_finished(*this, Limbo::all);
 }
 
 std::uint64_t EpochDomain::hits() const noexcept {
-  std::uint64_t sum = unnumbered_.slot.hits.load(std::memory_order_relaxed);
+  std::uint64_t sum = 0;
   for_each_participant(
       *this, [&](const Participant& each) { sum += each.slot.hits.load(std::memory_order_relaxed); });
   return sum;
