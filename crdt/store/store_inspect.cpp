@@ -78,20 +78,19 @@ StoreStats StoreCore::stats() {
   sum.pinned_bytes = arena_->pinned_bytes();
   sum.hits = epochs_.hits();
   WallMs oldest = WallMs::max();
-  for (const auto& shard : shards_) {
-    const std::lock_guard lock{shard->mutex};
-    sum.live += shard->live();
-    in_arena += shard->bytes_in_arena();
-    sum.stubs += shard->stubs().count();
-    sum.dropped += shard->slots_dropped();
-    sum.misses += shard->misses.load(std::memory_order_relaxed);
-    sum.evictions += shard->evictor().evictions();
-    sum.expirations += shard->expirations();
-    sum.stubs_dropped += shard->stubs().dropped();
-    sum.turned_away += shard->turned_away;
-    sum.shards_walked += shard->scanned;
-    if (const Hlc stamp = shard->stubs().oldest(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
-  }
+  each_shard([&](Shard& shard) {
+    sum.live += shard.live();
+    in_arena += shard.bytes_in_arena();
+    sum.stubs += shard.stubs().count();
+    sum.dropped += shard.slots_dropped();
+    sum.misses += shard.misses.load(std::memory_order_relaxed);
+    sum.evictions += shard.evictor().evictions();
+    sum.expirations += shard.expirations();
+    sum.stubs_dropped += shard.stubs().dropped();
+    sum.turned_away += shard.turned_away;
+    sum.shards_walked += shard.scanned;
+    if (const Hlc stamp = shard.stubs().oldest(); !stamp.is_zero()) oldest = std::min(oldest, stamp.ms());
+  });
   // The arena does not count blocks that lie on the heap.
   sum.resident_bytes = sum.bytes + sum.reserve_bytes + std::max(arena_->held_bytes(), in_arena) - in_arena +
                        erased_tags_.bytes();
