@@ -20,7 +20,7 @@ std::byte* reserve(std::size_t bytes) {
   auto* const first = static_cast<std::byte*>(all);
   const std::size_t before = (bytes - reinterpret_cast<std::uintptr_t>(first) % bytes) % bytes;
   if (before != 0) munmap(first, before);
-  if (before != bytes) munmap(first + before + bytes, bytes - before);
+  munmap(first + before + bytes, bytes - before);
   if (mprotect(first + before, AddressRange::system_page(), PROT_READ | PROT_WRITE) == 0)
     return first + before;
   munmap(first + before, bytes);

@@ -3,7 +3,6 @@
 // over. Values.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstddef>

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <limits>
 
 #include "crdt/store/store_hold.hpp"
 #include "crdt/store/store_read.hpp"
