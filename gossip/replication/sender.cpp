@@ -167,7 +167,17 @@ void Sender::release_held(Now now, Link& link) {
   }
 }
 
-void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, RecordsHeader header) {
+/// Encodes `records` under `header`, without copying them.
+Frame Sender::encode_records(const Link& link, std::vector<crdt::Outgoing>& records, Records header) {
+  header.records = std::move(records);
+  Message message{std::move(header)};
+  Frame frame = outbox_.encode_for(link, message);
+  records = std::move(std::get<Records>(message).records);
+  return frame;
+}
+
+/// Sends or holds back all `records`. A message that wants a receipt counts against the CatchUpWindow.
+void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header) {
   hold_back(now, link, records);
   if (records.empty()) return;
   // A resume token promises that all earlier records were sent, so none goes out while records are held back.
@@ -176,15 +186,10 @@ void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& reco
   if (!header.resume_token.empty()) scans_[link].sent_token = header.resume_token;
   if (link.streams.out() == Link::Out::scanning && scans_[link].is_push)
     stats_.values_out_by_anti_entropy += values_in(records);
-  Message message{Records{.stream = streams_[link].id,
-                          .resync = header.resync,
-                          .late = header.late,
-                          .wants_receipt = header.is_paced,
-                          .records = std::move(records),
-                          .resume_token = std::move(header.resume_token)}};
-  const Frame frame = outbox_.encode_for(link, message);
-  records = std::move(std::get<Records>(message).records);
-  if (header.is_paced)
+  header.stream = streams_[link].id;
+  const bool is_paced = header.wants_receipt;
+  const Frame frame = encode_records(link, records, std::move(header));
+  if (is_paced)
     scans_[link].window.on_sent(now.steady, link.activity.bytes_out(),
                                 link.activity.bytes_out() + frame->size());
   send_frame(now, link, frame, records);
@@ -278,14 +283,6 @@ Batch Sender::drain_batch(Now now, Link& link, crdt::Changes which) {
   return batch;
 }
 
-const Frame& Sender::frame_of(const Link& link, Frame& frame, std::vector<crdt::Outgoing>& records) {
-  if (frame) return frame;
-  Message message{Records{.records = std::move(records)}};
-  frame = outbox_.encode_for(link, message);
-  records = std::move(std::get<Records>(message).records);
-  return frame;
-}
-
 void Sender::send_batch(Now now, Link& link, Batch& batch) {
   if (batch.records.empty()) return;
   if (const auto admitted = admitted_by(now, link); admitted && batch.newest > *admitted) {
@@ -304,7 +301,9 @@ void Sender::send_batch(Now now, Link& link, Batch& batch) {
   const bool is_older =
       link.is_near() ? has_withheld_values(records, link.peer().version) : !link.takes_packed_records();
   if (is_older) return send_frame(now, link, outbox_.encode_for(link, Records{.records = records}), records);
-  send_frame(now, link, frame_of(link, is_whole ? batch.frame : batch.frame_for_full, records), records);
+  Frame& frame = is_whole ? batch.frame : batch.frame_for_full;
+  if (!frame) frame = encode_records(link, records, {});
+  send_frame(now, link, frame, records);
 }
 
 void Sender::pump_live(Now now, Link& link) {

@@ -91,12 +91,6 @@ class Sender : Component {
   void begin_relaying(const Link& from);
 
  private:
-  struct RecordsHeader {
-    bool resync = false;
-    bool late = false;
-    bool is_paced = false;  // Counts against the link's CatchUpWindow.
-    ResumeToken resume_token;
-  };
   /// The position of the store at the start of the last gossip round.
   struct Round {
     Hlc at;
@@ -112,8 +106,8 @@ class Sender : Component {
   [[nodiscard]] Batch drain_batch(Now now, Link& link, crdt::Changes which);
   [[nodiscard]] Batch* find_batch(const Link& link, crdt::Changes which, std::size_t& next);
   void send_batch(Now now, Link& link, Batch& batch);
-  [[nodiscard]] const Frame& frame_of(const Link& link, Frame& frame, std::vector<crdt::Outgoing>& records);
-  void send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, RecordsHeader header);
+  [[nodiscard]] Frame encode_records(const Link& link, std::vector<crdt::Outgoing>& records, Records header);
+  void send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header);
   void send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records);
   [[nodiscard]] std::optional<Hlc> admitted_by(Now now, const Link& link) const;
   void hold_back(Now now, Link& link, std::vector<crdt::Outgoing>& records);

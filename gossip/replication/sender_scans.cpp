@@ -93,7 +93,7 @@ void Sender::pump_scan(Now now, Link& link) {
     // The last records carry no resume token, because the end of the catch-up follows them at once.
     send_records(now, link, records,
                  {.resync = resyncing,
-                  .is_paced = !done && link.speaks_receipts(),
+                  .wants_receipt = !done && link.speaks_receipts(),
                   .resume_token = done ? ResumeToken{}
                                        : make_resume_token(store_.self(), store_.visited(catch_up.scan))});
   }
