@@ -1,6 +1,5 @@
 #include "gossip/cluster/origin_evictor.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace geolru::gossip {
@@ -16,9 +15,8 @@ crdt::RetentionPriority OriginEvictor::priority_of(Now now, Origin origin) const
 bool OriginEvictor::looks_gone(Now now, const Member& member) const {
   const WallMs recent = store_.clock().now(now.wall) - timing::unreachable_after;
   if (member.stamp.ms() > recent || watermarks_.of(member.origin).ms() > recent) return false;
-  return std::ranges::none_of(links_.established(), [&](const auto& entry) {
-    return entry.second->progress.watermarks().find(member.origin).ms() > recent;
-  });
+  return !links_.any_established(
+      [&](const Link& link) { return link.progress.watermarks().find(member.origin).ms() > recent; });
 }
 
 void OriginEvictor::evict_for_watermark(Now now, Origin origin) {

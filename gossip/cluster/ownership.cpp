@@ -82,8 +82,7 @@ void Ownership::update(Now now) {
 }
 
 bool Ownership::has_draining_neighbour() const {
-  return std::ranges::any_of(links_.established(),
-                             [](const auto& entry) { return entry.second->roles.is_draining(); });
+  return links_.any_established([](const Link& link) { return link.roles.is_draining(); });
 }
 
 bool Ownership::are_keys_moving(Now now) const {

@@ -19,18 +19,16 @@ bool Admission::update(Now now) {
 /// Returns true if this node has a link with every running neighbour, and the streams that it exchanges with
 /// those neighbours are live. The streams of a neighbour that is itself joining do not count.
 bool Admission::is_linked(Now now) {
-  const auto lacks_stream = [&](const auto& entry) {
-    const Link& link = *entry.second;
+  const auto lacks_stream = [&](const Link& link) {
     if (!speaks_decide(link) || !is_live_neighbour(now, link) || link.roles.is_joining()) return false;
     return (link.roles.peer_role() != Role::none && link.streams.in() != Link::In::live) ||
            (link.roles.role() != Role::none && link.streams.out() != Link::Out::live);
   };
-  return std::ranges::none_of(links_.established(), lacks_stream) && !election_.misses_neighbour(now);
+  return !links_.any_established(lacks_stream) && !election_.misses_neighbour(now);
 }
 
 bool Admission::has_neighbours() const {
-  return std::ranges::any_of(links_.established(),
-                             [](const auto& entry) { return entry.second->is_near(); }) ||
+  return links_.any_established([](const Link& link) { return link.is_near(); }) ||
          std::ranges::any_of(cluster_.membership.all(), [&](const auto& entry) {
            return entry.first != store_.self() && entry.second.region == options_.region &&
                   !entry.second.left;

@@ -107,6 +107,11 @@ class Links {
   using Established = std::pair<Origin, Link*>;
   /// Returns the established links, sorted by the peer's origin and then from oldest to newest.
   [[nodiscard]] const std::vector<Established>& established() const { return established_; }
+  /// Returns true if `holds(link)` is true for an established link.
+  template <typename Holds>
+  [[nodiscard]] bool any_established(Holds holds) const {
+    return std::ranges::any_of(established_, [&](const Established& each) { return holds(*each.second); });
+  }
   /// Returns the oldest established link with `peer`, or null if there is none.
   [[nodiscard]] Link* with(Origin peer) const {
     const auto it = std::ranges::lower_bound(established_, peer, {}, &Established::first);

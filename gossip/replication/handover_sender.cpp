@@ -87,8 +87,8 @@ Hlc HandoverSender::share_held_up_to(const Link& link) const {
 }
 
 bool HandoverSender::has_all_asked() const {
-  return std::ranges::none_of(links_.established(), [&](const auto& entry) {
-    return recipients_[*entry.second].needs == Recipient::Needs::nothing_yet && is_recipient(*entry.second);
+  return !links_.any_established([&](const Link& link) {
+    return recipients_[link].needs == Recipient::Needs::nothing_yet && is_recipient(link);
   });
 }
 
@@ -176,8 +176,8 @@ void HandoverSender::begin_walk() {
 /// would miss the values that are in flight.
 bool HandoverSender::awaits_notice(Now now) const {
   return ownership_.is_draining() && now.steady < drain_began_at_ + drain_notice_wait &&
-         std::ranges::any_of(links_.established(), [&](const auto& entry) {
-           const Recipient& recipient = recipients_[*entry.second];
+         links_.any_established([&](const Link& link) {
+           const Recipient& recipient = recipients_[link];
            return recipient.offered && recipient.offered->empty();
          });
 }
@@ -186,10 +186,8 @@ void HandoverSender::advance_walk(Now now) {
   if (walk_->is_complete) return;
   if (awaits_notice(now)) return timers_.schedule_by(Timer::handover, drain_began_at_ + drain_notice_wait);
   // The walk keeps pace with the slowest recipient, whose next answer resumes it.
-  if (std::ranges::any_of(links_.established(), [&](const auto& entry) {
-        return recipients_[*entry.second].queued.size() >= offer_values_max;
-      }))
-    return;
+  const auto is_full = [&](const Link& link) { return recipients_[link].queued.size() >= offer_values_max; };
+  if (links_.any_established(is_full)) return;
   if (now.steady >= next_step_at_) {
     std::vector<crdt::Walked> values;
     walk_->is_complete = store_.walk_by_use(walk_->order, limits::slots_per_turn_max, now.wall, values);

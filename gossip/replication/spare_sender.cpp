@@ -88,17 +88,15 @@ void SpareSender::begin_pass(const Checkpoint& start, Span span) {
 void SpareSender::pump(Now now) {
   if (!pass_) return;
   timers_.set(Timer::spares, now.steady + timing::round_interval);
-  const auto any_link = [&](auto holds) {
-    return std::ranges::any_of(links_.established(), [&](const auto& entry) { return holds(*entry.second); });
-  };
   // After a keeper has fallen silent, the next call of secure() begins a pass without it.
   const auto is_stuck = [&](const Link& link) { return keepers_[link].is_busy() && !is_keeper(now, link); };
-  const bool has_keeper = any_link([&](const Link& link) { return is_keeper(now, link); });
-  if (!has_keeper || any_link(is_stuck) || replica_.is_quarantined()) return end_pass();
-  if (!any_link([&](const Link& link) { return keepers_[link].queued.size() >= spares_offered_max; }))
-    advance_scan(now);
+  const bool has_keeper = links_.any_established([&](const Link& link) { return is_keeper(now, link); });
+  if (!has_keeper || links_.any_established(is_stuck) || replica_.is_quarantined()) return end_pass();
+  const auto is_full = [&](const Link& link) { return keepers_[link].queued.size() >= spares_offered_max; };
+  if (!links_.any_established(is_full)) advance_scan(now);
   for (const auto& [origin, link] : links_.established()) send_offer(now, *link);
-  if (pass_->scan || any_link([&](const Link& link) { return keepers_[link].is_busy(); })) return;
+  if (pass_->scan || links_.any_established([&](const Link& link) { return keepers_[link].is_busy(); }))
+    return;
   safe_ = std::move(pass_->span);
   end_pass();
 }

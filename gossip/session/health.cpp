@@ -1,6 +1,5 @@
 #include "gossip/session/health.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace geolru::gossip {
@@ -19,8 +18,8 @@ void add_problem(std::vector<Problem>& problems, const char* code, const Parts&.
 void HealthMonitor::on_streams_changed(Now now) {
   has_copied_ = has_copied(now);
   if (has_copied_) return;
-  const bool is_served = std::ranges::any_of(
-      links_.established(), [](const auto& entry) { return entry.second->roles.peer_role() != Role::none; });
+  const bool is_served =
+      links_.any_established([](const Link& link) { return link.roles.peer_role() != Role::none; });
   if (std::exchange(is_served_, is_served)) served_at_ = now.steady;
 }
 
