@@ -45,9 +45,6 @@ class Freshness : Component {
 
   [[nodiscard]] Holders address_holders() const;
   [[nodiscard]] bool was_replaced(const Member& member, const Holders& holders) const;
-  [[nodiscard]] bool has_ended(const Member& member, const Holders& holders) const {
-    return member.left || was_replaced(member, holders);
-  }
 
   const Watermarks& watermarks_;
   const Membership& membership_;
