@@ -1,7 +1,6 @@
 // gossip/core/calls.hpp – the value types of the engine's interface for atomic calls and confirmed writes.
 #pragma once
 
-#include <cstdint>
 #include <string>
 
 #include "gossip/wire/message.hpp"

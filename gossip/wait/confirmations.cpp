@@ -1,7 +1,5 @@
 #include "gossip/wait/confirmations.hpp"
 
-#include <algorithm>
-
 namespace geolru::gossip {
 namespace {
 
