@@ -1,13 +1,11 @@
 """The atomic calls as generators, which yield each request that they wait for, for threads and tasks."""
-import asyncio
 import enum
-import functools
 from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, cast
 
 from . import _codecs, _core
 from ._options import EntryOptions, Key, Reach, WriteToken
-from ._replica import MISSING, Replica, resolve
+from ._replica import MISSING, Replica
 
 if TYPE_CHECKING:
     from ._reading import Reading
@@ -89,10 +87,8 @@ async def arun(replica: Replica, steps: Steps[R]) -> R:
             return cast(R, end.value)
         if isinstance(pending, Fetch):
             pending.found = await pending.cache.afetch_many(pending.keys, reach=pending.reach)
-            continue
-        done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        replica.listen(cast(_core.Call, pending), functools.partial(resolve, done))
-        await done
+        else:
+            await replica.end_of(cast(_core.Call, pending))
 
 
 def _result(pending: _core.Pending) -> Steps[_Result]:

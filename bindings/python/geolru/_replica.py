@@ -156,14 +156,15 @@ class Replica:
         begun = [self.node.fetch(key, reach) for key in keys]
         for call in begun:
             if not isinstance(call, bytes):
-                done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-                self.listen(call, functools.partial(resolve, done))
-                await done
+                await self.end_of(call)
         return [self._fetched(each, codec) for each in begun]
 
-    def listen(self, call: _core.Call, listener: Callable[[_core.Promise | None], object]) -> None:
-        """Has the running event loop pass the events of `call` to `listener`."""
-        self.listen_in_courier(call, functools.partial(call_in_loop, asyncio.get_running_loop(), listener))
+    def end_of(self, call: _core.Call) -> asyncio.Future[None]:
+        """Returns a future of the running event loop for the end of a call that has no loader."""
+        loop = asyncio.get_running_loop()
+        done: asyncio.Future[None] = loop.create_future()
+        self.listen_in_courier(call, functools.partial(call_in_loop, loop, functools.partial(resolve, done)))
+        return done
 
     def listen_in_courier(self, call: _core.Call, listener: Callable[[_core.Promise | None], object]) -> None:
         self.process.calls.start()
