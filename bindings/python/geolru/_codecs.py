@@ -29,8 +29,8 @@ def _refusal(codec: str, value: Any, error: Exception, way_out: str) -> TypeErro
     return TypeError(f"geolru: {codec} cannot encode this {type(value).__name__} ({error}); {way_out}")
 
 
-def _hashable(key: Any) -> Any:
-    return tuple(map(_hashable, key)) if isinstance(key, list) else key
+def hashable(key: Any) -> Any:
+    return tuple(map(hashable, key)) if isinstance(key, list) else key
 
 
 class Msgpack:
@@ -62,7 +62,7 @@ class Msgpack:
             return self._unpack(data, strict_map_key=False, timestamp=3)
         except TypeError:  # A dict had a tuple as a key, which came back as a list.
             return self._unpack(data, strict_map_key=False, timestamp=3,
-                                object_pairs_hook=lambda pairs: {_hashable(key): each for key, each in pairs})
+                                object_pairs_hook=lambda pairs: {hashable(key): each for key, each in pairs})
         except ValueError:
             if data[:1] != _envelope.START:
                 raise

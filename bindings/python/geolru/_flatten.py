@@ -9,7 +9,7 @@ import zoneinfo
 from collections.abc import Mapping, Set
 from typing import Any
 
-from . import _envelope, _keys, _objects, _shapes
+from . import _codecs, _envelope, _keys, _objects, _shapes
 
 UNSET = "__unset__"
 """The entry of a model that lists the fields which were left at their defaults."""
@@ -17,10 +17,6 @@ UNSET = "__unset__"
 _SCALARS = (str, bytes, int, float)
 _TIMES = (datetime.datetime, datetime.time)
 _NAME_OF_OFFSET = re.compile(r"(UTC)?([+-][\d:.]+)?")
-
-
-def _hashable(plain: Any) -> Any:
-    return tuple(map(_hashable, plain)) if isinstance(plain, list) else plain
 
 
 class _Shadow(str):
@@ -81,7 +77,7 @@ class Flattener:
     def _mapping(self, value: Mapping[Any, Any]) -> Any:
         is_plain = type(value) is dict and all(type(key) is str and key != _envelope.TAG for key in value)
         if is_plain or not self._tags:
-            return {_hashable(self.flatten(key)): self.flatten(each) for key, each in value.items()}
+            return {_codecs.hashable(self.flatten(key)): self.flatten(each) for key, each in value.items()}
         pairs = [[self.flatten(key), self.flatten(each)] for key, each in value.items()]
         if isinstance(value, collections.defaultdict):
             return _tag("defaultdict", [getattr(value.default_factory, "__name__", ""), pairs])

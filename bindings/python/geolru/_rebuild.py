@@ -11,7 +11,6 @@ import enum
 import functools
 import pathlib
 import sys
-import types
 import typing
 from collections import abc
 from collections.abc import Callable
@@ -31,6 +30,7 @@ Rebuild = Callable[[Any], Any]
 _PLAIN: dict[Any, tuple[type, ...]] = {
     None: (type(None),), type(None): (type(None),), bool: (bool,), int: (int, bool),
     float: (float, int, bool), str: (str,), bytes: (bytes,)}
+_SCALAR_BASES = (str, bytes, int, float, enum.Enum)
 _COLLECTIONS: dict[Any, Callable[[Any], Any]] = {
     list: list, tuple: tuple, set: set, frozenset: frozenset, collections.deque: collections.deque,
     abc.Sequence: list, abc.MutableSequence: list, abc.Collection: list, abc.Iterable: list, abc.Set: set,
@@ -123,16 +123,12 @@ def _reader(hints: dict[str, Any], parts: list[Rebuild]) -> Callable[[Any], dict
     names: dict[str, Any] = {}
     items = []
     for at, (name, hint) in enumerate(hints.items()):
-        members = get_args(hint) if get_origin(hint) in (typing.Union, types.UnionType) else (hint,)
+        members = get_args(hint) if get_origin(hint) in _shapes.UNIONS else (hint,)
         is_plain = all(isinstance(each, type) and each in _PLAIN for each in members)
         names |= {f"part{at}": parts[at], f"types{at}": frozenset(members) if is_plain else ()}
         items.append(f"{name!r}: each if type(each := plain[{name!r}]) in types{at} else part{at}(each)"
                      if is_plain else f"{name!r}: part{at}(plain[{name!r}])")
     return typing.cast(Rebuild, eval(f"lambda plain: {{{', '.join(items)}}}", names))
-
-
-def _member(plain: Any, kind: Any) -> Any:
-    return kind(tuple(plain) if isinstance(plain, list) else plain)
 
 
 def _has_validator(kind: Any) -> bool:
@@ -156,9 +152,8 @@ class Rebuilder:
         self._made: dict[type, Rebuild] = {}
         self._owner = owner
         self._converter = converter = cattrs.Converter(detailed_validation=False)
-        for base in (str, bytes, int, float):
+        for base in _SCALAR_BASES:
             converter.register_structure_hook(base, self._scalar)
-        converter.register_structure_hook(enum.Enum, self._scalar)
         converter.register_structure_hook(pathlib.Path, self._hook_for_paths)
         # A later rule has precedence.
         for applies, make in self._rules():
@@ -172,7 +167,7 @@ class Rebuilder:
             (lambda kind: _is_subclass(kind, _keys.SHOWN_AS_TEXT), _parser),
             (_has_validator, _validator),
             (lambda kind: _objects.is_secret_class(_class_of(kind)), self._secret),
-            (lambda kind: get_origin(kind) in (typing.Union, types.UnionType), self._union),
+            (lambda kind: get_origin(kind) in _shapes.UNIONS, self._union),
             (lambda kind: _shapes.is_named_tuple(_class_of(kind)), self._named_tuple),
             (lambda kind: hasattr(_class_of(kind), "__required_keys__"), self._typed_dict),
             (lambda kind: dataclasses.is_dataclass(_class_of(kind)), self._dataclass),
@@ -207,7 +202,7 @@ class Rebuilder:
         if isinstance(kind, type):
             self._made[kind] = rebuild  # A class that contains itself finds this function.
         # A rule's own function saves the dispatch. Without a rule, or if the rule fails, cattrs decides.
-        if not _is_reference(kind) and not _is_subclass(kind, (str, bytes, int, float, enum.Enum)):
+        if not _is_reference(kind) and not _is_subclass(kind, _SCALAR_BASES):
             with contextlib.suppress(Exception):
                 rebuild = next(make for applies, make in reversed(self._rules()) if applies(kind))(kind)
         if isinstance(kind, type):
@@ -233,7 +228,7 @@ class Rebuilder:
         if kind in _PLAIN:
             return _checked(plain, *_PLAIN[kind])
         if issubclass(kind, enum.Enum):
-            return _member(plain, kind)
+            return kind(tuple(plain) if isinstance(plain, list) else plain)
         _checked(plain, *next(_PLAIN[base] for base in kind.__mro__ if base in _PLAIN))
         return _validator(kind)(plain) if hasattr(kind, "__get_validators__") else kind(plain)
 

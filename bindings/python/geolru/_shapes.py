@@ -16,7 +16,7 @@ from typing import Any, get_args, get_origin
 from . import _functions, _objects
 from ._options import Loaded
 
-_UNIONS = (typing.Union, types.UnionType)
+UNIONS = (typing.Union, types.UnionType)
 # The `repr` of these is the same in every process.
 _LITERALS = (str, bytes, int, float, bool, decimal.Decimal, datetime.date, datetime.timedelta)
 
@@ -81,7 +81,7 @@ class Shape:
         if origin is typing.Literal:
             return str([(self._text(type(each), names), each.name) if isinstance(each, enum.Enum)
                         else each for each in arguments])
-        if origin in _UNIONS:  # `set` with a type and `get` with the optional type agree.
+        if origin in UNIONS:  # `set` with a type and `get` with the optional type agree.
             return "|".join(self._text(each, names) for each in arguments if each not in (type(None), Loaded))
         if origin:
             return self._text(origin, names) + str([self._text(each, names) for each in arguments])
@@ -112,7 +112,7 @@ def has_bare_named_tuple(value: Any) -> bool:
 
 def _parts(value: Any, kind: Any) -> Iterator[tuple[str, Any, Any]]:
     """Yields the path, value and declared type of each direct part."""
-    if get_origin(kind) in _UNIONS:
+    if get_origin(kind) in UNIONS:
         kind = next((each for each in get_args(kind) if (get_origin(each) or each) is type(value)), Any)
     declared, arguments = get_origin(kind) or kind, get_args(kind)
     hints = hints_of(declared)
