@@ -68,21 +68,17 @@ class Rules:
     def __init__(self, function: Callable[..., Any], key: KeyRule, ignore: str | Iterable[str]) -> None:
         self._function = function
         self._key = key
-        self._parameters = list(_functions.signature_of(function).parameters.values())
-        self._names = [each.name for each in self._parameters]
+        self.parameters = list(_functions.signature_of(function).parameters.values())
+        self._names = [each.name for each in self.parameters]
         self.is_method = bool(self._names) and self._names[0] in _RECEIVERS
         self._ignored = frozenset([ignore] if isinstance(ignore, str) else ignore or ())
-        has_keywords = any(each.kind == each.VAR_KEYWORD for each in self._parameters)
+        has_keywords = any(each.kind == each.VAR_KEYWORD for each in self.parameters)
         for name in self._ignored:
             if not isinstance(name, str) or name not in self._names and not has_keywords:
                 raise ValueError(f"geolru: ignore names {name!r}, which is not a parameter of the function; "
                                  f"it has: {', '.join(self._names) or 'none'}")
             if isinstance(key, str) and name in _fields_of(key):
                 raise ValueError(f"geolru: ignore names {name!r}, but the key {key!r} uses it; drop one")
-
-    @property
-    def parameters(self) -> list[inspect.Parameter]:
-        return self._parameters
 
     def unused(self) -> frozenset[str]:
         """Returns the parameters of which the key is known to make no use."""
@@ -93,7 +89,7 @@ class Rules:
     def unused_places(self) -> frozenset[int | str]:
         """Returns the positions and keywords by which a call passes the unused parameters."""
         unused, places = self.unused(), set[int | str](self._ignored.difference(self._names))
-        for position, each in enumerate(self._parameters):
+        for position, each in enumerate(self.parameters):
             if each.name in unused and each.kind in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD):
                 places.add(position)
             if each.name in unused and each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY):
@@ -103,13 +99,13 @@ class Rules:
     def has_constant_defaults(self) -> bool:
         """Returns False if a default that the key uses can change, and with it the key of the same call."""
         unused = self.unused()
-        return all(each.name in unused or _borrowing.is_immutable(each.default) for each in self._parameters)
+        return all(each.name in unused or _borrowing.is_immutable(each.default) for each in self.parameters)
 
     def _compile(self, expression: str, **helpers: Any) -> Callable[..., Any]:
         """The names of the helpers must not be those of parameters, so they begin with `geolru_`."""
-        bare = inspect.Signature([inspect.Parameter(each.name, each.kind) for each in self._parameters])
+        bare = inspect.Signature([inspect.Parameter(each.name, each.kind) for each in self.parameters])
         rule: types.FunctionType = eval(f"lambda {str(bare)[1:-1]}: {expression}", helpers)
-        optional = [each for each in self._parameters if each.default is not each.empty]
+        optional = [each for each in self.parameters if each.default is not each.empty]
         rule.__defaults__ = tuple(each.default for each in optional if each.kind != each.KEYWORD_ONLY)
         rule.__kwdefaults__ = {each.name: each.default for each in optional if each.kind == each.KEYWORD_ONLY}
         rule.__qualname__ = getattr(self._function, "__qualname__", "function")  # TypeErrors show this.
@@ -153,13 +149,13 @@ class Rules:
     def _default(self, name: str, of_argument: Callable[[Any], str], of_receiver: Callable[[Any], str],
                  ignored: frozenset[str]) -> Callable[..., Key]:
         def part(parameter: inspect.Parameter) -> str:
-            if self.is_method and parameter is self._parameters[0]:
+            if self.is_method and parameter is self.parameters[0]:
                 return f"{{geolru_receiver({parameter.name})}}"
             if ignored and parameter.kind == parameter.VAR_KEYWORD:
                 return f"{{geolru_key(geolru_kept({parameter.name}))}}"
             return f"{{geolru_key({parameter.name})}}"
 
-        parts = ",".join(part(each) for each in self._parameters if each.name not in ignored)
+        parts = ",".join(part(each) for each in self.parameters if each.name not in ignored)
         return self._compile(f"geolru_shortened(f'{{geolru_name}}({parts})')", geolru_name=name,
                              geolru_key=of_argument, geolru_receiver=of_receiver,
                              geolru_kept=functools.partial(_without, ignored),

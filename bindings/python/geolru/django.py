@@ -49,13 +49,10 @@ def _counted(key: Any, result: Any) -> Any:
     return result
 
 
-def _names_in(location: Any) -> list[str]:
-    """LOCATION may be a list of servers."""
-    return [str(each).strip() for each in ([location] if isinstance(location, str) else location or ())]
-
-
 def _name_of(params: Mapping[str, Any]) -> str:
-    return ",".join(_names_in(params.get("LOCATION")))
+    """LOCATION may be a list of servers."""
+    location = params.get("LOCATION") or ()
+    return ",".join(str(each).strip() for each in ([location] if isinstance(location, str) else location))
 
 
 def _options_of(params: Mapping[str, Any]) -> dict[str, Any]:
