@@ -95,6 +95,7 @@ class Leases : Component {
     ClaimId holder{};            // The claim that runs the loader while this node holds the lease.
     std::uint64_t lease = 0;     // The number that `owner` gave the lease; 0 if another owner granted it.
     SteadyMs lease_until{};
+    Ticket last_before_grant = every_ticket;  // The waiters up to this ticket may share the holder's result.
 
     [[nodiscard]] bool has_lease() const { return phase == Phase::holding || phase == Phase::grantor_lost; }
     [[nodiscard]] SteadyMs due() const;
@@ -126,6 +127,7 @@ class Leases : Component {
   void request_lease(Now now, crdt::KeyHash hash, Claiming& claim);
   [[nodiscard]] Claim make_request(Now now, crdt::KeyHash hash, const Claiming& claim);
   void answer_waiters(Claiming& claim, Ticket up_to, Claimed answer);
+  void report_taken(crdt::KeyHash hash, Claiming& claim);
   void answer_and_prune(Claiming& claim, Ticket up_to, const Claimed& answer);
   void drop_claiming(crdt::KeyHash hash);
   void take_answer(Now now, LinkId from, const Claim& answer);

@@ -20,21 +20,27 @@ Claimed answer_by_result(crdt::KeyHash hash, const LoadResult& result) {
 void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) {
   const auto it = claiming_.find(hash);
   const bool is_first = it == claiming_.end();
-  const bool shares = ownership_.owners() && options_.load_wait != Ms::zero() &&
-                      options_.fetch_timeout != Ms::zero() && !replica_.is_quarantined() && !is_leaving_;
-  // Local callers normally share one load. A second claim while this node holds the lease therefore means
-  // that a write has made the running load stale, so the new caller loads without a lease instead of waiting.
-  const bool may_wait = is_first ? claiming_.size() < limits::claims_max
-                                 : !it->second.has_lease() && it->second.waiters.size() < limits::claims_max;
+  const bool shares = (ownership_.owners() || options_.serves_followers) &&
+                      options_.load_wait != Ms::zero() && options_.fetch_timeout != Ms::zero() &&
+                      !replica_.is_quarantined() && !is_leaving_;
+  // The application's callers share one claim, and so do all followers. So if the lease's holder claims again,
+  // a write has made its running load stale, and the new caller loads without a lease instead of waiting.
+  const bool is_repeated = !is_first && it->second.has_lease() &&
+                           Outbox::is_for_follower(id) == Outbox::is_for_follower(it->second.holder);
+  const bool may_wait =
+      !is_repeated && (is_first ? claiming_.size() : it->second.waiters.size()) < limits::claims_max;
   if (!shares || !may_wait)
     return outbox_.add(Claimed{.hash = hash, .answer = Claimed::Answer::alone, .id = id});
 
   Claiming& claim = claiming_[hash];
   try {
     claim.waiters.push_back({id, ++last_ticket_, now.steady + options_.load_wait, reports_taken});
-    if (is_first) {
+    if (claim.has_lease()) return report_taken(hash, claim);
+    if (is_first && ownership_.owners()) {
       for (const Link* link : ownership_.owners_by_rank(hash))
         claim.order.push_back(link == nullptr ? this_node : link->id);
+    } else if (is_first) {
+      claim.order = {this_node};  // Every node owns every key, so this lease covers only the followers.
     }
     request_lease(now, hash, claim);
   } catch (...) {
@@ -105,6 +111,14 @@ void Leases::answer_waiters(Claiming& claim, Ticket up_to, Claimed answer) {
   }
 }
 
+/// Tells each waiting caller that wants to know, once, that another caller holds the lease.
+void Leases::report_taken(crdt::KeyHash hash, Claiming& claim) {
+  for (Claiming::Waiter& waiter : claim.waiters) {
+    if (std::exchange(waiter.reports_taken, false))
+      outbox_.add(Claimed{.hash = hash, .answer = Claimed::Answer::taken, .id = waiter.id});
+  }
+}
+
 void Leases::answer_and_prune(Claiming& claim, Ticket up_to, const Claimed& answer) {
   answer_waiters(claim, up_to, answer);
   if (claim.waiters.empty()) drop_claiming(answer.hash);
@@ -131,10 +145,7 @@ void Leases::take_answer(Now now, LinkId from, const Claim& answer) {
     case Claim::Kind::queued:
       if (!std::exchange(claim.is_held, true)) ++stats_.rights_waited;
       claim.phase = Claiming::Phase::waiting;
-      for (Claiming::Waiter& waiter : claim.waiters) {
-        if (std::exchange(waiter.reports_taken, false))
-          outbox_.add(Claimed{.hash = hash, .answer = Claimed::Answer::taken, .id = waiter.id});
-      }
+      report_taken(hash, claim);
       // If the owner goes silent, ask the next one after 3/4 of `fetch_timeout`. That owner waits another 1/4
       // for the lease holder to identify itself, so the total delay is one `fetch_timeout`.
       claim.timeout_at = from == this_node ? SteadyMs::max() : now.steady + options_.fetch_timeout * 3 / 4;
@@ -164,6 +175,8 @@ void Leases::take_grant(Now now, Claiming& claim, const Claim& grant) {
   claim.holder = first.id;
   claim.lease = grant.lease;
   claim.lease_until = now.steady + options_.load_wait;
+  claim.last_before_grant = last_ticket_;
+  report_taken(grant.hash, claim);
 }
 
 /// Handles a value that the owner offers. If the store rejects the value, only callers that were waiting
@@ -214,7 +227,9 @@ void Leases::end_claim(Now now, crdt::KeyHash hash, ClaimId id, const LoadResult
 void Leases::end_lease(Now now, crdt::KeyHash hash, Claiming& claim, const LoadResult& result) {
   Claiming ended = std::move(claim);
   drop_claiming(hash);
-  answer_waiters(ended, every_ticket, answer_by_result(hash, result));
+  answer_waiters(ended, ended.last_before_grant, answer_by_result(hash, result));
+  // Callers that came during the load may take only a stored value, so they look the key up.
+  answer_waiters(ended, every_ticket, {.hash = hash, .answer = Claimed::Answer::found});
   release_lease(now, hash, ended.owner, ended.lease, result);
 }
 

@@ -36,11 +36,13 @@ class Outbox {
   /// Set in the id of a request that this node makes for a follower. add() queues the result of such a
   /// request for take_for_followers(), instead of passing it out of the engine.
   static constexpr std::uint64_t follower_bit = std::uint64_t{1} << 63;
+  [[nodiscard]] static bool is_for_follower(auto id) {
+    return (static_cast<std::uint64_t>(id) & follower_bit) != 0;
+  }
   template <typename Result>
   void add(Result output) {
     if constexpr (requires { output.id; }) {
-      if ((static_cast<std::uint64_t>(output.id) & follower_bit) != 0)
-        return for_followers_.push_back(std::move(output));
+      if (is_for_follower(output.id)) return for_followers_.push_back(std::move(output));
     }
     outputs_.emplace_back(std::move(output));
   }

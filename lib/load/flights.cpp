@@ -80,6 +80,12 @@ std::optional<Flight::Outcome> Flight::outcome() {
   return outcome_;
 }
 
+void Flight::note_loader() {
+  if (has_loader_.exchange(true)) return;
+  const crdt::Lock lock{mutex_};
+  for (Waker* follower : followers_) follower->wake();
+}
+
 void Flights::before_fork() NOT_CHECKED { waits_mutex.lock(); }
 void Flights::after_fork() NOT_CHECKED { waits_mutex.unlock(); }
 

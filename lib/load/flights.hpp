@@ -58,6 +58,10 @@ class Flight {
   [[nodiscard]] std::optional<Outcome> outcome();
   /// Keeps callers from joining after `time`, unless an earlier time was set. Only the leader may call it.
   void close_at(gossip::SteadyMs time) { closes_at_ = std::min(closes_at_.load(), time); }
+  /// Called by the leader once it knows that the key's loader runs, on any node. Wakes the followers.
+  void note_loader();
+  [[nodiscard]] bool has_loader() const { return has_loader_; }
+  [[nodiscard]] gossip::SteadyMs began_at() const { return began_at_; }
 
  private:
   friend class Flights;
@@ -71,6 +75,8 @@ class Flight {
   // The flight that the leader waits for. Guarded by the process's lock for waits.
   const Flight* waits_for_ = nullptr;
   std::atomic<gossip::SteadyMs> closes_at_{no_deadline};
+  std::atomic<bool> has_loader_{false};
+  const gossip::SteadyMs began_at_ = gossip::steady_now();
   Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
 
   crdt::Mutex mutex_;

@@ -25,6 +25,7 @@ Poll KeyLoad::ask_member(bool shares) {
       shortfall_.reset();
       complete();
     } else if (answer.outcome == declined) {
+      flight().note_loader();
       if (!refresh_) stop_waiting();
       leave_flight();
     } else if (answer.outcome == kept || answer.outcome == conflict) {

@@ -56,11 +56,10 @@ void Peers::fetch_in_background(std::string_view key) {
   loop_.fetch({&request, 1});
 }
 
-gossip::ClaimId Peers::claim(std::string_view key, bool reports_taken, std::optional<ClaimWaits::Wait>& wait,
-                             Waker& waker) {
+gossip::ClaimId Peers::claim(std::string_view key, std::optional<ClaimWaits::Wait>& wait, Waker& waker) {
   const gossip::ClaimId id{++last_id_};
   wait.emplace(claims_, id, waker);
-  loop_.claim(store_.hash(key), id, reports_taken);
+  loop_.claim(store_.hash(key), id, true);
   return id;
 }
 

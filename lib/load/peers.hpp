@@ -28,6 +28,9 @@ class Peers {
     crdt::Ms load_wait{};
     Reach reach = Reach::automatic;
     bool follows = false;
+    bool serves_followers = false;
+    /// How long a caller waits for another caller's fetch of its key, even beyond `SetOptions::wait_at_most`.
+    crdt::Ms shared_fetch_wait{};
   };
 
   /// Only stores the references, so their objects may be constructed later.
@@ -42,6 +45,8 @@ class Peers {
   /// Returns false in a cache that never asks other nodes, and after `close`.
   [[nodiscard]] bool may_ask() const { return limits_.fetch_timeout != crdt::Ms::zero() && !is_closed(); }
   [[nodiscard]] bool has_any() const { return may_ask() && !loop_.is_alone(); }
+  /// Returns whether a load needs the key's lease, because neighbours or followers may load the same key.
+  [[nodiscard]] bool uses_leases() const { return store_.shares_keys() || limits_.serves_followers; }
 
   /// Returns whether another node may give the value. If not, fills in a value that came since the miss.
   [[nodiscard]] bool is_worth_fetching(const Miss& miss) const;
@@ -58,8 +63,8 @@ class Peers {
   void fetch_in_background(std::string_view key);
 
   /// Asks for the lease of a key, and makes `wait` receive the answers. See Engine::claim().
-  [[nodiscard]] gossip::ClaimId claim(std::string_view key, bool reports_taken,
-                                      std::optional<ClaimWaits::Wait>& wait, Waker& waker);
+  [[nodiscard]] gossip::ClaimId claim(std::string_view key, std::optional<ClaimWaits::Wait>& wait,
+                                      Waker& waker);
   void end_claim(std::string_view key, gossip::ClaimId id, const gossip::LoadResult& result) noexcept {
     loop_.end_claim(store_.hash(key), id, result);
   }

@@ -180,6 +180,59 @@ TEST_CASE("follower: followers share one load, which loses to a write during it"
   CHECK(text_of_read(fleet.one.get("n")) == "many");
 }
 
+TEST_CASE("follower: it shares a load with its member's own callers, but no result from before its call",
+          "[lib][net]") {
+  Followed fleet;
+  Cache *first = &fleet.one, *second = &*fleet.member;
+  if (GENERATE(false, true)) std::swap(first, second);
+  std::optional<Cache> neighbour;
+  if (GENERATE(false, true)) {  // The region then divides its keys.
+    Options options = fleet.of_member("127.0.0.1:0");
+    options.name = "neighbour";
+    options.seeds = {fleet.address};
+    options.serve_followers = false;
+    REQUIRE(neighbour.emplace(options).wait_ready(60s));
+  }
+  const bool has_row = GENERATE(true, false);
+  const auto later = [](std::string_view) { return std::optional<std::string>{"later"}; };
+  std::future<std::optional<Value>> waiter;
+  first->get_or_load("k", [&](std::string_view) {
+    CHECK_FALSE(second->get_or_load("k", later, {.wait_at_most = 10ms}));
+    waiter = std::async(std::launch::async, [&] { return second->get_or_load("k", later); });
+    CHECK(waiter.wait_for(50ms) == std::future_status::timeout);
+    return has_row ? std::optional<std::string>{"row"} : std::nullopt;
+  });
+  CHECK(text_of_read(waiter.get()) == (has_row ? "row" : "later"));
+}
+
+TEST_CASE("follower: wait_at_most cuts short the wait for a loader, but not a shared fetch", "[lib][net]") {
+  Followed fleet{{.fetch_timeout = 30s}};
+  const auto burst = [&](const std::string& key) {
+    std::vector<std::promise<std::string>> results(8);
+    std::vector<std::future<std::string>> futures;
+    for (std::promise<std::string>& result : results) {
+      futures.push_back(result.get_future());
+      fleet.two.get_or_load_async(
+          key, [](std::string_view, LoadPromise promise) { promise.set_value(std::string{"loaded"}); },
+          [own = std::move(result)](const std::optional<Value>& value, const std::exception_ptr&) mutable {
+            own.set_value(text_of_read(value));
+          },
+          {.wait_at_most = 0ms});
+    }
+    std::string texts;
+    for (std::future<std::string>& future : futures) texts += future.get();
+    return texts;
+  };
+  for (int i = 0; i < 20; ++i) {
+    fleet.member->set("held" + std::to_string(i), "v");
+    CHECK(burst("held" + std::to_string(i)) == "vvvvvvvv");
+  }
+  fleet.one.get_or_load("loading", [&](std::string_view) {
+    CHECK(burst("loading") == "--------");
+    return std::string{"row"};
+  });
+}
+
 TEST_CASE("follower: a refresh replaces the member's value, and a stale one stands in for an error",
           "[lib][net]") {
   Followed fleet;
