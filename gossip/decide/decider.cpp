@@ -7,6 +7,8 @@ namespace {
 
 /// How long a key stays reserved for a caller that does not come back.
 constexpr Ms reservation_time{50};
+/// Each reservation that a call lets lapse doubles its next one, up to this time.
+constexpr Ms doubled_reservation_max{1'600};
 /// A reservation lasts 1 ms longer for each this many bytes of the value, because the caller needs time to
 /// copy and modify the value.
 constexpr std::size_t bytes_per_reserved_ms = 4 * 1024;
@@ -193,7 +195,9 @@ void Decider::enqueue(Now now, Reservation& reservation, const Request& request,
 void Decider::reserve(Now now, Reservation& reservation, const Asker& holder, Step step) {
   reservation.holder = holder;
   reservation.last = step.decision.outcome;
-  reservation.patience = *step.patience;
+  const auto lapsed = lapsed_.extract({holder.link, holder.id});
+  reservation.patience =
+      std::max(*step.patience, lapsed ? std::min(2 * lapsed.mapped(), doubled_reservation_max) : Ms{0});
   reservation.upload = std::move(step.upload);
   reservation.until = now.steady + reservation.patience;
   timers_.schedule_by(Timer::reservations, now.steady + reservation_time);
@@ -225,7 +229,10 @@ void Decider::on_tick(Now now) {
                                    ? transfers_.served_at(*holder, hash)
                                    : std::nullopt)
       held.until = std::max(held.until, *served_at + held.patience);
-    if (now.steady >= held.until || !election_.decides(hash)) pass_on(now, reservation);
+    if (now.steady < held.until && election_.decides(hash)) continue;
+    if (lapsed_.size() >= limits::atomic_calls_max) lapsed_.clear();
+    if (held.last == Outcome::conflict) lapsed_[{held.holder.link, held.holder.id}] = held.patience;
+    pass_on(now, reservation);
   }
   const bool is_notice_due = now.steady - noticed_at_ >= queue_notice_interval - reservation_time;
   if (is_notice_due) noticed_at_ = now.steady;

@@ -109,6 +109,8 @@ class Decider : Component {
   Election& election_;
   Waiters& waiters_;
   Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.
+  // The length of the last reservation of each call that did not come back in time. It is emptied when full.
+  std::map<std::pair<LinkId, CallId>, Ms> lapsed_;
   std::size_t queued_bytes_ = 0;
   SteadyMs noticed_at_{};  // When the queued callers were last told that they still wait.
   std::vector<Decision> answers_;

@@ -332,6 +332,21 @@ TEST_CASE("decide: a touch costs a swap only one more attempt, although other ca
   CHECK(retry(second_loss).outcome == Outcome::written);
 }
 
+TEST_CASE("decide: a caller that is slower than its reservation gets a longer one", "[decide]") {
+  Deciders region;
+  crdt::Operation swap{
+      .key = "k", .condition = Condition::unchanged, .action = Action::amend, .value = "0", .ttl = hour};
+  region.call(region.first, plus_one("k"));
+  Decision last = region.call(region.third, swap);
+  for (int attempt = 0; attempt < 4 && last.outcome == Outcome::conflict; ++attempt) {
+    region.begin(region.second, plus_one("k"));
+    region.wires.run(300ms);
+    swap.seen = crdt::identify_entry(last.entry.get());
+    last = region.await(region.third, region.begin(region.third, swap, {}, last.id));
+  }
+  CHECK(last.outcome == Outcome::written);
+}
+
 TEST_CASE("decide: calls whose answers exceed the decider's send window are all executed once", "[decide]") {
   Deciders region;
   const std::vector<CallId> ids = region.overfill_window_to(region.third);
