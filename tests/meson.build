@@ -127,6 +127,7 @@ gossip_tests = files(
   'gossip/compression_test.cpp',
   'gossip/decide_test.cpp',
   'gossip/dialer_test.cpp',
+  'gossip/distant_holder_test.cpp',
   'gossip/engine_test.cpp',
   'gossip/fetch_test.cpp',
   'gossip/floors_test.cpp',

@@ -179,7 +179,7 @@ void Fetcher::release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetchi
     if (waiter.radius < nearest) release(now, waiter, false, &fetching);
     return waiter.radius < nearest;
   });
-  answer_requesters(now, fetching);
+  answer_requesters(now, hash, fetching);
 }
 
 bool Fetcher::is_chasing(Now now, crdt::KeyHash hash) const {
@@ -230,29 +230,38 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   if (fetching.was_found_afar || std::ranges::any_of(fetching.attempts, has_failed))
     policy_.on_fetch_ended(fetching.question, fetching.was_found_afar);
   for (const Waiter& waiter : fetching.waiters) release(now, waiter, found, &fetching);
-  answer_requesters(now, fetching);
+  answer_requesters(now, hash, fetching);
 }
 
 /// Returns true if a peer may still hold the key's value, so that the value must not be reported as lost.
-/// That is so if the key is known to have a value, and some responsive source has not denied holding it.
+/// That is so if the key is known to have a value, and some responsive source has not denied holding it, or
+/// if the caller waits for other regions and the link to them is just being replaced.
 /// `fetching` is null if no fetch ran for this caller.
 bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
   const crdt::KeyHash hash = waiter.request.hash;
   const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
   if (!wanted || options_.fetch_timeout == Ms::zero()) return false;
   if (fetching == nullptr) return *wanted != crdt::Version{};
-  const auto is_heard = [&](const Link* link) {
-    return link != nullptr && now.steady - link->activity.heard_at() < timing::suspect_after;
-  };
-  if (*wanted > fetching->version || fetching->is_announced || is_heard(transfers_.source_of(hash)))
+  if (*wanted > fetching->version || fetching->is_announced || is_heard(now, transfers_.source_of(hash)))
     return true;
   if (*wanted == crdt::Version{} && !fetching->question.has_stub()) return false;
-  return std::ranges::any_of(fetching->order, [&](const Source& source) {
+  if (has_open_source(now, hash, *fetching, waiter.radius, *wanted)) return true;
+  const auto has_reached_afar = [&](const Source& source) {
+    return source.distance != within_region && is_heard(now, links_.find(source.link));
+  };
+  return waiter.radius == Ms::max() && std::ranges::none_of(fetching->order, has_reached_afar) &&
+         sources_.expects_distant_link(now);
+}
+
+/// Returns true if a source within `radius` is heard, could give `version`, and has not answered this fetch.
+bool Fetcher::has_open_source(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
+                              crdt::Version version) {
+  return std::ranges::any_of(fetching.order, [&](const Source& source) {
     const Link* const link = links_.find(source.link);
-    if (source.distance > waiter.radius || !is_heard(link)) return false;
-    if (const Fetching::Attempt* const attempt = fetching->find(source.link)) return !attempt->answered;
-    return fetching->attempts.size() < limits::fetch_asks_max && leases_.last_owner(hash) != source.link &&
-           sources_.is_trusted(*link, *wanted);
+    if (source.distance > radius || !is_heard(now, link)) return false;
+    if (const Fetching::Attempt* const attempt = fetching.find(source.link)) return !attempt->answered;
+    return fetching.attempts.size() < limits::fetch_asks_max && leases_.last_owner(hash) != source.link &&
+           sources_.is_trusted(*link, version);
   });
 }
 
@@ -317,10 +326,11 @@ std::string_view Fetcher::check() const {
   return {};
 }
 
-void Fetcher::forget(LinkId gone) {
-  waiting_.erase(gone);
+void Fetcher::forget(const Link& gone) {
+  waiting_.erase(gone.id);
+  sources_.forget(gone);
   for (auto& [hash, fetching] : fetching_) {
-    Fetching::Attempt* const attempt = fetching.find(gone);
+    Fetching::Attempt* const attempt = fetching.find(gone.id);
     if (attempt == nullptr || std::exchange(attempt->answered, true)) continue;
     if (!fetching.is_awaited()) timers_.now(Timer::fetches);
   }

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/cluster/ownership.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/fetch/leases.hpp"
 #include "gossip/fetch/probes.hpp"
 #include "gossip/fetch/sources.hpp"
@@ -28,15 +28,15 @@ namespace geolru::gossip {
 class Fetcher : Component {
  public:
   /// `is_joining` returns Health::joining.
-  Fetcher(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership,
-          const Leases& leases, Transfers& transfers, Sender& sender, std::function<bool(Now)> is_joining)
+  Fetcher(Context& context, Replica& replica, const ClusterState& cluster, const Leases& leases,
+          Transfers& transfers, Sender& sender, std::function<bool(Now)> is_joining)
       : Component{context},
         replica_{replica},
-        ownership_{ownership},
+        ownership_{cluster.ownership},
         leases_{leases},
         transfers_{transfers},
         is_joining_{std::move(is_joining)},
-        sources_{context, replica, ownership, membership, sender},
+        sources_{context, replica, cluster, sender},
         probes_{context, policy_, sources_} {}
 
   /// See Engine::fetch().
@@ -74,7 +74,7 @@ class Fetcher : Component {
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
   }
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
-  void forget(LinkId gone);
+  void forget(const Link& gone);
 
   /// Answers a peer's request. The keys for which the link's send window has no space wait for resume().
   void on_fetch(Now now, Link& link, const Fetch& fetch);
@@ -183,6 +183,8 @@ class Fetcher : Component {
   void release_out_of_reach(Now now, crdt::KeyHash hash, Fetching& fetching);
   void end(Now now, crdt::KeyHash hash, bool found);
   [[nodiscard]] bool may_be_held(Now now, const Waiter& waiter, Fetching* fetching);
+  [[nodiscard]] bool has_open_source(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
+                                     crdt::Version version);
   void release(Now now, const Waiter& waiter, bool found, Fetching* fetching = nullptr);
   void output(const FetchRequest& request, FetchEnded ended);
   [[nodiscard]] Fetching* mark_answered(const Link& link, crdt::KeyHash hash, const crdt::Incoming* record);
@@ -199,7 +201,8 @@ class Fetcher : Component {
   [[nodiscard]] std::optional<crdt::Outgoing> record_for_audit(Now now, const KeyVersion& wanted);
   [[nodiscard]] bool fetch_for_peer(Now now, Link& link, const KeyVersion& wanted);
   [[nodiscard]] Fetching* fetch_in_region(Now now, crdt::KeyHash hash);
-  void answer_requesters(Now now, Fetching& fetching);
+  void answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching);
+  void withhold_denial(Link& link);
 
   Replica& replica_;
   const Ownership& ownership_;

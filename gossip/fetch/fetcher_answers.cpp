@@ -84,18 +84,22 @@ std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersio
 /// fetches the value, to have it for later requests.
 bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
   const crdt::Owners* const owners = ownership_.owners();
-  if (!owners || replica_.is_quarantined()) return false;
+  if (ownership_.members().size() < 2 || replica_.is_quarantined()) return false;
   if (link.is_near()) {
+    if (!owners) return false;
     const auto known = store_.wanted(wanted.hash, now.wall);
     const bool was_here = known && (*known != crdt::Version{} || store_.has_trace(wanted.hash));
     if (was_here && owners->owns(wanted.hash)) static_cast<void>(fetch_in_region(now, wanted.hash));
     return false;
   }
   Fetching* const fetching = fetch_in_region(now, wanted.hash);
-  if (fetching == nullptr || nearest_source(wanted.hash, *fetching) != within_region) return false;
-  auto& waiting = fetching->requesters;
-  if (std::ranges::find(waiting, link.id, &Fetching::Requester::link) != waiting.end()) return false;
-  waiting.push_back({.link = link.id, .wanted = wanted});
+  if (fetching == nullptr || nearest_source(wanted.hash, *fetching) != within_region) {
+    const bool is_open = wanted.version != crdt::Version{} && sources_.has_stalled_neighbour(now);
+    if (is_open) withhold_denial(link);
+    return is_open;
+  }
+  std::erase_if(fetching->requesters, [&](const Fetching::Requester& each) { return each.link == link.id; });
+  fetching->requesters.push_back({.link = link.id, .wanted = wanted});
   return true;
 }
 
@@ -107,11 +111,25 @@ Fetcher::Fetching* Fetcher::fetch_in_region(Now now, crdt::KeyHash hash) {
   return running == fetching_.end() ? nullptr : &running->second;
 }
 
-void Fetcher::answer_requesters(Now now, Fetching& fetching) {
+void Fetcher::answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching) {
   for (const Fetching::Requester& requester : std::exchange(fetching.requesters, {})) {
-    if (Link* const link = links_.find(requester.link))
+    Link* const link = links_.find(requester.link);
+    if (link == nullptr) continue;
+    const std::optional<crdt::Version> lacked = store_.wanted(hash, now.wall);
+    const bool exists = fetching.question.has_stub() || requester.wanted.version != crdt::Version{};
+    if (lacked && exists && has_open_source(now, hash, fetching, within_region, *lacked)) {
+      withhold_denial(*link);
+    } else {
       accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});
+    }
   }
+}
+
+/// Leaves a distant peer's request unanswered, because a neighbour that has not answered may hold the value.
+/// After a denial, that peer's atomic calls would treat the key as absent. The empty message shows the peer
+/// that this node is responsive, so that it still asks for other keys.
+void Fetcher::withhold_denial(Link& link) {
+  if (outbox_.can_send(link, Priority::data)) outbox_.send(link, Fetched{});
 }
 
 }  // namespace geolru::gossip

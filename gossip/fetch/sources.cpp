@@ -139,6 +139,32 @@ const std::string& Sources::large_region() {
   return large_region_;
 }
 
+bool Sources::has_stalled_neighbour(Now now) const {
+  return links_.any_established([&](const Link& link) {
+    return link.is_near() && is_heard(now, &link) &&
+           link.activity.is_unresponsive(now.steady, options_.fetch_timeout);
+  });
+}
+
+bool Sources::expects_distant_link(Now now) const {
+  // A silent peer is replaced once it is suspected, and the new link gets as long again to open.
+  const auto is_recent = [&](SteadyMs heard_at) { return now.steady - heard_at < 2 * timing::suspect_after; };
+  const bool has_heard_afar = (closed_link_heard_at_ && is_recent(*closed_link_heard_at_)) ||
+                              links_.any_established([&](const Link& link) {
+                                return !link.is_near() && is_recent(link.activity.heard_at());
+                              });
+  return has_heard_afar && std::ranges::any_of(membership_.all(), [&](const auto& entry) {
+           const auto& [origin, member] = entry;
+           return member.region != options_.region && !member.left &&
+                  freshness_.quiet_for(now, origin) < timing::suspect_after;
+         });
+}
+
+void Sources::forget(const Link& gone) {
+  if (gone.is_established() && !gone.is_near())
+    closed_link_heard_at_ = std::max(closed_link_heard_at_, std::optional{gone.activity.heard_at()});
+}
+
 Link* Sources::usable(Now now, LinkId source, crdt::Version version) {
   Link* const link = links_.find(source);
   if (link == nullptr || !is_trusted(*link, version)) return nullptr;

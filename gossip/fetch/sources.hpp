@@ -3,10 +3,11 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include "gossip/cluster/ownership.hpp"
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/fetch/reach_policy.hpp"
 #include "gossip/link/context.hpp"
 #include "gossip/replication/replica.hpp"
@@ -26,14 +27,19 @@ void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answe
 /// Returns how long a fetch waits for a peer before it also asks the next one.
 [[nodiscard]] Ms hedge_delay(const Link& link);
 
+/// Returns true if `link` is not null, and its peer has not been silent for long enough to be suspected.
+[[nodiscard]] inline bool is_heard(Now now, const Link* link) {
+  return link != nullptr && now.steady - link->activity.heard_at() < timing::suspect_after;
+}
+
 class Sources : Component {
  public:
-  Sources(Context& context, Replica& replica, const Ownership& ownership, const Membership& membership,
-          Sender& sender)
+  Sources(Context& context, Replica& replica, const ClusterState& cluster, Sender& sender)
       : Component{context},
         replica_{replica},
-        ownership_{ownership},
-        membership_{membership},
+        ownership_{cluster.ownership},
+        membership_{cluster.membership},
+        freshness_{cluster.freshness},
         sender_{sender} {}
 
   /// Returns the peers to ask for a key, best first. `version` is zero for a key without a stub.
@@ -50,6 +56,13 @@ class Sources : Component {
   void on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value);
   /// Returns true if another region has at least four times the capacity of this one.
   [[nodiscard]] bool has_large_region() { return !large_region().empty(); }
+  /// Returns true if a neighbour is skipped for leaving a request unanswered, but is not suspected yet.
+  [[nodiscard]] bool has_stalled_neighbour(Now now) const;
+  /// Returns true if this node has recently heard a node of another region, and news of a member of another
+  /// region still arrive. If no distant link works, a new one is then about to open.
+  [[nodiscard]] bool expects_distant_link(Now now) const;
+  /// Called when a link closes.
+  void forget(const Link& gone);
 
   /// Queues a request. The requests for one peer are sent together, by send_requests().
   void ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer = false);
@@ -65,8 +78,11 @@ class Sources : Component {
   Replica& replica_;
   const Ownership& ownership_;
   const Membership& membership_;
+  const Freshness& freshness_;
   Sender& sender_;
   std::map<LinkId, Fetch> unsent_;
+  std::optional<SteadyMs>
+      closed_link_heard_at_;             // The last bytes from another region on a link that has closed.
   bool asks_for_own_write_ = false;      // A request in `unsent_` names a version that this node wrote.
   double holder_hit_rate_ = 1;           // Moving average of how often a key's likely holder had the value.
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.

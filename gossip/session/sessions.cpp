@@ -139,7 +139,7 @@ void Sessions::close_link(Now now, Link& link, Ended ended) {
 
 void Sessions::forget_link(Now now, Link& link, Ended ended) {
   replication_.sender.forget(link);
-  fetcher_.forget(link.id);
+  fetcher_.forget(link);
   leases_.forget(link.id);
   replication_.transfers.forget(link);
   outbox_.forget(link);

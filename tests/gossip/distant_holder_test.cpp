@@ -1,0 +1,99 @@
+// A value that only another region holds must not count as lost while that region can still supply it.
+#include "tests/gossip/sharing.hpp"
+#include "tests/support/catch.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+using Node = Wires::Node;
+
+/// Two regions that know the key "k". Only `far[0]` still has its value.
+struct DistantHolder {
+  Wires wires;
+  std::vector<Node*> near, far;
+
+  /// `seed` varies which nodes of the two regions are linked.
+  DistantHolder(std::size_t far_size, std::uint64_t seed) {
+    wires.latency = 10ms;
+    std::vector<const Node*> all;
+    for (std::size_t i = 0; i < 3 + far_size; ++i) {
+      const bool is_far = (i + seed) % (3 + far_size) < far_size;
+      Setup setup = in_region(is_far ? "far" : "near");
+      if (!all.empty()) setup = joining({all.front()}, setup);
+      setup.engine.copies = 2;
+      Node& node = wires.add(setup);
+      (is_far ? far : near).push_back(&node);
+      all.push_back(&node);
+    }
+    wires.run(15s);
+    wires.set(*near[0], "k", "41");
+    wires.run(2s);
+  }
+
+  /// Makes every node but `far[0]` drop the value.
+  void evict() {
+    for (const std::vector<Node*>& region : {near, far}) {
+      for (Node* node : region) {
+        for (crdt::ScanPoint at;
+             node != far[0] && !node->store->drop_unconfirmed(node->store->clock().last(), {}, at, 1'000);) {
+        }
+      }
+    }
+  }
+  void fail(const Node& victim, bool is_killed) {
+    for (const std::vector<Node*>& region : {near, far}) {
+      for (const Node* node : region) is_killed ? wires.cut(victim, *node) : wires.stall(victim, *node);
+    }
+  }
+  /// Repeats the fetch of an atomic call while the value is unavailable. Returns whether it was found.
+  bool finds_value(Node& node) {
+    for (const SteadyMs end = wires.steady + 10s; wires.steady < end; wires.run(16ms)) {
+      node.fetched.clear();
+      wires.fetch(node, "k", {.reach = Reach::everywhere, .purpose = FetchRequest::Purpose::rewrite});
+      REQUIRE(wires.run_until([&] { return !node.fetched.empty(); }, 1s));
+      if (!node.fetched.back().is_unavailable) return bool{node.fetched.back().record.block};
+    }
+    FAIL("the value stays unavailable");
+    return false;
+  }
+};
+
+TEST_CASE("distant holder: its value is found, although another node of its region freezes or dies") {
+  const std::uint64_t seed = GENERATE(range(0U, 6U));
+  const std::size_t caller = GENERATE(0U, 1U, 2U), victim = GENERATE(1U, 2U);
+  const bool is_killed = GENERATE(false, true);
+  const Ms delay = GENERATE(0s, 12s);
+  CAPTURE(seed, caller, victim, is_killed, delay.count());
+  DistantHolder cluster{3, seed};
+  cluster.fail(*cluster.far[victim], is_killed);
+  cluster.wires.run(delay);
+  cluster.evict();
+  CHECK(cluster.finds_value(*cluster.near[caller]));
+}
+
+TEST_CASE("distant holder: its value counts as lost only once it has been silent for about 3 s") {
+  const std::uint64_t seed = GENERATE(range(0U, 5U));
+  const std::size_t far_size = GENERATE(2U, 3U), caller = GENERATE(0U, 1U, 2U);
+  CAPTURE(seed, far_size, caller);
+  DistantHolder cluster{far_size, seed};
+  cluster.evict();
+  cluster.fail(*cluster.far[0], false);
+  const SteadyMs frozen_at = cluster.wires.steady;
+  CHECK_FALSE(cluster.finds_value(*cluster.near[caller]));
+  // An idle link has had its last heartbeat up to a second earlier.
+  CHECK(cluster.wires.steady - frozen_at >= 2s);
+  CHECK(cluster.wires.steady - frozen_at <= 6s);
+}
+
+TEST_CASE("distant holder: a cut between the regions holds a call up for about 3 s at most") {
+  const bool closes_links = GENERATE(false, true);
+  DistantHolder cluster{3, 0};
+  cluster.evict();
+  for (const Node* node : cluster.far) cluster.fail(*node, closes_links);
+  const SteadyMs cut_at = cluster.wires.steady;
+  CHECK_FALSE(cluster.finds_value(*cluster.near[GENERATE(0U, 1U, 2U)]));
+  CHECK(cluster.wires.steady - cut_at <= 3'500ms);
+}
+
+}  // namespace
+}  // namespace geolru::gossip
