@@ -5,7 +5,6 @@
 
 #include "gossip/core/address.hpp"
 #include "gossip/transport/net/siblings.hpp"
-#include "gossip/transport/node_clock.hpp"
 
 namespace geolru::gossip::transport {
 namespace {
@@ -71,7 +70,7 @@ Standby::Standby(uv_loop_t* loop, std::string address, Listener::Events events)
 
 void Standby::on_timer() noexcept {
   if (listener_) {
-    listener_->resume(steady_now());
+    listener_->resume(events_.now());
     return;
   }
   try {
