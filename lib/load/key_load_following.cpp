@@ -1,6 +1,7 @@
-// lib/load/key_load_following.cpp – the steps of KeyLoad on a follower. The member that serves the follower
-// holds the lease, gives the follower a grant (permission to load), and stores the result. The follower's own
-// crdt::Load only tells whether more callers may join the flight.
+// lib/load/key_load_following.cpp – loads a key on a follower, a node that has a cluster member execute its
+// calls. That member holds the key's lease, gives the follower a grant (permission to run the loader), and
+// stores the result. The follower uses its own crdt::Load only to tell whether more callers may share the
+// running load.
 #include "lib/load/key_load.hpp"
 
 namespace geolru {
@@ -29,7 +30,7 @@ Poll KeyLoad::ask_member(bool shares) {
       if (!refresh_) stop_waiting();
       leave_flight();
     } else if (answer.outcome == kept || answer.outcome == conflict) {
-      // The member's value is unusable, so the follower asks for a grant regardless of other loads.
+      // The caller cannot use the member's value, so asks for a grant even if another node is loading.
       request_grant(Kind::load_alone);
     }
   }

@@ -1,4 +1,5 @@
-// lib/load/miss.hpp – a key that a call has missed, and the place for its result. Used by one thread at a time.
+// lib/load/miss.hpp – a key that a call has missed, and the place for its result. Used by one thread at a
+// time.
 #pragma once
 
 #include <optional>
@@ -19,7 +20,8 @@ struct Miss {
   const Value* rejected = nullptr;  ///< A value that the caller cannot decode. It counts as absent.
   FetchOptions options = {};
   crdt::BlockRef* block = nullptr;  ///< If not null, receives the entry of the result.
-  /// On a follower: the member answers from its own memory, and does not wait for other nodes.
+  /// Used only on a follower. If true, the member that serves the follower answers from its own memory,
+  /// without waiting for other nodes.
   bool is_look = false;
 
   [[nodiscard]] bool accepts(const crdt::Block& entry) const {

@@ -44,7 +44,8 @@ void Peers::fetch_in_background(std::string_view key) {
   if (!follows() && !store_.may_be_wanted(hash, clock_.now())) return;
   if (!rate_limiter_.may_ask(hash, gossip::steady_now())) return;
   if (follows()) {
-    // Sends the same request as a `get`. If the member lacks the value, it fetches it in the background.
+    // Sends the request that `Cache::get` sends. If the member that serves this follower lacks the value, the
+    // member fetches the value in the background.
     const gossip::FetchRequest request = request_for({.key = key, .value = nullptr, .is_look = true}, false);
     loop_.fetch({&request, 1});
     return;

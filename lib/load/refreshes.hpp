@@ -1,5 +1,6 @@
-// lib/load/refreshes.hpp – decides which hit starts the refresh of an ageing value (`Options::refresh_after`): one
-// at a time for each key, with exponential back-off while the value stays the same. Thread-safe.
+// lib/load/refreshes.hpp – decides which hit starts the refresh of an ageing value
+// (`Options::refresh_after`): one at a time for each key, with exponential back-off while the value stays the
+// same. Thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -21,8 +22,9 @@ inline constexpr crdt::Ms refresh_retry_max{10'000};
 
 class Refreshes {
  public:
-  /// The permission to refresh one entry. Destroying it ends the attempt, and starts the back-off unless the
-  /// entry has been replaced. A verification is a refresh that stores nothing and has no back-off.
+  /// The permission to refresh one entry. The destructor ends the attempt and, unless the entry was replaced,
+  /// delays the next attempt by a back-off. An Attempt also serves to verify an entry against its source,
+  /// which stores nothing and causes no back-off.
   class Attempt {
    public:
     Attempt(Attempt&& other) noexcept = default;

@@ -29,7 +29,8 @@ std::optional<Verifications::Check> Verifications::try_begin(std::string_view ke
     return std::nullopt;
   }
   if (!is_served) return std::nullopt;
-  // Restarts the suspect's wait here, because `judge` is not called if the loader throws or its source lags.
+  // Postpones the suspect's next check now instead of in `judge`, because `judge` is not called if the loader
+  // throws or reads a source that lags.
   if (suspect != nullptr) suspect->checked_at = now;
   count_check(clock_.now());
   return Check{std::move(held), suspect != nullptr ? Round::second : Round::first};
@@ -79,7 +80,8 @@ void Verifications::count_check(crdt::WallMs now) {
   next_first_check_at_ = now + first_check_interval;
 }
 
-/// Records a suspect. Does nothing if the key's set is full; a later check can find the difference again.
+/// Records an entry that differed from its source once. Does nothing if all the slots for `hash` are in use;
+/// a later check can find the difference again.
 void Verifications::add_suspect(crdt::KeyHash hash, crdt::Hlc as_of) {
   const crdt::WallMs now = clock_.now();
   const auto is_free = [&](const Suspect& each) {

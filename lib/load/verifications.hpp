@@ -1,9 +1,9 @@
 // lib/load/verifications.hpp – chooses the hits whose value is checked against its source
 // (`Options::verify_share`), and judges the results. Thread-safe.
 //
-// A result that differs proves nothing, because the erase of that change may still be on its way. The entry
-// therefore becomes a *suspect*. Once the watermarks show that such an erase would have arrived, the next hit
-// of the same entry checks it again. Only a second difference is a mismatch.
+// One difference proves nothing: a writer may have just changed the source, and its erase of the key may not
+// have reached this node yet. So the entry only becomes a *suspect*. Once the watermarks show that such an
+// erase would have arrived, the entry's next hit checks it again. Only a second difference is a mismatch.
 #pragma once
 
 #include <array>
@@ -34,14 +34,15 @@ class Verifications {
   [[nodiscard]] std::optional<Check> try_begin(std::string_view key, double share);
   /// Records whether the source agreed with `entry`. Returns true if the entry has now differed twice.
   [[nodiscard]] bool judge(const crdt::Block& entry, Round round, bool agrees);
-  /// Returns true if a mismatch may be logged now, and then not again for `log_interval`.
+  /// Returns whether a mismatch may be logged now. Returns true at most once per `log_interval`.
   [[nodiscard]] bool take_log_turn();
 
  private:
   static constexpr std::size_t checks_per_second_max = 10;
-  /// Minimum time between first checks. It reserves a part of the rate limit for rechecking suspects.
+  /// Minimum time between checks of entries that are not suspects. This leaves a part of
+  /// `checks_per_second_max` for rechecking suspects.
   static constexpr crdt::Ms first_check_interval{125};
-  /// Time allowed for a writer to erase a key after committing to the source. A suspect waits this long.
+  /// Time that a writer may take to erase a key after changing the source. A suspect is rechecked no sooner.
   static constexpr crdt::Ms erase_wait{5'000};
   /// After this long without a check, a suspect's slot may be reused.
   static constexpr crdt::Ms suspect_lifetime{60'000};
