@@ -62,7 +62,7 @@ struct Workspace {
   std::vector<std::string_view> keys;
   std::deque<std::string> prefixed_keys;  ///< Backs `keys` outside database 0.
   std::vector<Entry> entries;
-  /// Scratch space in which class Overlap runs a command: the command's arguments, and its reply.
+  /// Scratch space for one pipelined read-modify-write command (class Overlap): its arguments and its reply.
   std::vector<std::string_view> arguments;
   Buffer reply;
   std::vector<std::size_t> request_ends;

@@ -29,7 +29,7 @@ std::size_t regions_with(Cache& cache, const WriteSet& writes, const std::string
   return count;
 }
 
-/// A WAIT command. Each step waits for one write, and the last step replies.
+/// A running WAIT command. Each call of `step` waits for one write's acknowledgements, or else replies.
 struct RegionWait {
   /// Maximum duration of one step, so that the wait ends soon after its client disconnects.
   static constexpr Ms step_max{1'000};
@@ -39,9 +39,9 @@ struct RegionWait {
   std::size_t regions = 0;
   Steady::time_point deadline, spare_deadline;
 
-  /// Returns a write that no neighbour has acknowledged, or nullopt after `spare_deadline` or without
-  /// neighbours. WAIT waits for a neighbour too, because only that copy is sure to survive this node's crash:
-  /// a full remote region may acknowledge a write and keep only its stub.
+  /// Returns one of the client's writes that no neighbour has acknowledged. Returns nullopt if there is none,
+  /// if no neighbour is linked, or after `spare_deadline`. WAIT needs a neighbour's copy to survive this
+  /// node's crash: a remote region that is out of memory may acknowledge a write and drop its value.
   [[nodiscard]] std::optional<WriteToken> write_without_spare() const {
     const auto is_neighbour = [&](const Member& member) {
       return member.linked && !member.self && member.region == node.settings.cache.region;
@@ -52,7 +52,8 @@ struct RegionWait {
   }
 
   void step(Reply& reply, unsigned hasty_steps = 0) const {
-    // Maximum number of consecutive steps that end early. In a closed or overloaded cache, every step does.
+    // A step is hasty if its wait takes less than half of `step_max`. The limit on consecutive hasty steps
+    // prevents a busy loop, because a closed or overloaded cache ends every wait at once.
     constexpr unsigned hasty_steps_max = 200;
     const WriteSet& writes = session.client.writes;
     const std::optional<WriteToken> unsafe = write_without_spare();
@@ -156,7 +157,7 @@ void count_in_window(Call& call) {
       },
       [&keyspace = call.node.keyspace, &client = call.client](const Counted& counted, Reply& reply) {
         const auto& [sum, decided] = counted;
-        // The write counts as confirmed, because neighbours read the counter from its decider.
+        // The reply need not wait for neighbours to apply the write: they read the counter from its decider.
         if (decided.token != WriteToken{}) keyspace.note_token(client, decided.token, true);
         const bool overflows = decided.outcome == Decided::Outcome::declined;
         sum ? reply.integer(*sum)

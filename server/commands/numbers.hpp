@@ -11,7 +11,8 @@ inline constexpr const char* sum_overflows = "ERR increment or decrement would o
 inline constexpr const char* not_an_integer = "ERR value is not an integer or out of range";
 inline constexpr const char* not_a_float = "ERR value is not a valid float";
 
-// These parse a number as Redis does, without blanks and not NaN, or throw CommandError with `error`.
+// These parse a number as Redis does. They throw CommandError with `error` for invalid text, which includes
+// blanks and NaN.
 [[nodiscard]] std::int64_t checked_integer(std::string_view text, const char* error = not_an_integer);
 [[nodiscard]] long double checked_float(std::string_view text, const char* error = not_a_float);
 

@@ -1,4 +1,5 @@
-// server/keys/draft.hpp – a key as a command sees it, with the command's uncommitted changes. Loop-bound.
+// server/keys/draft.hpp – a key as a command sees it, with the command's uncommitted changes. Use it only on
+// the event loop's thread.
 #pragma once
 
 #include <chrono>
@@ -98,7 +99,8 @@ class Draft {
   // -- For the commit ------------------------------------------------------------------------------------
 
   [[nodiscard]] Change change() const;
-  /// Returns whether the change keeps a part of `seen()`, or relies on the key being absent.
+  /// Returns whether the change is valid only if the key still has the entry that the command read
+  /// (`seen()`). That is so if the change keeps a part of that entry, or relies on the key being absent.
   [[nodiscard]] bool depends_on_seen() const;
   [[nodiscard]] const std::optional<FetchedEntry>& seen() const { return seen_; }
   /// The amount of the last `add`.

@@ -1,4 +1,5 @@
-// server/keys/drafts.hpp – the drafts of one command or script. Loop-bound.
+// server/keys/drafts.hpp – the keys that one command or script uses, each with its uncommitted changes (its
+// draft). Use it only on the event loop's thread.
 #pragma once
 
 #include <cstddef>
@@ -36,8 +37,8 @@ class Drafts {
   }
   [[nodiscard]] std::optional<std::string_view> first_written() const { return first_written_; }
 
-  /// The keys that were read although they had not been gathered, and that another node may hold. If there are
-  /// any, the drafts are worthless, and the command must run again after a fetch.
+  /// The keys that were read although they had not been gathered, and that another node may hold. If there
+  /// are any, the drafts are worthless, and the command must run again after a fetch.
   [[nodiscard]] const std::vector<std::string>& unfetched() const { return unfetched_; }
 
   /// The approximate memory of the drafts and their new values.

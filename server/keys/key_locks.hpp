@@ -1,4 +1,5 @@
-// server/keys/key_locks.hpp – locks on the keys of commands that are waiting for other nodes. Loop-bound.
+// server/keys/key_locks.hpp – locks on the keys of commands that are waiting for other nodes. Use it only on
+// the event loop's thread.
 #pragma once
 
 #include <cstdint>
@@ -14,9 +15,10 @@ namespace geolru::server {
 
 /// Keeps a multi-key command atomic on its server, although the command waits between its reads and writes.
 ///
-/// Each key has a readers-writer lock. Proposals, which change one key through its decider, share the lock
-/// because the decider orders them. A multi-key command locks exclusively. While it waits for a lock, new
-/// proposals queue behind it, so it cannot starve. A blocked client must release its keys, to avoid deadlock.
+/// Each key has a readers-writer lock. A proposal is a change of one key that is sent to the key's decider.
+/// Proposals share the lock, because the decider orders them. A multi-key command locks exclusively. New
+/// proposals queue behind a waiting multi-key command, so that the command cannot starve. To avoid deadlock,
+/// a blocked client must release its keys.
 class KeyLocks {
  public:
   enum class Access : std::uint8_t {

@@ -9,8 +9,9 @@ namespace geolru::server {
 
 namespace {
 
-/// Minimum timeout of a call to a decider. A command that times out may take effect twice if it is retried.
-/// So the timeout must outlast a busy host's delays, and the 3 s until a silent decider is replaced.
+/// Minimum timeout of a call to a decider. Timeouts must be rare, because a client that retries the command
+/// may apply it twice. The value exceeds a busy host's delays, and the 3 s needed to replace a silent
+/// decider.
 constexpr Ms decider_timeout_min{4'000};
 
 EntryChange::Kind kind_of(Draft::Change change) {
@@ -43,7 +44,8 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
   if (draft.change() == Draft::Change::erased) return note_write(writer, cache_.erase(key), key);
   auto [change, options] = swap_for(key, draft);
   note_write(writer, cache_.set(key, change.value, options.set), key);
-  // A TTL counts from the write's stamp, so an absolute expiry may be about 1 ms off. A swap corrects that.
+  // `set` takes only a TTL, which counts from the write's stamp. If the client gave an absolute expiry, the
+  // stored expiry may therefore be about 1 ms off. The swap below corrects the expiry.
   const std::optional<FetchedEntry> written = change.expires ? cache_.peek(key) : std::nullopt;
   if (!written || written->expires == *change.expires || written->value.view() != change.value) return;
   options.alone = true;
@@ -63,7 +65,7 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
   options.set.is_hash = draft.type() == Type::hash;
   if (const Lifetime lifetime = draft.lifetime(); lifetime.ends_at && lifetime.ttl == options.set.ttl)
     change.expires = std::chrono::system_clock::time_point{*lifetime.ends_at};
-  // A decider of version 0.3 rejects large values, so this node must be allowed to decide such a write alone.
+  // A decider that runs geolru 0.3 rejects large values, so this node may have to decide the write itself.
   if (std::max(change.value.size(), draft.seen() ? draft.seen()->value.size() : 0) > small_bytes_max)
     options.alone_if_unreachable = true;
   return {change, std::move(options)};

@@ -1,4 +1,5 @@
-// server/keys/keyspace.hpp – applies the writes of clients to the cache. Loop-bound.
+// server/keys/keyspace.hpp – applies the writes of clients to the cache. Use it only on the event loop's
+// thread.
 #pragma once
 
 #include <span>
@@ -19,7 +20,8 @@ namespace geolru::server {
 using Entry = std::pair<std::string_view, std::string_view>;
 
 /// Every write of a client goes through this class, which tags it with the client's database, notes it for
-/// WAIT and for its confirmation, and invalidates the caches of tracking clients. Keys are stored keys, with their database's prefix.
+/// WAIT and for its confirmation, and invalidates the caches of tracking clients. Keys are stored keys, with
+/// their database's prefix.
 class Keyspace {
  public:
   Keyspace(Cache& cache, Tracking& tracking, const Settings& settings);
@@ -35,8 +37,8 @@ class Keyspace {
   [[nodiscard]] std::pair<EntryChange, AtomicOptions> swap_for(std::string_view key,
                                                                const Draft& draft) const;
   [[nodiscard]] AtomicOptions atomic_options() const { return atomic_options_; }
-  /// Records a write for the client's next WAIT. With `confirm_writes`, the reply also waits until the
-  /// neighbours have applied the write, unless `is_confirmed` is set.
+  /// Records a write for the client's next WAIT. If the setting `confirm_writes` is on, also delays the
+  /// client's reply until the neighbours have applied the write. Pass `is_confirmed` to skip that delay.
   void note_token(Client& writer, WriteToken token, bool is_confirmed = false) const;
   /// Called when a decider has written a key for the client.
   void note_write(Client& writer, WriteToken token, std::string_view key, bool is_confirmed = false);

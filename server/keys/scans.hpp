@@ -19,7 +19,8 @@ struct ScanState {
 };
 
 /// Maps cursor numbers to scan states, and drops the oldest state when full. A cursor does not encode the
-/// position itself: each node orders its keys differently, so another server would skip keys if it got one.
+/// scan's position, because each node orders its keys differently. If a client sent such a position to
+/// another server, that server would skip keys.
 class Scans {
  public:
   /// `seed` picks the first name, so that a cursor of another server or an earlier run is unlikely to be one.

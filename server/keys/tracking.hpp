@@ -1,5 +1,5 @@
 // server/keys/tracking.hpp – CLIENT TRACKING: tells clients which of the keys that they cache have changed.
-// Loop-bound.
+// Use it only on the event loop's thread.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// server/keys/write_set.hpp – represents a set of writes by the latest token of each origin. Plain values.
+// server/keys/write_set.hpp – a set of writes, stored as the latest WriteToken of each node that made any of
+// them. Plain values.
 #pragma once
 
 #include <algorithm>

@@ -9,10 +9,12 @@ namespace geolru::server {
 /// The global whose metamethods join two strings or numbers as Lua 5.1 does.
 inline constexpr const char* joiner_name = "__joiner";
 
+/// Rewrites a Lua 5.1 script to run on Lua 5.4, keeping its line numbers.
+///
 /// In Lua 5.4, `"n:" .. 10 / 2` is "n:5.0", whereas scripts for Redis expect "n:5". Lua has no hook for that
-/// conversion, so this function turns each `a .. b` into `a & __joiner >> b`. Lua 5.1 lacks these operators,
-/// and like `..` they bind between comparisons and sums. The function also removes the backslash of escapes
-/// that Lua 5.1 does not know. Lines keep their numbers.
+/// conversion, so each `a .. b` becomes `a & __joiner >> b`. No Lua 5.1 script uses `&` or `>>`, and their
+/// precedence, like that of `..`, lies between comparisons and sums. The function also removes the backslash
+/// from escape sequences that Lua 5.1 does not know.
 [[nodiscard]] std::string adapt_source(std::string_view source);
 
 }  // namespace geolru::server

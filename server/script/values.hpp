@@ -24,8 +24,8 @@ void truncate_arguments(lua_State* lua, int first, int last);
 /// Pushes a table such as {err = text}.
 void push_tagged(lua_State* lua, const char* tag, std::string_view text);
 
-/// Returns the number at `index` in the shortest exact form of printf's %g, or with all digits if it is
-/// whole.
+/// Formats the number at `index`. A whole number gets all its digits. Any other number gets the shortest form
+/// of printf's %g that loses no precision.
 [[nodiscard]] std::string number_as_argument(lua_State* lua, int index);
 
 /// Pushes the RESP2 reply that `reply` begins with, and removes it there. The reply must be well-formed.

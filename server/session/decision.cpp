@@ -7,8 +7,8 @@
 namespace geolru::server {
 namespace {
 
-/// Maximum number of conflicts per command. After a conflict the decider reserves the key, so the second try
-/// succeeds unless plain writes of the key keep arriving.
+/// Maximum number of conflicts per command. After a conflict the decider reserves the key for the retry,
+/// which therefore succeeds unless writes that bypass the decider, such as SET, keep arriving.
 constexpr unsigned conflicts_max = 100;
 
 }  // namespace
@@ -49,8 +49,8 @@ void Decision::propose(Proposal proposal) {
   for (const auto& [each, unused] : pending_->proposal.drafts) node_.locks.own(client_.id, each);
 }
 
-/// Runs `step` for one answer of a decider, and saves any exception for `conclude`. After the last answer,
-/// unlocks the keys, except that exclusive locks stay if the command must run again.
+/// Runs `step` for one answer of a decider, and saves any exception for `conclude`. The last answer unlocks
+/// the command's keys. After a conflict the exclusive locks are kept, because the command will run again.
 template <typename Step>
 void Decision::take_answer(Step step) {
   try {
@@ -109,8 +109,8 @@ void Decision::on_further_answer(const std::string& key, const Swapped& answer) 
       answer.entry && draft.seen() &&
       (draft.change() != Draft::Change::amended || answer.entry->value.view() == draft.seen()->value.view());
   if (still_applies) return write_further(key, answer.entry, answer.turn);
-  // Drops this write, as if the conflicting change had overwritten it. The decider reserved the key for a
-  // retry, so a swap that changes nothing releases the key.
+  // Another client has changed the key, so this write is dropped as if that change had overwritten it. The
+  // decider has reserved the key for a retry. This swap changes nothing, and only ends the reservation.
   node_.cache.swap_async(key, answer.entry, {.turn = answer.turn}, {}, node_.keyspace.atomic_options());
 }
 

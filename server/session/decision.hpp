@@ -1,5 +1,6 @@
-// server/session/decision.hpp – commits a script or a command with several keys, through the decider of one
-// of its keys. Loop-bound.
+// server/session/decision.hpp – commits a script or a multi-key command. The decider of one of its keys (the
+// node that orders that key's atomic changes) accepts or rejects the commit. Use it only on the event loop's
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -22,9 +23,10 @@ void check_outcome(Decided::Outcome outcome);
 /// Increments `conflicts`, and throws TRYAGAIN if the command has had too many.
 void count_conflict(unsigned& conflicts);
 
-/// This is optimistic concurrency control. The command runs here, on the entry that this node has. The decider
-/// applies the draft if the key still has that entry, and only then does the client get the reply. Otherwise
-/// the decider returns its entry and reserves the key briefly, and the command runs again.
+/// Commits with optimistic concurrency control. The command first runs on this node's entry of the key, which
+/// produces a draft (an uncommitted change). If the key still has that entry, the decider applies the draft,
+/// and only then does the client get the reply. Otherwise the decider returns the current entry and reserves
+/// the key briefly, and the command runs again.
 ///
 /// Once the decider has agreed, the command never runs again. Its other keys are then written, even if the
 /// client has disconnected.
@@ -46,8 +48,8 @@ class Decision {
   /// Returns whether a decider has yet to answer. The session must not be destroyed while this is true.
   [[nodiscard]] bool is_under_way() const { return pending_ && pending_->unanswered != 0; }
 
-  /// Called once the answer is there. Writes the reply, or returns false if the command must run again. Throws
-  /// CommandError if there was no decision.
+  /// Called once the answer is there. Writes the reply, or returns false if the command must run again.
+  /// Throws CommandError if there was no decision.
   [[nodiscard]] bool conclude(Buffer& out);
 
   /// Called when the request is answered. Gives up the key's reservation, if it is unused.

@@ -43,9 +43,10 @@ bool Fetches::gather(Keys keys, Need need, const Pipeline& rest) {
   return false;
 }
 
-/// Confirms that the keys which the fetch missed are really absent. Returns false if the session must wait. A
-/// fetch also misses a value that is merely late, and the decider checks only one of the request's keys. So
-/// each missed key gets a no-op atomic call, which waits while a live node may hold the value.
+/// Confirms that the keys for which the fetch found no value are really absent. Returns false if the session
+/// must wait. A fetch also finds nothing if the value arrives too late, and the commit would detect that for
+/// only one of the request's keys. So this function makes a no-op atomic call on each such key. That call
+/// waits as long as a live node may hold the value.
 bool Fetches::prove_absences() {
   for (Results::value_type& each : results_) {
     const std::string& key = each.first;
@@ -87,7 +88,8 @@ void Fetches::gather_also(const std::vector<std::string>& keys, std::optional<st
 
 void Fetches::correct(std::string_view key, std::optional<FetchedEntry> entry) {
   catch_up_results();
-  further_rounds_ = 0;  // Restarts key discovery: with the new value, a script may need other keys.
+  // Forgets the keys that `gather_also` added, because with the new value a script may need other keys.
+  further_rounds_ = 0;
   further_keys_.clear();
   pinned_.reset();
   Result& result = results_[std::string{key}];

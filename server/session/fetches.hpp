@@ -1,4 +1,5 @@
-// server/session/fetches.hpp – brings the keys of one client's requests to this node. Loop-bound.
+// server/session/fetches.hpp – fetches the values that one client's requests need from other nodes. Use it
+// only on the event loop's thread.
 #pragma once
 
 #include <cstddef>
@@ -20,15 +21,15 @@
 
 namespace geolru::server {
 
-/// Returns how many keys to fetch in one round, estimated from the sizes of recent values.
+/// Returns how many keys to fetch together (in one round), estimated from the sizes of recent values.
 [[nodiscard]] std::size_t keys_per_round(const Node& node);
 
 /// When a request has to wait for another node, the keys of the requests behind it are fetched in the same
 /// round. The results are kept until those requests are served, because a full node may evict them sooner.
 ///
-/// A result holds for the request that waited for it, unless this node has since seen a newer write. A later request uses it only while it is still the
-/// key's latest write, so a client always sees its own writes. A round covers only requests that had arrived
-/// when it began, and keeps at most `max_buffer_bytes` for them.
+/// A result holds for the request that waited for it, unless this node has since seen a newer write. A later
+/// request uses it only while it is still the key's latest write, so a client always sees its own writes. A
+/// round covers only requests that had arrived when it began, and keeps at most `max_buffer_bytes` for them.
 class Fetches {
  public:
   using Keys = std::span<const std::string_view>;
@@ -36,8 +37,9 @@ class Fetches {
 
   Fetches(Node& node, Waits& waits) : node_{node}, waits_{waits} {}
 
-  /// Fetches the current request's keys for `entry()`. Returns false if the session must wait, and then call
-  /// this again. Throws TRYAGAIN if a value that is to be rewritten exists, but does not arrive.
+  /// Fetches the current request's keys for `entry()`. If this returns false, the session must wait and then
+  /// call `gather` again. Throws TRYAGAIN if the request modifies a value that another node holds, and that
+  /// value does not arrive.
   [[nodiscard]] bool gather(Keys keys, Need need, const Pipeline& rest);
   /// Adds `keys` to the next `gather`, because the current request turned out to need them. Throws
   /// CommandError after too many rounds.
@@ -55,12 +57,12 @@ class Fetches {
   void correct(std::string_view key, std::optional<FetchedEntry> entry);
   /// Returns whether the key was gathered, or this node can tell its state without a fetch.
   [[nodiscard]] bool knows(std::string_view key);
-  /// Returns whether a fetch has left a result for the key that is still valid as the basis of a rewrite.
+  /// Returns whether an earlier fetch of the key is still current enough for a read-modify-write command.
   [[nodiscard]] bool has_result(std::string_view key) {
     return results_.contains(key) && settle(key, Need::rewrite);
   }
   /// Prefetches the keys of later pipelined requests while the current request waits for its decider. Does
-  /// nothing if a round of fetches already covers them.
+  /// nothing if an earlier prefetch has examined requests that are not served yet.
   void fetch_ahead(const Pipeline& rest) {
     if (!has_round_) look_ahead(rest);
   }
@@ -112,8 +114,9 @@ class Fetches {
   std::uint64_t request_ = 1;  // Numbers the current request.
   std::vector<std::string> further_keys_;  // Of the current request, from `gather_also`.
   unsigned further_rounds_ = 0;
-  std::optional<std::string> pinned_;  // The key that is not reread between rounds; see `gather_also`.
-  bool is_unavailable_ = false;        // A value that the current request needs exists, but has not arrived.
+  // A key whose result is kept although `gather` runs again, because other servers could keep changing it.
+  std::optional<std::string> pinned_;
+  bool is_unavailable_ = false;  // A value that the current request needs exists, but has not arrived.
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
   Values strings_;

@@ -9,8 +9,9 @@ namespace {
 
 constexpr std::size_t overlapped_commands_max = 512;
 constexpr std::size_t overlapped_bytes_max = std::size_t{512} << 10;
-/// Maximum number of keys for which each decider waits for the neighbours to confirm its write. That saves a
-/// round trip, but takes more messages than one confirmation of all writes afterwards.
+/// With `confirm_writes`, replies wait until the neighbours have applied the writes. For up to this many
+/// keys, each key's decider does that waiting, which saves a round trip. For more keys, the session confirms
+/// all writes together afterwards, which takes fewer messages.
 constexpr std::size_t confirmed_at_once_max = 4;
 
 }  // namespace
@@ -121,8 +122,8 @@ void Overlap::propose(Lanes::iterator entry, bool is_followed) {
   swap.second.is_followed = is_followed;
   swap.second.confirm = confirms_at_once_;
   swap.second.has_fetched = lane.is_fetched;
-  // Sends increments as one sum, unless the lane started from a fetched entry. This node may have evicted
-  // that entry since, and only a swap passes the entry along with the call.
+  // If the key's commands are all increments, sends only their sum. The exception is a key whose entry was
+  // fetched: this node may have evicted the entry since, and only a swap sends the entry with the call.
   if (lane.added && !(lane.is_fetched && lane.draft->seen())) {
     waits_.start<Decided>(
         [&](auto done) { node_.cache.increment_async(key, *lane.added, std::move(done), swap.second); },
@@ -140,8 +141,8 @@ void Overlap::on_sum(Lanes::iterator entry, const Decided& answer) {
   Lane& lane = entry->second;
   check_outcome(answer.outcome);
   const std::int64_t added = *std::exchange(lane.added, std::nullopt);
-  // If the decider declined the sum, proposes the lane's draft as a swap instead. A conflict then returns the
-  // decider's entry, and the commands run again on that entry, so that each gets its own reply.
+  // If the decider declined the sum, sends the key's new value as a compare-and-swap instead. On a conflict,
+  // the commands run again on the decider's entry, so that each command gets its own reply.
   if (!answer) return propose(entry);
   node_.keyspace.note_write(session_.client, answer.token, entry->first, confirms_at_once_);
   const std::int64_t sum = to_integer(answer.value.value().view()).value();
@@ -170,7 +171,8 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
       throw CommandError{"ERR the replies for this key exceed max_buffer_bytes; nothing was changed"};
   }
   if (lane.draft->change() != Draft::Change::none) return propose(entry);
-  // On the decider's entry, the commands change nothing. A no-op swap releases the key that it reserved.
+  // Run on the decider's entry, the commands changed nothing. A no-op swap ends the reservation of the key
+  // that the decider made for the retry.
   if (lane.turn != 0)
     node_.cache.swap_async(key, lane.draft->seen(), {.turn = lane.turn}, {}, node_.keyspace.atomic_options());
   end(entry);

@@ -1,5 +1,5 @@
 // server/session/overlap.hpp – runs consecutive single-key read-modify-write commands, and sends their
-// changes to the keys' deciders concurrently. Loop-bound.
+// changes to the keys' deciders concurrently. Use it only on the event loop's thread.
 #pragma once
 
 #include <map>
@@ -15,10 +15,12 @@ namespace geolru::server {
 
 struct Command;
 
-/// The commands on one key form a lane. They run in order on one draft, which the key's decider applies if
-/// the entry is unchanged. Otherwise the whole lane runs again on the decider's entry. No value is fetched
-/// beforehand: a key that this node lacks is assumed absent until its decider reports a conflict. A lane of
-/// increments sends only their sum, which the decider adds to its own value.
+/// Groups the commands by key; each group is called a lane. A lane's commands run in order on this node's
+/// entry of the key, and produce one uncommitted change (a draft). The key's decider applies the draft if its
+/// own entry is the same. Otherwise the decider returns its entry, and the lane runs again on that entry.
+///
+/// This class fetches no values. If this node lacks a key, the lane first runs as if the key were absent. A
+/// lane that has only increments sends their sum, which the decider adds to its own value.
 ///
 /// Lanes advance from the cache's callbacks, so they finish even if the client has disconnected.
 class Overlap {
@@ -35,8 +37,9 @@ class Overlap {
   bool add(const Command& command, std::span<const std::string_view> arguments, std::string_view key);
   /// Returns true if a lane assumed that its key is absent, although another node may hold the key.
   [[nodiscard]] bool has_guessed() const { return has_guessed_; }
-  /// Sends each lane's change to its decider. Once all lanes have ended, which may be at once, the replies
-  /// are appended in order. `is_last` says that no request follows.
+  /// Sends each lane's change to its decider. When all lanes have ended, possibly during this call, appends
+  /// the replies to `replies_` in command order. `is_last` is true if no further request follows the
+  /// commands.
   void start(bool is_last);
   [[nodiscard]] bool is_under_way() const { return running_ != 0; }
 

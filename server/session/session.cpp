@@ -90,7 +90,8 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     if (is_queued && executing_.empty()) client.overrides_caching = false;
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
     if (!owned_keys) continue;
-    is_held_ = true;  // Yields, so that clients waiting for the keys that this request had locked run first.
+    // Pauses this session briefly, so that the clients that waited for this request's key locks run first.
+    is_held_ = true;
     node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
   }
   hold_until_confirmed(out);
@@ -228,7 +229,8 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       return false;
     }
     if (!drafts.unfetched().empty()) {
-      // Locks the keys used so far, because a script may have derived the missing keys from their values.
+      // The command read keys that were not fetched, so it must run again after a fetch. Locks the keys that
+      // it has used, because a script may have computed the names of the unfetched keys from their values.
       for (const auto& [each, draft] : drafts.all()) node_.locks.own(client.id, each);
       fetches_.gather_also(drafts.unfetched(), key);
       continue;

@@ -1,5 +1,5 @@
 // server/session/session.hpp – one client's conversation: turns request bytes into reply bytes, without I/O.
-// Loop-bound.
+// Use it only on the event loop's thread.
 #pragma once
 
 #include <functional>
@@ -70,7 +70,7 @@ class Session {
   [[nodiscard]] bool is_unfinished() const {
     return (is_executing_transaction() && !has_ended_) || decision_.is_under_way() || overlap_.is_under_way();
   }
-  /// Wakes a session that was held back. Called when the node has joined its cluster, or a key is unlocked.
+  /// Wakes the session if it is paused. Called when the node has joined its cluster, or a key is unlocked.
   void resume();
 
   // -- For commands --------------------------------------------------------------------------------------

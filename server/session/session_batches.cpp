@@ -1,6 +1,6 @@
 // server/session/session_batches.cpp – turns consecutive GETs or SETs of a pipeline into one call of the
-// cache, so that the memory accesses for their keys run in parallel. Consecutive commands that need a decider
-// go to class Overlap instead.
+// cache, so that the memory accesses for their keys run in parallel. Also passes consecutive
+// read-modify-write commands, such as INCR, to class Overlap, which commits them concurrently.
 #include <algorithm>
 
 #include "server/commands/table.hpp"

@@ -1,4 +1,5 @@
-// server/session/transport.hpp – what a session knows of the connection that carries it. Loop-bound.
+// server/session/transport.hpp – the interface through which a session uses its client's connection. Use it
+// only on the event loop's thread.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,5 @@
-// server/session/waits.hpp – tracks the asynchronous cache calls that one session waits for. Loop-bound.
+// server/session/waits.hpp – tracks the asynchronous cache calls that one session waits for. Use it only on
+// the event loop's thread.
 #pragma once
 
 #include <thread>
@@ -15,8 +16,9 @@ class Waits {
 
   [[nodiscard]] bool is_waiting() const { return pending_ != 0; }
 
-  /// Calls `begin(done)`, which must pass `done` to the cache. `take(Result)` then runs on the loop: before
-  /// this call returns if the cache answers at once. It does not run if the session has ended.
+  /// Calls `begin(done)`, which must start an asynchronous cache call with `done` as its callback. The result
+  /// is passed to `take` on the event loop's thread. If the cache answers at once, `take` runs before `start`
+  /// returns. If the session ends before the answer, `take` never runs.
   template <typename Result, typename Begin, typename Take>
   void start(Begin begin, Take take) {
     bool is_answered = false;
