@@ -69,12 +69,12 @@ class Engine {
 
   // -- Requests of the application -------------------------------------------------------------------
 
-  /// Fetches missed keys from peers. Each request that has a caller gets one FetchEnded output, even if its
-  /// key is unknown. The output comes within `fetch_timeout`, or later while is_chasing() is true.
+  /// Fetches the values of missed keys from peers. Each request, except a background one, gets one FetchEnded
+  /// output, even if its key is unknown. That takes at most `fetch_timeout`, unless is_chasing() is true.
   void fetch(Now now, std::span<const FetchRequest> requests);
   /// Returns true while this node fetches a large value whose key is overwritten faster than the value can be
-  /// transferred. Such a fetch outlasts its timeout while chunks arrive, because the outdated value will not
-  /// be stored, and so a later reader would have to start again.
+  /// transferred. Such a fetch does not time out while chunks keep arriving. The outdated value is never
+  /// stored, so giving up would waste the transfer, and the next reader would have to start again.
   [[nodiscard]] bool is_chasing(Now now, crdt::KeyHash hash) const;
   /// Called before loading a missed key. Asks the node that holds the key for the region for the value, or
   /// else for the lease: the sole right to load the key. A Claimed output answers within `load_wait`.
@@ -141,8 +141,8 @@ class Engine {
   [[nodiscard]] const EngineStats& stats() const;
   /// Returns how far the peers' median clock was ahead of this node's at the last check. Negative if behind.
   [[nodiscard]] Ms clock_offset() const;
-  /// On a follower, returns the member's clock minus this node's steady clock. Returns nullopt on a member,
-  /// and until a member has sent its time.
+  /// On a follower, returns the wall clock of the member that serves it, as an offset from this node's steady
+  /// clock. Returns nullopt if this node is not a follower, or if no member has sent its time yet.
   [[nodiscard]] std::optional<Ms> member_clock() const;
   [[nodiscard]] std::size_t followers() const;
   /// Returns the current median of the peers' clock offsets, for WallTime::on_tick().

@@ -33,14 +33,14 @@ class OwnedOperation {
   return fetch_timeout > Ms{0} ? fetch_timeout : Ms{250};
 }
 
-/// A timeout for calls that may be decided locally if no decider answers. It is long enough for another node
-/// to replace a silent decider first.
+/// The timeout of an atomic call that this node may execute itself if the key's decider does not answer. It
+/// is long enough for another node to take over from a silent decider first.
 inline constexpr Ms patience_for_takeover{4'000};
 
 /// An atomic call, for Engine::decide().
 struct CallRequest {
-  /// Differs from that of every call and confirmation under way. After a conflict, the key is briefly reserved
-  /// for a call with the same id.
+  /// Differs from that of every call and confirmation under way. After a conflict, the key is briefly
+  /// reserved for a call with the same id.
   CallId id{};
   crdt::Operation operation;
   CallTerms terms = {};
@@ -52,7 +52,7 @@ struct CallRequest {
 /// The result of Engine::wait().
 struct Confirmed {
   CallId id{};
-  /// Whether the write reached the nodes waited for. False after a timeout, or if a neighbour was skipped.
+  /// True if the write reached every awaited node. False if the wait timed out or left out a neighbour.
   bool is_everywhere = false;
 };
 

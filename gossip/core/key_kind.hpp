@@ -1,4 +1,4 @@
-// gossip/core/key_kind.hpp – groups keys by prefix, since an application tends to use such keys alike.
+// gossip/core/key_kind.hpp – groups keys by prefix, since such keys tend to share an access pattern.
 #pragma once
 
 #include <cstdint>

@@ -18,15 +18,15 @@ enum class Timer : std::uint8_t {
   hedge,      ///< Considers a second relay in a region when the first is late in confirming what it was sent.
   departure,  ///< A leaving node gives up delivering its last writes.
   handover,   ///< Resumes the walk that offers values to their new owners.
-  protection,    ///< Resumes the pass that protects newly owned entries from eviction.
+  protection,    ///< Resumes the scan that protects newly owned entries from eviction.
   restoration,   ///< Checks whether the values of a snapshot may be served, or must be dropped.
   joining,       ///< Resumes or ends the fetches that wait for this node to join.
-  election,      ///< Rechecks the election of deciders, which waits for a neighbour's link, writes or yield.
+  election,      ///< Rechecks which node executes each key's atomic calls, while waiting for a neighbour.
   calls,         ///< Retries atomic calls, or times them out.
-  reservations,  ///< Ends a decider's expired reservations of contended keys.
+  reservations,  ///< Releases keys that were reserved for an atomic call's retry, if the retry is late.
   waiters,       ///< Asks peers for the watermarks that callers wait for, or times those waits out.
-  spares,        ///< Resumes sending neighbours the values of the writes that callers wait for.
-  reads,         ///< Resumes the search for copies that were read.
+  spares,        ///< Resumes sending neighbours spare copies of the writes that callers are waiting for.
+  reads,         ///< Resumes the scan for recently read keys, which are reported to their owners.
   followers,     ///< On a member: attaches followers, sends them heartbeats and checks their timeouts.
   grants,        ///< On a member: times out followers' loads, and their waits for another caller's load.
   search,        ///< On a follower: tries the next address in the search for a member.

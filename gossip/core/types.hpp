@@ -45,14 +45,15 @@ struct EngineOptions {
   /// same share. 0 means that the origin, which is new in every run, determines the share.
   std::uint64_t identity = 0;
   /// True if the store is saved to a snapshot after leave(). The peers then keep the stubs that this node
-  /// will need on its return. Also, when this node drains, the values that it has not used recently do not
-  /// displace entries that a neighbour owns. Otherwise, stopping a region node by node would evict the last
-  /// nodes' keys.
+  /// will need on its return. Also, when this node hands its keys over before leaving, its idle values do not
+  /// displace entries that a neighbour owns, because the snapshot preserves those values. Otherwise, stopping
+  /// a region node by node would evict the keys of the nodes that stop last.
   bool saves_store = false;
   RestartOptions restart = {};
   bool compresses = false;  ///< The driver can compress links, so the hello offers that to other regions.
   bool serves_followers = false;
-  bool follows = false;  ///< If true, the node is a follower, and `advertise` must be empty.
+  /// Makes this node a follower, which keeps only what it reads. `advertise` must then be empty.
+  bool follows = false;
   /// The "host:port" of the member that a follower tries first, or empty.
   std::string preferred_member = {};
 };
@@ -95,7 +96,7 @@ struct FetchRequest {
   std::optional<std::chrono::microseconds> load_time = std::nullopt;
   bool is_for_call = false;  ///< An atomic call waits, so the FetchEnded stays within the engine.
   KeyKind kind = KeyKind::none;
-  bool is_look = false;  ///< On a follower: the serving member answers without asking other nodes.
+  bool is_look = false;  ///< A follower's plain `get`: the member answers without waiting for other nodes.
 };
 struct FetchEnded {
   crdt::KeyHash hash;
@@ -152,7 +153,7 @@ struct EngineStats : ReplicationCounters {
   std::uint64_t catch_ups_resumed = 0;  ///< Catch-ups that continued from a resume token.
   std::uint64_t fetch_asks_out = 0;     ///< Requests for values that were sent to peers.
   std::uint64_t chunks_in = 0, chunks_out = 0;
-  /// A follower's part of the public counters `loads_not_stored` and `loads_behind`.
+  /// Counted on a follower, and added to the public counters `loads_not_stored` and `loads_behind`.
   std::uint64_t follower_loads_not_stored = 0, follower_loads_behind = 0;
   std::uint64_t large_values_in = 0;      ///< Large values whose chunks have all arrived.
   std::uint64_t audit_parts_unequal = 0;  ///< Key sets whose checksum differed from a peer's twice in a row.

@@ -11,8 +11,8 @@ namespace {
 constexpr Backoff call_retry{Ms{1}, Ms{16}};
 /// A request carries a larger value of the caller only after the decider has said that it lacks it.
 constexpr std::size_t carried_bytes_max = 1'024;
-/// Maximum number of fetches whose duration is added to a call's timeout. A limit is needed because each new
-/// write of the key can cause another fetch.
+/// A call's timeout is extended by the time spent fetching the key's value, for at most this many fetches. A
+/// limit is needed because each new write of the key can cause another fetch.
 constexpr unsigned free_fetches_max = 3;
 
 /// Returns the large value that a decider's answer leaves out because this node already has it. That is the
@@ -39,8 +39,8 @@ std::optional<Decision> Calls::begin(Now now, const CallRequest& request) {
   if (request.terms.has_fetched && !request.copy)
     call.operation.set_lost(store_.wanted(call.hash, now.wall) ? fetcher_.lost_version(call.hash)
                                                                : crdt::Version{});
-  // This node has no record of the key, but the key may exist, because stubs were garbage-collected. So the
-  // neighbours are asked for the value now, in parallel with the request to the decider.
+  // The key may exist although this node has no record of it, because its stub may have been
+  // garbage-collected. So this node asks its neighbours for the value while it asks the decider.
   if (!call.copy && !call.terms.has_fetched && !call.terms.is_alone && !replica_.gc_horizons().empty() &&
       !election_.decides(call.hash) && !store_.peek(call.hash))
     fetcher_.ask_ahead(now, call.hash);
@@ -181,8 +181,8 @@ void Calls::take(Now now, Table::iterator entry, Decision decision) {
     case Outcome::lacks:
       return supply(now, entry, decision.meta ? decision.meta->version() : crdt::Version{});
     case Outcome::too_large:
-      // The entry is too large for an answer. If the answer at least identifies the entry, this node fetches
-      // the value, while the decider keeps the key reserved for this call.
+      // The key's value is too large to fit in the decider's answer. If the answer gives the value's version,
+      // this node fetches the value, and the decider keeps the key reserved for this call meanwhile.
       if (decision.meta && options_.fetch_timeout != Ms::zero()) return fetch(now, entry, std::nullopt);
       return give_up(now, entry, Outcome::unreachable);
     case Outcome::more:
@@ -206,11 +206,11 @@ void Calls::supply(Now now, Table::iterator entry, crdt::Version lacked) {
   const std::optional<crdt::Outgoing> own = own_record(now, call);
   if (!own || !own->block || now.steady > call.give_up_at) return fetch(now, entry, lacked);
   call.copy = own->block;
-  // A request only names a large value, and a remote decider then pulls it. The call backs off meanwhile.
+  // A large value does not fit in a request, so a remote decider downloads it while the call backs off.
   call.awaits_value = crdt::is_large(*own->block) && call.asked != LinkId{};
   if (call.awaits_value) return pause(now, call);
-  // Marks the version as lost, so that a decider which cannot use the value treats the key as absent instead
-  // of asking again.
+  // Reports `lacked` as lost even though the value is attached. If the decider cannot use the attached value,
+  // it then treats the key as absent instead of asking for the value again.
   call.operation.set_lost(lacked);
   ask(now, entry);
 }
@@ -272,8 +272,9 @@ void Calls::review(Now now, bool has_changed) {
     const bool is_withdrawn = call.state == State::asking_withdrawn;
     const Link* const link = is_remote ? links_.find(call.asked) : nullptr;
     const bool is_lost = is_remote && link == nullptr;
-    // With `alone_if_unreachable`, a call whose decider is gone or silent is repeated with the next decider.
-    // Deciding locally is the last resort, because two nodes that did so could both win.
+    // If the decider is gone or silent, a call with `alone_if_unreachable` first tries the key's next
+    // decider. Executing the call locally is the last resort, because two nodes could then both win a
+    // compare-and-swap.
     const bool is_repeated =
         is_remote && call.terms.alone_if_unreachable && (is_lost || !election_.is_live(*link));
     const bool is_under_way = is_remote && !(is_lost && is_withdrawn) && !is_repeated;

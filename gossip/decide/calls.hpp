@@ -3,8 +3,8 @@
 // Not thread-safe: the engine serialises all calls.
 //
 // A call takes effect at most once: it has one request under way at a time, and the request is sent again
-// only if the decider answered that it did nothing. The exception is a call with `alone_if_unreachable`,
-// whose request may also be repeated when no answer comes.
+// only if the decider answered that it did nothing. The exception is a call with `alone_if_unreachable` (the
+// option to execute locally if no decider answers), whose request may also be repeated when no answer comes.
 //
 // If the decider lacks the key's value, this node supplies or fetches the value. This node reports the value
 // as lost only after every responsive peer has denied holding it.
@@ -50,15 +50,16 @@ class Calls : Component {
   [[nodiscard]] std::string_view check() const;
 
  private:
-  /// A call may return to any state except `confirming` several times.
+  /// What a call is waiting for. A call may enter each state several times, except the final `confirming`.
   enum class State : std::uint8_t {
     pausing,      ///< No decider is available. The call is retried at `since`, or when the deciders change.
-    asking_self,  ///< This node's own decider has the call, and is certain to answer.
-    asking_neighbour,  ///< A request is under way. If its link closes, the outcome is unknown.
-    asking_withdrawn,  ///< The asked neighbour no longer decides. If its link closes, the call is retried.
-    /// A fetch of the key's value, which this node or the decider lacks, began at `since`.
+    asking_self,  ///< The request went to this node's own Decider, which always answers.
+    asking_neighbour,  ///< The request went to a neighbour. If the link closes, the outcome is unknown.
+    asking_withdrawn,  ///< The asked neighbour has stopped deciding. If the link closes, the call is retried.
+    /// This node is fetching the key's value, because it or the decider lacks it. The fetch began at `since`.
     fetching,
-    confirming,  ///< The write is made, and `decision` waits until the neighbours have applied it.
+    /// The write succeeded. `decision` is held back until the neighbours have applied the write.
+    confirming,
   };
 
   struct Call {
@@ -75,7 +76,7 @@ class Calls : Component {
     std::uint32_t uploaded = 0;  // Bytes of the operation's large value that the decider has received.
     // The version whose value the decider lacks. It is reported as lost if the fetch finds no holder.
     std::optional<crdt::Version> lacked = std::nullopt;
-    // The decider is reachable, but the decider or this node still lacks the value.
+    // True if the call is held up by a missing value, here or at the decider, not by an unreachable decider.
     bool awaits_value = false;
     bool carries_value = false;  // The decider lacks the value, so requests carry it whatever its size.
     Decision decision = {};

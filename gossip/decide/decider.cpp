@@ -7,10 +7,10 @@ namespace {
 
 /// How long a key stays reserved for a caller that does not come back.
 constexpr Ms reservation_time{50};
-/// Each reservation that a call lets lapse doubles its next one, up to this time.
+/// If a call's reservation expires before the call retries, its next one is twice as long, up to this limit.
 constexpr Ms doubled_reservation_max{1'600};
-/// A reservation lasts 1 ms longer for each this many bytes of the value, because the caller needs time to
-/// copy and modify the value.
+/// A reservation is extended by the value's size divided by this rate, because the caller needs time to copy
+/// and modify the value.
 constexpr std::size_t bytes_per_reserved_ms = 4 * 1024;
 /// The decider accepts no new upload of a large value while its unfinished uploads occupy this many bytes.
 constexpr std::size_t uploads_bytes_max = 4 * limits::value_bytes_max;
@@ -75,8 +75,8 @@ void Decider::submit(Now now, const Request& request, const crdt::Operation& ope
                       is_reserved ? std::exchange(reservation->second.upload, {}) : std::string{});
   if (is_reserved && step.patience && !reservation->second.queue.empty() &&
       !reservation->second.is_advanced_by(step.decision.outcome)) {
-    // The reservation's holder has lost again, to an ordinary write, so its request goes to the back of the
-    // queue. The holder gets no answer now, because the queued requests would make that answer outdated.
+    // An ordinary write changed the key despite the reservation, so the holder's retry failed and goes to the
+    // back of the queue. The holder gets no result yet, because the queued requests would make it outdated.
     enqueue(now, reservation->second, request, operation);
     return pass_on(now, reservation);
   }
@@ -128,8 +128,8 @@ bool Decider::accepts_part(const Request& request, const std::string& upload) co
 }
 
 /// Executes a request, and returns the answer without sending it. `upload` holds the earlier parts of a large
-/// value. Executes nothing and answers `moved` if the link has no room for the result, the caller's deadline
-/// has passed, or accepts_part() refuses the request.
+/// value. Executes nothing and answers `moved`, which tells the caller to retry, if the link has no room for
+/// the result, the caller's deadline has passed, or accepts_part() refuses the request.
 Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation operation,
                                std::string upload) {
   const Link* const link = links_.find(request.asker.link);
@@ -144,7 +144,7 @@ Decider::Step Decider::execute(Now now, const Request& request, crdt::Operation 
     upload.reserve(request.large_bytes);
     operation.value = upload.append(operation.value);
   }
-  // An incomplete upload writes nothing. Its first part only tests the condition, so as to fail early.
+  // Nothing is written until a large value is complete. The first part tests the condition, to fail early.
   const bool is_partial = upload.size() < request.large_bytes;
   if (is_partial) operation.action = crdt::Operation::Action::keep;
   Decision result{.outcome = Outcome::kept};
@@ -248,7 +248,7 @@ void Decider::answer(const Asker& asker, Decision decision) {
   decision.id = asker.id;
   if (asker.is_local()) return answers_.push_back(std::move(decision));
   Link* const link = links_.find(asker.link);
-  // Drops a `queued` notice if the link has no room, rather than deferring it, because on_tick() repeats it.
+  // If the link is full, a `queued` answer is dropped rather than deferred, because on_tick() sends it again.
   if (link == nullptr || (decision.outcome == Outcome::queued && !has_room_for_calls(*link))) return;
   DecideAnswer message{.id = asker.id, .outcome = decision.outcome, .is_confirming = decision.is_confirming};
   // The stub of an entry that is merely stale here would keep its value from the caller's store.

@@ -44,7 +44,7 @@ class Decider : Component {
     crdt::BlockRef copy = {};             ///< The key's value, for use if the store has only its stub.
     SteadyMs deadline = SteadyMs::max();  ///< After this time, the caller may have timed out.
     Stamp held = {};                      ///< The stamp of the large value that the caller already has.
-    /// If `large_bytes` is not zero, the operation carries the part at `offset` of a value of that size.
+    /// For a large value that is sent in parts: its total size (otherwise 0), and the offset of this part.
     std::uint32_t large_bytes = 0, offset = 0;
   };
   /// Executes, queues or refuses an operation. Each answer to a local asker goes to take_answers().
@@ -77,8 +77,9 @@ class Decider : Component {
     Ms patience{};                  // How long the key stays reserved for the holder's next request.
     std::string upload;             // The parts of the holder's large value that have arrived.
 
-    /// Returns true if the outcome `next` of the holder's request is normal progress rather than a lost race:
-    /// the holder has uploaded another part, or has its first conflict after fetching a large value.
+    /// Returns true if `next`, the outcome of the holder's latest request, is progress rather than a lost
+    /// race. Progress is another uploaded part, or the first conflict after the holder had to fetch a large
+    /// value.
     [[nodiscard]] bool is_advanced_by(Outcome next) const {
       return next == Outcome::more || (next == Outcome::conflict && last == Outcome::too_large);
     }
@@ -109,7 +110,7 @@ class Decider : Component {
   Election& election_;
   Waiters& waiters_;
   Reservations reservations_;  // Invariant: at most limits::atomic_calls_max.
-  // The length of the last reservation of each call that did not come back in time. It is emptied when full.
+  // For each call whose reservation expired before its retry, that reservation's length. Cleared when full.
   std::map<std::pair<LinkId, CallId>, Ms> lapsed_;
   std::size_t queued_bytes_ = 0;
   SteadyMs noticed_at_{};  // When the queued callers were last told that they still wait.

@@ -5,7 +5,7 @@
 namespace geolru::gossip {
 
 std::optional<Decision> Deciding::decide(Now now, const CallRequest& request) {
-  update_election(now);  // The election is stale if this is the first input after the start or a stall.
+  update_election(now);  // Just after startup or a stall, this node's view of the deciders is outdated.
   update_admission(now);
   return calls_.begin(now, request);
 }

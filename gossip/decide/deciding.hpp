@@ -36,7 +36,7 @@ class Deciding : Component {
 
   void on_message(Now now, Link& link, const Candidacy& candidacy);
   void on_message(Now now, Link& link, const ReceivedDecideRequest& request) {
-    update_election(now);  // Detects a stall, during which another decider may have taken over.
+    update_election(now);  // If this node has stalled, another node may have become the key's decider.
     decider_.on_request(now, link, request);
   }
   void on_message(Now now, Link& link, const ReceivedDecideAnswer& answer) {

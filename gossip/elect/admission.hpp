@@ -30,9 +30,9 @@ class Admission : Component {
         sessions_{sessions},
         election_{election} {}
 
-  /// Called after every input. Returns true if this node has advanced a step in its admission.
+  /// Called after every engine input. Returns true if this node has just reached step 2 or 3 of admission.
   bool update(Now now);
-  /// Returns Health::joining, latched: once false, the result stays false.
+  /// Returns true while this node is joining (Health::joining). Once false, the result stays false.
   [[nodiscard]] bool is_joining() const { return is_joining_; }
 
  private:

@@ -11,8 +11,8 @@ namespace {
 /// to take its place.
 constexpr Ms relink_wait{50};
 constexpr Ms stream_check_interval{100};
-/// The shortest stall of this node after which a neighbour may have heard nothing from it for
-/// timing::suspect_after, and so may have taken over its keys.
+/// If this node stalls for at least this long, a neighbour may have taken over its keys, because the silence
+/// that the neighbour sees may have reached timing::suspect_after.
 constexpr Ms stall_min = timing::suspect_after - timing::near_heartbeat_idle - timing::round_interval;
 
 }  // namespace
@@ -134,7 +134,7 @@ bool Election::misses_neighbour(Now now) const {
     if ((member->address.empty() && options_.advertise.empty()) ||
         cluster_.dialer.has_failed(member->address))
       return false;
-    // A member without a watermark counts as running, because that member or this node has just started.
+    // Assumes that a member with no watermark yet is running: either it or this node has only just started.
     return !cluster_.freshness.lag_of(now, member->origin) ||
            cluster_.freshness.quiet_for(now, member->origin) < timing::suspect_after;
   });
@@ -158,8 +158,10 @@ bool Election::have_all_admitted() const {
   });
 }
 
-/// Returns true if the stream of every live neighbour with a rank is live. Otherwise its yield could not
-/// count, and nobody would decide. This wait needs no limit, because that neighbour decides meanwhile.
+/// Returns true if this node receives the current writes of every live neighbour that has a rank. A
+/// neighbour's acknowledgement of a new rank counts only once its writes have arrived, so announcing the rank
+/// earlier would leave keys without a decider. The wait needs no timeout, because the neighbour keeps
+/// deciding meanwhile.
 bool Election::hears_deciders(Now now) {
   const bool hears_all = std::ranges::none_of(neighbours_, [&](const auto& each) {
     const Link* const link = links_.with(each.first);

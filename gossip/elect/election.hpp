@@ -33,7 +33,7 @@ namespace geolru::gossip {
   return link.peer().version >= protocol_version_of_large_calls;
 }
 
-/// The state of this node from which its rank follows.
+/// The facts about this node that determine its rank.
 struct Fitness {
   bool is_copying = false;
   bool has_caught_up = false;
@@ -54,14 +54,14 @@ class Election : Component {
   void update(Now now, const Fitness& fitness);
   void schedule() { is_due_ = true; }
   void on_candidacy(Now now, const Link& link, const Candidacy& candidacy);
-  /// Records a write that neighbours must apply before they act on this node's next Candidacy. Called when
-  /// this node writes as a decider, or confirms a write without waiting for a joining neighbour.
+  /// Notes the stamp of a write that neighbours must apply before they act on this node's next Candidacy.
+  /// Called when this node writes as a decider, or confirms a write without waiting for a joining neighbour.
   void on_decided(Hlc stamp) { last_decision_ = std::max(last_decision_, stamp); }
 
-  /// Begins a term in which this node no longer announces that it is joining, so that the neighbours'
-  /// confirmed writes wait for it. Returns false, and does nothing, on every call but the first.
+  /// Begins a new term, in which this node stops announcing that it is joining. From then on, a neighbour
+  /// that confirms a write waits for this node too. Only the first call has an effect and returns true.
   bool end_joining();
-  /// Returns true if every live neighbour has yielded since end_joining().
+  /// Returns true if every live neighbour has acknowledged the term that end_joining() began, or a later one.
   [[nodiscard]] bool have_all_admitted() const;
   /// Returns true if a neighbour is probably running, but has no link with this node.
   [[nodiscard]] bool misses_neighbour(Now now) const;
@@ -77,9 +77,10 @@ class Election : Component {
   [[nodiscard]] bool is_live(const Link& link) const;
   /// Returns true, once per stall, if this node has stalled for so long that other nodes may decide its keys.
   [[nodiscard]] bool take_stalled() { return std::exchange(has_stalled_, false); }
-  /// Returns true once after the links or the deciders have changed.
+  /// Returns true if the links or the deciders have changed since the previous call.
   [[nodiscard]] bool take_changed() { return std::exchange(has_changed_, false); }
-  /// Returns true once after a Candidacy was sent whose receiver may wait for this node's watermark.
+  /// Returns true if, since the previous call, a Candidacy went to a neighbour that may not act on it until
+  /// this node sends its watermark (the stamp up to which its writes have been sent).
   [[nodiscard]] bool take_watermark_due() { return std::exchange(is_watermark_due_, false); }
 
  private:
@@ -87,20 +88,20 @@ class Election : Component {
   enum class State : std::uint8_t {
     bystander,  ///< The node has no rank, and decides nothing.
     candidate,  ///< The node has announced a rank, but decides at `granted_` until its neighbours yield.
-    /// The node decides nothing, because a neighbour that may be deciding has yielded to none of its terms.
+    /// The node decides nothing, because a neighbour that may be deciding has never acknowledged its rank.
     contested,
     elected,  ///< All live neighbours have yielded or timed out. The node decides at `rank_`.
   };
 
   struct Neighbour {
     crdt::Owners::Member member;
-    Candidacy heard;  // The latest message.
-    // What counts here. Until the writes up to `heard.after` have arrived, it is the less permissive of
-    // `heard` and the earlier messages.
+    Candidacy heard;  // The neighbour's latest Candidacy.
+    // The neighbour's rank, and the term of this node that it has acknowledged, as far as they are in effect.
+    // A lower rank or a newer term in `heard` takes effect once the writes up to `heard.after` have arrived.
     Rank rank = Rank::none;
     std::uint32_t yields_to = 0;
-    std::optional<SteadyMs> pending_since;  // Since when `heard` waits for those writes.
-    std::optional<SteadyMs> awaited_since;  // Since when this node waits for the neighbour to yield.
+    std::optional<SteadyMs> pending_since;  // When `heard` began to wait for the neighbour's writes.
+    std::optional<SteadyMs> awaited_since;  // When this node began to wait for the neighbour to yield.
     std::optional<SteadyMs> unlinked_since;
     bool is_live = false;
   };
@@ -127,11 +128,12 @@ class Election : Component {
   std::uint32_t raised_in_ = 0;  // The term in which `rank_` last rose.
   std::uint32_t joined_in_ = 0;  // The term that end_joining() began, or 0.
   Hlc last_decision_;
-  std::optional<SteadyMs> meeting_since_;   // Since when a higher rank waits for links to all neighbours.
-  std::map<Origin, Neighbour> neighbours_;  // Those with a link, or whose link has just closed.
+  // When this node began to delay announcing a higher rank because it lacks a link to some neighbour.
+  std::optional<SteadyMs> meeting_since_;
+  std::map<Origin, Neighbour> neighbours_;  // The neighbours whose link is open or has just closed.
   PerLink<std::optional<Candidacy>> told_{links_};
-  // `announced_` maps keys to deciders with this node at `rank_`, and routes calls to neighbours. `acting_`
-  // does so with this node at `granted_`, and tells which calls this node may execute.
+  // Two maps from keys to deciders. `announced_` assumes that this node has `rank_`, and selects the
+  // neighbour that gets a call. `acting_` assumes `granted_`, and selects the calls that this node executes.
   std::optional<crdt::Owners> announced_, acting_;
 
   SteadyMs updated_at_{};

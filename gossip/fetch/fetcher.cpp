@@ -104,8 +104,8 @@ bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
   // Accepts any version if a full store has dropped the key's stub during the fetch.
   if (wanted == crdt::Version{}) fetching.version = {};
   if (wanted <= fetching.version) return wanted == fetching.version;
-  // A newer write has arrived, but the store has only its stub, because the store is full or the value is
-  // large. The fetch starts over, but does not ask a peer in another region again while its answer is due.
+  // A newer write has arrived without its value, because the store is full or the value is large. The fetch
+  // restarts for the new version. Unanswered requests to other regions stay open and are not repeated.
   fetching.is_overtaken = true;
   if (transfers_.pinned(hash) == nullptr && fetching.restarts++ < restarts_max) {
     fetching.version = *wanted;
@@ -122,8 +122,8 @@ bool Fetcher::is_still_wanted(Now now, crdt::KeyHash hash, Fetching& fetching) {
 void Fetcher::request_next(Now now, crdt::KeyHash hash, Fetching& fetching) {
   if (!is_still_wanted(now, hash, fetching)) return end(now, hash, false);
   const Transfers::Turn turn = transfers_.note_miss(hash);
-  // If the value is being transferred, waits for it and asks no further peer. The exception is an overwritten
-  // key whose transfer is not pinned, which the next write would abort. The fetch then asks for a pinned one.
+  // If the value is already being downloaded, asks no further peer. But a write aborts a download unless the
+  // sender has pinned (retained) the value. So once the key has been overwritten, the fetch asks for a pin.
   if (transfers_.pinned(hash) != nullptr || (turn == Transfers::Turn::now && !fetching.is_overtaken)) {
     fetching.hedge_at = fetching.give_up_at;
   } else if (fetching.awaits_region && fetching.is_awaited() && now.steady < fetching.hedge_at) {
@@ -191,8 +191,8 @@ bool Fetcher::is_chasing(Now now, crdt::KeyHash hash) const {
           (found->second.is_overtaken || store_.wanted(hash, now.wall) != transfer->version));
 }
 
-/// If the key was overwritten during the transfer, the value is already outdated. A reader still gets it if
-/// the reader knew of no newer version when its call began. Any other reader waits for one more transfer.
+/// If the key was overwritten during the transfer, the value is outdated. A waiting reader still gets the
+/// value, unless this node knew a newer version when the read began. Such a reader awaits one more transfer.
 void Fetcher::on_transferred(Now now, const Transfers::Ended& transfer) {
   std::vector<Waiter> readers;
   if (const auto found = fetching_.find(transfer.hash);
@@ -233,10 +233,10 @@ void Fetcher::end(Now now, crdt::KeyHash hash, bool found) {
   answer_requesters(now, hash, fetching);
 }
 
-/// Returns true if a peer may still hold the key's value, so that the value must not be reported as lost.
-/// That is so if the key is known to have a value, and some responsive source has not denied holding it, or
-/// if the caller waits for other regions and the link to them is just being replaced.
-/// `fetching` is null if no fetch ran for this caller.
+/// Returns true if a peer may still hold the key's value, so that the value must not be reported as lost. For
+/// a key that is known to have a value, there are two main cases: a responsive peer has not yet denied
+/// holding the value, or the caller waits for other regions while the link to those regions is being
+/// replaced. `fetching` is null if no fetch ran for this caller.
 bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
   const crdt::KeyHash hash = waiter.request.hash;
   const std::optional<crdt::Version> wanted = store_.wanted(hash, now.wall);
@@ -253,7 +253,7 @@ bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
          sources_.expects_distant_link(now);
 }
 
-/// Returns true if a source within `radius` is heard, could give `version`, and has not answered this fetch.
+/// Returns true if a responsive peer within `radius` could supply `version` and has not answered this fetch.
 bool Fetcher::has_open_source(Now now, crdt::KeyHash hash, Fetching& fetching, Ms radius,
                               crdt::Version version) {
   return std::ranges::any_of(fetching.order, [&](const Source& source) {
@@ -383,8 +383,9 @@ void Fetcher::take(Now now, Link& link, const crdt::Incoming& record, Fetching& 
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
   crdt::Version& wanted = fetching.version;
-  // The store's stub may have changed since the request. If the stub is gone, any version is now wanted. If
-  // the stub has the version of `record`, that version is wanted.
+  // Updates the version that this fetch wants, because the store may have changed since the request was sent.
+  // If the store has forgotten the key, any version will do. If the store now lacks the value of exactly
+  // the version that arrived, the fetch accepts that version.
   if (const auto stub = store_.wanted(hash, now.wall); stub == crdt::Version{} || stub == version)
     wanted = *stub;
   bool is_stored = false;

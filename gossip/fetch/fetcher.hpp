@@ -2,9 +2,9 @@
 // Not thread-safe: the engine serialises all calls.
 //
 // A key has at most one fetch, which all its callers share. Each caller has a radius: the distance of the
-// farthest peer for which it waits. The fetch asks the sources within the largest radius, and releases a
-// caller as soon as no source within that caller's radius is left. A peer whose request this node forwards is
-// a caller that waits for this region only.
+// farthest peer for which it waits. The fetch asks the peers within the largest radius. A caller stops
+// waiting as soon as no peer within its own radius can still supply the value. When this node forwards a
+// peer's request, that peer counts as a caller whose radius is this region.
 #pragma once
 
 #include <deque>
@@ -44,13 +44,14 @@ class Fetcher : Component {
   /// Fetches values in the background, and asks the neighbour `holder` first, because it has copies of them.
   /// Stops once half of limits::fetches_max is in use, to leave room for the fetches of callers.
   void fetch_from(Now now, const Link& holder, std::span<const crdt::KeyHash> hashes);
-  /// Starts asking the neighbours for a key's value while a lease request or an atomic call is under way. If
-  /// the load or call later has to fetch the key, that fetch skips the neighbours that lacked the value.
+  /// Starts asking the neighbours for a key's value early, while a load or an atomic call still waits for its
+  /// first answer. If that load or call later fetches the key, it skips the neighbours that lacked the value.
   void ask_ahead(Now now, crdt::KeyHash hash);
   /// Discards the negative answers to ask_ahead(), because the key may have been written since.
   void end_ahead(crdt::KeyHash hash) { denials_.erase(hash); }
-  /// Called with each Claim message, before Leases handles it. Calls end_ahead() unless the message grants
-  /// the lease, and tells Sources whether the key's owner had the value.
+  /// Called with each Claim message (part of the negotiation of who loads a key), before Leases handles it.
+  /// Calls end_ahead() unless this node may now load the key, and tells Sources whether the owner had the
+  /// value.
   void on_claim(Now now, const ReceivedClaim& claim);
   /// Returns the results for the requests with `is_for_call` that have ended since the last call.
   [[nodiscard]] std::vector<FetchEnded> take_ended_for_calls() { return std::exchange(ended_for_calls_, {}); }
@@ -88,7 +89,7 @@ class Fetcher : Component {
     SteadyMs give_up_at{};
     Ms radius{};
     crdt::Version known = {};  // The key's version when the call began. No older value may be returned.
-    bool is_chasing = false;   // A transfer has delivered a value that was too old for this caller.
+    bool is_chasing = false;   // True if this caller awaits a second transfer, as the first was outdated.
 
     [[nodiscard]] bool only_reads() const { return request.purpose == FetchRequest::Purpose::fetch; }
   };
@@ -109,7 +110,7 @@ class Fetcher : Component {
     Ms radius = Ms::min();
     LinkId holder{};              // A neighbour that is known to have had the value, and is asked first.
     unsigned restarts = 0;        // How often a newer write has made the fetch begin again.
-    bool awaits_region = false;   // The last request went to all neighbours in `order` at once.
+    bool awaits_region = false;   // True if the last request went to all neighbours in `order` at once.
     bool is_ahead = false;        // Only ask_ahead() wants the value, so `stats_.fetches` omits this fetch.
     bool is_overtaken = false;    // The key was written since the fetch began.
     bool is_announced = false;    // A peer has answered that it holds the value, which is large.
@@ -132,7 +133,8 @@ class Fetcher : Component {
     [[nodiscard]] bool is_awaited() const { return !std::ranges::all_of(attempts, &Attempt::answered); }
   };
 
-  /// The neighbours that told ask_ahead() that they lack `version`. A later fetch skips them until `until`.
+  /// The neighbours that told ask_ahead() that they lack `version`. A later fetch skips them until
+  /// `until`.
   struct Denials {
     crdt::Version version;
     SteadyMs until{};
@@ -144,7 +146,7 @@ class Fetcher : Component {
     Waiter waiter;
     bool has_asked = false;
   };
-  /// A request that asks a warm neighbour for a key's current value, on behalf of one Early caller.
+  /// A request for a key's current value, sent for one Early caller to a neighbour that has filled its cache.
   struct Vouching {
     crdt::KeyHash hash{};
     std::uint64_t early = 0;  // The caller's key in `early_`.
@@ -220,8 +222,10 @@ class Fetcher : Component {
   // The unanswered requests to each neighbour, oldest first. Invariant: at most limits::fetches_max per link.
   PerLink<std::vector<Vouching>> vouching_{links_};
   std::vector<FetchEnded> ended_for_calls_;
-  std::map<crdt::KeyHash, crdt::Version> lost_;  // The results of lost_version(). Cleared when full.
-  std::map<LinkId, Waiting> waiting_;            // Invariant: no queue is empty.
+  // What lost_version() returns for each key. Cleared when full.
+  std::map<crdt::KeyHash, crdt::Version> lost_;
+  // Peers' requests that wait for room in a link's send window. Invariant: no queue is empty.
+  std::map<LinkId, Waiting> waiting_;
 };
 
 }  // namespace geolru::gossip
