@@ -136,7 +136,8 @@ Ref Node::confirmed(WriteToken token) {
 }
 
 /// Begins a set or erase. Arguments: the key; the value, or None to erase the key; and the entry's options.
-/// On a member, the write is complete when this function returns, but the caller still has to confirm it.
+/// On a member (a node that is not a follower), the write is stored when this function returns. If
+/// `confirm_writes` is set, the Python caller must still wait for other nodes to confirm the write.
 Ref node_begin_write(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   const bool erases = arguments[1] == Py_None;

@@ -28,8 +28,8 @@ Ref wait_in_slices(Ms timeout, Wait wait) {
     const auto [succeeded, ended] = without_gil([&] {
       return std::pair<bool, Steady::time_point>{wait(slice), Steady::now()};
     });
-    // Stops if the wait took less than half its slice: the library returns early when waiting is futile, as
-    // in a closed cache. The margin allows for deadlines that are rounded to milliseconds.
+    // The library returns early when waiting is futile, as in a closed cache, so the loop also stops after a
+    // wait of less than half of `slice`. A wait may end slightly early just because of rounding.
     if (succeeded || ended >= deadline || ended < began + slice / 2) return to_python(succeeded);
     check_signals();
   }

@@ -16,9 +16,9 @@ namespace geolru::python {
 /// The content of a `_core.Node`: an open cache whose values are bytes.
 class Node {
  public:
-  /// Opens the cache. On a member, the binding applies `confirm_writes` in the library's place, so that it
-  /// can release the GIL and `aset` need not block. On a follower, the library confirms each write as part of
-  /// the request that carries the write.
+  /// Opens the cache. On a member, the binding turns off the library's `confirm_writes` and waits for
+  /// confirmations itself, so that it can release the GIL and `aset` need not block. A follower keeps the
+  /// option, because it sends each write to a member, and the same request also confirms the write.
   explicit Node(Options options)
       : follows_{options.follow},
         confirms_writes_{std::exchange(options.confirm_writes, follows_ && options.confirm_writes) &&

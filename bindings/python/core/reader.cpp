@@ -146,7 +146,7 @@ PyObject* reader_begin_load(PyObject* self, PyObject* const* items, Py_ssize_t c
     const std::string_view key = key_of(arguments[0]);
     if (arguments[3] != Py_None && node.cache().predates_erase(key, key_of(arguments[3]))) {
       if (node.follows())
-        return Ref::share(missing);  // A follower's erase blocks, so the Python caller makes it.
+        return Ref::share(missing);  // A follower's erase blocks, so it is left to the Python caller.
       node.cache().erase(key);
     }
     auto begun = begin_load(node.cache(), key, set_options_of(arguments[1]),
