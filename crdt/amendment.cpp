@@ -9,14 +9,14 @@ namespace {
 constexpr std::uint64_t change_step = 16;
 constexpr std::uint64_t ticks_per_ms = 1 << 16;
 
-/// Returns by how many ticks an entry's version rises when the entry first gets a TTL. The step must beat
-/// concurrent changes of the value, or a counter would never expire.
+/// Returns the step, in hybrid clock ticks, by which an entry's version `held` rises when the entry first
+/// gets a TTL. The step must exceed that of concurrent value changes, or a counter would never expire.
 ///
-/// The full step is 1 ms, which can advance the hybrid clock. The step therefore shrinks as the version
-/// `held` gets ahead of wall time, or many new counters would push the clock beyond max_drift.
+/// A full step is 1 ms and can push the hybrid clock ahead of wall time. The step therefore shrinks as `held`
+/// leads wall time by more. Otherwise many new counters would push the clock beyond max_drift.
 ///
-/// A peer's fast clock can also put `held` ahead. So while the lead is below max_drift / 2, the step is at
-/// least 1/64 of the time since this node's previous step, up to 1 ms.
+/// The lead may instead come from a peer's fast clock, which is no reason for a small step. So while the lead
+/// is below max_drift / 2, the step is at least 1/64 of the time since `rules.first_ttl_at`, up to 1 ms.
 std::uint64_t first_ttl_step(Hlc held, const AmendmentRules& rules) {
   constexpr Ms idle_for_full_step{64};
   const auto lead = static_cast<std::uint64_t>(std::clamp(held.ms() - rules.wall, Ms{0}, Ms{31}).count());

@@ -40,7 +40,8 @@ inline constexpr std::size_t ring_events_max = 1 << 16;
 inline constexpr std::size_t loads_per_shard_max = 16'384;
 /// Stubs younger than this are not dropped for lack of stub budget.
 inline constexpr Ms stub_age_min{10'000};
-/// A watermark older than this plus `max_drift` shows that writes may be missing, not merely in flight.
+/// Maximum age of a healthy watermark, not counting `max_drift`. If a peer's watermark is older, that peer's
+/// writes may be missing here, not merely in flight.
 inline constexpr Ms watermark_age_healthy{3'000};
 /// Maximum memory that a replicated cache uses beyond its capacity, for writes that other nodes do not have
 /// yet.

@@ -130,9 +130,9 @@ class EpochDomain {
 
  private:
   static constexpr std::uint64_t idle = 0;
-  /// In the line of the place for threads that have none of their own: it is never idle, so that a guard
-  /// takes the rare path by the comparison that it makes anyway. As the highest epoch, it never holds back
-  /// `advance`.
+  /// The constant epoch of the EpochSlot that is shared by all threads without a slot of their own. It
+  /// differs from `idle`, so a guard's usual test for `idle` also sends these threads to the slow path. It is
+  /// the highest epoch, so it never holds back `advance`.
   static constexpr std::uint64_t shared = ~std::uint64_t{0};
 
   // Places are found by the number of their thread. The first ones are part of this object; then come chunks,
@@ -156,7 +156,7 @@ class EpochDomain {
   /// Either every reader that has begun is seen from now on, or it sees what was made unreachable before.
   void fence_readers() noexcept;
 
-  /// Calls `visit` with each place that a thread may have, and last with that of the crowd.
+  /// Calls `visit` with each per-thread Participant, and last with the one shared by threads that have none.
   template <typename Self, typename Visit>
   static void for_each_participant(Self& self, Visit visit);
 

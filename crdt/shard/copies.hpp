@@ -36,7 +36,7 @@ class CopyBudget {
   [[nodiscard]] std::size_t limit() const { return limit_; }
   [[nodiscard]] std::size_t shards() const { return shards_; }
 
-  /// Records that some shard is due for a pass that collects its recently read copies (see ReadCopies).
+  /// Records that some shard is due to scan its index for recently read copies (see ReadCopies).
   void set_reads_due() {
     if (!are_reads_due_.load(std::memory_order_relaxed))
       are_reads_due_.store(true, std::memory_order_relaxed);
@@ -82,7 +82,8 @@ class Copies {
   bool correct(Block& block);
   /// Called when the owners change, and for each step of a hand-over.
   void put_off_review() { review_ = Review::put_off; }
-  /// Returns whether the review has ended. Until then, keys that this node lost may still be marked as owned.
+  /// Returns whether `review` has checked every entry's mark since the owners last changed. Until then, an
+  /// entry whose key has moved to another owner may still be marked as owned.
   [[nodiscard]] bool is_reviewed() const { return review_ == Review::done; }
   /// Called by each sweep. Corrects about `looks` entries, if a review is due.
   void review(WallMs now, std::size_t looks);

@@ -84,7 +84,8 @@ class ErasedTags {
   [[nodiscard]] Hlc erased_at(const Tags& tags) const;
   /// Returns whether an erase of one of the tags may have been noted since `count()` returned `count`.
   [[nodiscard]] bool came_since(std::uint64_t count, const Tags& tags) const;
-  /// Returns each erased namespace with the time of its last erase. Omits those that overflowed the table.
+  /// Returns each erased namespace with the time of its last erase. Omits a namespace whose row was dropped
+  /// from the fixed-size table to make room.
   [[nodiscard]] std::vector<std::pair<Tag, Hlc>> namespaces();
   /// Returns true from the start of the first `reset`.
   [[nodiscard]] bool was_reset() const { return was_reset_.load(std::memory_order_acquire); }

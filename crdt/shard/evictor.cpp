@@ -92,9 +92,10 @@ bool Evictor::has_entries_to_spare(Place near) const {
   return shares_keys() && unread >= spare_min;
 }
 
-/// Returns the greater of two estimates. The entry count gives a lower bound, because insertions and reads
-/// advance the tick. Values that are evicted unread advance the tick too, so the age of the last victim that
-/// had been read (`victim_age_`) is often much greater.
+/// Returns the greater of two estimates. The first, 1.5 tick steps per entry, is a lower bound: the
+/// insertions and reads that replace a shard's entries advance the tick about that far. Values that are
+/// evicted unread also advance the tick, so the second estimate, the measured `victim_age_`, is often much
+/// greater.
 std::size_t Evictor::span_of_uses() const {
   return std::max<std::size_t>(3 * index_.size() / 2 * tick_step_, victim_age_);
 }
@@ -104,8 +105,8 @@ void Evictor::place(const Block& block, unsigned part, unsigned whole) const {
   const std::uint32_t used = block.use().tick;
   std::uint32_t placed = tick() - age;
   if (!is_lru_) {
-    // Other policies keep flags in the tick, so it cannot be set freely. An entry that belongs in the newer
-    // half is treated as just read. Any other entry has its own tick moved back.
+    // Policies other than LRU keep flags in an entry's tick, so `tick() - age` cannot be stored. If `part` /
+    // `whole` is below 1/2, the entry counts as just read. Otherwise its tick moves back by `age`.
     placed = 2 * part < whole ? tick_after_read(block) : used - age;
   } else if (used % 2 == 1 && ticks::age_of(used, tick()) < age) {
     placed = used;

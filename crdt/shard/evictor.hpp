@@ -56,8 +56,8 @@ class Evictor {
   void note_time(WallMs now);
   /// Marks an entry as read, without changing its place in the order of use.
   static void protect(const Block& block) { block.note_use({.tick = block.use().tick, .read = true}); }
-  /// Marks an entry as read, and moves it about `part` / `whole` of the way from the newest to the oldest
-  /// entry. Under LRU, an entry that was read here more recently keeps its position.
+  /// Marks an entry as read, and sets its position in the eviction order to about `part` / `whole`, where 0
+  /// is the newest entry and 1 the oldest. Under LRU, a more recent local read of the entry takes precedence.
   void place(const Block& block, unsigned part, unsigned whole) const;
   /// Moves an unread entry to about the least recently used position.
   void demote(const Block& block) const {
@@ -67,7 +67,8 @@ class Evictor {
   }
   /// Estimates for how many ticks an entry stays after its last use, once the shard is full.
   [[nodiscard]] std::size_t span_of_uses() const;
-  /// Takes back the tick that storing a handed-over value consumed, so that a hand-over ages no other entry.
+  /// Called after storing a value that the key's previous owner handed over. Undoes the tick advance of that
+  /// write, so that a hand-over does not make the other entries look older.
   void uncount_tick() {
     if (is_lru_) ticks_.store((tick() - tick_step_) & ticks::mask, std::memory_order_relaxed);
   }
@@ -184,7 +185,7 @@ class Evictor {
   // Number of evictions until the hand looks for unread entries again.
   std::uint32_t unread_sampled_for_ = 0;
   std::uint32_t copies_sampled_for_ = 0;  // The same for copies.
-  // Age in ticks, at its eviction, of the last victim that was marked as read.
+  // Ticks from last use to eviction, for the most recently evicted entry that was marked as read.
   std::uint32_t victim_age_ = 0;
   std::uint64_t evictions_ = 0;
   TickHistory tick_history_;

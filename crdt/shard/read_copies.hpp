@@ -1,9 +1,9 @@
-// crdt/shard/read_copies.hpp – finds the copies that this node's callers have read, so that the keys' owners
-// can count those reads. Guarded by the shard's lock.
+// crdt/shard/read_copies.hpp – finds the copies (entries whose keys another node owns) that the application
+// has read, so that the owners can count those reads. Guarded by the shard's lock.
 //
-// A hit only stamps its entry with the shard's tick. A pass over the index later collects the copies that
-// were stamped since the previous pass. Passes are triggered by insertions and evictions, which all nodes of
-// a region see at about the same rate. A cache that gets no new keys makes no passes.
+// A hit only stamps its entry with the shard's tick, a logical clock. A pass over the index later collects
+// the copies that were stamped since the previous pass. Passes are triggered by insertions and evictions,
+// which all nodes of a region see at about the same rate. A cache that gets no new keys makes no passes.
 #pragma once
 
 #include <cstdint>

@@ -59,10 +59,12 @@ Known Shard::find(const LookupKey& key) const {
   return &block;
 }
 
-/// Finishes a look-up that found a version at or below `cleared_at()`. Returns the entry, or null if it is
-/// cleared, withheld or hidden. Ordinary hits come here only while other nodes' writes are hidden.
+/// Finishes a look-up that found a version at or below `cleared_at()`. Returns the entry, or null if a clear,
+/// `withhold_up_to` or `hide_replicas` makes it unreadable. While `hide_replicas` is on, every hit comes
+/// here.
 [[gnu::noinline, gnu::cold]] const Block* Shard::unless_hidden(const Block& block, WallMs now) {
-  // Rejects a cleared or withheld block without the lock. Rereads `cleared_at()`, as hiding may have ended.
+  // Rejects a cleared or withheld block without the lock. `cleared_at()` is read again because
+  // `hide_replicas` may have been turned off since the caller read it.
   if (const Hlc at = cleared_at(); at != end_of_time && block.as_of() <= at) return nullptr;
   const std::lock_guard lock{mutex};
   // Looks the key up again under the lock: `block` may have been replaced, and a retired block has no flags.
@@ -379,8 +381,8 @@ void Shard::publish_cleared_at() {
   if (key.hash == clear_hash || is_tag_erase(meta) || meta.version() <= cleared_ || withholds(meta.as_of))
     return;
   if (stored != nullptr && hides(*stored)) {
-    // The new value is hidden, so the listener is told of it only when hiding ends. If it replaced a visible
-    // value, the listener is told now that the old value is gone.
+    // `hide_replicas` hides the new value, so the listener learns of it only when hiding ends. If the new
+    // value replaced a visible one, the listener is told now that the old value is gone.
     if (replaced == nullptr || hides(*replaced)) return;
     return listener->on_change({.hash = key.hash, .key = replaced->key()});
   }

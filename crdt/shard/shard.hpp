@@ -65,9 +65,9 @@ class Shard {
   // -- Without the lock, under a guard of the epoch domain ------------------------------------------------
 
   [[nodiscard]] Index::Probe probe_for(Place place) const { return index_.probe_for(place); }
-  /// Returns the version time up to which a hit needs a further check: the later of the last clear and
-  /// `withheld_up_to()`, or the maximum time during `hide_replicas`. Readers must call this before
-  /// `probe_for`.
+  /// Returns the version time at or below which an entry may be unreadable. This is the later of the last
+  /// clear and `withheld_up_to()`. While `hide_replicas` is on, it is the maximum time, so that every hit is
+  /// checked. Readers must call this before `probe_for`.
   [[nodiscard]] Hlc cleared_at() const { return Hlc{cleared_at_.load(std::memory_order_acquire)}; }
   /// Returns the entry of `key` and records the read. Returns null if no entry may be served at `now`.
   [[nodiscard, gnu::always_inline]] const Block* look_up(const Index::Probe& probe, Hlc cleared_at,

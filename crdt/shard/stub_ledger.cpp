@@ -187,7 +187,7 @@ void StubLedger::raise_threshold(Hlc to, Forgets which) {
   threshold_ = std::max(threshold_, to);
   for (Origins::Row& row : origins_.rows()) {
     if (row.held() == 0 && row.newest <= std::min(row.kept_above, row.gc_horizon)) {
-      // Fast path for an origin that has no entry or stub here. Most origins are such ended incarnations.
+      // Fast path for an origin with no entry or stub here. That is common: most origins no longer run.
       row.kept_above = row.newest;
       continue;
     }

@@ -50,9 +50,10 @@ void begin_pass_by_use(Shard& shard, UseOrder::Visit& visit) {
   for (unsigned band = 0; band < UseOrder::bands; ++band)
     visit.age_max[band] = ages[std::max<std::size_t>((band + 1) * count / UseOrder::bands, 1) - 1];
   visit.age_max.back() = EvictionPolicy::tick_mask;
-  // Counts the bands that may hold keys in use, that is, keys used within the last tenth of `span_of_uses`.
-  // Testing for a sixth leaves a margin. Because the span is only an estimate, the newest 3/8 of the bands
-  // always count. They have room for the keys in use (up to 1/4 of the shard) and for newer keys (1/10).
+  // Counts the bands (age groups, newest first) that may hold keys "in use". Such a key was used within the
+  // last 1/10 of `span_of_uses`; the code tests for 1/6 to leave a margin. The span is only an estimate, so
+  // the newest 3/8 of the bands always count. That fraction is enough for the keys in use (up to 1/4 of the
+  // shard) plus the keys that were added since their use (1/10).
   const std::size_t in_use_age_max = shard.evictor().span_of_uses() / 6;
   visit.bands_in_use = 3 * UseOrder::bands / 8;
   while (visit.bands_in_use < UseOrder::bands && visit.age_max[visit.bands_in_use - 1] < in_use_age_max)

@@ -28,7 +28,7 @@ struct UseOrder {
     std::uint32_t previous_pass = 0, pass = 0;  ///< When the previous and the current pass began.
     /// The upper age limit of each band. An entry's age is the number of ticks from its last use to `began`.
     std::array<std::uint32_t, bands> age_max{};
-    /// Number of bands, from the newest, that may hold keys in use. See `may_be_in_use`.
+    /// Number of bands, from the newest, whose keys may be too recently used to evict. See `may_be_in_use`.
     unsigned bands_in_use = 0;
     Place next{};  ///< The place in the index at which the current pass continues.
     unsigned passes_begun = 0, passes_ended = 0;  ///< These differ while a pass is under way.
@@ -50,7 +50,7 @@ struct UseOrder {
 struct Walked {
   Meta meta;
   BlockRef block;
-  unsigned band = 0;  ///< The entry's band, or 0 if the entry was used during the walk.
+  unsigned band = 0;  ///< The entry's age group; 0 is the newest. Also 0 if used during the walk.
   /// Copied from the block, so that the caller can read it without the shard's lock.
   Provenance provenance{};
 };

@@ -127,8 +127,8 @@ void EngineStore::drop_copies(KeyHash key_hash) {
 }
 
 std::vector<Meta> EngineStore::erased_namespaces() {
-  // Waits for running erases by taking each shard's lock once. An erase that began before a follower was
-  // added queues no invalidation for that follower, so the result must include the erase.
+  // Waits for running erases by taking each shard's lock once. A newly added follower gets no invalidation
+  // for an erase that was already running, so it can learn of that erase only from this result.
   each_shard([](const Shard&) {});
   std::vector<Meta> erases;
   for (const auto& [tag, at] : erased_tags_.namespaces())

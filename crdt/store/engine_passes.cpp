@@ -12,8 +12,8 @@ namespace {
 /// When withheld values are released, a store of up to this many entries reports each.
 constexpr std::size_t released_reported_max = 16'384;
 
-/// Notifies the listener of each entry that has become readable. `was_missed(block)` tells whether the entry
-/// was hidden or withheld before.
+/// Notifies the listener of each entry that has become readable. `was_missed(block)` returns whether reads of
+/// the entry used to miss because of `hide_replicas` or `withhold_up_to`.
 void report_released(const Shard& shard, WallMs now, auto was_missed) {
   shard.index().visit_all([&](const Index::Cell& cell) {
     const Block& block = *cell.block();

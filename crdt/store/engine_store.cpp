@@ -33,10 +33,12 @@ bool lacks_value(Shard& shard, const Known& known, WallMs now) {
          (known.absence() == Absence::never_came || known.absence() == Absence::doubtful);
 }
 
-/// Returns true if the key's entry `served` proves that no forgotten write beats its version or a higher one.
-/// That holds if there is such an entry, and its version is above the GC horizon of any pending resync.
-/// Without this check, `apply` would discard the value of an amendment whenever the sender lags a little,
-/// because an amendment's version is about as old as the value that it amends.
+/// Returns true if no forgotten write can beat `served`, which is the key's readable entry or null. Any such
+/// entry qualifies, unless its version is at or below the GC horizon that a pending resync will adopt.
+///
+/// `apply` normally discards a value whose version is old enough to lose to a forgotten write. An amendment's
+/// version is about as old as the value that it amends, so without this exception `apply` would discard
+/// amended values whenever the sender lags a little.
 bool rules_out_forgotten(const Block* served, const GcFloor& gc_floor) {
   return served != nullptr && !gc_floor.is_pending_for(served->as_of());
 }

@@ -31,13 +31,14 @@ class FollowerRows {
 
   void add_holder(Holder holder);
   void remove_holder(Holder holder);
-  /// Adds a row. Must be called before the key is read for the follower. `held` is the stamp of the key's
-  /// current write, which causes no notice if it arrives again.
+  /// Records that `holder` has the key. Must be called before the key is read for that follower. `held` is
+  /// the stamp of the key's current write; a duplicate of that write does not invalidate the follower's
+  /// value.
   void add(KeyHash hash, Holder holder, const Stamp& held);
   /// Frees some rows of followers that have left.
   void sweep();
 
-  /// Queues notices for the key's followers. Called for every write, even one that loses to the held version.
+  /// Queues invalidations for the followers that have the key. Called for every write, even a losing one.
   void record_came(const Meta& meta) noexcept {
     if (has_holders_.load(std::memory_order_relaxed)) [[unlikely]]
       notify(meta);

@@ -23,7 +23,8 @@ struct Operation {
   enum class Action : std::uint8_t {
     keep,
     expire,  ///< Amends the expiry of an entry. Declined if the key is absent.
-    /// Amends the value, and adds as many of `entry.tags` as fit. If the key is absent, acts like `set`.
+    /// Changes the value, and adds as many of `entry.tags` as fit. The new version is just above the old one,
+    /// so a concurrent `set` or `erase` normally wins. If the key is absent, acts like `set`.
     amend,
     set,        ///< An ordinary write.
     erase,      ///< An ordinary erase.
@@ -73,14 +74,14 @@ enum class Outcome : std::uint8_t {
   declined,
   conflict,  ///< The key's entry is no longer the one that `Operation::seen` identifies.
 
-  // After the next five outcomes the call continues, so the application never sees them.
+  // The next five outcomes end only one attempt and not the call, so the application never sees them.
   lacks,      ///< The executing node lacks the key's value, and another node may hold it.
   too_large,  ///< The entry exceeds `Execution::value_bytes_max`.
   moved,      ///< The node is not the key's decider now, or the request is too late. Nothing was done.
   queued,     ///< The key is reserved for another call. The request waits, and a further answer follows.
   more,       ///< The decider has received part of a large value, and reserves the key for the next part.
 
-  // A decider never sends the remaining outcomes.
+  // A decider (the node that executes a key's atomic calls) never sends the remaining outcomes.
   unreachable,  ///< No decider accepted the call.
   unknown,      ///< The decider did not answer, so the call may have taken effect.
   granted,      ///< Answers a follower's request to load a key: the follower may run its loader.
@@ -99,9 +100,10 @@ struct Decision {
   BlockRef taken = {};                      ///< The entry that `erase` removed.
   std::optional<Meta> meta = std::nullopt;  ///< The key's entry or stub after the operation.
   bool wake = false;                        ///< See `Written::wake`.
-  /// If set, the decider is confirming the write, and a confirmation with the same `id` follows.
+  /// If set, the executing node is still waiting for other nodes to acknowledge the write. It will report the
+  /// result in a separate confirmation with the same `id`.
   bool is_confirming = false;
-  /// If set, the call bypassed the key's decider, and the caller's node executed it on its own.
+  /// If set, the calling node executed the call itself, bypassing the node that decides the key's calls.
   bool was_alone = false;
 };
 

@@ -74,7 +74,8 @@ struct StoreCore::Sighting {
 /// The shard must be locked.
 StoreCore::Sighting StoreCore::sight(Shard& shard, const LookupKey& key, const Block* copy, WallMs now) {
   const Known known = shard.find(key);
-  // A key with no entry or stub here can exist on another node only if this node has a GC horizon.
+  // With no entry or stub here, the key can exist elsewhere only if this node has forgotten stubs early, that
+  // is, if any GC horizon is above zero.
   if (!known) return {.meta = {}, .entry = {}, .is_elsewhere = gc_floor_.covers(Hlc{1})};
   const Meta meta = shard.meta_of(key, known);
   if (!shard.may_revive(known, now)) return {meta, BlockRef::share(shard.served(known, key, now))};
@@ -168,9 +169,9 @@ std::optional<Decision> StoreCore::try_write(const Operation& operation, const E
     if (!sight(shard, key, seen.entry.get(), clock_.now(wall)).is_same(seen)) return std::nullopt;
     if (planned.as_of) clock_.lift(*planned.as_of);
     const Stamp stamp{clock_.tick(wall), self()};
-    // Checks again for a clear or tag erase with an earlier stamp. Both operations set `is_clearing_` before
-    // they tick the clock, so the tick above makes the flag visible. A clear cannot finish without this
-    // shard's lock. A tag erase can finish and reset the flag, so the count of tag erases is compared too.
+    // Starts over if a clear or tag erase may have an earlier stamp than this write but not be applied yet.
+    // Both set `is_clearing_` before they tick the clock, so the tick above makes the flag visible. A clear
+    // cannot reset the flag while this shard is locked. A tag erase can, so the erase count is compared too.
     if (is_clearing_.load(std::memory_order_acquire) || erased_tags_.count() != tag_erases)
       return std::nullopt;
     Ms ttl = planned.plan.ttl();

@@ -157,7 +157,8 @@ void StoreCore::note_tag_erase(const Meta& erase) {
 
 void StoreCore::supersede_loads(KeyHash key_hash) {
   const LockedKey locked{*this, lookup_key(key_hash)};
-  // `record_came` spares only the loads that began from the given version. No load began from this dummy one.
+  // `record_came` voids the key's loads, except those that began when the key had the given version. No key
+  // has this dummy version, so all of the loads are voided.
   locked.shard.loads.record_came(key_hash, {Hlc{1}});
 }
 
