@@ -49,8 +49,8 @@ std::vector<crdt::Owners::Member> Ownership::live_members(Now now, bool with_dra
   for (const auto& [origin, link] : links_.established()) {
     if (!is_live_neighbour(now, *link) || (!members.empty() && members.back().origin == origin)) continue;
     if (!with_draining && links_.with(origin)->roles.is_draining()) continue;
-    // A joining neighbour cannot serve its share yet, so it is skipped. A draining node includes it anyway,
-    // because that node cannot wait to hand over its keys.
+    // A joining neighbour cannot serve keys yet, so it is not made an owner. The exception is when this node
+    // is draining (about to leave): it must hand over its keys now, and cannot wait for the neighbour.
     if (!is_draining_ && links_.with(origin)->roles.is_joining()) continue;
     const Member* member = membership_.find(origin);
     members.push_back(

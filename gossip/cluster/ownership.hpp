@@ -31,9 +31,9 @@ class Ownership : Component {
   }
   [[nodiscard]] bool is_draining() const { return is_draining_; }
   [[nodiscard]] bool has_draining_neighbour() const;
-  /// Returns true during a hand-over, and while the nodes may still disagree about the owners. During that
-  /// time, new values must also reach a key's former owner, which alone knows whether the key was used
-  /// recently.
+  /// Returns true while a neighbour is handing over keys, or the owners changed so recently that nodes may
+  /// disagree about them. New values must then also reach a key's former owner, because only that node knows
+  /// whether the key was used recently.
   [[nodiscard]] bool are_keys_moving(Now now) const;
 
   /// Returns the members that own keys, sorted by origin. They are listed even if each owns every key, except

@@ -109,8 +109,8 @@ void Roster::learn_targets(Now now, const Member& member) {
     if (other != nullptr && other->address == member.address && other->stamp > member.stamp && !other->left)
       return;
   }
-  // A node that has just started dials its neighbours without delay. It is not ready until it has those
-  // links, and the neighbours may not know of it yet.
+  // A node that has just started dials the members of its own region without delay. The node is not ready
+  // until it has links to them, and they may not know of it yet.
   const bool is_urgent = member.region == options_.region && now.wall - began_ < options_.connect_timeout;
   dialer_.learn(now.steady, member.address, member.origin, !is_urgent && member.origin < store_.self());
 }
