@@ -19,8 +19,8 @@ void Fetcher::ask_ahead(Now now, crdt::KeyHash hash) {
       extend(now, hash, *fetching, within_region, until);
     sources_.send_requests(now);
   } catch (const std::bad_alloc&) {
-    // Abandons this fetch, which is only an optimisation. If the exception escaped, the caller's request for
-    // the lease would stay registered, and nobody would end it.
+    // Abandons this fetch, which is only an optimisation. The caller has already requested the lease to load
+    // the key. If the exception escaped, nobody would end that request.
     fetching_.erase(hash);
     denials_.erase(hash);
   }

@@ -125,9 +125,9 @@ void Fetcher::answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching)
   }
 }
 
-/// Leaves a distant peer's request unanswered, because a neighbour that has not answered may hold the value.
-/// After a denial, that peer's atomic calls would treat the key as absent. The empty message shows the peer
-/// that this node is responsive, so that it still asks for other keys.
+/// Sends an empty message instead of telling a distant peer that this region lacks a value. Used when a
+/// silent neighbour may hold the value, because a denial would make the peer's atomic calls treat the key as
+/// absent. The empty message shows that this node is responsive, so the peer still asks it for other keys.
 void Fetcher::withhold_denial(Link& link) {
   if (outbox_.can_send(link, Priority::data)) outbox_.send(link, Fetched{});
 }

@@ -19,7 +19,7 @@ void Fetcher::wait_for_joining(Now now, const Waiter& waiter) {
 
 void Fetcher::ask_to_vouch(Now now, std::uint64_t number, Early& early) {
   const crdt::KeyHash hash = early.waiter.request.hash;
-  // Does not ask during a fetch of the key, because the fetch's answer could be mistaken for this request's.
+  // Sends no request while the key is being fetched, because the two answers could not be told apart.
   if (early.has_asked || !store_.hides_replicas() || early.waiter.request.is_for_call ||
       fetching_.contains(hash))
     return;
@@ -31,7 +31,7 @@ void Fetcher::ask_to_vouch(Now now, std::uint64_t number, Early& early) {
   early.has_asked = true;
 }
 
-/// Returns the warm neighbour that most probably has the key, or null.
+/// Returns a neighbour that has all confirmed writes, preferably an owner of the key, or null.
 const Link* Fetcher::voucher_of(Now now, crdt::KeyHash hash) const {
   const auto may_vouch = [&](const Link* link) {
     return link != nullptr && link->roles.is_warm() && is_live_neighbour(now, *link);

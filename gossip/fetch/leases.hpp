@@ -95,7 +95,9 @@ class Leases : Component {
     ClaimId holder{};            // The claim that runs the loader while this node holds the lease.
     std::uint64_t lease = 0;     // The number that `owner` gave the lease; 0 if another owner granted it.
     SteadyMs lease_until{};
-    Ticket last_before_grant = every_ticket;  // The waiters up to this ticket may share the holder's result.
+    // The newest ticket (sequence number of a claim) when this node got the lease. Claims up to this ticket
+    // were made before the loader started, so they may use its result even if it is not stored.
+    Ticket last_before_grant = every_ticket;
 
     [[nodiscard]] bool has_lease() const { return phase == Phase::holding || phase == Phase::grantor_lost; }
     [[nodiscard]] SteadyMs due() const;

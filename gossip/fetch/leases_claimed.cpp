@@ -23,8 +23,9 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) 
   const bool shares = (ownership_.owners() || options_.serves_followers) &&
                       options_.load_wait != Ms::zero() && options_.fetch_timeout != Ms::zero() &&
                       !replica_.is_quarantined() && !is_leaving_;
-  // The application's callers share one claim, and so do all followers. So if the lease's holder claims again,
-  // a write has made its running load stale, and the new caller loads without a lease instead of waiting.
+  // The local application makes only one claim per running load, and so do all followers together. A second
+  // claim from the side that holds the lease therefore means that a write has made the running load stale.
+  // The new caller then loads without a lease instead of waiting.
   const bool is_repeated = !is_first && it->second.has_lease() &&
                            Outbox::is_for_follower(id) == Outbox::is_for_follower(it->second.holder);
   const bool may_wait =
@@ -40,7 +41,9 @@ void Leases::claim(Now now, crdt::KeyHash hash, ClaimId id, bool reports_taken) 
       for (const Link* link : ownership_.owners_by_rank(hash))
         claim.order.push_back(link == nullptr ? this_node : link->id);
     } else if (is_first) {
-      claim.order = {this_node};  // Every node owns every key, so this lease covers only the followers.
+      // Every node owns every key, so this node grants the lease itself. The lease then only keeps this node
+      // and its followers from loading the key at the same time.
+      claim.order = {this_node};
     }
     request_lease(now, hash, claim);
   } catch (...) {
@@ -111,7 +114,7 @@ void Leases::answer_waiters(Claiming& claim, Ticket up_to, Claimed answer) {
   }
 }
 
-/// Tells each waiting caller that wants to know, once, that another caller holds the lease.
+/// Tells each waiter that set `reports_taken` that another caller holds the lease. No waiter is told twice.
 void Leases::report_taken(crdt::KeyHash hash, Claiming& claim) {
   for (Claiming::Waiter& waiter : claim.waiters) {
     if (std::exchange(waiter.reports_taken, false))
@@ -228,7 +231,8 @@ void Leases::end_lease(Now now, crdt::KeyHash hash, Claiming& claim, const LoadR
   Claiming ended = std::move(claim);
   drop_claiming(hash);
   answer_waiters(ended, ended.last_before_grant, answer_by_result(hash, result));
-  // Callers that came during the load may take only a stored value, so they look the key up.
+  // The remaining callers arrived after the load began, so its result may be too old for them. The answer
+  // `found` makes them look the key up in the store instead.
   answer_waiters(ended, every_ticket, {.hash = hash, .answer = Claimed::Answer::found});
   release_lease(now, hash, ended.owner, ended.lease, result);
 }

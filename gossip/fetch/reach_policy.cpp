@@ -12,16 +12,16 @@ constexpr double share_worth_waiting = 0.75;
 constexpr double answer_weight = 1.0 / 16;
 constexpr unsigned misses_per_probe = 50;
 constexpr std::size_t kinds_max = 64;
-/// Once more than `kinds_max` kinds have been seen, a kind needs this many misses to use its own averages
-/// instead of the shared ones. With so many kinds, most new ones come from ids that look like words. Their
-/// initial averages are optimistic, and would make each such miss wait for another region.
+/// Once more than `kinds_max` kinds (key prefixes) have been seen, a kind uses the shared averages until it
+/// has this many misses. Most new kinds are then just ids that were mistaken for prefixes. A new kind starts
+/// with optimistic averages, which would make each of these misses wait for another region.
 constexpr unsigned misses_when_frequent = 4;
 constexpr unsigned misses_counted_max = 256;
 
 }  // namespace
 
-/// Counts the kind's misses, and keeps rows only for the frequent kinds, by the Misra-Gries algorithm
-/// ("Finding repeated elements", 1982).
+/// Counts a miss of this kind of key. The Misra-Gries algorithm ("Finding repeated elements", 1982) limits
+/// `rows_` to the kinds that miss most often.
 void ReachPolicy::count(KeyKind kind) {
   if (kind == KeyKind::none) return;
   if (rows_.size() < kinds_max || rows_.contains(kind)) {

@@ -34,9 +34,9 @@ struct Question {
   KeyKind kind = KeyKind::none;
 
   [[nodiscard]] bool has_stub() const { return version != crdt::Version{} || has_trace; }
-  /// Returns true if `record` shows that the other region had a value at the time of the miss. A value
-  /// written after the miss does not count, because the caller's own write can overtake the request. The
-  /// exception is a large value for a key with a stub, because frequent overwrites often cause such misses.
+  /// Returns true if `record`, another region's answer, shows that the region had a value at the time of the
+  /// miss. A value written later does not count, because the caller's own write can overtake the request. Any
+  /// large value counts if the key has a stub, because frequent overwrites often cause such misses.
   [[nodiscard]] bool is_answered_by(const crdt::Incoming& record) const {
     if (record.large_bytes != 0 && has_stub()) return true;
     const bool has_value = record.has_value || record.large_bytes != 0;
@@ -67,15 +67,16 @@ class ReachPolicy {
 
   struct Row {
     History with_stub{.share = 1};
-    // A key without a stub starts with a low share, so only a very slow loader makes its miss wait.
+    // For keys without a stub, the estimated share of misses found in another region starts low. At first,
+    // such a miss therefore waits for a distant region only if its loader is very slow.
     History without_stub{.share = 0.25};
     unsigned misses = 0;
   };
 
   [[nodiscard]] History& history_of(const Question& question);
 
-  std::map<KeyKind, Row> rows_;  // The frequent kinds. Invariant: at most `kinds_max`.
-  Row shared_;                   // Kinds that have no room in `rows_` share this row.
+  std::map<KeyKind, Row> rows_;  // Statistics for each frequent kind. At most `kinds_max` entries.
+  Row shared_;                   // Combined statistics for all other kinds.
   bool has_overflowed_ = false;
 };
 

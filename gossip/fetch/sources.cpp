@@ -9,9 +9,9 @@ namespace geolru::gossip {
 namespace {
 
 constexpr double large_region_factor = 4;
-/// A fetch asks the key's likely holder (see has_likely_holder()) before the other neighbours, instead of all
-/// at once, while such holders have the value in at least `certain_hit_rate` of their answers. The rate is a
-/// moving average over about `hit_rate_answers` answers.
+/// A key's likely holder is the first source of a key that exists and that another node should keep. While
+/// the hit rate of likely holders is at least `certain_hit_rate`, a fetch asks the neighbours in turn instead
+/// of all at once. The hit rate is a moving average over about `hit_rate_answers` answers.
 constexpr double certain_hit_rate = 0.8, hit_rate_answers = 32;
 
 /// Returns the link with the shortest round trip among the eligible links into `region`, or null. If `region`
@@ -69,8 +69,8 @@ std::vector<Source> Sources::rank(Now now, crdt::KeyHash hash, crdt::Version ver
   for (const auto& [origin, link] : links_.established()) {
     if (!owners && options_.copies != 0 && link->is_near()) add(link);
   }
-  // These two peers are listed even if they cannot be asked now. Otherwise an atomic call could conclude that
-  // the value is lost while one of them holds it.
+  // Lists `nearest` and `nearest_large` even if they cannot be asked now. Otherwise an atomic call could
+  // conclude that the value is lost while one of them holds it.
   const auto any = [](const Link&) { return true; };
   const Link* const nearest = nearest_in(links_, {}, any);
   const Link* const nearest_large = has_large_region() ? nearest_in(links_, large_region(), any) : nullptr;
@@ -147,7 +147,8 @@ bool Sources::has_stalled_neighbour(Now now) const {
 }
 
 bool Sources::expects_distant_link(Now now) const {
-  // A silent peer is replaced once it is suspected, and the new link gets as long again to open.
+  // Allows two periods of `suspect_after`: one until this node gives up on a silent distant peer, and one for
+  // the link to a replacement peer to open.
   const auto is_recent = [&](SteadyMs heard_at) { return now.steady - heard_at < 2 * timing::suspect_after; };
   const bool has_heard_afar = (closed_link_heard_at_ && is_recent(*closed_link_heard_at_)) ||
                               links_.any_established([&](const Link& link) {
@@ -195,8 +196,8 @@ void Sources::ask(Now now, Link& link, const KeyVersion& wanted, bool or_newer) 
 }
 
 void Sources::send_requests(Now now) {
-  // A full store may evict this node's own write before the peers have it. Sends the pending writes first, so
-  // that a peer has the write by the time it is asked for the value.
+  // If a request is for a value that this node wrote, sends the pending writes first. A full store may have
+  // evicted the value before it was replicated, and a peer should have the write before it is asked.
   if (std::exchange(asks_for_own_write_, false)) {
     for (const auto& [origin, link] : links_.established()) sender_.pump(now, *link);
   }

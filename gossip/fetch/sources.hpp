@@ -46,7 +46,7 @@ class Sources : Component {
   [[nodiscard]] std::vector<Source> rank(Now now, crdt::KeyHash hash, crdt::Version version, bool has_trace);
   /// Returns the link to a source, or null if that peer cannot give this version now.
   [[nodiscard]] Link* usable(Now now, LinkId source, crdt::Version version);
-  /// Returns false if this node would reject the peer's value of this version.
+  /// Returns false if the peer's value of this version may be stale, so that this node would reject it.
   [[nodiscard]] bool is_trusted(const Link& link, crdt::Version version);
   /// Returns true if a fetch should ask all neighbours among the key's sources at once. Returns false, so
   /// that they are asked in turn, if the first source almost certainly has the value. Also returns false
@@ -56,10 +56,11 @@ class Sources : Component {
   void on_first_answer(crdt::KeyHash hash, crdt::Version version, bool has_value);
   /// Returns true if another region has at least four times the capacity of this one.
   [[nodiscard]] bool has_large_region() { return !large_region().empty(); }
-  /// Returns true if a neighbour is skipped for leaving a request unanswered, but is not suspected yet.
+  /// Returns true if fetches skip a neighbour because its answer is overdue, although that neighbour has not
+  /// been silent for long enough to be suspected of failure.
   [[nodiscard]] bool has_stalled_neighbour(Now now) const;
-  /// Returns true if this node has recently heard a node of another region, and news of a member of another
-  /// region still arrive. If no distant link works, a new one is then about to open.
+  /// Returns true if a link to another region should work or open soon. That is so if this node recently
+  /// received data over such a link, and a member of another region still shows signs of life.
   [[nodiscard]] bool expects_distant_link(Now now) const;
   /// Called when a link closes.
   void forget(const Link& gone);
@@ -81,10 +82,10 @@ class Sources : Component {
   const Freshness& freshness_;
   Sender& sender_;
   std::map<LinkId, Fetch> unsent_;
-  std::optional<SteadyMs>
-      closed_link_heard_at_;             // The last bytes from another region on a link that has closed.
+  // The last time that data arrived on any link to another region that has since closed.
+  std::optional<SteadyMs> closed_link_heard_at_;
   bool asks_for_own_write_ = false;      // A request in `unsent_` names a version that this node wrote.
-  double holder_hit_rate_ = 1;           // Moving average of how often a key's likely holder had the value.
+  double holder_hit_rate_ = 1;           // Moving average of how often a key's first source had the value.
   PerLink<bool> has_timed_out_{links_};  // The peer has answered nothing in time since a timeout.
   std::string large_region_;             // Empty if there is none.
   std::uint64_t members_hash_ = 0;       // The membership from which `large_region_` was computed.

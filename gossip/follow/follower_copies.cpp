@@ -10,14 +10,15 @@ FollowerCopies::FollowerCopies(Context& context, ClusterState& cluster)
 void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
   offset_.reset();
   cluster_.watermarks = Watermarks{};
-  // An earlier member's clock was ahead of the new member's, so all stamps received so far are discarded.
+  // `floor_` can exceed the new member's time only if an earlier member's clock was far ahead. The stamps
+  // from that clock would win over new writes, so this node empties its store and forgets them.
   if (floor_ > first.now) {
     store_.begin_from_nothing(store_.self(), first.now.ms());
     seen_.clear();
     floor_ = {};
   }
   lacked_ = seen_;
-  // Voids the loads that began while this node had no member, so that no later caller shares their results.
+  // Invalidates the loads that began while this node had no member, so no later caller uses their results.
   store_.drop_copies(crdt::clear_hash);
   on_update(now, first, std::nullopt);
 }
@@ -35,9 +36,9 @@ void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optio
   if (update.drops_all) store_.drop_copies(crdt::clear_hash);
   for (const crdt::Meta& notice : update.notices) {
     merge(now, {.meta = notice});
-    // When a namespace is erased, voids all running loads, because a load's result may belong to the
-    // namespace without carrying its tag. `Cache::predates_erase` catches such a value only in the store, and
-    // not when the load hands its result directly to the callers that share it.
+    // When a namespace is erased, invalidates all running loads, because a load's result may belong to the
+    // namespace without carrying the namespace's tag. `Cache::predates_erase` filters such a value only when
+    // it is read from the store, but a load hands its result directly to the waiting callers.
     if (crdt::is_tag_erase(notice) && crdt::is_namespace(crdt::tag_of(notice.hash)))
       store_.void_loads({.hash = crdt::clear_hash});
     if (notice.hash != crdt::clear_hash || notice.stamp.hlc.is_zero()) store_.drop_copies(notice.hash);
@@ -75,8 +76,8 @@ void FollowerCopies::merge(Now now, const crdt::Incoming& record) {
   if (applied == crdt::Applied::unchanged && record.has_value) store_.revive(record, rules, member_time(now));
 }
 
-/// Returns the stamp up to which the member's values may be stale unnoticed, or zero. It belongs to the
-/// latest write that the present member may lack and whose stub this node may have dropped.
+/// Returns the stamp of the latest write that the present member may lack and whose stub this node may have
+/// dropped, or zero. If the member sends a value up to this stamp, this node cannot tell whether it is stale.
 Hlc FollowerCopies::unsafe() {
   Hlc highest;
   const Stamps horizons = lacked_.empty() ? Stamps{} : store_.gc_horizons();
@@ -99,8 +100,8 @@ bool FollowerCopies::take(Now now, const crdt::Incoming& record, bool has_row) {
   const crdt::Meta& meta = record.meta;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   const bool is_superseded = held && crdt::compare({.meta = held->meta}, record) > 0;
-  // Rejects a value that may predate a write received from an earlier member. Writes from the present member
-  // need no check, because its answers are never older than its own invalidation notices.
+  // Rejects a value that may be older than a write which an earlier member reported. Writes that the present
+  // member reported need no check, because its answers are never older than its own invalidation notices.
   if (record.has_value && !meta.stamp.hlc.is_zero() && meta.as_of <= unsafe_up_to(lacked_, Stamps{}) &&
       (is_superseded || meta.as_of <= unsafe() ||
        !store_.serves({meta, crdt::copy_entry(record)}, member_time(now))))

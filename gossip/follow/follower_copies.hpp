@@ -19,8 +19,8 @@ class FollowerCopies : Component {
   [[nodiscard]] WallMs member_time(Now now) const {
     return offset_ ? WallMs{now.steady.time_since_epoch() + *offset_} : now.wall;
   }
-  /// Returns the time that the next member's clock must pass before it serves this follower, so that new
-  /// writes are stamped later than every stamp received and every deadline of an unanswered write.
+  /// Returns the latest of all received stamps and of the deadlines of unanswered writes. After a reconnect,
+  /// the new member waits until its clock has passed this time, so that new writes get later stamps.
   [[nodiscard]] Hlc floor() const { return floor_; }
   void raise_floor(Hlc deadline) { floor_ = std::max(floor_, deadline); }
   /// Returns the time that the version of a newly loaded value must exceed, or this node would reject the
@@ -28,8 +28,8 @@ class FollowerCopies : Component {
   [[nodiscard]] Hlc floor_of(crdt::KeyHash hash);
 
   void on_attached(Now now, const FollowerUpdate& first);
-  /// Applies an update's time, notices and watermarks, but not the answer to a call that it may carry. If
-  /// set, `asked_at` is when this node sent that call, which bounds the error of the clock offset.
+  /// Applies an update's time, invalidation notices and watermarks. If the update also answers a call,
+  /// ignores the answer. `asked_at` is when this node sent that call, and bounds the error of clock_offset().
   void on_update(Now now, const FollowerUpdate& update, std::optional<SteadyMs> asked_at);
   void on_members(Now now, const Members& members);
   /// Merges the record in a member's answer into the store. Stores the value only with `has_row`, which means
@@ -43,8 +43,10 @@ class FollowerCopies : Component {
   ClusterState& cluster_;
   std::optional<Ms> offset_;
   Hlc floor_;
-  Stamps seen_;    // For each origin, the latest stamp that any member has sent.
-  Stamps lacked_;  // The stamps from earlier members that the present member's watermarks do not cover yet.
+  Stamps seen_;  // For each origin, the latest stamp that any member has sent.
+  // The part of `seen_` that the present member may lack: stamps from earlier members that are above the
+  // present member's watermarks.
+  Stamps lacked_;
 };
 
 }  // namespace geolru::gossip

@@ -9,8 +9,8 @@ namespace {
 /// either limit is exceeded, the member closes the link with the most unsent bytes.
 constexpr std::size_t follower_unsent_max = std::size_t{64} << 20;
 constexpr std::size_t awaited_epochs_max = 4'096;
-/// How long the member waits for a dismissed follower's writes to replicate before it says goodbye. A leaving
-/// member then waits half as long for the follower to close the link.
+/// Maximum time for which a member that stops serving a follower waits for the follower's writes to replicate
+/// before it says goodbye. If the member is leaving, it closes the link half this time after the goodbye.
 constexpr Ms dismissal_wait{300};
 /// Interval at which the member checks whether a dismissed follower's writes have replicated.
 constexpr Ms transition_check{2};
@@ -155,8 +155,8 @@ void FollowerLinks::send_notices(Now now) {
   for (auto& [link, own] : notices) {
     Follower* const follower = find(link);
     if (follower == nullptr || follower->phase < Phase::attached) continue;
-    // If the follower has too many unacknowledged epochs, replaces them with one that is already overdue.
-    // That bounds the queue, and makes confirmed writes stop waiting for this follower.
+    // If the follower has too many unacknowledged batches of notices (epochs), replaces them with one entry
+    // that is already overdue. That bounds the queue, and confirmed writes stop waiting for this follower.
     if (follower->epochs.size() == awaited_epochs_max) follower->epochs = {{epoch - 1, SteadyMs{}}};
     follower->epochs.emplace_back(epoch, now.steady);
     own.insert(own.end(), of_all.begin(), of_all.end());
@@ -223,12 +223,14 @@ void FollowerLinks::review(Now now, Follower& follower, bool wants_reads) {
   if (now.steady - follower.heard_at >= timing::link_timeout) return close(now, follower, Goodbye::timed_out);
   if (follower.phase == Phase::attaching) {
     const Ms ahead = follower.floor.ms() - store_.clock().now(now.wall);
-    // Delays the attachment until this node's clock exceeds the follower's floor. A floor that is too far
-    // ahead must come from a wrong clock, so the follower is then attached at once, and discards its stubs.
+    // Delays the attachment until this node's clock passes `floor`, so that new writes are stamped later than
+    // any that the follower has seen. A floor that is too far ahead must come from a wrong clock. In that
+    // case the follower is attached at once, and discards its stubs.
     if (ahead >= Ms::zero() && ahead <= timing::member_wait + 2 * store_.options().max_drift)
       return timers_.schedule_by(Timer::followers, now.steady + ahead + timing::rounding);
     store_.follower_rows().add_holder(holder_of(follower));
-    // `has_row` stops send() from flushing pending notices, which this still unattached follower would miss.
+    // Sets `has_row` only to keep send() from flushing the pending invalidation notices. A flush would skip
+    // this follower, which is not attached yet.
     send_heartbeat(now, follower, {.notices = store_.erased_namespaces(), .has_row = true});
     if (follower.phase == Phase::attaching) follower.phase = Phase::attached;
   } else if (follower.phase == Phase::attached) {

@@ -15,8 +15,8 @@ namespace geolru::gossip {
 
 class FollowerLinks : Component {
  public:
-  /// The phases of a link, in order. The member ignores new calls of a `dismissed` follower, and says goodbye
-  /// (`parted`) once the follower's earlier writes are answered and have reached the neighbours.
+  /// The phases of a link, in order. In `dismissed`, the member ignores the follower's new calls, and waits
+  /// until the earlier writes are answered and have reached the neighbours. It then says goodbye (`parted`).
   enum class Phase : std::uint8_t { greeted, attaching, attached, dismissed, parted, broken };
   struct Follower {
     LinkId link{};
@@ -24,12 +24,12 @@ class FollowerLinks : Component {
     SteadyMs heard_at{}, told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;
     Hlc floor = {};  ///< The follower is attached once this node's clock has passed this time.
-    /// `written` is the stamp of the follower's last write. `released` is the stamp up to which the follower
-    /// has been told that the neighbours have this node's writes.
+    /// `written` is the stamp of the follower's last write. `released` is the latest stamp that this node has
+    /// reported to the follower as replicated: the neighbours have all of this node's writes up to it.
     Hlc written = {}, released = {};
     std::size_t unsent = 0;
-    /// `calls` counts the follower's unanswered calls. `writes` counts the atomic calls and confirmations
-    /// among them, which must not be repeated, so the member answers them before it says goodbye.
+    /// `calls` counts the follower's unanswered calls, and `writes` the atomic calls and confirmations among
+    /// them. The follower must not repeat these two kinds, so the member answers them before it says goodbye.
     std::size_t calls = 0, writes = 0;
     /// The number of unanswered calls that are plain writes waiting for their confirmation.
     std::size_t confirmations = 0;
@@ -44,7 +44,7 @@ class FollowerLinks : Component {
   FollowerLinks(Context& context, ClusterState& cluster, Replication& replication, Sessions& sessions)
       : Component{context}, cluster_{cluster}, replication_{replication}, sessions_{sessions} {}
 
-  /// Takes a link out of Links and manages it here. Called when the peer's hello says that it is a follower.
+  /// Moves a link from the engine's peer links to this class. Called when a peer's hello names it a follower.
   void adopt(Now now, Link& link);
   /// Returns the follower on a link, or null if there is none or its link is closed. The pointer stays valid
   /// until take_closed() removes the follower.
@@ -64,8 +64,8 @@ class FollowerLinks : Component {
   /// Subscribes the follower to the key's next change. Returns the key's record, which includes the value
   /// only if the value may be served.
   std::optional<crdt::Outgoing> watch(Now now, Follower& follower, crdt::KeyHash hash);
-  /// Sends pending notices and then `update`. An update with `has_row` is sent without the notices, so the
-  /// caller must send it directly after watch(), which has flushed them.
+  /// Sends the pending invalidation notices and then `update`. If `update.has_row` is set, sends only
+  /// `update`. The caller must then have called watch() just before, which sends the pending notices.
   void send(Now now, Follower& follower, FollowerUpdate update,
             const std::optional<crdt::Outgoing>& record = {});
   /// Called after every input. Sends pending notices, and does the timed work that has become due.
@@ -95,7 +95,8 @@ class FollowerLinks : Component {
   std::size_t unsent_ = 0;
   Members members_;  // The member list that is sent to the followers.
   std::uint64_t members_revision_ = 1;
-  // The store's live entries plus evictions when the followers were last asked to report their hits.
+  // The sum of the store's live entries and evictions at the last request for the followers' hits. The growth
+  // of that sum measures how many entries have been added since.
   std::uint64_t turnover_ = 0;
   Origin origin_ = store_.self();
   bool is_leaving_ = false, is_barrier_due_ = false;

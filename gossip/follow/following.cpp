@@ -5,8 +5,8 @@
 namespace geolru::gossip {
 namespace {
 
-/// Grace period before an overdue member counts as lost. This node may itself have stalled, and may not yet
-/// have read an answer that has arrived.
+/// Extra time that this node waits after its member's answer is overdue, before it gives up on the member.
+/// This node may itself have stalled, and may not yet have read an answer that has arrived.
 constexpr Ms last_reading{10};
 
 }  // namespace
@@ -124,7 +124,8 @@ SteadyMs Following::overdue_at() const {
   if (state_ == State::attaching) return overdue + 2 * store_.options().max_drift;
   for (const auto& [number, call] : calls_) {
     if (call.phase != Call::Phase::sent && call.phase != Call::Phase::confirming) continue;
-    // Only an unanswered plain write has a fixed deadline. Each heartbeat extends the wait for other calls.
+    // A set or erase without an answer times out relative to its start. For all other calls, each message
+    // from the member restarts the timeout.
     const bool has_deadline = call.is_plain_write() && call.phase == Call::Phase::sent;
     overdue = std::min(overdue,
                        (has_deadline ? call.began : std::max(call.sent_at, heard_at_)) + timing::member_wait);

@@ -1,10 +1,11 @@
 // gossip/follow/following.hpp – the engine of a follower, which forwards every call to one member.
 // Not thread-safe: the engine serialises all calls.
 //
-// A write stays in `listed_` until the member's neighbours have it. If the link ends first, the follower asks
-// its next member to erase the key. A write that gets no answer returns only at its deadline. No member
-// executes a write after its deadline, so the write cannot overwrite the caller's later writes. following.cpp
-// manages the link, and following_calls.cpp the calls.
+// The follower remembers the key of each write (`listed_`) until the member's neighbours have the write. If
+// the link ends first, the follower asks the member that it links to next to erase the key. Each write has a
+// deadline, after which no member executes it. An unanswered write returns only at that deadline, so it
+// cannot overwrite the caller's later writes.
+// following.cpp manages the link, and following_calls.cpp the calls.
 #pragma once
 
 #include <deque>
@@ -41,13 +42,14 @@ class Following : Component {
   /// Returns the number of FollowerUpdate messages received from members.
   [[nodiscard]] std::uint64_t updates() const { return updates_; }
 
-  /// Each call ends with one output: FetchEnded for a fetch, Confirmed for a wait, and otherwise a Decision.
+  /// Each request ends with one event in the outbox: FetchEnded for fetch(), Confirmed for a call that waits
+  /// for an earlier write, and a Decision for any other call.
   void call(Now now, const CallRequest& request);
   void fetch(Now now, const FetchRequest& request);
 
  private:
-  /// In the state `parting`, this node has asked its member to end the link with a goodbye. New calls then
-  /// wait for the next member.
+  /// In the state `parting`, this node has asked its member to end the link with a goodbye. New calls wait
+  /// until this node has attached to another member.
   enum class State : std::uint8_t { searching, attaching, attached, parting, gone };
   struct Call {
     CallId id{};
@@ -106,7 +108,8 @@ class Following : Component {
   std::deque<Table::iterator> confirming_;
   std::uint64_t last_call_ = 0;
   std::size_t call_bytes_ = 0;
-  // The key and stamp of each write that the member's neighbours may lack. The next member erases these keys.
+  // The key and stamp of each write that the member's neighbours may lack. If the link ends, this node asks
+  // its new member to erase these keys, so that no value survives which a lost write should have replaced.
   std::deque<std::pair<crdt::KeyHash, Hlc>> listed_;
 };
 

@@ -9,10 +9,12 @@ namespace {
 /// Bits that mark the ids of fetches, and of the erases that resume_calls() sends, so that these ids differ
 /// from those of other calls.
 constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62, repetition_bit = std::uint64_t{1} << 61;
-/// Maximum number of unreplicated writes that are tracked by key. The limit lets the next member erase all
-/// their keys within the deadline. With more writes, that member is asked to clear the cache.
+/// Maximum number of keys in `listed_`, the writes that may not be replicated yet. After a failover, the new
+/// member must erase all these keys within `timing::member_wait`, which limits their number. If the list
+/// overflows, the follower asks the new member to clear the whole cache instead.
 constexpr std::size_t listed_max = std::size_t{1} << 18;
-/// Above this many bytes of pending calls, a set only erases its key, and a loaded value is not stored.
+/// Maximum total size of the pending calls. Beyond it, a new write of a value is sent as an erase of its key,
+/// and a loader's result is sent without its value. Atomic calls are sent unchanged.
 constexpr std::size_t call_bytes_max = std::size_t{128} << 20;
 /// A write is sent only if at least this much time remains until its deadline, because the member closes the
 /// link if a write arrives late.
@@ -53,13 +55,13 @@ void Following::fetch(Now now, const FetchRequest& request) {
 void Following::call(Now now, const CallRequest& request) {
   if (by_id_.contains(request.id)) return outbox_.add(Decision{.id = request.id});
   const auto entry = add(now, request);
-  // Drops the key's old copy now. The caller that ran the loader does not wait for the member's answer, and
-  // could otherwise read the old copy again.
+  // When a loader's result is sent, drops the key's old copy at once. The caller that ran the loader does not
+  // wait for the member's answer, and could otherwise read the old copy again.
   if (request.errand.kind == Errand::Kind::loaded &&
       request.operation.action != crdt::Operation::Action::keep)
     store_.drop_copies(store_.hash(request.operation.key));
-  // A stamp with this node's origin comes from give_up(): no member is known to have executed that write. A
-  // wait for such a write fails at once.
+  // Fails a wait at once if no member is known to have executed the awaited write. Such a write has a stamp
+  // with this node's own origin, which give_up() assigned.
   if (request.errand.wait.write.origin == store_.self() || gone()) return give_up(now, entry);
   if (state_ == State::attached) return send(now, entry->second);
   timers_.now(Timer::following);
@@ -109,7 +111,8 @@ void Following::resume_calls(Now now) {
     send(now, add(now, {.id = CallId{last_call_ | repetition_bit}, .errand = std::move(erases)})->second);
     listed_.erase(listed_.begin(), end);
   }
-  // Renumbers the waiting calls to follow the erases, so that `calls_` stays in sending order.
+  // Renumbers the waiting calls so that they sort after the erases above, which keeps `calls_` in sending
+  // order. Sends each call that is still unsent.
   while (!calls_.empty() && calls_.begin()->first <= last_waiting) {
     auto node = calls_.extract(calls_.begin());
     node.key() = ++last_call_;
@@ -138,7 +141,8 @@ void Following::interrupt_calls(Now now, bool is_goodbye) {
 }
 
 void Following::review_calls(Now now) {
-  // If this node has never had a member and a whole search round has failed, calls stop waiting sooner.
+  // If this node has never had a member and has tried every address in vain, limits the calls' remaining wait
+  // for a member to `member_wait`.
   if (updates_ == 0 && search_.has_failed())
     patient_until_ = std::min(patient_until_, now.steady + timing::member_wait);
   for (auto each = calls_.begin(); each != calls_.end();) {
@@ -189,7 +193,7 @@ void Following::list(const Call& call, Hlc stamp) {
 void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer) {
   Call& call = entry->second;
   if (call.phase == Call::Phase::confirming) {
-    // A confirmation also covers all earlier writes.
+    // The confirmation of this write also confirms all earlier writes.
     while (confirming_.front() != entry) finish_first_confirming();
     return finish_first_confirming();
   }
@@ -202,8 +206,8 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
   }
   Decision decision{.outcome = answer.outcome, .stamp = answer.write, .was_alone = answer.was_alone};
   const crdt::Incoming record = answer.record.value_or(crdt::Incoming{});
-  // Discards the answer's value if it may be outdated. An atomic call keeps the value, because the decider
-  // has already acted on it.
+  // Discards the answer's value if take() finds that it may be outdated. An atomic call returns the value
+  // regardless, because the node that executed the call has already acted on that value.
   if (answer.record && !copies_.take(now, record, answer.has_row) &&
       call.errand.kind != Errand::Kind::decide) {
     if (answer.outcome == Outcome::kept) decision.outcome = Outcome::conflict;

@@ -112,7 +112,9 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
          !hello.serves && members_.empty());
   } else {
     const std::optional<Contact> earlier = std::exchange(present_, contact_);
-    if (!earlier && !targets().empty()) {  // Tries a better member first, and keeps this node as a fallback.
+    if (!earlier && !targets().empty()) {
+      // The follower has no member yet, and better addresses are untried. Tries those first, and marks this
+      // node as untried so that the search can return to it.
       tried_.erase(std::exchange(present_, std::nullopt)->target);
     } else if (!earlier || earlier->hello->origin != hello.origin) {
       timers_.set(Timer::search, now.steady + return_retry.most);

@@ -51,9 +51,9 @@ class MemberSearch : Component {
 
   const Sessions& sessions_;
   std::vector<std::string> members_;  // Has the addresses of the region's serving members, best first.
-  std::set<std::string> tried_;       // These targets were already tried in this round of the search.
+  std::set<std::string> tried_;       // The addresses that this round of the search has already tried.
   std::optional<Contact> contact_, present_;
-  // The untried addresses to which the current target's name has resolved.
+  // The addresses that DNS returned for the host name being contacted, and that have not been tried yet.
   std::vector<Address> addresses_;
   unsigned rounds_failed_ = 0;
   std::deque<std::pair<std::string, Words>>

@@ -5,17 +5,18 @@
 namespace geolru::gossip {
 namespace {
 
-/// Limits on pending calls, beyond which calls are answered as unreachable. Plain writes still run at once.
+/// Limits on the followers' pending calls. A call beyond a limit gets the outcome `unreachable`. Sets and
+/// erases are exempt, because they run at once.
 constexpr std::size_t calls_per_follower_max = 8'192, served_calls_max = 131'072;
 constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
-/// Maximum number of confirmations under way for one follower. Writes beyond the limit all wait for one later
-/// confirmation, that of the newest write.
+/// Maximum number of one follower's writes that this node confirms at a time. Further writes wait for a free
+/// slot. This node then confirms only the newest of them, which also confirms the earlier ones.
 constexpr std::size_t confirmations_per_follower_max = 64;
 
 }  // namespace
 
-/// Derives the local id of a call from the follower's link and call id. A retried compare-and-swap has the
-/// same link and call id, so the decider recognises it as the caller for which it has reserved the key.
+/// Derives the local id of a call from the follower's link and call id. A retried compare-and-swap thus keeps
+/// its id, by which the node that executes it recognises the caller for which it has reserved the key.
 std::uint64_t Serving::number_of(LinkId link, std::uint64_t id) {
   return crdt::mix(crdt::mix(static_cast<std::uint64_t>(link)) + id) | Outbox::follower_bit;
 }
@@ -146,8 +147,8 @@ void Serving::answer(Now now, std::uint64_t number, Outcome outcome) {
     followers_.send(now, *follower, {.id = next->first, .outcome = Outcome::written});
 }
 
-/// Answers with the key's current record. Sends `found` instead if the store has no value, or if `found` is a
-/// loader's result that was not stored.
+/// Answers a call with the key's record from the store. `found` is a value that the caller got from a fetch
+/// or a loader. It is sent instead if the store has no value, or if it is an unstored result of a loader.
 void Serving::answer_with_value(Now now, std::uint64_t number, Outcome outcome, const crdt::Outgoing& found) {
   const auto running = running_.find(number);
   const Follower* const reader =

@@ -44,17 +44,19 @@ class Serving : Component {
   };
   struct Claimant {
     std::uint64_t call = 0;
-    std::uint64_t seen = 0;  // The identify_entry() of a value that must not answer this call, or 0.
+    // Identifies an entry (by identify_entry()) that the caller does not accept as the answer, or is 0.
+    std::uint64_t seen = 0;
     Hlc floor = {};
     SteadyMs patient_until{}, alone_at{};
-    // The call may take the running load's result: no write had invalidated the load when the call began.
+    // True if no write had invalidated the running load when this call began, so the call may use its result.
     bool may_share = true;
   };
   /// The load of one key. All followers that miss the key (the claimants) share one claim of the lease, one
   /// fetch from peers, and one grant, which is the permission for one follower to run its loader.
   struct Flight {
     std::string key;
-    FetchRequest fetch;  // Its id also serves as the id of the lease claim.
+    // The request that fetches the key from peers. Its id also identifies the lease claim.
+    FetchRequest fetch;
     std::vector<Claimant> claimants = {};
     bool is_loading = false;  // A loader runs, on a follower of this node or elsewhere.
     std::uint64_t grant = 0;
@@ -98,8 +100,8 @@ class Serving : Component {
   ReadReports& read_reports_;
   std::map<std::uint64_t, Running> running_;
   std::size_t running_bytes_ = 0;
-  /// The calls whose answers wait for room in their link. Each holds a reference to its value, because the
-  /// store may evict the value meanwhile.
+  /// The calls whose answers wait for room in the link's send window. Each entry keeps its value alive,
+  /// because the store may evict the value meanwhile.
   std::map<LinkId, std::deque<std::pair<std::uint64_t, crdt::Outgoing>>> postponed_;
   Flights flights_;
   std::map<std::uint64_t, Grant> grants_;

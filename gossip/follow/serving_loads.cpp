@@ -30,8 +30,8 @@ void Serving::on_load(Now now, Follower& follower, const FollowerCall& call, std
   if (serve_claimants(now, flight) && is_new) claim(now, flight);
 }
 
-/// Answers the waiting calls for which a fresh value exists. Returns false if the flight was erased, because
-/// no call waits any more and no grant is outstanding.
+/// Answers the calls that wait for this key's load (the flight), if a fresh value exists. Returns false if it
+/// erased the flight, which it does once no call waits and no follower has the grant to run the loader.
 bool Serving::serve_claimants(Now now, Flights::iterator flight, const crdt::Outgoing& found) {
   const crdt::Outgoing held = store_.give(flight->first, now.wall).value_or(found);
   const bool is_fresh =
@@ -131,8 +131,8 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   land(now, flight, result);
 }
 
-/// Ends a flight's load and gives its result to the waiting calls. After a failed load, each call gets its
-/// own grant. If other calls remain that cannot use the result, claims the lease again for them.
+/// Ends the running load of a key and gives its result to the waiting calls. If the load failed, lets each
+/// waiting call run its own loader. If calls remain that cannot use the result, claims the lease again.
 void Serving::land(Now now, Flights::iterator flight, const LoadResult& result) {
   Flight& landed = flight->second;
   fetcher_.end_ahead(flight->first);
@@ -151,7 +151,8 @@ void Serving::land(Now now, Flights::iterator flight, const LoadResult& result) 
   if (serve_claimants(now, flight)) claim(now, flight);
 }
 
-/// Reassigns lost or overdue grants, and ends the waits of the claimants that have timed out.
+/// Restarts each load whose follower has disconnected or has taken too long to run the loader. Also ends the
+/// waits of the calls that have timed out.
 void Serving::review_flights(Now now) {
   timers_.stop(Timer::grants);
   for (auto each = flights_.begin(); each != flights_.end();) {

@@ -28,8 +28,9 @@ class Barrier {
     skips_follower_ = skips_follower;
   }
 
-  /// Completes a heartbeat to a neighbour, whose writes this node has applied up to `applied`. If the
-  /// followers lag behind that stamp, the heartbeat also says up to which stamp they have applied the writes.
+  /// Fills in the followers' progress in a heartbeat to a neighbour. This node has applied the neighbour's
+  /// writes up to `applied`. If the followers lag behind, sets `heartbeat.noticed` to the stamp up to which
+  /// they have applied the invalidation notices for those writes.
   void complete(const Link& link, Hlc applied, Heartbeat& heartbeat) {
     Held& held = held_[link];
     if (applied > std::exchange(held.applied, applied)) held.by_epoch[epoch()] = applied;
@@ -38,7 +39,7 @@ class Barrier {
     if (!held.by_epoch.empty()) heartbeat.noticed = std::max(held.noticed, Hlc{1});
     heartbeat.skips_follower = skips_follower_;
   }
-  /// Returns true if a heartbeat would now confirm more of the neighbour's writes.
+  /// Returns true if the followers have applied more of the neighbour's writes than the last heartbeat said.
   [[nodiscard]] bool has_news(const Link& link) const {
     return !held_[link].by_epoch.empty() && held_[link].by_epoch.begin()->first <= settled_;
   }
@@ -46,7 +47,7 @@ class Barrier {
  private:
   struct Held {
     Hlc applied, noticed;
-    // Maps each epoch to the watermark that may be reported to the neighbour once the epoch has settled.
+    // Maps an epoch to the stamp up to which the followers know the neighbour's writes once it has settled.
     std::map<std::uint64_t, Hlc> by_epoch;
   };
 
