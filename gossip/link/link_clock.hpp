@@ -31,8 +31,9 @@ class LinkClock {
     }
     const SteadyMs sent_at{Ms{static_cast<Ms::rep>(heartbeat.pong)}};
     const Ms elapsed = now - sent_at, held{heartbeat.held_ms};
-    // This round trip gives an upper bound on the offset. If the stored offset exceeds that bound, the peer's
-    // steady clock has fallen behind, so the estimate starts afresh.
+    // The echo gives an upper bound on `ping_offset_`: the peer's steady time when this node's ping arrived,
+    // minus this node's steady time when it sent the ping. If `ping_offset_` exceeds that bound, the peer's
+    // clock has fallen behind, so the estimate starts afresh.
     if (is_above(*ping_offset_, heartbeat.ping - heartbeat.held_ms - heartbeat.pong))
       ping_offset_ = least_offset;
     // `held` is how long the peer waited before echoing the ping. It can exceed `elapsed` (plus 2 ms of
@@ -74,7 +75,7 @@ class LinkClock {
   }
   [[nodiscard]] const PeerClock& peer() const { return peer_; }
   [[nodiscard]] bool is_measured() const { return measurements_ != 0; }
-  /// Returns the last measured round trip, else the assumed one, else zero.
+  /// Returns the last measured round trip. Before any measurement, returns the value of assume(), or zero.
   [[nodiscard]] Ms round_trip() const { return round_trip_; }
   /// Returns the shortest recent round trip, which a busy moment at either end does not lengthen.
   [[nodiscard]] Ms least_round_trip() const { return *std::ranges::min_element(recent_); }
@@ -84,7 +85,7 @@ class LinkClock {
   static std::uint64_t to_ping(SteadyMs time) {
     return static_cast<std::uint64_t>(time.time_since_epoch().count());
   }
-  /// Compares offsets modulo 2^64, because a peer's ping may have any value.
+  /// Returns true if `offset` is greater than `other`. Compares modulo 2^64, as pings may have any value.
   static bool is_above(std::uint64_t offset, std::uint64_t other) {
     return static_cast<std::int64_t>(offset - other) > 0;
   }

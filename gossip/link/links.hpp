@@ -92,8 +92,8 @@ class Links {
     if (const auto known = round_trips_.find(link.peer().region); known != round_trips_.end())
       link.clock.assume(known->second);
   }
-  /// Makes the round trip of `link` the assumed one for all unmeasured links to the same region, including
-  /// future links. An idle link has no heartbeats to measure, so it would otherwise seem to be the fastest.
+  /// Assumes the round trip of `link` for all present and future links to the same region, until they are
+  /// measured. An idle link has no heartbeats to measure, and its round trip of zero would seem the fastest.
   void share_round_trip(const Link& link) {
     if (link.is_near() || !link.clock.is_measured()) return;
     if (round_trips_.size() > remembered_regions_max) round_trips_.clear();
@@ -107,7 +107,7 @@ class Links {
   using Established = std::pair<Origin, Link*>;
   /// Returns the established links, sorted by the peer's origin and then from oldest to newest.
   [[nodiscard]] const std::vector<Established>& established() const { return established_; }
-  /// Returns true if `holds(link)` is true for an established link.
+  /// Returns true if the predicate `holds` is true for at least one established link.
   template <typename Holds>
   [[nodiscard]] bool any_established(Holds holds) const {
     return std::ranges::any_of(established_, [&](const Established& each) { return holds(*each.second); });

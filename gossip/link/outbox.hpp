@@ -33,8 +33,8 @@ class Outbox {
  public:
   explicit Outbox(EngineStats& stats) : stats_{stats} {}
 
-  /// Set in the id of a request that this node makes for a follower. add() queues the result of such a
-  /// request for take_for_followers(), instead of passing it out of the engine.
+  /// This bit is set in the id of each request that this node makes on behalf of a follower. add() queues the
+  /// result of such a request for take_for_followers(), instead of passing it out of the engine.
   static constexpr std::uint64_t follower_bit = std::uint64_t{1} << 63;
   [[nodiscard]] static bool is_for_follower(auto id) {
     return (static_cast<std::uint64_t>(id) & follower_bit) != 0;

@@ -25,8 +25,8 @@ class PeerProgress {
     noticed_ = std::max(noticed_, heartbeat.noticed.is_zero() ? acknowledged : heartbeat.noticed);
     skips_follower_ = heartbeat.skips_follower;
   }
-  /// Returns the stamp up to which the peer's followers have applied this node's writes. Followers that the
-  /// peer skips for being too slow do not count.
+  /// Returns the stamp up to which the peer's followers have applied this node's writes. The stamp ignores
+  /// any follower that is so slow that the peer has stopped waiting for it.
   [[nodiscard]] Hlc noticed() const { return noticed_; }
   [[nodiscard]] bool skips_follower() const { return skips_follower_; }
   void on_streamed(const Stamps& streamed) { streamed_ = streamed; }
@@ -69,9 +69,10 @@ class LinkRoles {
   [[nodiscard]] bool is_full() const { return is_full_; }
   /// Returns true if the peer has given up its share of the keys.
   [[nodiscard]] bool is_draining() const { return is_draining_; }
-  /// Returns true if the peer is a neighbour that is still joining. Confirmations do not wait for it.
+  /// Returns true if the peer is a neighbour that is still joining. Confirmed writes do not wait for it.
   [[nodiscard]] bool is_joining() const { return candidacy_.is_joining; }
-  /// Returns true if the peer is a neighbour that is warm, and so has all confirmed writes.
+  /// Returns true if the peer is a neighbour that has received its share of the keys and is neither draining
+  /// nor resyncing. Such a neighbour has all confirmed writes.
   [[nodiscard]] bool is_warm() const { return candidacy_.rank == Rank::full; }
   /// Returns true if the peer is a neighbour that is taking or giving up its share of the keys.
   [[nodiscard]] bool is_moving_keys() const { return candidacy_.rank == Rank::spare || is_draining(); }
@@ -80,7 +81,8 @@ class LinkRoles {
   Role role_ = Role::none, peer_role_ = Role::none;
   bool is_full_ = false;
   bool is_draining_ = false;
-  Candidacy candidacy_;  // The peer's latest report of its rank and of whether it is joining.
+  // The peer's latest report of how fit it is to be a decider, and of whether it is joining.
+  Candidacy candidacy_;
 };
 
 /// The state of a link's outbound and inbound streams. Each catch-up begins a stream with a higher number.

@@ -130,14 +130,15 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
     if (by_absent) stamp = std::min({stamp, watermark, *by_absent});
     for (std::size_t i = 0; i < links.size(); ++i) {
       const Link* const link = links[i].second;
-      // `implied` is the stamp up to which the peer needs no stubs, even without a report. A peer never held
-      // the values that were replaced before it started, unless it restored them from a snapshot.
+      // This node may forget a stub once no peer can still hold the value that the stub replaced. A peer
+      // never held values that were replaced before it started, unless it restored a snapshot. So the peer
+      // counts as having acknowledged all writes up to its start (`implied`), even if it has not said so.
       //
-      // `began` lies a margin before the peer's start, because a new peer adopts the lagging watermarks of
-      // its catch-up's source. The peer would resync if this node forgot writes above those watermarks.
+      // The start time is moved back by a margin, because a new peer copies its first watermarks from another
+      // node, and they lag. If this node forgot writes above them, the peer would have to resync.
       //
-      // The peer's own writes are no exception. They may have arrived by a faster path than this link. If
-      // this node forgot them before the peer's report, the peer would seem to have missed them.
+      // The same limit applies when `origin` is the peer itself. Its writes may arrive here by a faster path
+      // than its watermark. If this node forgot them at once, the peer would seem to have missed them.
       const Hlc began =
           digests_.may_be_restored(*link) ? Hlc{} : Hlc::at(link->peer().began - acknowledgement_margin);
       const Hlc implied = std::min(watermark, began);

@@ -214,8 +214,8 @@ void CatchUpClient::exchange_testimony(Now now, Link& link) {
 }
 
 /// Requests a catch-up from another peer, because the peer `forgetful` may have dropped writes before it knew
-/// of this node. A peer that already streams to this node has kept those writes. But only a catch-up makes
-/// that peer send the writes and watermarks of other origins.
+/// of this node. Chooses a peer that already streams to this node, and so has kept those writes. The stream
+/// alone is not enough: only a catch-up includes the writes and watermarks of other origins.
 void CatchUpClient::ask_other_peer(Now now, const Link& forgetful) {
   if (resync_.is_running() || requests_[forgetful].has_asked_other) return;
   for (const auto& [origin, other] : links_.established()) {

@@ -39,8 +39,9 @@ void Digests::complete(Now now, Link& link, Digest& digest) {
   });
   state.sent_revision = watermarks_.revision();
   if (std::exchange(state.was_pushed_to, false)) {
-    // After a push, also reports the origins that this node has forgotten but the peer still tracks.
-    // Otherwise the peer would think that this node lacks their writes, and would repeat the push forever.
+    // The peer has begun a catch-up that this node did not request (a push). So the digest also lists the
+    // origins that this node has forgotten but the peer still tracks. Otherwise the peer would think that
+    // this node lacks their writes, and would repeat the push forever.
     for (const auto& [origin, ended] : watermarks_.forgotten()) {
       if (!link.progress.watermarks().find(origin).is_zero()) learn_stamp(digest.watermarks, origin, ended);
     }

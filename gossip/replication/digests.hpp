@@ -50,7 +50,7 @@ class Digests : Component {
   /// What the peer has been sent, so that the next digest holds only the changes.
   struct DigestState {
     std::uint64_t sent_revision = 0;
-    bool was_pushed_to = false;  // The peer has begun a push since the last digest.
+    bool was_pushed_to = false;  // The peer has begun an unrequested catch-up since the last digest.
     // The origins hashed in this node's hello, kept for the first digests if the peer's hash matches.
     std::shared_ptr<const KnownOrigins> hello_origins;
     bool has_sent = false, has_heard = false;

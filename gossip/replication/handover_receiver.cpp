@@ -84,14 +84,14 @@ bool HandoverReceiver::wants(Now now, const crdt::Meta& offered, bool is_given_u
   if (cluster_.ownership.is_draining()) return false;
   const auto held = store_.peek(offered.hash);
   if (held && held->meta.version() >= offered.version()) {
-    // This node already knows the version, so the offer only tells how recently the value was used (`band`).
-    // A new owner adopts that recency, because a catch-up or a snapshot does not tell which values are in
-    // use. An existing owner keeps its own recency, because the sender may have just started.
+    // This node already has the offered version or a newer one. The offer still tells how recently the value
+    // was used (`band`). If this node is a new owner of the key, it adopts that recency, which a catch-up or
+    // a snapshot does not provide. Otherwise it keeps its own, because the sender may have just started.
     const bool is_new_owner = is_given_up || !has_had_share_ || (held->block && !held->block->use().read);
     const bool adopts_band = is_new_owner && held->meta.version() == offered.version();
     if (held->block) store_.own(offered.hash, adopts_band ? band : std::nullopt);
-    // Accepts the offer only if the store has a stub that lacks its value. The stub may be newer than the
-    // offer, but the sender may have the newer value by now.
+    // Declines the offer unless the store has only a stub and wants its value. The stub may be newer than the
+    // offer. Accepting is still useful then, because the sender may have received the newer value by now.
     if (!store_.wanted(offered.hash, now.wall)) return false;
   }
   // An additional copy must not displace an entry of which the region may have no other.

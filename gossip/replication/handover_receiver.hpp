@@ -60,7 +60,7 @@ class HandoverReceiver : Component {
   const CatchUpClient& catch_up_client_;
   Transfers& transfers_;
   HeldShare held_;
-  bool has_had_share_ = false;            // This process has received its whole share at least once.
+  bool has_had_share_ = false;  // This process has received all values of the keys it owns at least once.
   std::uint64_t protected_revision_ = 0;  // The revision of the owners for which the last pass began.
   crdt::ScanPoint protected_up_to_;       // The progress of that pass. Timer::protection runs until its end.
   bool is_due_ = false;

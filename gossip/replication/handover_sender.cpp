@@ -17,7 +17,7 @@ constexpr std::size_t offer_backlog_max = limits::records_frame_bytes_target;
 constexpr Ms busy_link_pause{5};
 /// Pause between two steps of a walk. A draining node makes none, because its time is limited.
 constexpr Ms walk_pause{1};
-/// Maximum time for which a draining node delays its walk until the neighbours acknowledge the drain.
+/// Maximum time that a draining node waits for neighbours to acknowledge the drain before offering values.
 constexpr Ms drain_notice_wait{50};
 /// With more affected members than this, ranking all members for every key is cheaper than testing each.
 constexpr std::size_t affected_members_max = 4;
@@ -27,8 +27,8 @@ bool includes_value(const Range& range, const Value& value) {
   return std::ranges::find(range, value) != range.end();
 }
 
-/// Returns true if the value was restored from a snapshot, or came in a catch-up or resync while this node
-/// knew of no other owner. Such values must not displace the neighbours' entries.
+/// Returns true if the value was restored from a snapshot. Also returns true if it came in a catch-up or a
+/// resync and `owners` has only one member. Such values must not displace the neighbours' entries.
 bool is_copy_from_start(const crdt::Walked& value, const crdt::Owners& owners) {
   using enum crdt::Provenance;
   const bool is_copied = value.provenance == caught_up || value.provenance == resynced;
@@ -122,7 +122,7 @@ bool HandoverSender::announce_drain() {
     if (recipient.knows_of_drain) outbox_.send(*link, Handover{.kind = HandoverKind::draining});
     has_told_all = has_told_all && recipient.knows_of_drain;
     if (!recipient.knows_of_drain || recipient.offered) continue;
-    // The neighbour's answer to this empty offer acknowledges the drain.
+    // Sends an empty offer too. Its answer proves that the neighbour has seen the `draining` message.
     outbox_.send(*link, Handover{.kind = HandoverKind::offer});
     recipient.offered.emplace();
   }
@@ -171,9 +171,9 @@ void HandoverSender::begin_walk() {
   must_restart_ = false;
 }
 
-/// Returns true while the walk must wait for the neighbours to acknowledge the drain, which they do by
-/// answering an empty offer. Until then they still treat this node as an owner of new values, and the walk
-/// would miss the values that are in flight.
+/// Returns true while this draining node must delay its scan of the store, because a neighbour has not yet
+/// acknowledged the drain by answering an empty offer. Such a neighbour still sends new values to this node
+/// as their owner, and the scan would miss the values that are in flight.
 bool HandoverSender::awaits_notice(Now now) const {
   return ownership_.is_draining() && now.steady < drain_began_at_ + drain_notice_wait &&
          links_.any_established([&](const Link& link) {
@@ -225,8 +225,9 @@ void HandoverSender::distribute(const crdt::Walked& value) {
       release(item);
       continue;
     }
-    // A value that was used during the walk has a more recent band than the current pass. Such values are
-    // grouped at the front of the queue, because all values of one offer must have the same band.
+    // The scan visits values in groups of similar recency (bands), starting with band 0, the most recent. A
+    // value that was used during the scan has a lower band than the one being visited. It goes to the front
+    // of the queue, apart from the current band's values, because one offer can hold only one band.
     value.band < walk_->order.band ? recipient.queued.push_front(item) : recipient.queued.push_back(item);
     recipient.expects_last = true;
   }
@@ -275,7 +276,7 @@ void HandoverSender::on_want(Now now, Link& link, const std::vector<bool>& wante
     const Item& item = items[i];
     const bool is_wanted = i < wanted.size() && wanted[i];
     // Looks the value up again, because the key may have been written or erased since the offer. A newer
-    // value is sent in band 0, as just used. It may also be larger, so the bytes are counted again.
+    // value is marked as most recently used (band 0). It may also be larger, so the bytes are counted again.
     auto held = is_wanted ? replica_.show(item.meta.hash) : std::nullopt;
     const bool is_served = held && store_.serves(*held, now.wall);
     const std::uint8_t band = is_served && held->meta.version() == item.meta.version() ? item.band : 0;

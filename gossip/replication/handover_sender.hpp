@@ -66,9 +66,9 @@ class HandoverSender : Component {
   };
   struct Walk {
     crdt::Owners before, after;
-    /// Set if this node drains and will save a snapshot. Its idle values (those not used recently) are
-    /// restored at its restart, so it offers them only as extra copies, which displace no entry of a
-    /// neighbour. Never set before the first eviction: no value counts as idle until the store is full.
+    /// True if this node is draining, will save a snapshot, and has evicted at least once. The snapshot will
+    /// preserve the values that were not used recently, so this node offers them only as extra copies, which
+    /// displace no entry of a neighbour. Before the first eviction, all values are treated as in use.
     bool keeps_idle_values = false;
     /// The owners as seen by each member that joined, left or needs its share. A key that none of those
     /// members owns needs no offer. Empty if there are too many members for this test to save time.

@@ -13,7 +13,8 @@ namespace geolru::gossip {
 
 class Pins {
  public:
-  /// Pins a value for a peer, unless the existing pins exceed `bytes_max` or reach limits::transfers_max.
+  /// Keeps `value` available for the peer on `link`. Does nothing if the values that are already pinned total
+  /// more than `bytes_max`, or if there are limits::transfers_max of them.
   void add(SteadyMs now, LinkId link, const crdt::Outgoing& value, std::size_t bytes_max) {
     std::erase_if(pins_,
                   [&](const Pin& pin) { return pin.link == link && pin.value.meta.hash == value.meta.hash; });

@@ -127,9 +127,9 @@ Verdict Receiver::on_records(Now now, Link& link, const ReceivedRecords& receive
                        : is_peers_own ? crdt::Provenance::streamed
                                       : crdt::Provenance::relayed;
     rules.is_from_afar = is_live && !(is_peers_own && link.is_near());
-    // `is_doubted` means that the record amends a version that may be stale. Such a record is not relayed if
-    // it came early, outside the stream: this node would relay it as a stub, which would remove the value
-    // from the key's owners. The catch-up delivers the record again.
+    // `is_doubted` means that the record modifies an earlier version of the key which may be stale. This node
+    // would relay such a record as a stub, which would remove the value from the key's owners. So the record
+    // is not relayed if it was sent ahead of a running catch-up (`early`); the catch-up delivers it again.
     const bool is_doubted = record.meta.as_of <= rules.unsafe_up_to && stamp.hlc > rules.unsafe_up_to;
     rules.relay = link.relays() && !(received.early && record.has_value && is_doubted);
     const auto admitted = store_.clock().admit(stamp.hlc, now.wall);

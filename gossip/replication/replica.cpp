@@ -5,7 +5,7 @@ namespace geolru::gossip {
 const Stamps& Replica::gc_horizons() {
   const std::uint64_t revision = store_.gc_horizons_revision();
   if (revision == gc_horizons_revision_ && is_cache_whole_) return gc_horizons_;
-  // The flag stays false if an allocation below fails, so that the next call rebuilds the cache.
+  // If an allocation below fails, `is_cache_whole_` stays false, so the next call rebuilds `gc_horizons_`.
   const bool was_whole = std::exchange(is_cache_whole_, false);
   const std::optional<Stamps> risen = store_.take_risen_gc_horizons();
   if (was_whole && risen && gc_horizons_.size() + risen->size() < limits::digest_rows_max) {

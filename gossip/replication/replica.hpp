@@ -31,9 +31,10 @@ class Replica : Component {
   [[nodiscard]] const Stamps& gc_horizons_above(const Link& link);
   /// Returns the GC horizons that have risen since the last call for this link. The first call returns all.
   [[nodiscard]] Stamps take_unsent_gc_horizons(const Link& link);
-  /// Returns the origins that may have writes in the store above their watermarks, plus a few that have none.
+  /// Returns every origin that may have stored writes above its watermark. The set may include other origins.
   [[nodiscard]] const std::set<Origin>& recent_writers() const { return recent_writers_; }
-  /// Drops expired GC horizons, and the recent writers that have stalled with no write above their watermark.
+  /// Drops expired GC horizons. Also removes an origin from recent_writers() if its watermark has stopped
+  /// advancing and the store has none of its writes above that watermark.
   void on_gossip_round(Now now);
   /// Called during a resync with the GC horizons that this node will adopt at its end. Incoming records are
   /// checked against those horizons from now on.
@@ -121,11 +122,13 @@ class Replica : Component {
   }
 
  private:
-  /// The subsets of `gc_horizons_` that are tracked for one peer. An unset subset stands for all horizons.
+  /// The subsets of `gc_horizons_` that are tracked for one peer. Nullopt means that a subset has not been
+  /// computed yet, so any horizon may belong to it.
   struct PeerHorizons {
     // `above` holds the horizons above the peer's watermarks, and `unsent` those not yet sent to the peer.
     std::optional<Stamps> above, unsent;
-    // StampColumn::losses() when `above` was computed. A change means that a watermark may have fallen.
+    // The value of losses() of the peer's watermarks when `above` was computed. If that counter has changed,
+    // a watermark may have fallen, so `above` must be computed again.
     std::uint64_t losses = 0;
   };
 

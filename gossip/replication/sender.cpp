@@ -167,7 +167,7 @@ void Sender::release_held(Now now, Link& link) {
   }
 }
 
-/// Encodes `records` under `header`, without copying them.
+/// Encodes a message that consists of `header` and `records`. Borrows the records, to avoid copying them.
 Frame Sender::encode_records(const Link& link, std::vector<crdt::Outgoing>& records, Records header) {
   header.records = std::move(records);
   Message message{std::move(header)};
@@ -176,7 +176,8 @@ Frame Sender::encode_records(const Link& link, std::vector<crdt::Outgoing>& reco
   return frame;
 }
 
-/// Sends or holds back all `records`. A message that wants a receipt counts against the CatchUpWindow.
+/// Sends `records`, but holds back those whose stamps are too far ahead of the peer's clock. If the message
+/// asks for a receipt, its bytes count against the link's CatchUpWindow.
 void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& records, Records header) {
   hold_back(now, link, records);
   if (records.empty()) return;

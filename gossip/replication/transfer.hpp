@@ -16,7 +16,7 @@ namespace geolru::gossip {
 struct Transfer {
   crdt::Meta meta;
   crdt::Version version;
-  // The sending peer holds on to this version, so the transfer continues even if the key is overwritten.
+  // True if the sending peer keeps this version, so the transfer can go on even if the key is overwritten.
   bool is_pinned = false;
   /// The newest version announced during a pinned transfer. It is downloaded once the pinned transfer ends.
   struct Successor {

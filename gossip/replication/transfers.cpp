@@ -47,7 +47,7 @@ void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, c
   transfer.is_relayed = transfer.is_relayed || awaited.is_relayed;
   std::erase(transfer.lacking, link.id);
   if (awaited.is_pinned && !transfer.is_pinned) {
-    // Switches the transfer to this peer, because only this peer has pinned the value.
+    // Switches the transfer to this peer, because only this peer keeps the value if the key is overwritten.
     if (transfer.source != link.id) leave_source(transfer);
     if (!transfer.is_running()) transfer.announcer = LinkId{};
     transfer.is_pinned = true;

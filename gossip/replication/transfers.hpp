@@ -47,7 +47,7 @@ class Transfers : Component {
   }
   [[nodiscard]] bool contains(crdt::KeyHash hash) const { return transfers_.contains(hash); }
 
-  /// Returns the key's transfer if it is pinned, or null.
+  /// Returns the key's transfer if its sender has pinned the value. Otherwise returns null.
   [[nodiscard]] const Transfer* pinned(crdt::KeyHash hash) const {
     const auto it = transfers_.find(hash);
     return it != transfers_.end() && it->second.is_pinned ? &it->second : nullptr;
@@ -57,7 +57,8 @@ class Transfers : Component {
     crdt::KeyHash hash{};
     bool is_here = false;
     bool is_relayed = false;
-    /// The value of a completed pinned transfer, if the store did not take it. Waiting readers may use it.
+    /// The downloaded value, if the sender had pinned it and the store did not take it, for example because
+    /// the key was overwritten meanwhile. Readers that wait for the key may still use this value.
     crdt::Outgoing overtaken = {};
   };
   /// Returns the outcome if the chunk completes a value. The caller must handle it, and then call resume().
@@ -89,7 +90,7 @@ class Transfers : Component {
     if (link.peer().version >= protocol_version_of_large_calls)
       pins_.add(now.steady, link.id, value, store_.options().capacity_bytes / limits::transfers_share);
   }
-  /// Returns when the peer was last sent a chunk, if that chunk belonged to this key, and otherwise nullopt.
+  /// Returns when this node last sent the peer a chunk. Returns nullopt unless that chunk was of key `hash`.
   [[nodiscard]] std::optional<SteadyMs> served_at(const Link& link, crdt::KeyHash hash) const {
     return queues_[link].served == hash ? std::optional{queues_[link].served_at} : std::nullopt;
   }
@@ -122,7 +123,8 @@ class Transfers : Component {
   std::deque<crdt::KeyHash> sourceless_;  // The transfers for which no peer is known to hold the value.
   bool lacks_space_ = false;              // A transfer could not start because too many are in progress.
   bool has_freed_space_ = false;          // A transfer has stopped while another was waiting for space.
-  // The newer versions that waited for transfers which have now ended. await_successors() queues them.
+  // Newer versions whose download was postponed until the transfer of an older version ended. That transfer
+  // has now ended, and await_successors() will queue their downloads.
   std::vector<Transfer::Successor> successors_;
   Pins pins_;
 

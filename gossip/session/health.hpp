@@ -44,12 +44,13 @@ class HealthMonitor : Component {
   /// Returns true once this node has copied a peer's data and its neighbours have admitted it. Admission is
   /// no longer required once `connect_timeout` has passed since the start.
   [[nodiscard]] bool is_ready(Now now) const { return has_copied(now) && (is_admitted_ || is_overdue(now)); }
-  /// Returns Health::joining. `withholds_snapshot` says that restored values are hidden until a peer confirms
-  /// them. Even a node without seeds, which is ready at once, then waits, because former peers may dial it.
+  /// Returns the value of Health::joining. `withholds_snapshot` is true while the values restored from a
+  /// snapshot are hidden until a peer confirms them. During that time even a node without seeds counts as
+  /// joining, because its former peers may dial it.
   [[nodiscard]] bool is_joining(Now now, bool withholds_snapshot) const {
     return (!has_copied_ || !is_admitted_ || withholds_snapshot) && may_wait(now);
   }
-  /// Like is_joining(), but false while this node only waits to be admitted.
+  /// Like is_joining(), but returns false if this node has its data and only waits for on_admitted().
   [[nodiscard]] bool is_copying(Now now, bool withholds_snapshot) const {
     return (!has_copied_ || withholds_snapshot) && may_wait(now);
   }
@@ -61,8 +62,8 @@ class HealthMonitor : Component {
     Words reason;
   };
 
-  /// Returns true after a catch-up. Also returns true once no peer has streamed to this node for
-  /// `connect_timeout`, so that an isolated node serves.
+  /// Returns true once a catch-up has completed. Also returns true once no peer has streamed to this node for
+  /// `connect_timeout`, so that an isolated node still becomes ready.
   [[nodiscard]] bool has_copied(Now now) const {
     return has_copied_ || (!is_served_ && now.steady - served_at_ >= options_.connect_timeout);
   }

@@ -173,8 +173,8 @@ void Sessions::finish_leaving(Now now) {
     return link->is_established() &&
            (replication_.sender.is_draining(*link) || link->activity.is_serving_chunks(now.steady));
   };
-  // If this node never wrote, tells the peers so. No later write can reach them, because all links close
-  // below and this node saves no snapshot.
+  // If this node never wrote, it says so in its last membership record. The statement stays true, because all
+  // links close below, and this node saves no snapshot from which a later write could be restored.
   if (!links_.empty() && !options_.saves_store && std::ranges::none_of(links_.each(), is_busy) &&
       store_.newest(store_.self()).is_zero())
     cluster_.roster.write_self(now, true, true);

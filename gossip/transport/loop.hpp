@@ -68,8 +68,8 @@ class Loop {
   /// Sets the callback that gets claim()'s answers on the loop thread. Set it first. It must not throw.
   void on_claimed(std::function<void(const Claimed&)> notice);
 
-  /// Run an atomic call, or wait for a write to spread, as Engine::decide() and Engine::wait() do. The store
-  /// must be replicated. After close(), both return at once with a result that says that nothing was done.
+  /// decide() runs an atomic call, and wait() waits for a write to reach other nodes, like the Engine methods
+  /// of the same names. The store must be replicated. After close(), both fail at once and do nothing.
   [[nodiscard]] std::optional<Decision> decide(const CallRequest& request);
   [[nodiscard]] std::optional<bool> wait(CallId id, const Wait& wait);
   /// Set the callbacks that get their later results on the loop thread. Set them first. They must not throw.

@@ -61,8 +61,8 @@ class NodeClock {
   [[nodiscard]] bool is_due(SteadyMs now) const { return now >= next_review_; }
   /// Checks whether the system clock has jumped, and returns the jump if so. Also recalibrates coarse_now().
   std::optional<ClockStep> on_tick(SteadyMs now, const PeerMedian& peers);
-  /// Sets a follower's wall time to its member's. `offset` is wall time minus steady time, as returned by
-  /// Engine::member_clock(). Only the thread that calls on_tick() may call this.
+  /// Makes this node, a follower, adopt the wall time of the cluster member that serves it. `offset` is wall
+  /// time minus steady time, from Engine::member_clock(). Only the thread that calls on_tick() may call this.
   void follow(Ms offset) {
     if (coarse_offset_ != exact) coarse_offset_ += (offset - wall_.offset()).count();
     wall_.set_offset(offset);

@@ -9,15 +9,17 @@ constexpr Ms lateness_remembered{30'000};
 
 /// Returns true if the peer is a neighbour that has yet to acknowledge the write.
 bool Confirmations::is_awaited(const Link& link, Hlc write, LinkId asker) const {
-  // A node without an address waits only for the one neighbour that it streams to, because that neighbour
-  // relays a write before it acknowledges it. Other nodes wait for every neighbour that is not joining.
+  // A node without an address streams to only one neighbour, and waits only for that one. This is enough,
+  // because that neighbour relays a write before acknowledging it. A node with an address waits for every
+  // neighbour that is not joining.
   const bool is_exempt =
       options_.advertise.empty() ? link.roles.role() == Role::none : link.roles.is_joining();
   return link.is_near() && !is_exempt && link.id != asker && link.confirmed(store_.self()) < write;
 }
 
 std::optional<bool> Confirmations::result_of(Hlc write, LinkId asker, bool is_overdue) {
-  // A joining node does not know all its neighbours yet, so it waits, or reports that it has skipped some.
+  // While this node is joining, it may not know all its neighbours, so the confirmation waits. Once one such
+  // wait has timed out, confirmations stop waiting for the join to end, and report a skipped neighbour.
   bool has_skipped = admission_.is_joining();
   if (has_skipped && !has_missed_joining_ && !is_overdue) return std::nullopt;
   has_missed_joining_ = has_missed_joining_ || has_skipped;

@@ -12,11 +12,11 @@
 
 namespace geolru::gossip {
 
-/// Interval at which the neighbours are asked again to acknowledge a write. Retries are needed because a
-/// stream that is not live yet does not deliver the request.
+/// Interval at which this node repeats its request that the neighbours acknowledge a write. The request
+/// travels in a link's stream, and is not delivered while that stream is not live yet.
 inline constexpr Ms confirmation_retry{25};
-/// A neighbour counts as late after this many requests for one write. Counting requests instead of time keeps
-/// a stall of this node, which adds only one request, from making a neighbour look late.
+/// A neighbour counts as late after this many requests to acknowledge one write. Requests are counted instead
+/// of time, so that a stall of this node, which adds only one request, does not make a neighbour look late.
 inline constexpr unsigned rounds_when_late = 3;
 
 class Confirmations : Component {
@@ -24,8 +24,9 @@ class Confirmations : Component {
   Confirmations(Context& context, Election& election, const Admission& admission)
       : Component{context}, election_{election}, admission_{admission} {}
 
-  /// Returns nullopt while the confirmation must wait, false if a neighbour or follower was skipped, and
-  /// otherwise true. Does not wait for `asker`, the neighbour that requested the confirmation, if any.
+  /// Returns true if all neighbours and their followers have applied `write`, false if the confirmation ends
+  /// without one of them, and nullopt if it must keep waiting. `asker` is the link of the neighbour that
+  /// requested the confirmation, if any. The confirmation does not wait for that neighbour.
   [[nodiscard]] std::optional<bool> result_of(Hlc write, LinkId asker, bool is_overdue);
   void note_late(Now now, Hlc write, LinkId asker);
   void add_to(Health& health, Now now) const;

@@ -6,10 +6,10 @@
 namespace geolru::gossip {
 namespace {
 
-/// Maximum number of waits. A wait beyond the limit fails at once. Only confirmations may use the second half
-/// of the table.
+/// Maximum number of pending waits. A wait beyond the limit fails at once. Waits other than write
+/// confirmations already fail at half this number, which reserves room for confirmations.
 constexpr std::size_t waiters_max = std::size_t{1} << 17;
-/// Waits that may involve other regions repeat their request at this interval.
+/// Interval at which a wait that may involve other regions repeats its request for heartbeats.
 constexpr Ms wait_retry{100};
 
 }  // namespace
@@ -47,7 +47,7 @@ void Waiters::await_writer(Now now, CallId id, const Link& writer) {
 std::optional<bool> Waiters::await_followers(Asker asker, bool is_everywhere) {
   const Question question{.goal = Goal::noticed, .link = asker.link, .has_skipped = !is_everywhere};
   if (const auto result = result_of({}, question, Hlc{barrier_.epoch()}, false)) return result;
-  // The wait needs no deadline, because the barrier stops waiting for a follower that is too slow.
+  // The wait needs no deadline, because `barrier_`, which tracks the followers, gives up on a slow follower.
   return add(question, Hlc{barrier_.epoch()}, {asker.id, SteadyMs::max() - Ms{1}}) ? std::nullopt
                                                                                    : std::optional{false};
 }
@@ -56,7 +56,7 @@ bool Waiters::add(const Question& question, Hlc write, const Waiter& waiter) {
   const bool asks_nobody = question.goal == Goal::delegated || question.goal == Goal::noticed;
   const bool confirms = question.goal == Goal::confirmed || asks_nobody;
   if (size_ >= (confirms ? waiters_max : waiters_max / 2)) return false;
-  // Defers the request to the timer, so that all waits that are added before then share one request.
+  // update() asks the peers later, when the timer fires, so all waits added until then share one request.
   const SteadyMs ask_at = asks_nobody ? SteadyMs::max() : SteadyMs{};
   timers_.schedule_by(Timer::waiters, std::min(ask_at, waiter.give_up_at));
   Queue& queue = queues_[question];
@@ -106,7 +106,8 @@ void Waiters::update(Now now) {
     }
     if (now.steady >= queue.ask_at) {
       ask(question, queue.waiters.rbegin()->first);
-      // Only the first three goals repeat their request. If a neighbour waits, that neighbour repeats it.
+      // Only the goals `confirmed`, `acknowledged` and `applied` repeat their request. When this node waits
+      // on behalf of a neighbour, that neighbour repeats its own request instead.
       queue.ask_at = question.goal > Goal::applied
                          ? SteadyMs::max()
                          : now.steady + (question.goal == Goal::confirmed ? confirmation_retry : wait_retry);
@@ -118,7 +119,7 @@ void Waiters::update(Now now) {
   begin_round(now);
 }
 
-/// Ends the completed waits at the front of a queue. Scans the whole queue once a waiter may be overdue.
+/// Ends the completed waits at the front of `queue`. From `review_at` on, also ends any overdue waits.
 void Waiters::review(Now now, const Question& question, Queue& queue) {
   const bool examines_all = now.steady >= queue.review_at;
   SteadyMs next = SteadyMs::max();

@@ -35,25 +35,26 @@ class Waiters : Component {
   /// Begins a wait, and returns its result if that is known at once. Otherwise returns nullopt. A local
   /// caller then gets the result from take_ended(), and a neighbour gets it in a message.
   [[nodiscard]] std::optional<bool> begin(Now now, Asker asker, const Wait& wait);
-  /// Waits for the neighbour `writer` to confirm one of its own writes on behalf of the local call `id`.
+  /// Makes the local call `id` wait until the neighbour `writer` reports that its write is confirmed.
   void await_writer(Now now, CallId id, const Link& writer);
-  /// Runs the last step of a confirmation: waits until this node's followers have applied all invalidations
-  /// so far. `is_everywhere` is false if an earlier step skipped a neighbour. The result is as for begin().
+  /// Runs the last step of confirming a write: waits until this node's followers have applied all
+  /// invalidations so far. `is_everywhere` is false if an earlier step skipped a neighbour. Returns like
+  /// begin().
   [[nodiscard]] std::optional<bool> await_followers(Asker asker, bool is_everywhere);
   [[nodiscard]] std::vector<Confirmed> take_ended() { return std::exchange(ended_, {}); }
 
   void on_message(Now now, Link& link, const Confirmation& message);
   void on_message(Now now, Link& link, const WatermarkRequest& request);
   void on_message(Now now, Link& link, const Acknowledgements& message);
-  /// Called after the acknowledgements of a heartbeat were recorded.
+  /// Called for each heartbeat from the peer, after `link.progress` has recorded its acknowledgements.
   void on_heartbeat(const Link& link);
   /// Called before a leaving peer's link closes. If this node relays the peer's writes, it sends the peer's
   /// last watermark to the neighbours now, because later heartbeats will not carry that watermark.
   void on_peer_leaving(Now now, const Link& link);
 
   void schedule() { is_due_ = true; }
-  /// Called after every input. Ends the waits that are complete or overdue, and sends the requests that are
-  /// due.
+  /// Ends the waits that are complete or overdue, and requests heartbeats for the others when it is time to.
+  /// The engine calls this after each event that it handles.
   void update(Now now);
 
   /// Returns true if this node has applied `write` and all earlier writes of the same origin.
@@ -69,15 +70,16 @@ class Waiters : Component {
     confirmed,
     acknowledged,
     applied,
-    delegated,  // A neighbour confirms its own write for this node. The queue is keyed by call id.
-    noticed,    // This node's followers must apply a batch of invalidations. Keyed by Barrier epoch.
+    delegated,  // A neighbour must confirm its own write. The queue's keys are call ids, not stamps.
+    noticed,    // This node's followers must apply invalidations. The queue's keys are Barrier epochs.
     relayed,    // A neighbour waits for the watermark of a writer whose stream this node relays.
     reported,   // A neighbour wants a report whenever a peer acknowledges a write of this node.
   };
   struct Question {
     Goal goal{};
     Origin writer{};
-    // The link to the asking neighbour, or zero. With Goal::delegated, the link to the writer.
+    // The link to the neighbour that waits, or zero for a local caller. With Goal::delegated, the link to the
+    // neighbour that made the write.
     LinkId link{};
     Acknowledged wanted = {};
     bool has_skipped = false;  // With Goal::noticed: true if the confirmation has skipped a neighbour.
@@ -99,7 +101,7 @@ class Waiters : Component {
   };
   /// The heartbeats that the queues have asked for during one update.
   struct Round {
-    Hlc of_neighbours;  // Neighbours that have not acknowledged this stamp are asked for a heartbeat.
+    Hlc of_neighbours;  // Asks each neighbour that has not acknowledged this stamp for a heartbeat.
     bool of_all = false, has_answers = false;
   };
 
@@ -122,8 +124,8 @@ class Waiters : Component {
   std::vector<Confirmed> ended_;
   PerLink<PeerState> peers_{links_};
   Round round_;
-  // The sum of the counters of watermark changes, spare-copy passes and settled Barrier epochs at the last
-  // update(). A different sum means that a wait may have ended.
+  // The sum, at the last update(), of three counters that rise when a watermark changes, when SpareSender
+  // ends a scan, and when followers apply invalidations. If the sum has changed, a wait may have ended.
   std::uint64_t progress_ = 0;
   bool is_due_ = false;
 };

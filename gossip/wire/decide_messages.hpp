@@ -29,8 +29,8 @@ struct CallTerms {
   bool is_followed = false;
 };
 
-/// The numbers of other regions, and of other members of this region, that have acknowledged a write and all
-/// earlier writes of the same origin. A region counts as soon as one of its nodes has acknowledged.
+/// Counts who has acknowledged a write and all earlier writes of its origin: how many other regions, and how
+/// many other members of this region. A region counts as soon as one of its nodes has acknowledged.
 struct Acknowledged {
   std::size_t regions = 0, neighbours = 0;
   friend auto operator<=>(const Acknowledged&, const Acknowledged&) = default;
@@ -40,8 +40,8 @@ struct Acknowledged {
 struct Wait {
   crdt::Stamp write;
   enum class Goal : std::uint8_t {
-    confirmed,     ///< Every live neighbour has applied the write, which this node or a neighbour has made.
-    acknowledged,  ///< As many regions and neighbours as `wanted` says have acknowledged the write.
+    confirmed,     ///< Every live neighbour has applied the write. The writer must be in this region.
+    acknowledged,  ///< At least `wanted` regions and neighbours have acknowledged the write.
     applied,       ///< This node has applied the write.
   } goal = Goal::confirmed;
   Acknowledged wanted = {};
@@ -62,10 +62,10 @@ struct Candidacy {
   std::uint32_t term = 0;       ///< Rises whenever the sender's rank changes.
   std::uint32_t yields_to = 0;  ///< The receiver's latest term that the sender respects, or 0.
   /// The stamp of the last write that the sender made as a decider, or confirmed without waiting for a
-  /// joining node. The receiver waits for that write to arrive before it fully acts on this message.
+  /// joining node. The receiver applies `rank` and `yields_to` once it has that write, or after a timeout.
   crdt::Hlc after;
-  /// The sender is joining. It serves no value written by other nodes yet, so confirmations do not wait for
-  /// it.
+  /// True if the sender is still joining. Confirmed writes need not wait for the sender, because it does not
+  /// serve the values of other nodes yet.
   bool is_joining = false;
 };
 
@@ -77,8 +77,8 @@ struct BasicDecideRequest {
   bool confirms = false;  ///< The decider is to confirm a resulting write with its neighbours.
   /// At most one: the sender's record of the key. If it `is_held`, the sender has omitted its value.
   std::vector<Record> records = {};
-  /// The time at which the caller may give up, on the receiver's steady clock, or zero if the sender does not
-  /// know. The receiver does not execute the request after this time.
+  /// The time at which the caller may give up, on the receiver's steady clock. The receiver does not execute
+  /// the request after this time. Zero if the sender cannot convert the time to the receiver's clock.
   crdt::SteadyMs deadline = {};
   /// A large value is sent in several requests. `large_bytes` is then its total size, and `operation.value`
   /// is the part that begins at `offset`. Otherwise `large_bytes` is zero.
@@ -94,7 +94,7 @@ struct BasicDecideAnswer {
   bool is_confirming = false;  ///< A Confirmation with the same id follows.
   /// At most one: the decider's record of the key. It has a value exactly if the key is present.
   std::vector<Record> records = {};
-  /// The value that an erase removed, unless it is large.
+  /// The value that the operation removed, if it was an erase. Omitted if the value is large.
   std::optional<std::string_view> taken = std::nullopt;
   /// The attributes of a large value. The answer omits the value itself, because the caller already has it.
   std::string_view attributes = {};

@@ -261,8 +261,8 @@ void Driver::run_engine(Now now) {
   const std::uint64_t acknowledgements = engine_->acknowledgements();
   engine_->wake(clock_.read());
   progressed_ = progressed_ || engine_->acknowledgements() != acknowledgements;
-  // Only the application's writes make the loop pause to collect a batch. The writes that this node makes as
-  // a decider already come in batches, and callers wait for them.
+  // If the application writes often, the loop's next iteration pauses first, to collect a batch. Writes from
+  // the atomic calls that this node executes cause no pause: they come in batches, and callers wait for them.
   busy_ = calls.writes && engine_->changes_found() >= busy_writes;
   note_input();
 }

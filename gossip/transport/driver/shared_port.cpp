@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::uint64_t standby_interval_ms = 200;
 
-/// Returns the socket's address. It is numeric, so a Standby that retries the bind never waits for DNS.
+/// Returns the socket's bound address. The host is numeric, so binding it again later never waits for DNS.
 HostPort bound_to(const FileDescriptor& socket) {
   return parse_host_port(local_address(socket.get())).value();
 }
@@ -32,15 +32,15 @@ OpenedPort open_beside(const HostPort& shared, EngineOptions& engine) {
           .beacon = open_beacon(sibling_seed(taken), to_dial(host, port))};
 }
 
-/// Called when this process has bound the shared port. Other processes may still be running from the time of
-/// the port's previous holder, and would redial the port only after a while. Adds those processes as seeds,
-/// so that this node does not become ready before it has their entries.
+/// Called when this process has bound the shared port. Processes that shared the port with its previous
+/// holder may still be running, and would dial the port again only after a delay. Adds those processes as
+/// seeds, so that this node does not become ready before it has their entries.
 OpenedPort join_siblings(FileDescriptor socket, EngineOptions& engine) {
   const auto [host, port] = bound_to(socket);
   const std::string seed = sibling_seed(gossip::to_address(host, port));
   if (find_siblings(seed).empty()) return {.socket = std::move(socket)};
   engine.seeds.push_back(seed);
-  // Opens a beacon for this process too, so that the seed still resolves when the others have exited.
+  // Publishes this process's own address under `seed` too, so that `seed` resolves after the others exit.
   return {.socket = std::move(socket), .beacon = open_beacon(seed, to_dial(host, port))};
 }
 

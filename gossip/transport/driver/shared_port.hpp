@@ -21,9 +21,9 @@ struct OpenedPort {
   FileDescriptor beacon = {};
 };
 
-/// Listens at `options.listen`. If that port is in use and `options.share_port` is set, listens on a free
-/// port instead, adds the shared port to the seeds, and makes the node advertise the free port. If this
-/// process binds a shared port, adds the port's standby processes to the seeds. Throws like listen_at().
+/// Listens at `options.listen`. Throws like listen_at(). If `options.share_port` is set and the port is in
+/// use, listens on a free port instead, advertises that port, and adds the shared port to the seeds. If the
+/// option is set and the port is free, adds the other processes that share the port to the seeds.
 [[nodiscard]] OpenedPort open_port(LoopOptions& options);
 
 /// Retries to bind an address, and accepts connections there once it has succeeded. The node keeps

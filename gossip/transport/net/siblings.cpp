@@ -8,7 +8,7 @@
 namespace geolru::gossip::transport {
 namespace {
 
-/// DNS never resolves this top-level domain (RFC 2606).
+/// The suffix of the names from sibling_seed(). DNS never resolves the domain `.invalid` (RFC 2606).
 constexpr std::string_view sibling_domain = ".siblings.invalid:";
 
 std::string beacon_prefix(const std::string& seed) { return "geolru/" + seed + '/'; }

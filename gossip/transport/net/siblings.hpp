@@ -15,7 +15,7 @@
 
 namespace geolru::gossip::transport {
 
-/// Returns a pseudo host name, for use as a seed, that resolves to the processes which share `shared`.
+/// Returns a pseudo host name for use as a seed. It resolves to all processes that share the given address.
 [[nodiscard]] std::string sibling_seed(const Address& shared);
 [[nodiscard]] bool is_sibling_seed(std::string_view seed);
 /// Returns the addresses in the beacons for `seed`, or none if the system does not list its sockets.

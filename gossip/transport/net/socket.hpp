@@ -53,7 +53,7 @@ struct Lookup {
 /// `where` is malformed, and std::system_error if it cannot be bound.
 [[nodiscard]] FileDescriptor listen_at(const std::string& where);
 
-/// Binds a Unix socket to `name` in the abstract namespace, without listening. Returns none on failure.
+/// Binds a Unix socket to the abstract `name`, without listening. Returns an empty descriptor on failure.
 [[nodiscard]] FileDescriptor bind_abstract(const std::string& name);
 
 /// Returns the address that a socket is bound to, or an empty string if it is unknown.
