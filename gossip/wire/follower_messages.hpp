@@ -10,23 +10,24 @@
 
 namespace geolru::gossip {
 
-/// The kind of a follower's request, and the arguments that crdt::Operation and CallTerms have no field for.
+/// Says which kind of request a follower makes. Also holds the request's arguments that have no field in
+/// crdt::Operation or CallTerms.
 struct Errand {
   enum class Kind : std::uint8_t {
-    decide,  ///< The member passes the atomic operation to the key's decider.
+    decide,  ///< The member passes an atomic call to the node that executes the key's atomic calls.
     set,     ///< The member writes the operation's value.
     erase,   ///< The member erases `hashes` in order. A hash may also stand for a tag or a clear.
     look,    ///< The member reads the one key in `hashes` from its memory.
     fetch,   ///< Like `look`, but on a miss the member asks other nodes for the key.
-    /// The follower wants a value other than Operation::seen. If the region has none, the follower wants a
-    /// grant, which is the permission to run its loader.
+    /// The follower asks for the key's value, but rejects the entry in Operation::seen. If the region has no
+    /// other value, the follower asks for permission to run its loader.
     load,
-    load_alone,  ///< The follower wants a grant at once, even if another caller is loading the key.
-    reload,      ///< Like `load_alone`, and the results of the key's running loads will not be stored.
+    load_alone,  ///< The follower asks to run its loader at once, even if another caller is loading the key.
+    reload,      ///< Like `load_alone`, but the member also discards the results of the key's running loads.
     /// Ends or cancels the load with the call id `number`. Operation::action says what the member stores.
     loaded,
     wait,    ///< The member waits for a write, as Errand::wait describes.
-    attach,  ///< The follower asks the member to serve it. This kind and the later ones get no answer.
+    attach,  ///< The follower asks to be served. The member does not answer this kind or those below.
     /// The follower has applied all invalidations up to the FollowerUpdate::epoch in `number`. This request
     /// also serves as the follower's heartbeat.
     noticed,
@@ -50,8 +51,9 @@ struct FollowerCall {
   crdt::Operation operation = {};
   CallTerms terms = {};  ///< For a `load`, the timeout limits the wait for another caller's loader.
   Errand errand = {};
-  /// For a write, the latest stamp that the member may give it. For a load, a version that the loaded value
-  /// must beat. For `attach`, a time that the member's clock must pass before it serves the follower.
+  /// For a write: the deadline, as the latest stamp that the member may give the write. For a load: the
+  /// loaded value must get a version later than this time. For `attach`: the member serves the follower only
+  /// after the member's clock has passed this time.
   crdt::Hlc time = {};
 };
 
@@ -59,27 +61,30 @@ struct FollowerCall {
 /// The follower applies the invalidations first.
 struct FollowerUpdate {
   crdt::Hlc now = {};  ///< The member's hybrid time when it sent the update.
-  /// All live neighbours of the member have the member's writes up to this stamp. The follower therefore
-  /// stops tracking the writes that it made through the member up to this stamp.
+  /// Every live member of the sender's region has received the sender's writes up to this stamp. The follower
+  /// can therefore stop tracking its own writes up to this stamp, which the sender executed.
   crdt::Hlc released = {};
-  crdt::Stamps watermarks = {};  ///< The member's watermarks that have risen since it last sent them.
-  /// Invalidations: the follower drops its copies of these keys. A notice also describes the write that
-  /// changed the key, unless its stamp is zero.
+  /// For each writing node, the stamp up to which the member has all of that node's writes. Lists only the
+  /// stamps that have risen since the member last sent them.
+  crdt::Stamps watermarks = {};
+  /// Invalidations: the follower drops its copies of these keys. Each element describes the write that
+  /// changed the key. An element with a zero stamp describes no write, and only identifies the key.
   std::vector<crdt::Meta> notices = {};
-  /// The number of this batch of notices. The follower acknowledges it with `noticed`, unless it is zero.
+  /// The sequence number of this batch of `notices`, which the follower acknowledges with
+  /// Errand::Kind::noticed. Zero means that no acknowledgement is needed.
   std::uint64_t epoch = 0;
   bool drops_all = false;
   bool wants_reads = false;
 
   CallId id{};  ///< The call that the remaining fields answer, or zero if the update has no answer.
   Outcome outcome = Outcome::kept;
-  bool is_confirming = false;  ///< A second answer follows when the write is confirmed.
+  bool is_confirming = false;  ///< A second answer follows once the region has applied the write.
   bool was_alone = false;
   bool is_taken = false;  ///< `record` holds the value that the call erased, not the key's present value.
-  /// The follower may cache the value in `record`, because the member sends a notice when the key changes.
+  /// True if the member will send an invalidation when the key changes, so the follower may cache `record`.
   bool has_row = false;
   crdt::Stamp write = {};
-  /// The key's record. Its stamp is zero if the member has not stored the value, as with some loader results.
+  /// The key's version and value. The stamp is zero if the member returns a value that it has not stored.
   std::optional<crdt::Incoming> record = std::nullopt;
 };
 

@@ -59,8 +59,9 @@ inline constexpr std::uint32_t protocol_version_of_compression = 7;
 /// The first protocol version with ReadReport, DecideRequest::deadline, Candidacy::is_joining, and
 /// Handover::band in an `offer`.
 inline constexpr std::uint32_t protocol_version_of_read_reports = 8;
-/// The first protocol version in which atomic calls accept large values and absolute expiry times. Also, a
-/// node that answers a fetch with the version of a large value keeps the value for the chunk requests.
+/// The first protocol version in which atomic calls accept large values and absolute expiry times. From this
+/// version on, a node that offers a large value in answer to a fetch also keeps that value available, so that
+/// the requester can download it in chunks.
 inline constexpr std::uint32_t protocol_version_of_large_calls = 8;
 /// The first protocol version with the messages of follower_messages.hpp.
 inline constexpr std::uint32_t protocol_version_of_followers = 8;
@@ -90,7 +91,7 @@ struct Hello {
   std::uint64_t identity = 0;  ///< Determines the sender's share of the keys. 0 means that its origin does.
   /// If both hellos say so and name different regions, all bytes after the hellos are compressed.
   bool compresses = false;
-  bool follows = false;  ///< The sender is a follower.
+  bool follows = false;  ///< The sender is a follower: it caches only the keys that it reads.
   bool serves = false;   ///< The sender is a member that accepts followers.
 };
 
@@ -213,10 +214,11 @@ struct Heartbeat {
   std::uint32_t held_ms = 0;  ///< Time between receiving that ping and sending this heartbeat.
   /// The sender is full, or has kept only the stub of some value since its previous heartbeat on this link.
   bool lacks_values = false;
-  /// The stamp up to which the sender's followers have applied the invalidations for the receiver's writes.
-  /// Zero means that the followers have applied them for all writes that the sender acknowledges.
+  /// The sender's followers have dropped the copies that the receiver's writes up to this stamp invalidated.
+  /// Zero means that they have done so for every write that the sender acknowledges.
   Hlc noticed = {};
-  bool skips_follower = false;  ///< A follower of the sender is late, so `noticed` does not account for it.
+  /// True if `noticed` leaves out a follower of the sender that is late in acknowledging an invalidation.
+  bool skips_follower = false;
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.
@@ -260,8 +262,8 @@ struct Fetch {
   bool or_newer = false;  ///< A later version of the same key is also acceptable.
 };
 
-/// Lists keys that the receiver owns and that callers have read from the sender's local copies. The owner
-/// does not see those hits, and without the report it would evict the keys as unused.
+/// Tells the owner of some keys that the sender has served reads of these keys from its own copies. The owner
+/// does not see such reads, so without the report it would evict the keys as unused.
 struct ReadReport {
   std::vector<crdt::KeyHash> hashes;
 };
@@ -433,8 +435,8 @@ struct HeldShare {
 template <typename Record>
 struct BasicHandover {
   HandoverKind kind = HandoverKind::ask;
-  /// How recently the records were used, as a band of crdt::UseOrder; 0 is the most recent. Set in `values`,
-  /// and since protocol 8 also in `offer`.
+  /// How recently the records were used. crdt::UseOrder sorts entries into a few groups by last use, and this
+  /// is the group's index; 0 is the most recent. Set if `kind` is `values`, or `offer` since protocol 8.
   std::uint8_t band = 0;
   /// In `want` and `lacks`: one mark for each offered record. Empty in `spare`. Otherwise one mark for each of
   /// `records`, which is set if the sender has given up the key. Only such a value may displace entries that
