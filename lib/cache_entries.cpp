@@ -78,8 +78,8 @@ KeyPresence Cache::presence(std::string_view key) const {
 }
 
 bool Cache::is_current(const FetchedEntry& entry) const {
-  // A follower may miss the invalidation of a value that it no longer stores. So it cannot report such an
-  // entry as current.
+  // A follower node may get no invalidation for a key that it no longer stores. It therefore cannot know
+  // whether such an entry is current, and returns false.
   if (entry.block && impl().peers.follows() &&
       !impl().store.get_unused(entry.block->key(), impl().clock.now()))
     return false;

@@ -117,7 +117,8 @@ void Cache::Impl::close() {
     const crdt::Lock lock{close_mutex};
     if (!closed.load(std::memory_order_relaxed)) {
       loop.close(flush_for);
-      store.set_applied_before({});  // No remote write can arrive now, so loads need not allow for any.
+      // Loads are normally backdated so that they lose to remote writes in transit. None can arrive now.
+      store.set_applied_before({});
       closed.store(true, std::memory_order_release);
       peers.close();
       atomic_calls.close();

@@ -48,7 +48,7 @@ inline constexpr std::size_t batch_bytes_max = 256 * 1024;
 inline void check_key(std::string_view key) {
   if (key.size() > crdt::limits::key_bytes_max) refuse_size("key", key.size(), crdt::limits::key_bytes_max);
 }
-/// Throws std::length_error.
+/// Throws std::length_error if `value` is too long.
 inline void check_value(std::string_view value) {
   if (value.size() > crdt::limits::value_bytes_max)
     refuse_size("value", value.size(), crdt::limits::value_bytes_max);
@@ -72,10 +72,11 @@ struct GEOLRU_HIDDEN Cache::Impl {
                                                             const OnAttributes& on_attributes = nullptr);
   /// Called when `get` hits an entry with attributes. Starts a refresh with `Options::loader` if one is due.
   void refresh_if_due(const crdt::Block& hit);
-  /// If this hit is sampled for verification (`verify_share`), checks the value against `Options::loader`.
+  /// Called on a hit. For a share of hits (`verify_share`), runs `Options::loader` to check the value.
   void verify_if_due(std::string_view key);
-  /// Called after a hit of `find`, with the same `due`. Unless a refresh is already due, samples the hit for
-  /// verification (`verify_share`). If the hit is chosen, sets `due`, so that the caller runs its loader.
+  /// Decides whether to check a hit against its source (`verify_share`). Pass the `due` that `find` filled
+  /// in. If the hit is chosen, sets `due`, which tells the caller to run its loader. Does nothing if `due` is
+  /// already set for a refresh.
   void note_if_verified(std::string_view key, const SetOptions& options,
                         std::optional<Refreshes::Attempt>& due);
   [[nodiscard]] Why why(std::string_view key);
@@ -137,7 +138,7 @@ struct GEOLRU_HIDDEN Cache::Impl {
                                              const SetOptions& options);
   [[nodiscard]] crdt::BlockRef touch_at_member(const crdt::Operation& operation, crdt::Ms slack);
   [[nodiscard]] crdt::BlockRef look_at_member(std::string_view key);
-  /// Throws std::logic_error on a follower.
+  /// Throws std::logic_error if this node is a follower.
   void require_member() const;
   void write_async(const gossip::CallRequest& request, WriteCallback done);
 

@@ -1,5 +1,6 @@
-// lib/following.cpp – the Cache calls that a follower sends to the member that serves it, and `set_async` and
-// `erase_async`. Fetches, loads, atomic calls and waits are not here: members use the same code.
+// lib/following.cpp – a follower's set, erase, update, touch and look-up. A follower is a node that caches
+// only what it reads, and sends these calls to a cluster member, which executes them. This file also defines
+// `set_async` and `erase_async`, for both followers and members.
 #include <list>
 #include <stdexcept>
 

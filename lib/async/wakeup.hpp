@@ -43,8 +43,8 @@ class Waker {
 /// Runs operations to their end on the calling thread.
 class Sleeper final : public Waker {
  public:
-  /// With `spins`, the thread busy-waits briefly before it sleeps. Followers use this, because a member on
-  /// the same host often answers in less time than a sleep and a wake-up take.
+  /// If `spins` is true, the thread busy-waits briefly before it sleeps. A follower node spins while it waits
+  /// for the node that serves it, which on the same host often answers faster than a thread sleeps and wakes.
   explicit Sleeper(bool spins) : spins_{spins} {}
 
   template <typename Operation>
@@ -65,8 +65,9 @@ class Sleeper final : public Waker {
   }
 
  private:
-  /// Yields briefly while waiting for the wake-up. Each spin that times out doubles the number of waits in
-  /// which this thread skips spinning, so a distant member or a busy host costs hardly any CPU time.
+  /// Busy-waits briefly for the wake-up, yielding the CPU. After a spin times out, this thread does not spin
+  /// in its next waits, and each further timeout doubles the number of such waits. Spinning therefore costs
+  /// little CPU time when answers are slow, as from a distant node or on a busy host.
   void spin() const {
     constexpr std::chrono::microseconds spin_max{200};
     constexpr unsigned pause_max = 1'024;

@@ -66,7 +66,8 @@ class AtomicCalls {
   /// Executes an operation on this node's store alone.
   [[nodiscard]] crdt::Decision execute_here(const crdt::Operation& operation, crdt::Execution how);
 
-  /// Returns the request with which a follower erases `hashes`. Each hash names a key, a tag or a clear.
+  /// Builds the request that a follower sends to its serving member to erase `hashes`. Each hash stands for
+  /// one key, for all entries with one tag, or for the whole cache.
   [[nodiscard]] gossip::CallRequest erase_request(std::vector<crdt::KeyHash> hashes, bool confirms) {
     return {.id = next_id(),
             .terms = {.confirms = confirms},

@@ -135,7 +135,8 @@ Counting::Counting(AtomicCalls& calls, std::string_view name, std::int64_t amoun
   request.operation.keeps_expiry = true;
   request.operation.entry = {};
   request.operation.entry.tags.add(cache.store.tag(name));
-  // Limits a fetch of the cell to this region, unless a stub shows that the cell exists and was evicted.
+  // The cell is the key that holds this region's share of the counter. A fetch of the cell asks only this
+  // region, unless this node still knows a version of the cell, which shows that its value was evicted.
   const std::optional<crdt::Version> stub = cache.store.wanted(cache.store.hash(key), cache.clock.now());
   if (stub.value_or(crdt::Version{}) == crdt::Version{}) request.terms.reach = gossip::Reach::region;
   request.terms.confirms = false;  // Every reader in the region asks the decider.

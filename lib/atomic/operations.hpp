@@ -15,8 +15,9 @@
 
 namespace geolru {
 
-/// Sends one request and waits for its Decision. A member sends the request to the key's decider, and a
-/// follower sends it to the member that serves it. A local cache executes an atomic call itself.
+/// Sends one request and waits for its Decision. A cluster member sends the request to the key's decider, the
+/// node that executes the key's atomic calls. A follower sends the request to the member that serves the
+/// follower. A local cache executes an atomic call itself.
 class Asking {
  public:
   using Result = gossip::Decision;
@@ -38,8 +39,8 @@ class Asking {
   gossip::SteadyMs deadline_{};
 };
 
-/// A follower's asynchronous set or erase. It is a separate type so that AtomicJob can exempt it from the
-/// queue of atomic calls, which keeps the writes in order.
+/// A follower's asynchronous set or erase. It is a separate type so that AtomicJob (running.hpp) can send it
+/// at once instead of queueing it like an atomic call. Queueing could reorder the writes.
 class Writing : public Asking {
  public:
   using Asking::Asking;
@@ -107,7 +108,8 @@ class Counting {
 /// Returns whether a key is that of a counter's cell, which listings leave out.
 [[nodiscard]] bool is_counter_cell(std::string_view key);
 
-/// Waits until a write is confirmed, acknowledged or applied, as the goal of the gossip::Wait demands.
+/// Waits until a write has reached the nodes that gossip::Wait::goal selects: all live nodes of this region,
+/// a given number of nodes and regions, or this node.
 class Awaiting {
  public:
   using Result = bool;

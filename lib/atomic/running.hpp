@@ -13,7 +13,7 @@ namespace geolru {
 
 template <typename Operation, typename... Arguments>
 typename Operation::Result run_blocking(AtomicCalls& calls, Arguments&&... arguments) {
-  // The sleeper is declared first, because the operation's waits refer to it.
+  // The sleeper is declared first so that it outlives the operation, which keeps references to it.
   Sleeper sleeper{calls.cache().peers.follows()};
   Operation operation{calls, std::forward<Arguments>(arguments)...};
   sleeper.block_on([&] { return operation.poll(sleeper); });
@@ -47,9 +47,9 @@ class AtomicJob final : public Scheduler::Job {
   }
 
   Poll advance() {
-    // Queues for a turn, which limits the number of concurrent calls. An `Awaiting` skips the queue, because
-    // it may take long and needs no slot in the engine's call table. A `Writing` skips the queue so that
-    // writes stay in order.
+    // Most operations queue for a turn, so that only a limited number run at once. An `Awaiting` does not
+    // queue, because it may wait for long and needs no slot in the engine's table of calls. A `Writing` does
+    // not queue, because queueing could reorder the writes.
     if (!turn_ && !std::is_same_v<Operation, Awaiting> && !std::is_same_v<Operation, Writing>)
       turn_.emplace(calls_.turns(), 1, *this);
     const Poll until = !turn_ || turn_->is_granted() ? operation_->poll(*this) : no_deadline;

@@ -113,7 +113,7 @@ std::optional<Loaded> produce(Call call) {
   return std::move(result.loaded);
 }
 
-/// Returns a function that runs a C updater through `produce`.
+/// Wraps a C updater callback as a ValueChange, which maps a key's current value to its new value.
 inline ValueChange change_by(geolru_updater updater, void* context) {
   required(updater, "updater");
   return [updater, context](std::optional<std::string_view> held) -> std::optional<std::string> {

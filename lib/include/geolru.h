@@ -106,8 +106,8 @@ GEOLRU_API geolru_status geolru_entry_options_add_tag(geolru_entry_options* opti
                                                       size_t tag_size);
 /// Makes geolru_update keep the expiry and the tags of the entry that it replaces.
 GEOLRU_API geolru_status geolru_entry_options_keep_ttl(geolru_entry_options* options, bool keep);
-/// Declares that the loader's source had every commit up to `unix_ms`, in milliseconds since 1970. Applies to
-/// geolru_result_set and geolru_promise_set. See geolru::Loaded::as_of.
+/// Declares that the loader's source, such as a database replica, had every commit up to `unix_ms`, in
+/// milliseconds since 1970. Used by geolru_result_set and geolru_promise_set. See geolru::Loaded::as_of.
 GEOLRU_API geolru_status geolru_entry_options_as_of(geolru_entry_options* options, int64_t unix_ms);
 GEOLRU_API void geolru_entry_options_free(geolru_entry_options* options);
 
@@ -116,8 +116,8 @@ GEOLRU_API void geolru_entry_options_free(geolru_entry_options* options);
 /// Receives the value that a callback produces.
 typedef struct geolru_result geolru_result;
 
-/// Makes a copy of `value` the callback's result. `options` may set the value's TTL, add tags, and say how
-/// current the source was (geolru_entry_options_as_of), as in geolru::Loaded.
+/// Copies `value` and stores the copy as the callback's result. `options` may set the value's TTL, add tags,
+/// and say how current the loader's source was (geolru_entry_options_as_of), as in geolru::Loaded.
 GEOLRU_API geolru_status geolru_result_set(geolru_result* result, const char* value, size_t value_size,
                                            const geolru_entry_options* options);
 

@@ -20,7 +20,8 @@ class FailureLog {
 
   /// Logs the message of `error`. Ignores an exception without a message.
   void note(const std::exception_ptr& error) noexcept;
-  /// Logs that a loader's `as_of` is `lead` ahead of the clock. Such a time cannot reveal a lagging source.
+  /// Logs that a loader's `Loaded::as_of` lies `lead` in the future. With such a wrong time, the cache cannot
+  /// detect that the loader's source lags.
   void note_source_ahead(crdt::Ms lead);
   /// Logs nothing from now on.
   void mute() { next_line_at_ = crdt::WallMs::max(); }

@@ -45,9 +45,8 @@ Poll Fetching::poll() {
   return finished;
 }
 
-/// Fills in the request's miss. Uses the fetched value even if the store no longer has it, since the values
-/// of a large fetch can evict each other, but not if a later write is known. The version check is skipped on
-/// a follower, and if a write overtook the fetch, because the engine has then checked the version.
+/// Gives the caller the value of a request that has ended: from the store if possible, otherwise from the
+/// answer. The store may lack the value because the values of one large fetch can evict each other.
 void Fetching::take_result(Request& request) {
   const Miss& miss = request.miss;
   if (peers_.held().take(miss)) return;
@@ -56,6 +55,8 @@ void Fetching::take_result(Request& request) {
   const crdt::Block& entry = *ended->record.block;
   if (!entry.has_key(miss.key) || !miss.accepts(entry)) return;
   const HeldValues held = peers_.held();
+  // The value is refused if this node knows a later write of the key. That test is skipped on a follower and
+  // for a value overwritten in transit, because the engine has already checked those versions.
   const bool is_valid = peers_.follows()      ? held.is_unexpired(entry)
                         : ended->is_overtaken ? held.is_fresh(ended->record)
                                               : held.may_return(ended->record);

@@ -17,7 +17,8 @@ class Fetching {
   enum class Then : std::uint8_t { returns, loads };
 
   /// Sends the first requests. The fetch ends after `fetch_timeout`, or at `deadline` if that is earlier.
-  /// A plain read waits longer while it receives a large value that was overwritten during the transfer.
+  /// Exception: if a large value is overwritten while it is being received, a read that neither loads nor
+  /// rewrites the key waits for the transfer to end.
   Fetching(Peers& peers, std::span<const Miss> misses, Then then, Waker& waker,
            gossip::SteadyMs deadline = no_deadline);
 

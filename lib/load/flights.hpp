@@ -58,7 +58,8 @@ class Flight {
   [[nodiscard]] std::optional<Outcome> outcome();
   /// Keeps callers from joining after `time`, unless an earlier time was set. Only the leader may call it.
   void close_at(gossip::SteadyMs time) { closes_at_ = std::min(closes_at_.load(), time); }
-  /// Called by the leader once it knows that the key's loader runs, on any node. Wakes the followers.
+  /// Records that a loader for the key is running, on this node or another, and wakes the callers that wait
+  /// for this flight. Only the leader calls it.
   void note_loader();
   [[nodiscard]] bool has_loader() const { return has_loader_; }
   [[nodiscard]] gossip::SteadyMs began_at() const { return began_at_; }

@@ -131,8 +131,8 @@ struct LoadReport {
   Outcome outcome = Outcome::absent;
   std::optional<Value> value = std::nullopt;
   std::exception_ptr error = nullptr;
-  /// With `refresh_due`: true if the loader runs only to check the held value (`Options::verify_share`), and
-  /// not to replace it.
+  /// True if this call runs the loader only to check the cached value (`Options::verify_share`), and not to
+  /// replace that value. Meaningful only if the outcome is `refresh_due`.
   bool is_verification = false;
 };
 /// When an asynchronous load replaces a value that this node holds.

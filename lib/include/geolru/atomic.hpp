@@ -40,10 +40,10 @@ struct AtomicOptions {
   /// a contended key, come on top. Unset: `Options::fetch_timeout`, or 250 ms if that is zero.
   std::optional<std::chrono::milliseconds> timeout = std::nullopt;
 
-  /// If true and no decider answers in time, this node executes the call itself. The call is then atomic on
-  /// this node only, and may take effect twice if only the decider's answer was lost. The outcome is still
-  /// `unreachable` if the key's value is known to exist but does not arrive. This option also allows new
-  /// values of more than 256 KiB.
+  /// If true, this node executes the call itself when the key's decider (the node that executes its atomic
+  /// calls) does not answer in time. The call is then atomic on this node only. It may take effect twice, if
+  /// the decider executed it and the answer was lost. The outcome is still `unreachable` if the key has a
+  /// value that cannot be fetched. This option also allows new values of more than 256 KiB.
   bool alone_if_unreachable = false;
 
   /// See `TouchOptions::renews`.
@@ -57,16 +57,17 @@ struct AtomicOptions {
   /// This node decides at once, so the call is atomic on this node only.
   bool alone = false;
 
-  /// Set this if the caller has just fetched the key with `FetchOptions::rewrites`. If that fetch showed that
-  /// the value is lost, the call does not ask other nodes for the value again.
+  /// Set this if the caller has just fetched the key with `FetchOptions::rewrites`. If no node could supply
+  /// the value to that fetch, the atomic call does not ask for the value again.
   bool has_fetched = false;
 
   /// Whether a call that writes waits until every live neighbour has applied the write. Unset:
   /// `Options::confirm_writes`.
   std::optional<bool> confirm = std::nullopt;
 
-  /// For bindings: tells whether the caller can decode a value. If this is set, `take` and `modify` are
-  /// `declined` for a value that it rejects, and for a hash (`SetOptions::is_hash`).
+  /// For language bindings: a predicate that returns whether the caller can decode a value. If it is set,
+  /// `take` and `modify` return `declined` for a value that it rejects, and for a Redis hash
+  /// (`SetOptions::is_hash`).
   std::function<bool(std::string_view)> can_read = nullptr;
   /// For pipelines. Set this on an asynchronous call if another atomic call follows at once. The request may
   /// then be delayed so that both share a packet.
@@ -118,8 +119,8 @@ struct Swapped {
   Decided::Outcome outcome = Decided::Outcome::unreachable;
   std::optional<FetchedEntry> entry = std::nullopt;  ///< The key's entry after the call, if it has one.
   WriteToken token = {};                             ///< Names the write, if there was one.
-  /// Set after a conflict; pass it as `EntryChange::turn` when repeating the swap. The decider delays other
-  /// calls on the key until that swap arrives, for up to about 50 ms, so that no caller starves.
+  /// A ticket for the retry after a conflict; pass it as `EntryChange::turn`. So that no caller starves,
+  /// other atomic calls on the key wait until that retry arrives, for up to about 50 ms.
   std::uint64_t turn = 0;
 };
 

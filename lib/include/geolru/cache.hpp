@@ -107,10 +107,11 @@ class GEOLRU_API Cache {
   /// The value then also loses to the erase of every commit that it lacks, and is not stored if that erase
   /// may be known.
   ///
-  /// A loaded value must win over the writes of its key that this node already knows. It may therefore also
-  /// win over an earlier write that has yet to arrive, so such a value gets a short TTL. If the known write
-  /// has just been made, the value expires `Options::max_drift` after that write. Otherwise the TTL is at
-  /// most the time by which this node or the source lags behind. docs/mechanisms.md has the rules.
+  /// A loaded value must win over the writes of its key that this node already knows. As a side effect, it
+  /// may also win over an earlier write that is still in transit, and so be outdated. Such a value therefore
+  /// gets a short TTL. If the known write has just been made, the value expires `Options::max_drift` after
+  /// that write. Otherwise the TTL is at most the lag of this node or of the loader's source.
+  /// docs/mechanisms.md has the rules.
   ///
   /// `erase_tag` counts like a clear for the loads with that tag, also if the loader adds the tag.
   ///
@@ -412,9 +413,9 @@ class GEOLRU_API Cache {
   bool wait(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout);
   /// The same for `regions` other regions.
   bool wait(WriteToken token, std::size_t regions, std::chrono::milliseconds timeout);
-  /// Like `wait`, but returns at once, and passes the result to `done(bool)`; see `fetch_async`. Unlike
-  /// `wait`, it does not end early in a local cache or for a token that names no write. Like Redis' WAIT, it
-  /// then waits until the wanted number of members exists.
+  /// Like `wait`, but returns at once, and passes the result to `done(bool)`; see `fetch_async`. `wait` ends
+  /// early in a local cache, and for a token that names no write. In these two cases `wait_async` instead
+  /// waits until the cluster has the wanted number of members, as Redis' WAIT does.
   void wait_async(WriteToken token, WaitFor wanted, std::chrono::milliseconds timeout, ConfirmCallback done);
 
   /// Waits until this node has applied the write, wherever it was made, and all earlier writes of the same
@@ -544,9 +545,10 @@ class GEOLRU_API Cache {
   /// Gauges and counters. Each one is exact, but they are not read at one moment.
   [[nodiscard]] Stats stats() const;
 
-  /// Hands the keys that this node owns or reads to their next owners, most recently used first, and stops
-  /// owning keys for good. Call it before `close`. The node goes on serving reads and writes. A full
-  /// neighbour evicts its least recently used entries to make room. Nodes of version 0.1 are handed nothing.
+  /// Hands the entries that this node owns or reads to the neighbours (nodes of the same region) that will
+  /// own them next, most recently used first. Call it before `close`. The node never owns keys again, but
+  /// goes on serving reads and writes. A full neighbour evicts its least recently used entries to make room.
+  /// Nodes of version 0.1 are handed nothing.
   ///
   /// Returns true when the neighbours have answered the offer of every value, or if there is no neighbour. A
   /// local or closed cache returns true at once. Returns false after `timeout` (zero or less: checks once).
@@ -579,12 +581,12 @@ class GEOLRU_API Cache {
     return read_in_place(key, ReaderRef::to(call), hit, &warning);
   }
 
-  /// Like `fetch_many_async`, but each key has its own options, and `done` receives entries. Each request
-  /// counts as one hit or miss. A fetched entry is returned even if this node has evicted it again.
+  /// Like `fetch_many_async`, but each key has its own options, and `done` receives FetchedEntry objects.
+  /// Each request counts as one hit or miss. `done` gets a fetched entry even if this node has evicted it.
   void fetch_entries_async(std::span<const EntryRequest> requests, FetchEntriesCallback done);
 
-  /// Like the other `get_or_load_async`, but `done` also learns how the result came about, and the caller
-  /// chooses when to refresh. A hit is reported before the call returns.
+  /// Like the other `get_or_load_async`, but `done` receives a report that also says how the result was
+  /// obtained. `refresh` says whether to wait for a refresh. On a hit, `done` runs before the call returns.
   void get_or_load_async(std::string_view key, AsyncLoader loader, LoadReportCallback done,
                          SetOptions options, RefreshMode refresh);
 
@@ -599,23 +601,24 @@ class GEOLRU_API Cache {
   /// come from this cache. An evicted entry stays current as long as this node remembers the key's version.
   [[nodiscard]] bool is_current(const FetchedEntry& entry) const;
 
-  /// Lets a caller reuse an object that it has decoded from `entry`, which must come from this cache. Returns
-  /// true if `get` would return the same entry and no refresh is about to be due. The call then counts a hit
-  /// and marks the entry as used. After false, the caller reads or loads the key as usual. Takes no lock.
+  /// Returns whether the caller may reuse an object that it decoded from `entry`, which must come from this
+  /// cache. That is so if `get` would return the same entry, and the entry is not about to expire or need a
+  /// refresh. If the result is true, the call counts a hit and marks the entry as used. If it is false, the
+  /// caller should read or load the key as usual. Takes no lock.
   [[nodiscard]] bool reuse(const FetchedEntry& entry);
 
   /// The hash by which the nodes of this cluster know a tag. See `FetchedEntry::tags`.
   [[nodiscard]] std::uint64_t tag_hash(std::string_view tag) const;
 
-  /// Returns whether this node holds an entry of `key`, even an expired or empty one, that is older than the
-  /// last `erase_tag(tag)`. Such an entry survived the erase because it lacks the tag. A reader can use this
-  /// call to treat the entry as erased if it should have had the tag, for example if it had no room for
-  /// another tag or an older program wrote it. Takes no lock.
+  /// Returns whether this node holds an entry of `key` that is older than the last `erase_tag(tag)`. Expired
+  /// entries and cached "no value" results count too. Such an entry survived the erase because it lacks the
+  /// tag. A reader that knows the entry should have had the tag can then treat the entry as erased. The tag
+  /// may be missing because the entry had too many tags, or because an older program wrote it. Takes no lock.
   [[nodiscard]] bool predates_erase(std::string_view key, std::string_view tag) const;
 
-  /// Compare-and-swap: applies `change` if the key still has the entry `seen`, or if `seen` is nullopt and
-  /// the key is still absent. `seen` must come from this cache. This is one step of `modify`, for callers
-  /// that need the entry's TTL or run the retry loop themselves.
+  /// Compare-and-swap: applies `change` if the key still has the entry `seen`, which must come from this
+  /// cache. If `seen` is nullopt, the key must still be absent. `modify` repeats this step until it succeeds;
+  /// use `swap` directly if you need the entry's TTL or run your own retry loop.
   Swapped swap(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
                const AtomicOptions& options = {});
   void swap_async(std::string_view key, const std::optional<FetchedEntry>& seen, const EntryChange& change,
@@ -627,8 +630,8 @@ class GEOLRU_API Cache {
                            Callback<std::optional<std::int64_t>, Decided> done,
                            const AtomicOptions& options = {});
 
-  /// Counts a value that the caller could not decode in `Stats::decode_misses`. If `was_hit`, the read is
-  /// recounted as a miss. For callers that decode values themselves, as TypedCache does.
+  /// Adds one to `Stats::decode_misses`. For callers that decode values themselves, as TypedCache does, and
+  /// fail to decode one. If `was_hit` is true, the read that was counted as a hit is recounted as a miss.
   void note_decode_miss(bool was_hit);
 
  private:

@@ -28,9 +28,9 @@ struct Problem {
 
 struct Health {
   /// Whether the node should get traffic; use it for a readiness probe. A local cache and a node without
-  /// seeds are ready at once. Any other member becomes ready once it has caught up and its neighbours include
-  /// it in their confirmed writes, or after `Options::connect_timeout` without a link. A member then stays
-  /// ready, even when it is cut off. A follower is ready while a member serves it.
+  /// seeds are ready at once. Any other member becomes ready once it has caught up and the other nodes of its
+  /// region wait for it when they confirm writes. It also becomes ready after `Options::connect_timeout`
+  /// without a link. A member stays ready, even when it is cut off. A follower is ready while it is served.
   bool ready = false;
   /// The node is ready, and has the writes of every member that it can reach, up to the last few seconds. A
   /// node that is cut off reaches nobody, so it is caught up; `problems` tells of the cut.

@@ -368,8 +368,8 @@ class TypedCache : public TypedAtomicCalls<T> {
     const std::optional<Value> first =
         cache_->load(wanted, Cache::LoaderRef::to(call), options, nullptr, &hit);
     if (!first) return std::nullopt;
-    // On a hit, the loader may have run for a refresh or verification that left the cached value in place. So
-    // the loader's result is returned directly only after a miss.
+    // `own` is the result of this call's loader, and is returned only after a miss. On a hit, the loader may
+    // have run for a refresh or verification that kept the cached value, so the cached value is decoded.
     if (own && !hit) return own;
     if (std::optional<T> decoded = decode(*cache_, first, hit)) return decoded;
 

@@ -61,9 +61,9 @@ class TypedAtomicCalls {
   TypedDecided<T> modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     return typed(bytes().modify(prefixed(key), on_bytes(std::ref(change)), options));
   }
-  /// Adds `amount` through `modify`, because the counter is stored as an encoded `T`. The outcome is
-  /// `declined` if the stored value does not decode. If `T` has at least four bytes, decimal text is declined
-  /// too, because it would be misread as a `T`.
+  /// Adds `amount` to a counter that is stored as an encoded `T`, using `modify`. The outcome is `declined`
+  /// if the stored value does not decode. If `T` has at least four bytes, the call also declines decimal
+  /// text, such as `Cache::increment` writes, because the digits could be misread as a `T`.
   TypedDecided<T> increment(std::string_view key, T amount,
                             AtomicOptions options = {}) requires std::integral<T> {
     options.set.keep_ttl = true;
