@@ -231,10 +231,14 @@ void Leases::end_lease(Now now, crdt::KeyHash hash, Claiming& claim, const LoadR
   Claiming ended = std::move(claim);
   drop_claiming(hash);
   answer_waiters(ended, ended.last_before_grant, answer_by_result(hash, result));
-  // The remaining callers arrived after the load began, so its result may be too old for them. The answer
-  // `found` makes them look the key up in the store instead.
-  answer_waiters(ended, every_ticket, {.hash = hash, .answer = Claimed::Answer::found});
   release_lease(now, hash, ended.owner, ended.lease, result);
+  if (ended.waiters.empty()) return;
+  // The remaining callers arrived after the load began, so its result may be too old for them. They request
+  // the lease again, and look into the store before they load.
+  Claiming& next = claiming_[hash];
+  next.waiters = std::move(ended.waiters);
+  next.order = std::move(ended.order);
+  request_lease(now, hash, next);
 }
 
 /// Tells `owner` that the lease has ended. Also ends it in this node's own table of leases, because nodes

@@ -194,7 +194,12 @@ TEST_CASE("follower: it shares a load with its member's own callers, but no resu
     REQUIRE(neighbour.emplace(options).wait_ready(60s));
   }
   const bool has_row = GENERATE(true, false);
-  const auto later = [](std::string_view) { return std::optional<std::string>{"later"}; };
+  const auto later = [&](std::string_view) {
+    // The first caller's side must wait in its turn, so this loader holds the lease.
+    const auto third = [](std::string_view) { return std::optional<std::string>{"third"}; };
+    return std::optional<std::string>{first->get_or_load("k", third, {.wait_at_most = 10ms}) ? "overlaps"
+                                                                                             : "later"};
+  };
   std::future<std::optional<Value>> waiter;
   first->get_or_load("k", [&](std::string_view) {
     CHECK_FALSE(second->get_or_load("k", later, {.wait_at_most = 10ms}));
