@@ -150,8 +150,10 @@ void Fetcher::end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching) {
       fetching.is_ahead && denials != denials_.end() && !fetching.is_announced)
     denials->second.attempts = fetching.attempts;
   if (fetching.may_probe) {
-    std::erase_if(fetching.order, [&](const Source& source) { return source.distance <= fetching.radius; });
-    probes_.on_miss(now, hash, fetching.question, std::exchange(fetching.order, {}));
+    std::vector<Source> skipped;
+    std::ranges::copy_if(fetching.order, std::back_inserter(skipped),
+                         [&](const Source& source) { return source.distance > fetching.radius; });
+    probes_.on_miss(now, hash, fetching.question, std::move(skipped));
   }
   end(now, hash, false);
 }

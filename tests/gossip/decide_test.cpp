@@ -161,8 +161,12 @@ TEST_CASE("decide: a value is absent only once its holder has been silent for 3 
   }
   Node& caller = GENERATE(true, false) ? region.first : region.third;
   const bool may_be_alone = GENERATE(true, false);
-  CHECK(region.call(caller, plus_one("k"), {.alone_if_unreachable = may_be_alone}).outcome ==
+  const Reach reach = GENERATE(Reach::automatic, Reach::everywhere);
+  for (int i = 0; i < 3; ++i) {  // After the first request, the holder is skipped.
+    CHECK(
+        region.call(caller, plus_one("k"), {.reach = reach, .alone_if_unreachable = may_be_alone}).outcome ==
         Outcome::unreachable);
+  }
   CHECK(value_of(region.call(caller, plus_one("k"), {.timeout = patience_for_takeover})) == "1");
 }
 
