@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -72,6 +73,7 @@ class Fetcher : Component {
   void on_joining_tick(Now now);
   void on_round(Now now) {
     probes_.expire(now);
+    regaining_.clear();
     std::erase_if(denials_, [&](const auto& each) { return now.steady >= each.second.until; });
   }
   /// Called when a link closes. Fetches that waited only for that link try the next peer at the next tick.
@@ -201,6 +203,9 @@ class Fetcher : Component {
   void answer(Now now, Link& link, PeerRequest& request);
   [[nodiscard]] std::optional<crdt::Outgoing> value_for(Now now, const KeyVersion& wanted, bool or_newer);
   [[nodiscard]] std::optional<crdt::Outgoing> record_for_audit(Now now, const KeyVersion& wanted);
+  void regain(Now now, crdt::KeyHash hash);
+  /// Returns true while this node joins or leaves, and so may have no link to some of its neighbours.
+  [[nodiscard]] bool may_lack_links(Now now) const { return is_joining_(now) || leases_.is_leaving(); }
   [[nodiscard]] bool fetch_for_peer(Now now, Link& link, const KeyVersion& wanted);
   [[nodiscard]] Fetching* fetch_in_region(Now now, crdt::KeyHash hash);
   void answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching);
@@ -224,6 +229,7 @@ class Fetcher : Component {
   std::vector<FetchEnded> ended_for_calls_;
   // What lost_version() returns for each key. Cleared when full.
   std::map<crdt::KeyHash, crdt::Version> lost_;
+  std::set<crdt::KeyHash> regaining_;  // The keys that regain() has fetched in this heartbeat round.
   // Peers' requests that wait for room in a link's send window. Invariant: no queue is empty.
   std::map<LinkId, Waiting> waiting_;
 };

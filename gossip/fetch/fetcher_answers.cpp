@@ -78,23 +78,32 @@ std::optional<crdt::Outgoing> Fetcher::record_for_audit(Now now, const KeyVersio
   return held;
 }
 
-/// Called when a peer asks for a value that this node lacks. If the peer is in another region, fetches the
-/// value from this region, and returns true if the peer will be answered when that fetch ends. A peer in this
-/// region can ask the other nodes itself, so the result is false. If this node owns the key, it then still
-/// fetches the value, to have it for later requests.
-bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
+/// Called when a neighbour asks for a value that this node lacks. If this node owns the key and has had it,
+/// fetches the value for later requests. It does so once per key and heartbeat round. Otherwise two owners of
+/// a lost value would ask each other for ever, because each request starts the other's next fetch.
+void Fetcher::regain(Now now, crdt::KeyHash hash) {
   const crdt::Owners* const owners = ownership_.owners();
-  if (ownership_.members().size() < 2 || replica_.is_quarantined()) return false;
+  if (!owners || regaining_.size() >= limits::fetches_max) return;
+  const auto known = store_.wanted(hash, now.wall);
+  const bool was_here = known && (*known != crdt::Version{} || store_.has_trace(hash));
+  if (was_here && owners->owns(hash) && regaining_.insert(hash).second)
+    static_cast<void>(fetch_in_region(now, hash));
+}
+
+/// Called when a peer asks for a value that this node lacks. Returns false if the peer is to be told so now,
+/// as a neighbour always is: it can ask the other nodes itself. For a peer in another region, fetches the
+/// value from this region, and answers when that fetch ends.
+bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
+  if (options_.copies == 0 || replica_.is_quarantined()) return false;
   if (link.is_near()) {
-    if (!owners) return false;
-    const auto known = store_.wanted(wanted.hash, now.wall);
-    const bool was_here = known && (*known != crdt::Version{} || store_.has_trace(wanted.hash));
-    if (was_here && owners->owns(wanted.hash)) static_cast<void>(fetch_in_region(now, wanted.hash));
+    regain(now, wanted.hash);
     return false;
   }
-  Fetching* const fetching = fetch_in_region(now, wanted.hash);
+  const bool has_neighbours = links_.any_established([](const Link& each) { return each.is_near(); });
+  Fetching* const fetching = has_neighbours ? fetch_in_region(now, wanted.hash) : nullptr;
   if (fetching == nullptr || nearest_source(wanted.hash, *fetching) != within_region) {
-    const bool is_open = wanted.version != crdt::Version{} && sources_.has_stalled_neighbour(now);
+    const bool is_open =
+        wanted.version != crdt::Version{} && (may_lack_links(now) || sources_.has_stalled_neighbour(now));
     if (is_open) withhold_denial(link);
     return is_open;
   }
@@ -117,7 +126,8 @@ void Fetcher::answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching)
     if (link == nullptr) continue;
     const std::optional<crdt::Version> lacked = store_.wanted(hash, now.wall);
     const bool exists = fetching.question.has_stub() || requester.wanted.version != crdt::Version{};
-    if (lacked && exists && has_open_source(now, hash, fetching, within_region, *lacked)) {
+    if (lacked && exists &&
+        (may_lack_links(now) || has_open_source(now, hash, fetching, within_region, *lacked))) {
       withhold_denial(*link);
     } else {
       accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});

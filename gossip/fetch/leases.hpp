@@ -39,6 +39,7 @@ class Leases : Component {
   void send_deferred_end(Now now, crdt::KeyHash hash, Link& owner);
   /// Called when this node leaves the cluster. From then on, its callers load without asking for a lease.
   void stop_claiming() { is_leaving_ = true; }
+  [[nodiscard]] bool is_leaving() const { return is_leaving_; }
   /// Returns the owner that was last asked for the lease of a key, or an id that no link has.
   [[nodiscard]] LinkId last_owner(crdt::KeyHash hash) const {
     const auto it = claiming_.find(hash);

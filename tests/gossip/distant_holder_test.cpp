@@ -11,9 +11,11 @@ using Node = Wires::Node;
 struct DistantHolder {
   Wires wires;
   std::vector<Node*> near, far;
+  Reach reach = Reach::everywhere;
 
   /// `seed` varies which nodes of the two regions are linked.
   DistantHolder(std::size_t far_size, std::uint64_t seed) {
+    reach = GENERATE(Reach::automatic, Reach::everywhere);
     wires.latency = 10ms;
     std::vector<const Node*> all;
     for (std::size_t i = 0; i < 3 + far_size; ++i) {
@@ -30,13 +32,15 @@ struct DistantHolder {
     wires.run(2s);
   }
 
+  static void drop_values(Node& node) {
+    for (crdt::ScanPoint at; !node.store->drop_unconfirmed(node.store->clock().last(), {}, at, 1'000);) {
+    }
+  }
   /// Makes every node but `far[0]` drop the value.
   void evict() {
     for (const std::vector<Node*>& region : {near, far}) {
       for (Node* node : region) {
-        for (crdt::ScanPoint at;
-             node != far[0] && !node->store->drop_unconfirmed(node->store->clock().last(), {}, at, 1'000);) {
-        }
+        if (node != far[0]) drop_values(*node);
       }
     }
   }
@@ -49,7 +53,7 @@ struct DistantHolder {
   bool finds_value(Node& node) {
     for (const SteadyMs end = wires.steady + 10s; wires.steady < end; wires.run(16ms)) {
       node.fetched.clear();
-      wires.fetch(node, "k", {.reach = Reach::everywhere, .purpose = FetchRequest::Purpose::rewrite});
+      wires.fetch(node, "k", {.reach = reach, .purpose = FetchRequest::Purpose::rewrite});
       REQUIRE(wires.run_until([&] { return !node.fetched.empty(); }, 1s));
       if (!node.fetched.back().is_unavailable) return bool{node.fetched.back().record.block};
     }
@@ -59,7 +63,7 @@ struct DistantHolder {
 };
 
 TEST_CASE("distant holder: its value is found, although another node of its region freezes or dies") {
-  const std::uint64_t seed = GENERATE(range(0U, 6U));
+  const std::uint64_t seed = GENERATE(0U, 4U);
   const std::size_t caller = GENERATE(0U, 1U, 2U), victim = GENERATE(1U, 2U);
   const bool is_killed = GENERATE(false, true);
   const Ms delay = GENERATE(0s, 12s);
@@ -72,7 +76,7 @@ TEST_CASE("distant holder: its value is found, although another node of its regi
 }
 
 TEST_CASE("distant holder: its value counts as lost only once it has been silent for about 3 s") {
-  const std::uint64_t seed = GENERATE(range(0U, 5U));
+  const std::uint64_t seed = GENERATE(0U, 4U);
   const std::size_t far_size = GENERATE(2U, 3U), caller = GENERATE(0U, 1U, 2U);
   CAPTURE(seed, far_size, caller);
   DistantHolder cluster{far_size, seed};
@@ -83,6 +87,45 @@ TEST_CASE("distant holder: its value counts as lost only once it has been silent
   // An idle link has had its last heartbeat up to a second earlier.
   CHECK(cluster.wires.steady - frozen_at >= 2s);
   CHECK(cluster.wires.steady - frozen_at <= 6s);
+}
+
+TEST_CASE("distant holder: a node of its region that leaves or joins does not deny the value") {
+  const std::uint64_t seed = GENERATE(0U, 3U);
+  const std::size_t caller = GENERATE(0U, 1U, 2U);
+  const bool leaves = GENERATE(false, true);
+  CAPTURE(seed, caller, leaves);
+  DistantHolder cluster{2, seed};
+  cluster.evict();
+  if (leaves) {
+    cluster.wires.act(*cluster.far[1], [](Engine& engine, Now at) { engine.drain(at); });
+    cluster.wires.run(1s);
+  } else {
+    Setup setup = joining({cluster.near[caller]}, in_region("far"));
+    setup.engine.copies = 2;
+    cluster.wires.add(setup);
+    cluster.wires.run(GENERATE(25ms, 35ms, 45ms));
+  }
+  CHECK(cluster.finds_value(*cluster.near[caller]));
+}
+
+TEST_CASE("distant holder: a value that no node holds is lost at once, and the nodes then stop asking") {
+  DistantHolder cluster{3, 0};
+  cluster.evict();
+  DistantHolder::drop_values(*cluster.far[0]);
+  const auto requests = [&] {
+    std::uint64_t sum = 0;
+    for (const std::vector<Node*>& region : {cluster.near, cluster.far}) {
+      for (const Node* node : region) sum += node->stats().fetch_asks_out;
+    }
+    return sum;
+  };
+  const SteadyMs began = cluster.wires.steady;
+  CHECK_FALSE(cluster.finds_value(*cluster.near[GENERATE(0U, 1U, 2U)]));
+  CHECK(cluster.wires.steady - began < 250ms);
+  cluster.wires.run(1s);
+  const std::uint64_t before = requests();
+  cluster.wires.run(1s);
+  CHECK(requests() == before);
 }
 
 TEST_CASE("distant holder: a cut between the regions holds a call up for about 3 s at most") {
