@@ -248,10 +248,10 @@ bool Fetcher::may_be_held(Now now, const Waiter& waiter, Fetching* fetching) {
     return true;
   if (*wanted == crdt::Version{} && !fetching->question.has_stub()) return false;
   if (has_open_source(now, hash, *fetching, waiter.radius, *wanted)) return true;
-  const auto has_reached_afar = [&](const Source& source) {
-    return source.distance != within_region && is_heard(now, links_.find(source.link));
+  const auto is_distant_denial = [&](const Fetching::Attempt& attempt) {
+    return attempt.source.distance != within_region && attempt.answered && links_.find(attempt.source.link);
   };
-  return waiter.radius == Ms::max() && std::ranges::none_of(fetching->order, has_reached_afar) &&
+  return waiter.radius == Ms::max() && std::ranges::none_of(fetching->attempts, is_distant_denial) &&
          sources_.expects_distant_link(now);
 }
 

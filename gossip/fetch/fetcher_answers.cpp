@@ -102,8 +102,7 @@ bool Fetcher::fetch_for_peer(Now now, Link& link, const KeyVersion& wanted) {
   const bool has_neighbours = links_.any_established([](const Link& each) { return each.is_near(); });
   Fetching* const fetching = has_neighbours ? fetch_in_region(now, wanted.hash) : nullptr;
   if (fetching == nullptr || nearest_source(wanted.hash, *fetching) != within_region) {
-    const bool is_open =
-        wanted.version != crdt::Version{} && (may_lack_links(now) || sources_.has_stalled_neighbour(now));
+    const bool is_open = may_lack_links(now) || sources_.has_stalled_neighbour(now);
     if (is_open) withhold_denial(link);
     return is_open;
   }
@@ -125,9 +124,7 @@ void Fetcher::answer_requesters(Now now, crdt::KeyHash hash, Fetching& fetching)
     Link* const link = links_.find(requester.link);
     if (link == nullptr) continue;
     const std::optional<crdt::Version> lacked = store_.wanted(hash, now.wall);
-    const bool exists = fetching.question.has_stub() || requester.wanted.version != crdt::Version{};
-    if (lacked && exists &&
-        (may_lack_links(now) || has_open_source(now, hash, fetching, within_region, *lacked))) {
+    if (lacked && (may_lack_links(now) || has_open_source(now, hash, fetching, within_region, *lacked))) {
       withhold_denial(*link);
     } else {
       accept(now, *link, {.fetch = {.wanted = {requester.wanted}, .or_newer = true}, .may_forward = false});

@@ -150,11 +150,12 @@ bool Sources::expects_distant_link(Now now) const {
   // Allows two periods of `suspect_after`: one until this node gives up on a silent distant peer, and one for
   // the link to a replacement peer to open.
   const auto is_recent = [&](SteadyMs heard_at) { return now.steady - heard_at < 2 * timing::suspect_after; };
-  const bool has_heard_afar = (closed_link_heard_at_ && is_recent(*closed_link_heard_at_)) ||
-                              links_.any_established([&](const Link& link) {
-                                return !link.is_near() && is_recent(link.activity.heard_at());
-                              });
-  return has_heard_afar && std::ranges::any_of(membership_.all(), [&](const auto& entry) {
+  const auto has_fallen_silent = [&](const Link& link) {
+    return !link.is_near() && !is_heard(now, &link) && is_recent(link.activity.heard_at());
+  };
+  const bool has_lost_link = (closed_link_heard_at_ && is_recent(*closed_link_heard_at_)) ||
+                             links_.any_established(has_fallen_silent);
+  return has_lost_link && std::ranges::any_of(membership_.all(), [&](const auto& entry) {
            const auto& [origin, member] = entry;
            return member.region != options_.region && !member.left &&
                   freshness_.quiet_for(now, origin) < timing::suspect_after;

@@ -59,8 +59,8 @@ class Sources : Component {
   /// Returns true if fetches skip a neighbour because its answer is overdue, although that neighbour has not
   /// been silent for long enough to be suspected of failure.
   [[nodiscard]] bool has_stalled_neighbour(Now now) const;
-  /// Returns true if a link to another region should work or open soon. That is so if this node recently
-  /// received data over such a link, and a member of another region still shows signs of life.
+  /// Returns true if a link to another region should open soon. That is so if such a link has recently closed
+  /// or fallen silent, while a member of another region still shows signs of life.
   [[nodiscard]] bool expects_distant_link(Now now) const;
   /// Called when a link closes.
   void forget(const Link& gone);

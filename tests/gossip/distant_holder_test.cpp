@@ -108,6 +108,25 @@ TEST_CASE("distant holder: a node of its region that leaves or joins does not de
   CHECK(cluster.finds_value(*cluster.near[caller]));
 }
 
+TEST_CASE("distant holder: a link to a restarted node, which is not trusted yet, does not end the wait") {
+  const std::uint64_t seed = GENERATE(range(0U, 5U));
+  const std::size_t caller = GENERATE(0U, 1U, 2U);
+  CAPTURE(seed, caller);
+  DistantHolder cluster{2, seed};
+  Node& node = *cluster.near[caller];
+  const Hlc after_write = Hlc::at(cluster.wires.wall(node) - 1'500ms);
+  cluster.wires.run(10s);  // The running peers report watermarks above the horizon, and so stay trusted.
+  node.store->adopt_gc_horizons({{cluster.near[0]->origin(), after_write}});
+  cluster.evict();
+  Setup setup = joining({&node}, in_region("far"));
+  setup.engine.copies = 2;
+  const std::uint64_t links = node.stats().links_opened;
+  cluster.wires.cut(cluster.wires.add(setup), *cluster.far[1]);
+  REQUIRE(cluster.wires.run_until([&] { return node.stats().links_opened > links; }));
+  cluster.fail(*cluster.far[1], true);
+  CHECK(cluster.finds_value(node));
+}
+
 TEST_CASE("distant holder: a value that no node holds is lost at once, and the nodes then stop asking") {
   DistantHolder cluster{3, 0};
   cluster.evict();
