@@ -34,8 +34,8 @@ Ms hedge_delay(const Link& link) {
 
 void drop_substitutes(std::vector<Source>& order, std::size_t next, LinkId answerer) {
   const auto untried = order.begin() + static_cast<std::ptrdiff_t>(next);
-  order.erase(std::ranges::remove(untried, order.end(), answerer, &Source::substitutes_for).begin(),
-              order.end());
+  const auto is_substitute = [&](const Source& source) { return source.substitutes_for == answerer; };
+  order.erase(std::remove_if(untried, order.end(), is_substitute), order.end());
 }
 
 /// Orders the sources as follows. Nodes of another region pass the request on to that region's owners.
