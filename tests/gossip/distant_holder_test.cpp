@@ -49,6 +49,13 @@ struct DistantHolder {
       for (const Node* node : region) is_killed ? wires.cut(victim, *node) : wires.stall(victim, *node);
     }
   }
+  [[nodiscard]] std::uint64_t requests() const {
+    std::uint64_t sum = 0;
+    for (const std::vector<Node*>& region : {near, far}) {
+      for (const Node* node : region) sum += node->stats().fetch_asks_out;
+    }
+    return sum;
+  }
   /// Repeats the fetch of an atomic call while the value is unavailable. Returns whether it was found.
   bool finds_value(Node& node) {
     for (const SteadyMs end = wires.steady + 10s; wires.steady < end; wires.run(16ms)) {
@@ -131,20 +138,32 @@ TEST_CASE("distant holder: a value that no node holds is lost at once, and the n
   DistantHolder cluster{3, 0};
   cluster.evict();
   DistantHolder::drop_values(*cluster.far[0]);
-  const auto requests = [&] {
-    std::uint64_t sum = 0;
-    for (const std::vector<Node*>& region : {cluster.near, cluster.far}) {
-      for (const Node* node : region) sum += node->stats().fetch_asks_out;
-    }
-    return sum;
-  };
   const SteadyMs began = cluster.wires.steady;
   CHECK_FALSE(cluster.finds_value(*cluster.near[GENERATE(0U, 1U, 2U)]));
   CHECK(cluster.wires.steady - began < 250ms);
   cluster.wires.run(1s);
-  const std::uint64_t before = requests();
+  const std::uint64_t before = cluster.requests();
   cluster.wires.run(1s);
-  CHECK(requests() == before);
+  CHECK(cluster.requests() == before);
+}
+
+TEST_CASE("distant holder: two owners of a lost value stop asking each other for it") {
+  DistantHolder cluster{3, 0};
+  constexpr std::size_t keys = 20;  // Enough that the two responsive nodes own some of them together.
+  for (std::size_t i = 0; i < keys; ++i) cluster.wires.set(*cluster.near[0], std::to_string(i), "v");
+  cluster.wires.run(2s);
+  cluster.evict();
+  // Once the third node is no longer asked, each owner's fetch ends before the other's request arrives.
+  cluster.fail(*cluster.near[0], false);
+  for (int round = 0; round < 2; ++round) {
+    for (std::size_t i = 0; i < keys; ++i)
+      cluster.wires.fetch(*cluster.near[1], std::to_string(i), {.reach = Reach::region});
+    // Each of the two nodes may ask its two neighbours for each key, once in each round.
+    REQUIRE_FALSE(cluster.wires.run_until([&] { return cluster.requests() > 8 * keys; }, 600ms));
+  }
+  const std::uint64_t before = cluster.requests();
+  REQUIRE(before >= 2 * keys);
+  CHECK_FALSE(cluster.wires.run_until([&] { return cluster.requests() > before; }, 600ms));
 }
 
 TEST_CASE("distant holder: a cut between the regions holds a call up for about 3 s at most") {
