@@ -149,12 +149,7 @@ void Fetcher::end_exhausted(Now now, crdt::KeyHash hash, Fetching& fetching) {
   if (const auto denials = denials_.find(hash);
       fetching.is_ahead && denials != denials_.end() && !fetching.is_announced)
     denials->second.attempts = fetching.attempts;
-  if (fetching.may_probe) {
-    std::vector<Source> skipped;
-    std::ranges::copy_if(fetching.order, std::back_inserter(skipped),
-                         [&](const Source& source) { return source.distance > fetching.radius; });
-    probes_.on_miss(now, hash, fetching.question, std::move(skipped));
-  }
+  if (fetching.may_probe) probes_.on_miss(now, hash, fetching.question, fetching.order, fetching.radius);
   end(now, hash, false);
 }
 

@@ -1,5 +1,7 @@
 #include "gossip/fetch/probes.hpp"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace geolru::gossip {
@@ -10,11 +12,14 @@ constexpr std::size_t probes_max = 256;
 
 }  // namespace
 
-void Probes::on_miss(Now now, crdt::KeyHash hash, const Question& question, std::vector<Source> skipped) {
-  if (skipped.empty() || probes_.size() >= probes_max || probes_.contains(hash)) return;
+void Probes::on_miss(Now now, crdt::KeyHash hash, const Question& question, std::span<const Source> order,
+                     Ms radius) {
+  const auto was_skipped = [&](const Source& source) { return source.distance > radius; };
+  if (std::ranges::none_of(order, was_skipped) || probes_.size() >= probes_max || probes_.contains(hash))
+    return;
   if (!policy_.take_probe(question)) return;
-  Probe probe{
-      .question = question, .order = std::move(skipped), .give_up_at = now.steady + options_.fetch_timeout};
+  Probe probe{.question = question, .order = {}, .give_up_at = now.steady + options_.fetch_timeout};
+  std::ranges::copy_if(order, std::back_inserter(probe.order), was_skipped);
   if (ask_next(now, hash, probe)) probes_.emplace(hash, std::move(probe));
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <span>
 #include <vector>
 
 #include "gossip/fetch/reach_policy.hpp"
@@ -16,8 +17,10 @@ class Probes : Component {
   Probes(Context& context, ReachPolicy& policy, Sources& sources)
       : Component{context}, policy_{policy}, sources_{sources} {}
 
-  /// Called when a miss has left the sources `skipped` unasked. Asks them in turn if the policy wants a probe.
-  void on_miss(Now now, crdt::KeyHash hash, const Question& question, std::vector<Source> skipped);
+  /// Called when a miss has asked only those sources of `order` that are within `radius`. Asks the others in
+  /// turn if the policy wants a probe.
+  void on_miss(Now now, crdt::KeyHash hash, const Question& question, std::span<const Source> order,
+               Ms radius);
   /// Called for each answer to a request. `record` is null if the peer lacks the value. Returns true if a
   /// probe had asked that peer.
   bool on_answer(Now now, LinkId from, crdt::KeyHash hash, const crdt::Incoming* record);
