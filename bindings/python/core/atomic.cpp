@@ -88,7 +88,7 @@ std::int64_t amount_of(PyObject* object) {
   return amount;
 }
 
-/// Reads a `geolru._atomic.CallTerms`.
+/// Reads a `geolru._decisions.CallTerms`.
 AtomicOptions atomic_options_of(const Node& node, PyObject* terms) {
   AtomicOptions options{.set = set_options_of(item_of(terms, 0)),
                         .alone_if_unreachable = flag_of(item_of(terms, 2)),
@@ -196,7 +196,7 @@ Ref node_peek(Node& node, Arguments arguments) { return wrap_entry(node.cache().
 
 /// Begins a compare-and-swap. Arguments: the key; the expected entry, or None; the new value, None to keep
 /// the entry, or False to erase it; whether to keep the TTL; the `Swapped::turn` of the previous conflict, or
-/// 0; and a `geolru._atomic.CallTerms`.
+/// 0; and a `geolru._decisions.CallTerms`.
 Ref node_swap(Node& node, Arguments arguments) {
   const std::string_view key = key_of(arguments[0]);
   std::optional<FetchedEntry> seen;
