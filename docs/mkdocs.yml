@@ -57,6 +57,7 @@ nav:
       - Diagnostics: diagnostics.md
       - Server commands: server-commands.md
       - Server settings: server-settings.md
+      - Clients and frameworks: server-frameworks.md
       - API reference: api/index.html
       - Benchmarks: benchmarks.md
       - Comparison: comparison.md
