@@ -278,7 +278,8 @@ void Calls::review(Now now, bool has_changed) {
     const bool is_repeated =
         is_remote && call.terms.alone_if_unreachable && (is_lost || !election_.is_live(*link));
     const bool is_under_way = is_remote && !(is_lost && is_withdrawn) && !is_repeated;
-    if (now.steady >= call.give_up_at || (is_lost && is_under_way)) {
+    // Even if the link is lost, the decider may still read the request, and execute it until its deadline.
+    if (now.steady >= call.give_up_at) {
       if (link != nullptr) overdue_[*link] = now.steady;
       give_up(now, entry, is_under_way ? Outcome::unknown : Outcome::unreachable);
       continue;

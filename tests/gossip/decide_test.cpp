@@ -208,6 +208,20 @@ TEST_CASE("decide: a request that arrives after its caller has given up is not e
   CHECK(region.wires.get(region.first, "k") == "-");
 }
 
+TEST_CASE("decide: a call whose link is reset is not executed after it has ended", "[decide]") {
+  Deciders region;
+  region.wires.run(1s);
+  region.wires.stall(region.third, region.first);
+  const CallId id = region.begin(region.third, plus_one("k"));
+  // Only the caller sees the reset, and the request is still on its way to the decider.
+  const LinkId link = link_between(region.third, region.first).value().id;
+  region.wires.act(region.third, [&](Engine& engine, Now at) { engine.disconnected(at, link, "reset"); });
+  CHECK(region.await(region.third, id).outcome == Outcome::unknown);
+  region.wires.stall(region.third, region.first, false);
+  region.wires.run(1s);
+  CHECK(region.wires.get(region.first, "k") == "-");
+}
+
 TEST_CASE("decide: a node that has stalled decides again only after its neighbours have yielded",
           "[decide]") {
   Deciders region;
