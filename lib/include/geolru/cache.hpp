@@ -472,9 +472,9 @@ class GEOLRU_API Cache {
   Decided expire(std::string_view key, std::chrono::milliseconds ttl, const AtomicOptions& options = {});
   /// Like `update`, but atomic in the region. `change` runs on this node, first with the value that this node
   /// holds, and again if the decider has a different value. If `change` returns nullopt, the outcome is
-  /// `declined`. The entry gets the TTL of `options.set`, unless `keep_ttl` is set there. It keeps its tags
-  /// and gains those of `options.set`; the call throws std::invalid_argument if that makes more than 8. An
-  /// earlier `erase_tag` of an added tag may remove the entry.
+  /// `declined`. The entry gets the TTL of `options.set` within the limits of `touch`, unless `keep_ttl` is set
+  /// there. It keeps its tags and gains those of `options.set`; the call throws std::invalid_argument if that
+  /// makes more than 8. An earlier `erase_tag` of an added tag may remove the entry.
   template <typename Change>
   Decided modify(std::string_view key, Change&& change, const AtomicOptions& options = {}) {
     static_assert(std::is_invocable_r_v<std::optional<std::string>, Change&, std::optional<std::string_view>>,
