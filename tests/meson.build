@@ -61,6 +61,7 @@ crdt_tests = files(
   'crdt/eviction/policy_test.cpp',
   'crdt/eviction/s3fifo_test.cpp',
   'crdt/explanation_test.cpp',
+  'crdt/memory/arena_test.cpp',
   'crdt/memory/block_test.cpp',
   'crdt/memory/limbo_test.cpp',
   'crdt/memory/table_pages_test.cpp',
@@ -96,7 +97,7 @@ crdt_tests = files(
 
 crdt_threads_tests = files(
   'crdt/clock_test.cpp',
-  'crdt/memory/arena_test.cpp',
+  'crdt/memory/arena_threads_test.cpp',
   'crdt/memory/epoch_domain_test.cpp',
   'crdt/memory/epoch_domain_threads_test.cpp',
   'crdt/memory/shared_readers_test.cpp',

@@ -6,7 +6,6 @@
 #include <cstring>
 #include <random>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "crdt/memory/block.hpp"
@@ -320,43 +319,6 @@ TEST_CASE("arena: where addresses end, the heap goes on", "[arena]") {
     CHECK(on_heap > 0);
   }
   CHECK(owner.are_intact());
-}
-
-TEST_CASE("arena: threads allocate, free and compact at the same time, and their blocks outlive the owner",
-          "[arena][threads]") {
-  Arena* const arena = Arena::make(256 * mib);
-  std::array<std::atomic<Block*>, 64> shelf{};
-  std::atomic<bool> are_intact{true};
-  const auto work = [&](unsigned number) {
-    std::mt19937_64 random{number};
-    for (int i = 0; i < 20'000; ++i) {
-      const std::string value(random() % (i % 64 == 0 ? 40'000 : 400), static_cast<char>('a' + number));
-      Block* const old = shelf[random() % shelf.size()].exchange(Block::make(*arena, "key", value));
-      if (old == nullptr) continue;
-      const std::string_view found = old->value();
-      const char first = found.empty() ? 'a' : found.front();
-      if (found.find_first_not_of(first) != std::string_view::npos) are_intact = false;
-      old->release();
-    }
-  };
-  std::vector<std::thread> threads;
-  for (unsigned number = 0; number < 4; ++number) threads.emplace_back(work, number);
-  for (int round = 0; round < 200; ++round) {
-    static_cast<void>(arena->should_compact(0));
-    arena->begin_compaction(0);
-    for (const auto& each : shelf) static_cast<void>(arena->is_leaving(each.load()));
-    arena->end_compaction();
-  }
-  for (std::thread& each : threads) each.join();
-  CHECK(are_intact);
-  CHECK(arena->is_consistent());
-  std::thread late{[&] {
-    for (auto& each : shelf) {
-      if (Block* const block = each.exchange(nullptr)) block->release();
-    }
-  }};
-  arena->abandon();
-  late.join();
 }
 
 }  // namespace geolru::crdt
