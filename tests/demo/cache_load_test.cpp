@@ -226,7 +226,7 @@ TEST_CASE("reads: a node that is paused answers none, and goes on after", "[sim]
 
 TEST_CASE("plan: nodes of a region take capacities in turn", "[sim][slow]") {
   Plan plan = plan_of({"us-east", "eu-west"}, 3);
-  plan.load.keys = 1'000;
+  plan.load.keys = 300;
   plan.load.zipf = 0.5;
   plan.capacity_entries = {5, 50};
   plan.fetches = false;

@@ -30,10 +30,11 @@ class Erasures {
   }
   void check(const std::vector<Wires::Node*>& nodes) {
     for (Wires::Node* node : nodes) {
+      const auto watermarks = node->engine->watermarks();
       for (const auto& [key, stamp] : erased_) {
-        if (closed_at(*node, stamp.origin) < stamp.hlc) continue;
-        INFO("node " << node->index << ", key " << key);
-        REQUIRE(wires_.get(*node, key) == "-");
+        // A passing assertion is slow, and this runs millions of times.
+        if (geolru::crdt::find_stamp(watermarks, stamp.origin) >= stamp.hlc && wires_.get(*node, key) != "-")
+          FAIL("node " << node->index << " serves the erased key " << key);
       }
     }
   }
