@@ -115,9 +115,12 @@ bool Connector::is_presumed_dead(Now now, const Dialer::Due& due) const {
 }
 
 /// Sets the next time to dial a seed that may be a load balancer. The pause grows with the number of members,
-/// so that all nodes together dial the seed about once a second at most.
+/// so that all nodes together dial the seed about once a second at most. It also grows with this node's age,
+/// because nodes that start together may each have reached only a part of the cluster.
 void Connector::defer_shared(Now now) {
-  const Ms pause = std::max(timing::shared_dial_again, Ms{1'000} * static_cast<int>(membership_.size()));
+  const Ms by_age =
+      std::clamp(now.steady - started_at_, timing::shared_dial_first, timing::shared_dial_again);
+  const Ms pause = std::max(by_age, Ms{1'000} * static_cast<int>(membership_.size()));
   next_shared_ = now.steady + pause / 2 +
                  Ms{static_cast<Ms::rep>(random_.below(static_cast<std::uint64_t>(pause.count())))};
 }

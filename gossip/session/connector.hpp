@@ -20,7 +20,8 @@ class Connector : Component {
         dialer_{dialer},
         topology_{topology},
         origin_evictor_{origin_evictor},
-        next_shared_{now.steady + timing::shared_dial_again} {}
+        started_at_{now.steady},
+        next_shared_{now.steady + timing::shared_dial_first} {}
 
   void dial(Now now);
   /// Ends the pause between dials of seeds that may be load balancers.
@@ -54,7 +55,8 @@ class Connector : Component {
   const OriginEvictor& origin_evictor_;
   std::uint64_t addresses_hash_ = 0;  // Hash of the membership at the last forget_addresses().
   SteadyMs next_unknown_seed_{};      // Earliest time to dial another seed that is not a known member.
-  SteadyMs next_shared_;              // Earliest next dial of a seed that may be a load balancer.
+  SteadyMs started_at_;
+  SteadyMs next_shared_;  // Earliest next dial of a seed that may be a load balancer.
   // Dials that this call of dial() may still start: in total, to unknown seeds, and to members presumed dead.
   std::size_t dials_left_ = 0, unknown_seeds_left_ = 0, presumed_dead_left_ = 0;
 };

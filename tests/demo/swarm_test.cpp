@@ -49,6 +49,7 @@ TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
                50597ull,        // The same, by a millisecond more than makes an outlier.
                1503ull,         // A call joined the fetch of an older version, and took its key for lost.
                375077733ull,    // Values that had grown since their offer were handed over in one message.
+               1698307283ull,   // Nodes that started behind a balancer stayed in two groups for a minute.
                4205586610ull);  // An ingress caught its neighbours up again and again over a slow link.
   const Outcome outcome = run(Faults::swarm(seed));
   INFO(outcome.problem);
