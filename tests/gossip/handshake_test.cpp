@@ -215,7 +215,7 @@ TEST_CASE("handshake: a balancer is asked again though the node that it led to i
     knows.engine.seeds = {balancer};
     wires.balancers[balancer] = {us[led_to]};
     auto& node = wires.add(knows);
-    wires.run(15s);
+    wires.run(9s);  // An unneeded link has closed, and the balancer has not been dialled again.
     no_neighbours += link_between(node, *us[led_to]) ? 0 : 1;
     auto& apart = wires.add(in_region("eu"));
     wires.balancers[balancer] = {&apart};
