@@ -55,9 +55,9 @@ class CopyBudget {
 
 /// Each entry is marked as owned or as a copy when it is stored, and the weights of the marked copies are
 /// counted exactly. The marks lag when the owners change. An entry that this node has gained is corrected
-/// before it could be evicted as a copy. An entry that it has given up stays marked as owned while the
-/// hand-over needs it, and a review of all entries corrects the rest once the hand-over has been quiet for a
-/// while.
+/// before it could be evicted as a copy. An entry that it has given up, or that a neighbour has handed to it,
+/// stays marked as owned while the hand-over needs it. A review of all entries corrects the rest once the
+/// hand-over has been quiet for a while.
 class Copies {
  public:
   Copies(const ShardOptions& options, const Index& index, CopyBudget& budget)

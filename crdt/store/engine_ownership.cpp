@@ -48,7 +48,14 @@ void EngineStore::own(KeyHash hash, std::optional<unsigned> band) {
   Evictor& evictor = locked.shard.evictor();
   band ? evictor.place(*locked.known.block(), *band, UseOrder::bands)
        : Evictor::protect(*locked.known.block());
-  evictor.copies().correct(*locked.known.block());
+  // The neighbour may have released its own copy, so its choice of the owner counts until the next review.
+  evictor.copies().mark(*locked.known.block(), false);
+  if (!evictor.owns(hash)) evictor.copies().put_off_review();
+}
+
+void EngineStore::keep_spare(KeyHash hash) {
+  const LockedKey locked{*this, lookup_key(hash)};
+  if (locked.known.cell) Evictor::protect(*locked.known.block());
 }
 
 void EngineStore::own_handed(KeyHash hash, unsigned band) {

@@ -25,7 +25,7 @@ bool SpareKeeper::keep(const KeyVersion& offered) {
   const auto held = store_.peek(offered.hash);
   if (!held || held->meta.version() < offered.version) return false;
   if (held->meta.version() > offered.version) return true;
-  if (held->block) store_.own(offered.hash);
+  if (held->block) store_.keep_spare(offered.hash);
   return static_cast<bool>(held->block);
 }
 

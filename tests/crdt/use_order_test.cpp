@@ -70,12 +70,35 @@ TEST_CASE("a full store has spare room only while it holds entries that it does 
       std::make_shared<const Owners>(std::vector<Owners::Member>{{Origin{1}}, {Origin{2}}}, Origin{1}, 1));
   write_numbers(store, 0, 200);
   CHECK(store.has_spare_room(store.hash("new")));
-  for (int i = 0; i < 200; ++i) store.own(store.hash(std::to_string(i)));
+  for (int i = 0; i < 200; ++i) store.keep_spare(store.hash(std::to_string(i)));
   CHECK(store.has_spare_room(store.hash("new")));  // The copies are protected, but exceed their sixth.
   store.share_keys(std::make_shared<const Owners>(std::vector<Owners::Member>{{Origin{1}}}, Origin{1}, 1));
   for (int i = 0; i < 200; ++i) store.own(store.hash(std::to_string(i)));
   CHECK_FALSE(store.has_spare_room(store.hash("new")));
   for (int i = 0; i < 100; ++i) store.disown(store.hash(std::to_string(i)));
+  CHECK(store.has_spare_room(store.hash("new")));
+}
+
+TEST_CASE("an entry that is offered or kept as a spare is not evicted as a copy while the owners change") {
+  const auto owners = [](std::vector<Owners::Member> members) {
+    return std::make_shared<const Owners>(std::move(members), Origin{1}, 1);
+  };
+  const auto with_joiner = owners({{Origin{1}}, {Origin{2}}});
+  const std::string cause = GENERATE("offered back", "handed over", "kept as a spare");
+  INFO(cause);
+  Store store{{.capacity_bytes = 8 << 20, .capacity_entries = 200, .shards = 1}, Origin{1}};
+  store.share_keys(cause == "handed over" ? with_joiner : owners({{Origin{1}}}));
+  write_numbers(store, 0, 200);
+  store.share_keys(with_joiner);
+  for (int i = 0; i < 200; ++i) {
+    const KeyHash hash = store.hash(std::to_string(i));
+    cause == "kept as a spare" ? store.keep_spare(hash) : store.own(hash);
+  }
+  // Half of the keys belong to the joiner. As copies they would exceed their sixth, and count as spare room.
+  CHECK_FALSE(store.has_spare_room(store.hash("new")));
+
+  // The joiner never asks for them, and the review corrects their marks.
+  for (Ms later{0}; later < Ms{10'000}; later += Ms{100}) store.sweep(1'000, walk_time + later);
   CHECK(store.has_spare_room(store.hash("new")));
 }
 
