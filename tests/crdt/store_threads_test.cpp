@@ -266,4 +266,28 @@ TEST_CASE("threads: a reader finds its entries while the index is rebuilt in ste
 }
 
 }  // namespace
+TEST_CASE("tags: a reader never finds an erased entry while rows fold into cells", "[tags][threads]") {
+  Store store{{.capacity_bytes = 128 * 1024, .replicated = false}, Origin{1}};
+  std::atomic<int> erased{0};
+  std::atomic<bool> is_done{false};
+  std::atomic<int> found{0};
+  std::thread reader{[&] {
+    for (int i = 0; !is_done; ++i) {
+      const int last = erased;
+      if (last != 0 && store.get(std::to_string(last - i % std::min(last, 400)), at(0))) ++found;
+    }
+  }};
+  for (int i = 1; i <= 5'000; ++i) {
+    const std::string name = std::to_string(i);
+    EntryOptions tagged;
+    tagged.tags.add(store.tag(name));
+    store.set(name, "v", ttl, at(0), tagged);
+    store.erase_tag(store.tag(name), at(0));
+    erased = i;
+  }
+  is_done = true;
+  reader.join();
+  CHECK(found == 0);
+}
+
 }  // namespace geolru::crdt

@@ -1,7 +1,4 @@
 // tests/crdt/tags_test.cpp – erasing entries by tag, in one store.
-#include <atomic>
-#include <thread>
-
 #include "tests/crdt/support.hpp"
 #include "tests/support/catch.hpp"
 
@@ -184,26 +181,4 @@ TEST_CASE("tags: an incarnation from nothing forgets the erases of the old clock
   store.begin_from_nothing(Origin{2}, at(0));
   store.set("k", "v", tagged_ttl, at(0), tagged({red}));
   CHECK(value_at(store, "k", at(0)) == "v");
-}
-
-TEST_CASE("tags: a reader never finds an erased entry while rows fold into cells", "[tags][threads]") {
-  Store store{{.capacity_bytes = 128 * 1024, .replicated = false}, Origin{1}};
-  std::atomic<int> erased{0};
-  std::atomic<bool> is_done{false};
-  std::atomic<int> found{0};
-  std::thread reader{[&] {
-    for (int i = 0; !is_done; ++i) {
-      const int last = erased;
-      if (last != 0 && store.get(std::to_string(last - i % std::min(last, 400)), at(0))) ++found;
-    }
-  }};
-  for (int i = 1; i <= 5'000; ++i) {
-    const std::string name = std::to_string(i);
-    store.set(name, "v", tagged_ttl, at(0), tagged({store.tag(name)}));
-    store.erase_tag(store.tag(name), at(0));
-    erased = i;
-  }
-  is_done = true;
-  reader.join();
-  CHECK(found == 0);
 }
