@@ -68,7 +68,8 @@ inline constexpr Ms member_rewrite{100'000};   ///< Interval at which a node ren
 inline constexpr Backoff reclaim_retry{Ms{1'000}, Ms{64'000}};
 inline constexpr Ms dial_again{1'000};       ///< Delay before a postponed dial is considered again.
 inline constexpr Ms gone_dial_again{3'000};  ///< Interval for rechecking a member that is presumed dead.
-/// First and longest interval for redialling a seed that may be a load balancer.
+/// A seed that may be a load balancer is redialled, because each dial may reach a different node. The
+/// interval grows between these values with the node's age, and `Connector::defer_shared` adds to it.
 inline constexpr Ms shared_dial_first{10'000}, shared_dial_again{60'000};
 inline constexpr Ms unwanted_wait{5'000};  ///< Interval for rechecking a member that needs no link.
 /// While members keep changing, a node postpones choosing its relays in other regions for up to this long.

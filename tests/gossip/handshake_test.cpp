@@ -215,8 +215,9 @@ TEST_CASE("handshake: a balancer is asked again though the node that it led to i
     knows.engine.seeds = {balancer};
     wires.balancers[balancer] = {us[led_to]};
     auto& node = wires.add(knows);
-    wires.run(9s);  // An unneeded link has closed, and the balancer has not been dialled again.
-    no_neighbours += link_between(node, *us[led_to]) ? 0 : 1;
+    wires.run(11s);  // The first redial has led to the same node again.
+    REQUIRE(link_between(node, *us[led_to]));
+    no_neighbours += wires.run_until([&] { return !link_between(node, *us[led_to]); }, 30s) ? 1 : 0;
     auto& apart = wires.add(in_region("eu"));
     wires.balancers[balancer] = {&apart};
     CHECK(wires.run_until([&] { return streams(node, apart); }, 100s));
