@@ -80,7 +80,9 @@ struct Decided {
     written,      ///< The call took effect.
     declined,     ///< The key's state ruled the call out, and nothing changed.
     unreachable,  ///< No decider took the call, or the key's value did not arrive. Nothing changed.
-    unknown,      ///< The decider did not answer. The call may have taken effect, and is not repeated.
+    /// The decider did not answer. The call is not repeated. It may have taken effect, and in the rare cases
+    /// that docs/mechanisms.md lists, it may still do so.
+    unknown,
   };
   Outcome outcome = Outcome::unreachable;
   std::optional<Value> value = std::nullopt;  ///< The value that was written, found or taken.
