@@ -177,9 +177,10 @@ def test_a_plain_result_that_does_not_fit_is_cached_unchanged(cache, declared, v
     assert repr(returning(cache, declared, value)[0]()) == repr(cache["key"]) == repr(value)
 
 
-def test_a_change_of_an_unannotated_result_is_reported_once(cache):
-    function, _ = returning(cache, ..., Point(1))
-    with pytest.warns(geolru.ResultTypeWarning, match="no return annotation") as caught:
+@pytest.mark.parametrize("declared", [..., typing.Any])
+def test_a_change_of_an_unannotated_result_is_reported_once(cache, declared):
+    function, _ = returning(cache, declared, Point(1))
+    with pytest.warns(geolru.ResultTypeWarning, match="no return annotation.*other than Any") as caught:
         assert function() == function.refresh() == [1, "open"]
     assert len(caught) == 1
 

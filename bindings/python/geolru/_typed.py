@@ -35,7 +35,7 @@ class Typed:
         self._codec = codec
         self._find_type = find_type
         self._warn = warn
-        self._obstacle = "it has no return annotation; add one, or pass type="
+        self._obstacle = "it has no return annotation or type= other than Any; add one"
 
     @functools.cached_property
     def _kind(self) -> Any:
