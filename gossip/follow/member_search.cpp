@@ -23,6 +23,7 @@ void MemberSearch::learn(const Members& members) {
     if (member.serves && member.region == options_.region && !member.address.empty())
       members_.push_back(member.address);
   }
+  has_known_member_ = has_known_member_ || !members_.empty();
   std::ranges::sort(members_, {}, [&](const std::string& address) {
     return crdt::mix(crdt::hash_content(address) ^ static_cast<std::uint64_t>(store_.self()));
   });
@@ -104,12 +105,14 @@ std::optional<MemberSearch::Contact> MemberSearch::on_message(Now now, const Rec
   const Hello& hello = *contact_->hello;
   const auto own = std::ranges::find(members->members, hello.origin, &Member::origin);
   if (!present_) learn(*members);
+  // Once the region has had a serving member, other nodes that cannot take this follower are no sign of a
+  // wrong configuration. They are only tried because that member is down.
   if (hello.region != options_.region) {
     fail(now, Words{"region differs: ", Quoted{hello.region}, " there, ", Quoted{options_.region}, " here"},
-         members_.empty());
+         !has_known_member_);
   } else if (own == members->members.end() || !own->serves) {
     fail(now, hello.serves ? Words{"it is joining or leaving"} : Words{"it lacks the option serve_followers"},
-         !hello.serves && members_.empty());
+         !hello.serves && !has_known_member_);
   } else {
     const std::optional<Contact> earlier = std::exchange(present_, contact_);
     if (!earlier && !targets().empty()) {

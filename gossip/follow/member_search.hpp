@@ -59,6 +59,7 @@ class MemberSearch : Component {
   std::deque<std::pair<std::string, Words>>
       failures_;  // The latest targets that failed, each with its reason.
   bool was_refused_ = false;
+  bool has_known_member_ = false;  // True once `members_` has held an address.
 };
 
 }  // namespace geolru::gossip

@@ -304,5 +304,25 @@ TEST_CASE("follower: its health names why a node refuses it", "[lib][net]") {
   CHECK_THROWS_AS((Cache{{.listen = "127.0.0.1:0", .follow = true}}), std::invalid_argument);
 }
 
+TEST_CASE("follower: a seed that cannot take it is no refusal while its member is down", "[lib][net]") {
+  const auto [region, cause] =
+      GENERATE(table<std::string, std::string>({{"far", "region differs"}, {"default", "lacks the option"}}));
+  const auto address_of = [](Cache& node) {
+    return "127.0.0.1:" + std::to_string(Inspector::loop(node).port());
+  };
+  Cache seed{{.region = region, .listen = "127.0.0.1:0"}};
+  Cache member{{.listen = "127.0.0.1:0", .seeds = {address_of(seed)}, .serve_followers = true}};
+  Cache follower{{.seeds = {address_of(member), address_of(seed)}, .follow = true}};
+  REQUIRE(follower.wait_ready(10s));
+  member.close();
+  std::vector<Problem> problems;
+  REQUIRE(eventually([&, wanted = cause] {
+    problems = follower.health().problems;
+    return !problems.empty() && problems.back().text.find(wanted) != std::string::npos;
+  }));
+  CHECK(problems.size() == 1);
+  CHECK(problems.at(0).code == "no_member");
+}
+
 }  // namespace
 }  // namespace geolru::test

@@ -12,7 +12,7 @@ struct Problem {
   /// A stable word for alerts. Later versions may add more.
   ///   - `seed_unreachable`: the node has no link, and a seed does not resolve or answer.
   ///   - `refused`: a handshake failed for another cluster name, version, `max_ttl`, `max_drift`, secret or
-  ///     certificate.
+  ///     certificate. A follower also reports it if its seeds have never named a member that could take it.
   ///   - `clock`: this node's clock, or that of a linked node, is wrong.
   ///   - `region_behind`: the writes of another region have been missing for 10 s or more.
   ///   - `member_unreachable`: a member of any region has not been heard of for 10 s, and may still run.
