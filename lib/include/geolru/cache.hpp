@@ -558,10 +558,11 @@ class GEOLRU_API Cache {
   /// Leaves the cluster, and ends the background work. First it delivers this node's last writes, for at most
   /// a second, and connects to the cluster for that if necessary. Writes that no other node acknowledges in
   /// that time are logged, and counted in `Stats::writes_unsent_at_close`. The cache then goes on as a local
-  /// one with all its entries. Calls of `wait` and `wait_applied` that are under way return false. Waits up
-  /// to another second until `Options::log` has received the pending lines, unless it is called from there,
-  /// and drops the rest. Idempotent. Never throws: without memory for its goodbye, the node leaves as if it
-  /// had crashed. Within the first second, it also does as much of `drain` as fits.
+  /// one. A member keeps its entries, and a follower drops its copies. Calls of `wait` and `wait_applied`
+  /// that are under way return false. Waits up to another second until `Options::log` has received the
+  /// pending lines, unless it is called from there, and drops the rest. Idempotent. Never throws: without
+  /// memory for its goodbye, the node leaves as if it had crashed. Within the first second, it also does as
+  /// much of `drain` as fits.
   ///
   /// With `Options::snapshot_dir`, it then writes the snapshot, which takes as long as the size of the cache
   /// requires, and releases the directory. A failure is logged. A write or stored load during or after
