@@ -7,4 +7,4 @@ routing = shared_module('routing', 'routing.cpp', dependencies : unoptimized, ov
   implicit_include_directories : false)
 
 test('service', find_program('run'), args : [meson.project_build_root(), '--short'], depends : [service, routing],
-  env : test_env, is_parallel : false, timeout : 600, suite : ['long', 'waits'])
+  env : test_env, is_parallel : false, timeout : 600, suite : ['long', 'alone'])
