@@ -84,6 +84,8 @@ export class Page {
       await this.page.setViewportSize({ width, height: 800 });
       await this.page.emulateMedia({ colorScheme });
       await this.page.waitForTimeout(100);
+      // The map and the charts redraw in the frame after a resize, which a busy machine may delay.
+      await this.page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
       if (pictures) await this.page.screenshot({ path: join(pictures, `${state}-${width}.png`), fullPage: true });
       const wide = await this.page.evaluate(() => document.documentElement.scrollWidth);
       expect(wide <= width, `${state}: ${wide} pixels wide on a screen of ${width}`);
