@@ -16,13 +16,18 @@ MODULES = {"0.2": {"geolru": None, "geolru.django": ["GeolruCache"], "geolru.fla
                    "lru_cache.lru_cache_distributed": ["LRUCacheDistributed"]}}
 MODULES["0.3"] = MODULES["0.2"] | {"geolru.asgi": ["lifespan"], "geolru.django_sessions": ["SessionStore"],
                                    "geolru.gunicorn": ["pre_fork", "post_worker_init", "worker_exit"]}
+MODULES["0.4"] = MODULES["0.3"]
+
+
+def variables_for(release, build):
+    """Returns the variables with which Python imports the package of a build and a release's kept modules."""
+    return {"PYTHONPATH": f"{build.resolve()}/bindings/python:{release.kept}", "PYTHONDONTWRITEBYTECODE": "1"}
 
 
 def run_python(release, build, code, *arguments):
     """Runs `code` with the package of a build and the kept modules of a release, and returns its output."""
     variables = {name: value for name, value in os.environ.items() if not name.startswith("GEOLRU_")}
-    variables |= {"PYTHONPATH": f"{build.resolve()}/bindings/python:{release.kept}",
-                  "PYTHONDONTWRITEBYTECODE": "1"}
+    variables |= variables_for(release, build)
     done = subprocess.run([PYTHON, "-P", "-c", code, *arguments], env=variables, capture_output=True,
                           text=True, timeout=300, check=False)
     expect(done.returncode == 0, f"with the package of {build}: {done.stderr.strip()[-3000:]}")
@@ -48,10 +53,10 @@ def _(world, release):
     pass_values(world, release, release.reference, world.build)
 
 
-@for_each_release("python: the package of {} reads the values that today's has stored",
-                  [each for each in RELEASES[2:] if each.is_built])
+@for_each_release("python: a released package reads the values that {}/stored.py stores with today's",
+                  RELEASES[2:])
 def _(world, release):
-    pass_values(world, release, world.build, release.build)
+    pass_values(world, release, world.build, release.reference)
 
 
 @for_each_release("python: a result whose stored form differs from that of {} is a miss in both directions",

@@ -4,10 +4,11 @@ import time
 from command_lines import for_each_release
 from harness import eventually, expect, holds, joined, lacks
 from mixed_clusters import NEW, PATIENCE, count, everywhere, expect_no_rejections, start
-from release import V0_1, V0_3, built
+from release import RELEASES, V0_1, built
 
 ENTRIES = 306  # The values that `write_every_kind` leaves.
 WITH_SNAPSHOTS = [each for each in built if each is not V0_1]
+WITH_FORMAT_2 = [each for each in RELEASES[2:] if each.is_built]
 
 
 def write_every_kind(node):
@@ -98,7 +99,8 @@ def _(world, release):
     expect_no_rejections([stays, new])
 
 
-@for_each_release("snapshot: format 2, of a node of {} that closed unconfirmed, waits for its peer", [V0_3])
+@for_each_release("snapshot: format 2, of a node of {} that closed unconfirmed, waits for its peer",
+                  WITH_FORMAT_2)
 def _(world, release):
     first, second = start_old_cluster(world, release, ("eu", "us"))
     first.ask("set outdated value")
