@@ -14,6 +14,8 @@ SECURITY = {
     "with a secret": lambda world: ["--secret", "a secret of more than sixteen bytes"],
     "with certificates": lambda world: certificate_flags(Authority(world.log_dir, "ca")),
 }
+# With the default interval, a case waits up to ten seconds for the first round of anti-entropy.
+FREQUENT_AUDITS = ("--gossip-interval", "200ms")
 FAILURES = ("rejected_frames", "rejected_garbled", "rejected_nonsense", "rejected_out_of_turn",
             "refused_handshakes", "refused_stamps", "tls_wrong_secret", "tls_wrong_certificate",
             "tls_malformed", "tls_refused_by_peers")
@@ -99,7 +101,7 @@ def expect_no_rejections(nodes):
 def add_pair(dials, accepts, security, region):
     @case(f"cluster: the {name_of(dials)} node dials the {name_of(accepts)} one in {region}, {security}")
     def _(world):
-        flags = SECURITY[security](world)
+        flags = [*SECURITY[security](world), *FREQUENT_AUDITS]
         listener = start(world, accepts, "one region", flags)
         # A node that does not listen cannot be dialled, so the link has the intended direction.
         dialer = start(world, dials, region, flags, [listener], listen="")
