@@ -18,7 +18,7 @@ namespace geolru::crdt {
 enum class Streams : std::uint8_t {
   nobody,   ///< A peer's write that is not relayed. Catch-ups still need the event.
   relays,   ///< A peer's write that this node relays.
-  writers,  ///< A write of this node.
+  writers,  ///< A write of this node, or a record that it forwards for a follower.
 };
 
 class ChangeRing {

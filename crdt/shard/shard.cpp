@@ -215,7 +215,7 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   }
   if (!known.cell && index_.is_step_due()) rebuild_index();
   // Nothing fails from here on.
-  note_came(write(), arrival.streams);
+  note_came(write());
   Use before = known.cell ? known.block()->use() : Use{};
   const bool is_owned = evictor_.owns(meta.hash);
   before.read = before.read || (!arrival.is_from_afar && is_owned);
@@ -230,11 +230,11 @@ Block* Shard::put(const Meta& meta, const LookupKey& key, const Known& known, Bl
   return stored;
 }
 
-void Shard::note_came(const Stub& write, Streams who) {
+void Shard::note_came(const Stub& write) {
   Origins::Row& row = origins_[write.origin];
   row.newest = std::max(row.newest, write.stamp);
   // `EngineStore::orphan_summary` uses this count to notice new writes from peers that no watermark covers.
-  if (who != Streams::writers && !ledger_.is_covered(row.origin, write.stamp)) ++row.puts;
+  if (!is_own_write(write.provenance) && !ledger_.is_covered(row.origin, write.stamp)) ++row.puts;
 }
 
 /// Replaces what is known of the key by this write, without a value.
@@ -243,7 +243,7 @@ void Shard::note_came(const Stub& write, Streams who) {
   const bool is_clear = hash == clear_hash;
   const StubTable::Spot spot = is_clear ? known.spot : ledger_.prepare(stub, known);
   // Nothing fails from here on.
-  note_came(stub, who);
+  note_came(stub);
   unsent().discard(stub.place);
   log_.push(stub.place, stub.stamp, stub.origin, who);
   if (is_clear) return ledger_.set_clear(stub);

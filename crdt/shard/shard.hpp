@@ -301,7 +301,7 @@ class Shard {
   [[nodiscard]] bool survives_tag_erases(const Block& block) const;
   [[nodiscard]] Index::Cell cell_of(const LookupKey& key) const;
   [[nodiscard]] Meta meta_of(const Stub& stub) const;
-  void note_came(const Stub& write, Streams who);
+  void note_came(const Stub& write);
   void put_stub(const Stub& stub, KeyHash hash, Known known, Streams who);
   Block* put_block(const Stub& write, const Known& known, BlockRef block, Use before, Streams who);
   void make_stub(const Index::Cell& cell, Absence absence, StubBatch& batch);

@@ -110,7 +110,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
     // An erase that loses against a later one still voids loads. Only a repetition of the held one does not.
     if (is_tag_erase(meta) && (wins || shard.meta_of(key, known).version() != meta.version()))
       note_tag_erase(meta);
-    const Streams streams = rules.relay ? Streams::relays : Streams::nobody;
+    const Streams streams = rules.streams();
     if (rules.confirms != Confirming{}) shard.prepare_confirming();
     if (wins) {
       if (!shard.origins().can_add(meta.stamp.origin)) return refuse(applied, Applied::refused);
@@ -129,10 +129,10 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
       applied = stored.block != nullptr ? Applied::stored : Applied::stubbed;
       if (no_space == Absence::turned_away) ++shard.turned_away;
       if (no_space == Absence::too_large) too_large_.fetch_add(1, std::memory_order_relaxed);
-    } else if (rules.relay) {
+    } else if (streams != Streams::nobody) {
       shard.note_change(key, known, streams);
     }
-    if (rules.relay) note_change(key.place);
+    if (streams != Streams::nobody) note_change(key.place);
     const bool is_held_there = in.has_value || in.is_held || in.large_bytes != 0;
     if (rules.confirms != Confirming{} && is_held_there) {
       const Known held = wins ? shard.find(key) : known;
@@ -196,13 +196,18 @@ Applied EngineStore::revive(const Incoming& in, const ApplyRules& rules, WallMs 
     if (is_load != (meta.as_of != meta.stamp.hlc))  // The stub's stamp counts, not the peer's.
       block = BlockRef{Block::make(*arena_, in.key, in.value, !is_load, in.attributes)};
     const Block* const put =
-        shard.revive(key, known, std::move(block), rules.is_missed,
-                     {.at = wall, .streams = rules.relay ? Streams::relays : Streams::nobody});
-    if (rules.relay) note_change(key.place);
+        shard.revive(key, known, std::move(block), rules.is_missed, {.at = wall, .streams = rules.streams()});
+    if (rules.streams() != Streams::nobody) note_change(key.place);
     applied = Applied::stored;
     return Stored{put, meta.stamp, rules.is_missed ? MayGo::any : shard.evictor().may_go_for(meta.hash)};
   });
   return applied;
+}
+
+void EngineStore::forward(KeyHash key_hash) {
+  const LockedKey locked{*this, lookup_key(key_hash)};
+  locked.shard.note_change(locked.key, locked.known, Streams::writers);
+  note_change(locked.key.place);
 }
 
 Stamps EngineStore::gc_horizons() {

@@ -8,6 +8,7 @@
 #include "crdt/memory/block.hpp"
 #include "crdt/provenance.hpp"
 #include "crdt/register.hpp"
+#include "crdt/shard/change_ring.hpp"
 
 namespace geolru::crdt {
 
@@ -46,6 +47,11 @@ struct ApplyRules {
   Provenance provenance = Provenance::streamed;  ///< For `explain`.
   bool is_from_afar = false;  ///< The write comes from another region, and this node did not request it.
   bool is_missed = false;     ///< A local reader waits for the value, so it may evict any entry.
+  bool forwards = false;      ///< Like `relay`, but for all links, as if this node had written the key.
+
+  [[nodiscard]] Streams streams() const {
+    return forwards ? Streams::writers : relay ? Streams::relays : Streams::nobody;
+  }
 };
 
 }  // namespace geolru::crdt
