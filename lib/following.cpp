@@ -62,6 +62,7 @@ std::optional<WriteToken> Cache::Impl::update_at_member(std::string_view key, co
                                                       .action = crdt::Operation::Action::set,
                                                       .keeps_expiry = options.keep_ttl},
                                                      {.set = options, .alone = true});
+  request.terms.is_update = true;
   for (crdt::BlockRef held = look_at_member(key);; request.id = atomic_calls.next_id()) {
     const std::optional<std::string> value =
         change(held && !held->is_hash() ? std::optional{held->value()} : std::nullopt);

@@ -55,7 +55,8 @@ enum class Topic : std::uint8_t {
   audit,
   key_list,  // A peer did not list its keys.
   ingress,
-  unsent,  // The node closed with unacknowledged writes.
+  unsent,       // The node closed with unacknowledged writes.
+  writes_lost,  // A follower's list of writes overflowed.
   snapshot,
   tls_failed,  // A peer failed to authenticate, or its bytes were altered in transit.
   tls_files,

@@ -2,8 +2,10 @@
 
 namespace geolru::gossip {
 
-FollowerCopies::FollowerCopies(Context& context, ClusterState& cluster)
-    : Component{context}, cluster_{cluster} {
+FollowerCopies::FollowerCopies(Context& context, Now now, ClusterState& cluster)
+    : Component{context},
+      cluster_{cluster},
+      wall_offset_{now.wall.time_since_epoch() - now.steady.time_since_epoch()} {
   cluster_.membership = Membership{store_.options().max_drift};
 }
 
@@ -24,11 +26,16 @@ void FollowerCopies::on_attached(Now now, const FollowerUpdate& first) {
 }
 
 void FollowerCopies::on_update(Now now, const FollowerUpdate& update, std::optional<SteadyMs> asked_at) {
-  const auto offset_at = [&](SteadyMs time) {
-    return update.now.ms().time_since_epoch() - time.time_since_epoch();
+  // The member read its clocks before now, and after `asked_at`. An estimate is the highest lower bound, until
+  // an upper bound contradicts it.
+  const auto estimate = [&](WallMs time, Ms before) {
+    const auto offset_at = [&](SteadyMs at) { return time.time_since_epoch() - at.time_since_epoch(); };
+    const Ms least = offset_at(now.steady) - timing::rounding;
+    return !offset_ || least > before || (asked_at && offset_at(*asked_at) < before) ? least : before;
   };
-  const Ms least = offset_at(now.steady) - timing::rounding;
-  if (!offset_ || least > *offset_ || (asked_at && offset_at(*asked_at) < *offset_)) offset_ = least;
+  wall_offset_ = estimate(update.wall != WallMs{} ? update.wall : update.now.ms(), wall_offset_);
+  offset_ = estimate(update.now.ms(), offset_.value_or(Ms{}));
+  heard_ = update.now;
   now.wall = member_time(now);
   // Resets this node's clock if it is ahead of the member's, because entries would expire early.
   if (store_.clock().ahead_of(now.wall) > timing::round_interval) store_.clock().restart(now.wall);

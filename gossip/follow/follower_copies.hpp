@@ -12,12 +12,20 @@ namespace geolru::gossip {
 
 class FollowerCopies : Component {
  public:
-  FollowerCopies(Context& context, ClusterState& cluster);
+  FollowerCopies(Context& context, Now now, ClusterState& cluster);
 
   /// Returns the member's hybrid time minus this node's steady time. The estimate errs on the low side.
   [[nodiscard]] std::optional<Ms> clock_offset() const { return offset_; }
   [[nodiscard]] WallMs member_time(Now now) const {
     return offset_ ? WallMs{now.steady.time_since_epoch() + *offset_} : now.wall;
+  }
+  /// Like clock_offset(), for the member's wall time. Until the first link, this node's own clock stands in.
+  [[nodiscard]] Ms wall_offset() const { return wall_offset_; }
+  /// Returns the time as of which an unanswered write competes: the member's wall time at the call, but after
+  /// every version that this node may have seen. The hybrid time would not do, since it may run ahead.
+  [[nodiscard]] Hlc time_of_write(SteadyMs called_at) const {
+    return crdt::load_time_after(
+        std::max(Hlc::at(WallMs{called_at.time_since_epoch() + wall_offset_}), heard_));
   }
   /// Returns the latest of all received stamps and of the deadlines of unanswered writes. After a reconnect,
   /// the new member waits until its clock has passed this time, so that new writes get later stamps.
@@ -42,6 +50,8 @@ class FollowerCopies : Component {
 
   ClusterState& cluster_;
   std::optional<Ms> offset_;
+  Ms wall_offset_;
+  Hlc heard_;  // The member's hybrid time in its last update.
   Hlc floor_;
   Stamps seen_;  // For each origin, the latest stamp that any member has sent.
   // The part of `seen_` that the present member may lack: stamps from earlier members that are above the

@@ -28,7 +28,8 @@ bool FollowerLinks::serves(Now now) const {
 
 void FollowerLinks::adopt(Now now, Link& link) {
   Follower& follower =
-      followers_.emplace(link.id, Follower{link.id, name_of(link), now.steady}).first->second;
+      followers_.emplace(link.id, Follower{link.id, link.peer().origin, name_of(link), now.steady})
+          .first->second;
   sessions_.give_away(now, link);
   timers_.schedule_by(Timer::followers, now.steady + timing::round_interval);
   if (followers_.size() > limits::links_max) return close(now, follower, "it has too many followers");
@@ -107,6 +108,7 @@ void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
                          const std::optional<crdt::Outgoing>& record) {
   if (!update.has_row && update.epoch == 0) send_notices(now);
   update.now = store_.clock().tick(now.wall);
+  update.wall = now.wall;
   update.released = follower.released =
       follower.written > follower.released ? released(now) : follower.released;
   if (record) update.record = {.meta = record->meta};

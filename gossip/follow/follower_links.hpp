@@ -20,6 +20,7 @@ class FollowerLinks : Component {
   enum class Phase : std::uint8_t { greeted, attaching, attached, dismissed, parted, broken };
   struct Follower {
     LinkId link{};
+    Origin origin{};
     Words name;
     SteadyMs heard_at{}, told_at{}, heartbeat_at{}, dismissed_at{};
     Phase phase = Phase::greeted;

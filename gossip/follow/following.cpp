@@ -53,7 +53,7 @@ void Following::attach(Now now, MemberSearch::Contact contact) {
   }
   member_ = std::move(contact);
   state_ = State::attaching;
-  heard_at_ = now.steady;
+  attaching_since_ = heard_at_ = now.steady;
   tell(now, {.kind = Errand::Kind::attach}, copies_.floor());
   timers_.now(Timer::following);
 }
@@ -66,13 +66,14 @@ void Following::tell(Now now, Errand errand, Hlc time) {
 void Following::on_update(Now now, const FollowerUpdate& update) {
   ++updates_;
   if (state_ == State::attaching) {
+    const Ms listed_offset = copies_.wall_offset();
     copies_.on_attached(now, update);
-    state_ = State::attached;
+    check_listed_times(now, listed_offset);
+    state_ = State::repeating;
     ++stats_.links_opened;
     outbox_.log(now, Severity::info, Topic::connected, member_->target, "following ",
                 Quoted{member_->hello->name}, " (", member_->target, ")");
-    resume_calls(now);
-    return part_if_due(now);
+    return repeat_next_part(now);
   }
   const auto call = by_id_.find(update.id);
   const bool is_answer = call != by_id_.end() && (call->second->second.phase == Call::Phase::sent ||
@@ -80,7 +81,8 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
   copies_.on_update(now, update, is_answer ? std::optional{call->second->second.sent_at} : std::nullopt);
   if (update.epoch != 0) tell(now, {.kind = Errand::Kind::noticed, .number = update.epoch});
   if (is_answer) on_answer(now, call->second, update);
-  while (!listed_.empty() && listed_.front().second <= update.released) listed_.pop_front();
+  if (answers_part(update)) on_part_answered(now, update);
+  listed_.release(now, update.released);
   if (update.wants_reads) report_hits(now);
 }
 
@@ -100,7 +102,7 @@ void Following::part_if_due(Now now) {
 }
 
 void Following::lose_member(Now now, const std::string& reason, bool is_goodbye) {
-  const bool was_attached = is_ready();
+  const bool was_attached = has_member();
   if (was_attached) store_.drop_copies(crdt::clear_hash);
   const MemberSearch::Contact lost = *std::exchange(member_, std::nullopt);
   state_ = State::searching;
@@ -108,6 +110,7 @@ void Following::lose_member(Now now, const std::string& reason, bool is_goodbye)
   outbox_.add(Disconnect{lost.link});
   if (was_attached) {
     patient_until_ = now.steady + timing::member_wait;
+    interrupt_repetition(now, is_goodbye);
     interrupt_calls(now, is_goodbye);
     if (!is_goodbye) {
       ++stats_.links_lost;
@@ -122,6 +125,7 @@ void Following::lose_member(Now now, const std::string& reason, bool is_goodbye)
 SteadyMs Following::overdue_at() const {
   SteadyMs overdue = heard_at_ + timing::suspect_after;
   if (state_ == State::attaching) return overdue + 2 * store_.options().max_drift;
+  if (part_) overdue = std::min(overdue, std::max(part_->sent_at, heard_at_) + timing::member_wait);
   for (const auto& [number, call] : calls_) {
     if (call.phase != Call::Phase::sent && call.phase != Call::Phase::confirming) continue;
     // A set or erase without an answer times out relative to its start. For all other calls, each message
@@ -159,12 +163,12 @@ void Following::leave(Now now, Ms timeout) {
   leave_by_ = leave_by_.value_or(now.steady + timeout * 9 / 10);
   timers_.schedule_by(Timer::following, *leave_by_);
   part_if_due(now);
-  if (now.steady < *leave_by_ && (is_ready() || !is_drained())) return;
+  if (now.steady < *leave_by_ && (has_member() || !is_drained())) return;
   while (member_) lose_member(now, "it has not said goodbye in time", false);
   state_ = State::gone;
   while (!calls_.empty()) give_up(now, calls_.begin());
   stats_.writes_unsent_at_close += listed_.size();
-  if (!listed_.empty())
+  if (listed_.size() != 0)
     outbox_.log(now, Severity::warning, Topic::unsent, std::string_view{}, "closing with ", listed_.size(),
                 " writes that may have reached no member. Other nodes may go on serving the old values; "
                 "repeat the invalidations");
@@ -172,15 +176,22 @@ void Following::leave(Now now, Ms timeout) {
 }
 
 bool Following::is_drained() const {
-  return listed_.empty() &&
+  return listed_.size() == 0 &&
          std::ranges::none_of(calls_, [](const auto& each) { return each.second.is_listed(); });
 }
 
 Health Following::health(Now now) const {
   Health health{.ready = is_ready(), .caught_up = is_ready(), .warm = is_ready()};
   health.joining = updates_ == 0 && now.steady < patient_until_ && !search_.has_failed();
-  if (is_ready()) health.member = member_->hello->name;
-  if (!is_ready()) search_.add_to(health);
+  if (has_member()) health.member = member_->hello->name;
+  if (state_ == State::repeating) {
+    health.problems.push_back({.code = "catching_up",
+                               .text =
+                                   "this follower is still repeating its writes to its new member, and "
+                                   "its other calls wait; if that lasts, check the bandwidth of its link"});
+  }
+  listed_.add_to(health, now);
+  if (!has_member()) search_.add_to(health);
   return health;
 }
 

@@ -1,11 +1,11 @@
 // gossip/follow/following.hpp – the engine of a follower, which forwards every call to one member.
 // Not thread-safe: the engine serialises all calls.
 //
-// The follower remembers the key of each write (`listed_`) until the member's neighbours have the write. If
-// the link ends first, the follower asks the member that it links to next to erase the key. Each write has a
-// deadline, after which no member executes it. An unanswered write returns only at that deadline, so it
-// cannot overwrite the caller's later writes.
-// following.cpp manages the link, and following_calls.cpp the calls.
+// The follower lists each write until the member's neighbours have it. If the link ends first, the follower
+// repeats the list to its next member, before any other call. Each write has a deadline, after which no member
+// gives it a new stamp. An unanswered write returns only at that deadline, so it cannot overwrite the caller's
+// later writes.
+// following.cpp manages the link, following_calls.cpp the calls, and following_writes.cpp the repetition.
 #pragma once
 
 #include <deque>
@@ -13,6 +13,7 @@
 
 #include "gossip/follow/follower_copies.hpp"
 #include "gossip/follow/member_search.hpp"
+#include "gossip/follow/write_list.hpp"
 
 namespace geolru::gossip {
 
@@ -21,7 +22,8 @@ class Following : Component {
   Following(Context& context, Now now, ClusterState& cluster, const Sessions& sessions)
       : Component{context},
         search_{context, sessions},
-        copies_{context, cluster},
+        copies_{context, now, cluster},
+        listed_{context},
         patient_until_{now.steady + options_.connect_timeout} {}
 
   [[nodiscard]] MemberSearch& search() { return search_; }
@@ -38,7 +40,7 @@ class Following : Component {
   [[nodiscard]] bool is_drained() const;
   [[nodiscard]] bool is_ready() const { return state_ == State::attached || state_ == State::parting; }
   [[nodiscard]] Health health(Now now) const;
-  [[nodiscard]] Origin member() const { return is_ready() ? member_->hello->origin : Origin::none; }
+  [[nodiscard]] Origin member() const { return has_member() ? member_->hello->origin : Origin::none; }
   /// Returns the number of FollowerUpdate messages received from members.
   [[nodiscard]] std::uint64_t updates() const { return updates_; }
 
@@ -48,9 +50,9 @@ class Following : Component {
   void fetch(Now now, const FetchRequest& request);
 
  private:
-  /// In the state `parting`, this node has asked its member to end the link with a goodbye. New calls wait
-  /// until this node has attached to another member.
-  enum class State : std::uint8_t { searching, attaching, attached, parting, gone };
+  /// In the state `repeating`, this node has yet to send some of its list. In `parting`, it has asked its
+  /// member to end the link with a goodbye. New calls wait in every state but `attached`.
+  enum class State : std::uint8_t { searching, attaching, repeating, attached, parting, gone };
   struct Call {
     CallId id{};
     OwnedOperation operation;
@@ -62,17 +64,27 @@ class Following : Component {
     /// A write is `lost` if its link ended before the answer. The member may still execute the write, so the
     /// call returns only at its deadline.
     enum class Phase : std::uint8_t { unsent, sent, confirming, lost } phase = Phase::unsent;
+    bool has_shed_value = false;  ///< The call was a set, and became an erase because too much was pending.
 
     [[nodiscard]] bool is_plain_write() const {
       return errand.kind == Errand::Kind::set || errand.kind == Errand::Kind::erase;
     }
-    [[nodiscard]] bool is_listed() const {
-      return is_plain_write() ||
-             (terms.is_alone && operation.view().action > crdt::Operation::Action::expire);
-    }
+    [[nodiscard]] bool is_listed() const { return is_plain_write() || terms.is_update; }
   };
   using Table = std::map<std::uint64_t, Call>;
+  /// The part of the list that the member has yet to answer.
+  struct Part {
+    SteadyMs sent_at{};
+    Hlc deadline = {};  ///< Zero if none of the part's writes gets a new stamp.
+  };
 
+  /// A write is sent only if at least this much time remains until its deadline, because the member closes the
+  /// link if a write arrives late.
+  static constexpr Ms sending_margin{200};
+  static constexpr std::size_t part_bytes_min = 1 << 10, part_bytes_first = 16 << 10,
+                               part_bytes_max = 64 << 10;
+
+  [[nodiscard]] bool has_member() const { return is_ready() || state_ == State::repeating; }
   void attach(Now now, MemberSearch::Contact contact);
   void on_update(Now now, const FollowerUpdate& update);
   void tell(Now now, Errand errand, Hlc time = {});
@@ -83,20 +95,30 @@ class Following : Component {
 
   Table::iterator add(Now now, const CallRequest& request);
   void send(Now now, Call& call);
-  void resume_calls(Now now);
   void interrupt_calls(Now now, bool is_goodbye);
   void review_calls(Now now);
   void on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer);
   void finish_first_confirming();
   void give_up(Now now, Table::iterator entry);
   void finish(Table::iterator entry, Decision decision, const crdt::Meta& meta = {});
-  void list(const Call& call, Hlc stamp);
+
+  void list_answered(Now now, const Call& call, const FollowerUpdate& answer);
+  void list_unanswered(Now now, const Call& call);
+  void check_listed_times(Now now, Ms listed_offset);
+  void repeat_next_part(Now now);
+  void send_part(Now now, std::vector<crdt::Outgoing> rows);
+  [[nodiscard]] bool answers_part(const FollowerUpdate& update) const;
+  void on_part_answered(Now now, const FollowerUpdate& answer);
+  void interrupt_repetition(Now now, bool is_goodbye);
 
   MemberSearch search_;
   FollowerCopies copies_;
+  WriteList listed_;
+  std::optional<Part> part_;
+  std::size_t part_bytes_ = part_bytes_first;
   State state_ = State::searching;
   std::optional<MemberSearch::Contact> member_, next_member_;
-  SteadyMs heard_at_{}, told_at_{};
+  SteadyMs attaching_since_{}, heard_at_{}, told_at_{};
   SteadyMs patient_until_;  // The time at which calls stop waiting for a link to a member.
   std::optional<SteadyMs> suspected_at_, leave_by_;
   LinkId refused_{};
@@ -108,9 +130,6 @@ class Following : Component {
   std::deque<Table::iterator> confirming_;
   std::uint64_t last_call_ = 0;
   std::size_t call_bytes_ = 0;
-  // The key and stamp of each write that the member's neighbours may lack. If the link ends, this node asks
-  // its new member to erase these keys, so that no value survives which a lost write should have replaced.
-  std::deque<std::pair<crdt::KeyHash, Hlc>> listed_;
 };
 
 }  // namespace geolru::gossip

@@ -1,4 +1,4 @@
-// gossip/follow/following_calls.cpp – the part of Following that sends calls and tracks their writes.
+// gossip/follow/following_calls.cpp – the part of Following that sends calls and ends them.
 #include <algorithm>
 
 #include "gossip/follow/following.hpp"
@@ -6,19 +6,11 @@
 namespace geolru::gossip {
 namespace {
 
-/// Bits that mark the ids of fetches, and of the erases that resume_calls() sends, so that these ids differ
-/// from those of other calls.
-constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62, repetition_bit = std::uint64_t{1} << 61;
-/// Maximum number of keys in `listed_`, the writes that may not be replicated yet. After a failover, the new
-/// member must erase all these keys within `timing::member_wait`, which limits their number. If the list
-/// overflows, the follower asks the new member to clear the whole cache instead.
-constexpr std::size_t listed_max = std::size_t{1} << 18;
+/// The bit that marks the ids of fetches, so that they differ from those of other calls.
+constexpr std::uint64_t fetch_bit = std::uint64_t{1} << 62;
 /// Maximum total size of the pending calls. Beyond it, a new write of a value is sent as an erase of its key,
 /// and a loader's result is sent without its value. Atomic calls are sent unchanged.
 constexpr std::size_t call_bytes_max = std::size_t{128} << 20;
-/// A write is sent only if at least this much time remains until its deadline, because the member closes the
-/// link if a write arrives late.
-constexpr Ms sending_margin{200};
 
 /// Returns the outcome that an operation has if its key has no value.
 Decision decide_on_nothing(const crdt::Operation& operation, const crdt::Meta& write) {
@@ -72,7 +64,8 @@ Following::Table::iterator Following::add(Now now, const CallRequest& request) {
   if (call.errand.kind <= Errand::Kind::set) call.errand.hashes = {store_.hash(request.operation.key)};
   if (call_bytes_ > call_bytes_max && call.errand.kind != Errand::Kind::decide &&
       !request.operation.value.empty()) {
-    if (call.errand.kind == Errand::Kind::set) call.errand.kind = Errand::Kind::erase;
+    call.has_shed_value = call.errand.kind == Errand::Kind::set;
+    if (call.has_shed_value) call.errand.kind = Errand::Kind::erase;
     call.operation = OwnedOperation{{.key = request.operation.key}};
     call.errand.detail = 0;
   }
@@ -98,42 +91,21 @@ void Following::send(Now now, Call& call) {
   outbox_.send(member_->link, std::move(message));
 }
 
-/// Called on a new link. Asks the member to erase the keys whose writes may not have been replicated, in
-/// order, and then sends the calls that were waiting for a link.
-void Following::resume_calls(Now now) {
-  review_calls(now);
-  const std::uint64_t last_waiting = last_call_;
-  while (!listed_.empty()) {
-    Errand erases{.kind = Errand::Kind::erase};
-    const auto end = listed_.begin() +
-                     static_cast<std::ptrdiff_t>(std::min(listed_.size(), limits::records_per_frame_max));
-    for (auto each = listed_.begin(); each != end; ++each) erases.hashes.push_back(each->first);
-    send(now, add(now, {.id = CallId{last_call_ | repetition_bit}, .errand = std::move(erases)})->second);
-    listed_.erase(listed_.begin(), end);
-  }
-  // Renumbers the waiting calls so that they sort after the erases above, which keeps `calls_` in sending
-  // order. Sends each call that is still unsent.
-  while (!calls_.empty() && calls_.begin()->first <= last_waiting) {
-    auto node = calls_.extract(calls_.begin());
-    node.key() = ++last_call_;
-    const auto entry = calls_.insert(std::move(node)).position;
-    by_id_[entry->second.id] = entry;
-    if (entry->second.phase == Call::Phase::unsent) send(now, entry->second);
-  }
-}
-
 /// Called when the link has ended. If the member said goodbye, it has executed none of the unanswered calls.
 void Following::interrupt_calls(Now now, bool is_goodbye) {
   while (!confirming_.empty()) finish_first_confirming();
   for (auto& [number, call] : calls_) {
     if (call.phase == Call::Phase::sent) {
       const bool may_have_written = !is_goodbye && call.errand.kind <= Errand::Kind::erase;
-      const bool is_repeated = !may_have_written || (call.terms.alone_if_unreachable && !call.is_listed());
+      const bool is_repeated = !may_have_written || (call.terms.alone_if_unreachable && !call.terms.is_alone);
       call.phase = is_repeated ? Call::Phase::unsent : Call::Phase::lost;
-      if (!may_have_written) continue;
+      if (!may_have_written) {
+        call.deadline = {};
+        continue;
+      }
       copies_.raise_floor(call.deadline);
       patient_until_ = std::max(patient_until_, call.sent_at + timing::member_wait + sending_margin);
-      if (call.is_listed()) list(call, {});
+      if (call.is_listed()) list_unanswered(now, call);
       if (call.errand.kind == Errand::Kind::decide) ++stats_.atomic_calls_unanswered;
     }
   }
@@ -145,17 +117,24 @@ void Following::review_calls(Now now) {
   // for a member to `member_wait`.
   if (updates_ == 0 && search_.has_failed())
     patient_until_ = std::min(patient_until_, now.steady + timing::member_wait);
+  bool awaits_write = false;
   for (auto each = calls_.begin(); each != calls_.end();) {
     const auto entry = each++;
     const Call& call = entry->second;
+    awaits_write = awaits_write || (call.phase == Call::Phase::sent && call.is_listed());
     if (call.phase != Call::Phase::unsent && call.phase != Call::Phase::lost) continue;
+    // Writes are listed in the order of their calls, so an unsent one waits for the answers to earlier ones.
+    if (awaits_write && call.phase == Call::Phase::unsent && call.is_listed()) {
+      timers_.schedule_by(Timer::following, now.steady + sending_margin / 4);
+      continue;
+    }
     SteadyMs due =
         (call.is_plain_write() ? call.began : std::max(call.began, call.sent_at)) + timing::member_wait;
     if (call.phase == Call::Phase::unsent) {
       if (call.is_plain_write()) due -= sending_margin;
       if (call.terms.alone_if_unreachable || call.errand.kind == Errand::Kind::wait)
         due = call.began + call.terms.timeout;
-      if (!is_ready()) due = std::min(due, patient_until_);
+      if (!has_member()) due = std::min(due, patient_until_);
     }
     now.steady >= due ? give_up(now, entry) : timers_.schedule_by(Timer::following, due);
   }
@@ -176,18 +155,12 @@ void Following::give_up(Now now, Table::iterator entry) {
   }
   if (call.errand.kind == Errand::Kind::decide && !is_lost) ++stats_.atomic_calls_unanswered;
   if (decision.outcome == Outcome::written && !is_lost) {
-    list(call, Hlc{~std::uint64_t{0}});
+    if (call.is_listed()) list_unanswered(now, call);
     // Drops the local copies, so that later callers neither read an older value nor join an older load.
     for (const crdt::KeyHash hash : call.errand.hashes)
       store_.drop_copies(crdt::is_tag_hash(hash) ? crdt::clear_hash : hash);
   }
   finish(entry, std::move(decision));
-}
-
-void Following::list(const Call& call, Hlc stamp) {
-  for (const crdt::KeyHash hash : call.errand.hashes) listed_.emplace_back(hash, stamp);
-  if (listed_.size() > std::min(listed_max, store_.options().reserve_bytes / sizeof listed_.front()))
-    listed_ = {{crdt::clear_hash, stamp}};
 }
 
 void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& answer) {
@@ -197,7 +170,8 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
     while (confirming_.front() != entry) finish_first_confirming();
     return finish_first_confirming();
   }
-  if (call.is_listed() && answer.outcome == Outcome::written) list(call, answer.write.hlc);
+  if (call.errand.kind <= Errand::Kind::erase && answer.outcome == Outcome::written)
+    list_answered(now, call, answer);
   if (answer.is_confirming) {
     confirming_.push_back(entry);
     call.phase = Call::Phase::confirming;
@@ -242,7 +216,7 @@ void Following::finish(Table::iterator entry, Decision decision, const crdt::Met
     if (decision.entry) ++stats_.fetches_found;
     outbox_.add(FetchEnded{
         call.errand.hashes.front(), bool{decision.entry}, {meta, decision.entry}, FetchId{id & ~fetch_bit}});
-  } else if ((id & repetition_bit) == 0) {
+  } else {
     outbox_.add(std::move(decision));
   }
 }

@@ -12,6 +12,12 @@ constexpr std::size_t served_bytes_max = std::size_t{256} << 20;
 /// Maximum number of one follower's writes that this node confirms at a time. Further writes wait for a free
 /// slot. This node then confirms only the newest of them, which also confirms the earlier ones.
 constexpr std::size_t confirmations_per_follower_max = 64;
+constexpr const char* came_too_late = "its write has come too late";
+
+crdt::Meta record_of(crdt::KeyHash hash, const crdt::Written& written, bool is_erase) {
+  const auto ttl_ms = static_cast<std::uint32_t>((written.expires - written.stamp.hlc.ms()).count());
+  return {hash, written.stamp, written.stamp.hlc, ttl_ms, is_erase};
+}
 
 }  // namespace
 
@@ -31,7 +37,7 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
   if (errand.kind == Errand::Kind::read) return read_reports_.on_follower_hits(now, errand.hashes);
   if (errand.kind == loaded) return on_loaded(now, follower, call);
   if (errand.kind <= erase && store_.clock().tick(now.wall) > call.time)
-    return followers_.close(now, follower, "its write has come too late");
+    return followers_.close(now, follower, came_too_late);
   if (errand.kind == set || errand.kind == erase) return write(now, follower, call);
   const std::uint64_t number = number_of(follower.link, static_cast<std::uint64_t>(call.id));
   const Running running{
@@ -86,25 +92,45 @@ std::pair<Serving::Follower*, Serving::Running> Serving::end(std::uint64_t numbe
 void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
   const crdt::Operation& operation = call.operation;
   FollowerUpdate update{.id = call.id, .outcome = Outcome::written};
-  const auto note = [&](crdt::KeyHash hash, const crdt::Written& written) {
-    update.write = written.stamp;
-    const auto ttl_ms = static_cast<std::uint32_t>((written.expires - written.stamp.hlc.ms()).count());
-    update.notices.push_back(
-        {hash, written.stamp, written.stamp.hlc, ttl_ms, call.errand.kind == Errand::Kind::erase});
-  };
   timers_.now(Timer::pump);
   if (call.errand.kind == Errand::Kind::set) {
     const auto written = caller_store_.set_if({.stamp_by = call.time}, operation.key, operation.value,
                                               operation.ttl, now.wall, operation.entry);
-    if (!written) return followers_.close(now, follower, "its write has come too late");
-    note(store_.hash(operation.key), *written);
+    if (!written) return followers_.close(now, follower, came_too_late);
+    update.notices.push_back(record_of(store_.hash(operation.key), *written, false));
   } else {
     for (const crdt::KeyHash hash : call.errand.hashes)
-      note(hash, hash == crdt::clear_hash ? caller_store_.clear(now.wall)
-                                          : caller_store_.erase({}, hash, now.wall));
+      update.notices.push_back(erase_for(now, follower, hash));
   }
+  update.write = update.notices.back().stamp;
   follower.written = update.write.hlc;
   update.is_confirming = call.terms.confirms && await_confirmation(now, follower, call.id, update.write);
+  followers_.send(now, follower, std::move(update));
+}
+
+/// Erases a key, a tag or everything, and returns the tombstone.
+crdt::Meta Serving::erase_for(Now now, const Follower&, crdt::KeyHash hash) {
+  if (hash != crdt::clear_hash) return record_of(hash, caller_store_.erase({}, hash, now.wall), true);
+  return record_of(hash, caller_store_.clear(now.wall), true);
+}
+
+void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetition& part) {
+  if (follower.phase != FollowerLinks::Phase::attached) return;
+  FollowerUpdate update{.id = part.id, .outcome = Outcome::written};
+  timers_.now(Timer::pump);
+  for (const crdt::Incoming& record : part.records) {
+    const bool keeps_time =
+        record.meta.stamp.origin != follower.origin
+            ? repeated_.merge_answered(now, record)
+            : !record.meta.deleted && repeated_.write_unanswered(now, record, update.notices);
+    if (keeps_time) continue;
+    // An unanswered erase gets a new stamp, so that it also removes what was computed from the old value in
+    // the meantime. A write whose time is unusable is erased, because its key's old value must go.
+    if (store_.clock().tick(now.wall) > part.deadline) return followers_.close(now, follower, came_too_late);
+    update.notices.push_back(erase_for(now, follower, record.meta.hash));
+  }
+  update.write = {store_.clock().tick(now.wall), store_.self()};
+  follower.written = update.write.hlc;
   followers_.send(now, follower, std::move(update));
 }
 

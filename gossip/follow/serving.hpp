@@ -10,6 +10,7 @@
 #include "gossip/decide/deciding.hpp"
 #include "gossip/fetch/read_reports.hpp"
 #include "gossip/follow/follower_links.hpp"
+#include "gossip/follow/repeated_writes.hpp"
 
 namespace geolru::gossip {
 
@@ -17,10 +18,11 @@ class Serving : Component {
  public:
   using Follower = FollowerLinks::Follower;
 
-  Serving(Context& context, crdt::CallerStore& store, FollowerLinks& followers, Leases& leases,
-          Fetcher& fetcher, Deciding& deciding, ReadReports& read_reports)
+  Serving(Context& context, crdt::CallerStore& store, Replica& replica, FollowerLinks& followers,
+          Leases& leases, Fetcher& fetcher, Deciding& deciding, ReadReports& read_reports)
       : Component{context},
         caller_store_{store},
+        repeated_{context, replica},
         followers_{followers},
         leases_{leases},
         fetcher_{fetcher},
@@ -28,6 +30,7 @@ class Serving : Component {
         read_reports_{read_reports} {}
 
   void on_call(Now now, Follower& follower, const FollowerCall& call);
+  void on_repetition(Now now, Follower& follower, const ReceivedRepetition& part);
   /// Called when the follower's link has room again. Sends the answers that were postponed.
   void resume(Now now, Follower& follower);
   /// Called after every input. Answers the calls that have ended.
@@ -73,6 +76,7 @@ class Serving : Component {
   void begin(Follower& follower, std::uint64_t number, const Running& call);
   [[nodiscard]] std::pair<Follower*, Running> end(std::uint64_t number);
   void write(Now now, Follower& follower, const FollowerCall& call);
+  [[nodiscard]] crdt::Meta erase_for(Now now, const Follower& follower, crdt::KeyHash hash);
   [[nodiscard]] bool await_confirmation(Now now, Follower& follower, CallId id, Stamp stamp);
   void read(Now now, const FollowerCall& call, std::uint64_t number);
   void answer(Now now, std::uint64_t number, Outcome outcome);
@@ -93,6 +97,7 @@ class Serving : Component {
   void review_flights(Now now);
 
   crdt::CallerStore& caller_store_;
+  RepeatedWrites repeated_;
   FollowerLinks& followers_;
   Leases& leases_;
   Fetcher& fetcher_;

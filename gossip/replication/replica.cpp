@@ -63,13 +63,25 @@ bool Replica::is_stalled(Now now, Origin origin) const {
   return origin != store_.self() && watermarks_.stalled_for(origin, now.steady) >= timing::suspect_after;
 }
 
+Hlc Replica::highest_gc_horizon() {
+  return std::max(gossip::unsafe_up_to(gc_horizons(), Stamps{}),
+                  gossip::unsafe_up_to(expected_gc_horizons_, Stamps{}));
+}
+
 Hlc Replica::unsafe_for(const Link& link, bool is_late) {
-  const auto unsafe_by = [&](const Stamps& gc_horizons) {
-    return is_late ? gossip::unsafe_up_to(gc_horizons, Stamps{})
-                   : gossip::unsafe_up_to(gc_horizons, link.progress.watermarks());
-  };
-  return std::max(unsafe_by(is_late ? gc_horizons() : gc_horizons_above(link)),
-                  unsafe_by(expected_gc_horizons_));
+  if (is_late) return highest_gc_horizon();
+  return std::max(gossip::unsafe_up_to(gc_horizons_above(link), link.progress.watermarks()),
+                  gossip::unsafe_up_to(expected_gc_horizons_, link.progress.watermarks()));
+}
+
+crdt::ApplyRules Replica::rules_for_follower() {
+  // The write may evict any entry, like a write of this node.
+  crdt::ApplyRules rules{.unsafe_up_to = highest_gc_horizon(),
+                         .provenance = crdt::Provenance::relayed,
+                         .is_missed = true,
+                         .forwards = true};
+  rules.gc_horizons_revision = gc_horizons_revision_;
+  return rules;
 }
 
 crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
@@ -78,20 +90,26 @@ crdt::ApplyRules Replica::rules_for(const Link& link, bool is_late) {
   return rules;
 }
 
-crdt::Applied Replica::take(Now now, const Link& link, const crdt::Incoming& record,
-                            crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late) {
+crdt::Applied Replica::apply(Now now, const crdt::Incoming& record, crdt::AdmittedHlc admitted,
+                             const crdt::ApplyRules& rules) {
   if (recent_writers_.size() < limits::digest_rows_max) recent_writers_.insert(record.meta.stamp.origin);
-  crdt::Applied applied = store_.apply(record, admitted, rules, now.wall);
-  while (applied == crdt::Applied::outdated ||
-         (applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now))) {
-    const crdt::ApplyRules fresh = rules_for(link, is_late);
-    rules.unsafe_up_to = fresh.unsafe_up_to;
-    rules.gc_horizons_revision = fresh.gc_horizons_revision;
-    applied = store_.apply(record, admitted, rules, now.wall);
-  }
+  const crdt::Applied applied = store_.apply(record, admitted, rules, now.wall);
+  if (applied == crdt::Applied::refused && origin_evictor_.evict_from_store(now))
+    return crdt::Applied::outdated;
   if (applied == crdt::Applied::stubbed && !record.meta.deleted && record.meta.expires() > now.wall)
     ++values_stubbed_;
   return applied;
+}
+
+crdt::Applied Replica::take(Now now, const Link& link, const crdt::Incoming& record,
+                            crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late) {
+  for (;;) {
+    const crdt::Applied applied = apply(now, record, admitted, rules);
+    if (applied != crdt::Applied::outdated) return applied;
+    const crdt::ApplyRules fresh = rules_for(link, is_late);
+    rules.unsafe_up_to = fresh.unsafe_up_to;
+    rules.gc_horizons_revision = fresh.gc_horizons_revision;
+  }
 }
 
 bool Replica::take_news(Now now, const Link& link, const crdt::Incoming& record, bool is_late) {

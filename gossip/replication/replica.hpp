@@ -64,8 +64,17 @@ class Replica : Component {
   /// record may be older than the peer's reported watermarks, so those are then ignored.
   [[nodiscard]] Hlc unsafe_for(const Link& link, bool is_late = false);
   [[nodiscard]] crdt::ApplyRules rules_for(const Link& link, bool is_late = false);
-  /// Merges a record into the store. Refreshes `rules` and retries if the GC horizons changed meanwhile, or
-  /// if the store's table of origins was full and an entry could be freed.
+  /// Returns the rules for a write that a follower repeats. The follower may have missed any write.
+  [[nodiscard]] crdt::ApplyRules rules_for_follower();
+  /// Returns true if this node has had the write, or a later one of its key.
+  [[nodiscard]] bool covers(const Stamp& write) const {
+    return write.origin == store_.self() || write.hlc <= watermarks_.of(write.origin);
+  }
+  /// Merges a record into the store. Returns `outdated` if the caller must retry with new rules: the GC
+  /// horizons have changed, or the store's table of origins was full and an entry has been freed.
+  [[nodiscard]] crdt::Applied apply(Now now, const crdt::Incoming& record, crdt::AdmittedHlc admitted,
+                                    const crdt::ApplyRules& rules);
+  /// Like apply(), for a peer's record. Refreshes `rules` and retries as often as is necessary.
   [[nodiscard]] crdt::Applied take(Now now, const Link& link, const crdt::Incoming& record,
                                    crdt::AdmittedHlc admitted, crdt::ApplyRules& rules, bool is_late = false);
   /// Merges a fetched record whose version this node does not know. Returns true if its value was stored.
@@ -133,6 +142,7 @@ class Replica : Component {
   };
 
   void raise_gc_horizon(Origin origin, Hlc to);
+  [[nodiscard]] Hlc highest_gc_horizon();
 
   Watermarks& watermarks_;
   OriginEvictor& origin_evictor_;

@@ -27,6 +27,7 @@ struct CallTerms {
   bool has_fetched = false;
   bool confirms = false;
   bool is_followed = false;
+  bool is_update = false;  ///< The call writes the result of a follower's `update`. It is not sent.
 };
 
 /// Counts who has acknowledged a write and all earlier writes of its origin: how many other regions, and how

@@ -307,6 +307,14 @@ ReceivedVersions decode_one(schema::Versions::Reader from, Reading& reading) {
   return to;
 }
 
+ReceivedRepetition decode_one(schema::Repetition::Reader from, Reading& reading) {
+  ReceivedRepetition to{CallId{from.getId()}, Hlc{from.getDeadline()}};
+  to.records = decode_records(reading.inspect(from.getRecords()), reading.rules, reading.trailer).records;
+  for (const crdt::Incoming& record : to.records)
+    require(record.large_bytes == 0 && !record.is_held, "a repeated write whose value is elsewhere");
+  return to;
+}
+
 ReceivedClaim decode_one(schema::Claim::Reader from, Reading& reading) {
   require(from.getKind() <= schema::ClaimKind::RESULT, "an unknown claim");
   require(from.getResult() <= schema::LoadResult::WITHHELD, "an unknown result of a load");
@@ -401,6 +409,8 @@ Received decode_root(schema::Message::Reader root, Reading& reading) {
       return read_fields(reading.inspect(root.getFollowerCall()), reading.rules);
     case schema::Message::FOLLOWER_UPDATE:
       return read_fields(reading.inspect(root.getFollowerUpdate()), reading.rules);
+    case schema::Message::REPETITION:
+      return decode_one(reading.inspect(root.getRepetition()), reading);
     case schema::Message::CHUNK_REQUEST:
       return decode_one(reading.inspect(root.getChunkRequest()));
     case schema::Message::CHUNK:

@@ -530,6 +530,17 @@ Frame encode_one(const FollowerUpdate& update) {
                [&](schema::Message::Builder root) { fill_fields(update, root.initFollowerUpdate()); });
 }
 
+Frame encode_one(const Repetition& part) {
+  const RecordSizes sizes{part.records};
+  const std::size_t size = capnp::sizeInWords<schema::Repetition>() + sizes.message_words();
+  return build(size, [&](schema::Message::Builder root) {
+    auto to = root.initRepetition();
+    to.setId(static_cast<std::uint64_t>(part.id));
+    to.setDeadline(part.deadline.raw);
+    fill(part.records, sizes, to.initRecords());
+  });
+}
+
 Frame encode_one(const Claim& claim) {
   const RecordSizes sizes{claim.records};
   const std::string_view loaded = claim.result.value ? claim.result.value->value() : std::string_view{};

@@ -103,6 +103,7 @@ std::size_t words_of(const FollowerUpdate& update) {
 
 void fill_fields(const FollowerUpdate& from, schema::FollowerUpdate::Builder to) {
   to.setNow(from.now.raw);
+  to.setWallMs(static_cast<std::uint64_t>(std::max(from.wall.time_since_epoch(), Ms{0}).count()));
   to.setReleased(from.released.raw);
   if (const auto packed = pack(from.watermarks); !packed.empty())
     to.setWatermarks(kj::arrayPtr(packed.data(), packed.size()).asBytes());
@@ -130,6 +131,7 @@ void fill_fields(const FollowerUpdate& from, schema::FollowerUpdate::Builder to)
 FollowerUpdate read_fields(schema::FollowerUpdate::Reader from, const DecodeRules& rules) {
   std::optional<Stamps> watermarks = unpack_stamps(decoding::bytes(from.getWatermarks()));
   decoding::require(watermarks.has_value(), "stamps that make no sense");
+  decoding::require(from.getWallMs() >> 48 == 0, "a time out of bounds");
   FollowerUpdate to{.now = Hlc{from.getNow()},
                     .released = Hlc{from.getReleased()},
                     .watermarks = *std::move(watermarks),
@@ -142,7 +144,8 @@ FollowerUpdate read_fields(schema::FollowerUpdate::Reader from, const DecodeRule
                     .was_alone = from.getWasAlone(),
                     .is_taken = from.getIsTaken(),
                     .has_row = from.getHasRow(),
-                    .write = {Hlc{from.getWrite()}, Origin{from.getWriter()}}};
+                    .write = {Hlc{from.getWrite()}, Origin{from.getWriter()}},
+                    .wall = WallMs{Ms{static_cast<Ms::rep>(from.getWallMs())}}};
   decoding::require(crdt::ends_call(to.outcome), "an outcome that ends no call");
   const auto notices = from.getNotices();
   decoding::require(notices.size() <= 2 * limits::notices_max, "too many notices");

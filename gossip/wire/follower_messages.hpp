@@ -1,6 +1,6 @@
 // gossip/wire/follower_messages.hpp – the messages between a follower and the member that serves it, as plain
-// values. A follower caches only what it reads, and has that member execute its other calls. The messages
-// exist since protocol 8. A follower's link also carries Hello, Members and Goodbye.
+// values. A follower caches only what it reads, and has that member execute its other calls. A follower's
+// link also carries Hello, Members and Goodbye.
 #pragma once
 
 #include <chrono>
@@ -86,6 +86,24 @@ struct FollowerUpdate {
   crdt::Stamp write = {};
   /// The key's version and value. The stamp is zero if the member returns a value that it has not stored.
   std::optional<crdt::Incoming> record = std::nullopt;
+
+  /// The member's wall time when it sent the update. Zero before protocol 9.
+  crdt::WallMs wall = {};
 };
+
+/// One part of the writes that a follower repeats on a new link, since protocol 9. The member answers with a
+/// FollowerUpdate. Its `notices` are the records that the member has made of the writes, and its `write` is
+/// a stamp of the member that follows all of them in the member's stream.
+template <typename Record>
+struct BasicRepetition {
+  CallId id{};
+  /// The latest stamp that the member may give an erase. Writes that keep their time have no deadline.
+  crdt::Hlc deadline = {};
+  /// A write that a member has answered is the record that this member made. Any other write has the
+  /// follower's origin, and the time of its call as its stamp. A set may lack its value.
+  std::vector<Record> records = {};
+};
+using Repetition = BasicRepetition<crdt::Outgoing>;
+using ReceivedRepetition = BasicRepetition<crdt::Incoming>;  ///< Keys and values point into the frame.
 
 }  // namespace geolru::gossip

@@ -1,4 +1,4 @@
-# gossip/wire/message.capnp – the wire format of geolru, protocol version 8.
+# gossip/wire/message.capnp – the wire format of geolru, protocol version 9.
 # The payload of a frame is one Message in one segment. Messages with records, chunks or checksums are sent
 # unpacked. The others normally use Cap'n Proto's packing, padded with zeros to whole words.
 # Since protocol 7, Records and Fetched may be packed too. Their `bytes` are then omitted from the message, and
@@ -42,6 +42,7 @@ struct Message {
     readReport @25 :ReadReport;              # Since protocol 8.
     followerCall @26 :FollowerCall;          # Since protocol 8.
     followerUpdate @27 :FollowerUpdate;      # Since protocol 8.
+    repetition @28 :Repetition;              # Since protocol 9.
   }
 }
 
@@ -521,4 +522,13 @@ struct FollowerUpdate {
   key @17 :Data;
   value @18 :Data;
   attributes @19 :Data;
+  wallMs @20 :UInt64;  # Since protocol 9. Below 2^48.
+}
+
+struct Repetition {
+  # follower_messages.hpp explains the fields.
+
+  id @0 :UInt64;
+  deadline @1 :UInt64;
+  records @2 :Records;  # Has no large values.
 }

@@ -32,7 +32,7 @@ using ResumeToken = std::vector<std::byte>;
 
 /// The newest and the oldest protocol version that this node speaks. Any change that an old node could
 /// misread needs a new version.
-inline constexpr std::uint32_t protocol_version = 8;
+inline constexpr std::uint32_t protocol_version = 9;
 inline constexpr std::uint32_t protocol_version_lowest = 5;
 /// The first protocol version in which lease messages (Claim) have sequence numbers and loader results.
 inline constexpr std::uint32_t protocol_version_of_rounds = 6;
@@ -63,8 +63,10 @@ inline constexpr std::uint32_t protocol_version_of_read_reports = 8;
 /// version on, a node that offers a large value in answer to a fetch also keeps that value available, so that
 /// the requester can download it in chunks.
 inline constexpr std::uint32_t protocol_version_of_large_calls = 8;
-/// The first protocol version with the messages of follower_messages.hpp.
+/// The first protocol version with FollowerCall and FollowerUpdate.
 inline constexpr std::uint32_t protocol_version_of_followers = 8;
+/// The first protocol version with Repetition and FollowerUpdate::wall.
+inline constexpr std::uint32_t protocol_version_of_repetitions = 9;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -456,11 +458,12 @@ struct CatchUpNotice {
 using Message = std::variant<Hello, Goodbye, Members, Digest, Records, Heartbeat, Refused, Fetch, Fetched,
                              Audit, Versions, ChunkRequest, Chunk, Claim, Receipt, WatermarkRequest, Handover,
                              CatchUpNotice, Candidacy, DecideRequest, DecideAnswer, Confirmation, ListKeys,
-                             KeyList, Acknowledgements, ReadReport, FollowerCall, FollowerUpdate>;
-using Received = std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch,
-                              ReceivedFetched, Audit, ReceivedVersions, ChunkRequest, ReceivedChunk,
-                              ReceivedClaim, Receipt, WatermarkRequest, ReceivedHandover, CatchUpNotice,
-                              Candidacy, ReceivedDecideRequest, ReceivedDecideAnswer, Confirmation, ListKeys,
-                              KeyList, Acknowledgements, ReadReport, FollowerCall, FollowerUpdate>;
+                             KeyList, Acknowledgements, ReadReport, FollowerCall, FollowerUpdate, Repetition>;
+using Received =
+    std::variant<Hello, Goodbye, Members, Digest, ReceivedRecords, Heartbeat, Refused, Fetch, ReceivedFetched,
+                 Audit, ReceivedVersions, ChunkRequest, ReceivedChunk, ReceivedClaim, Receipt,
+                 WatermarkRequest, ReceivedHandover, CatchUpNotice, Candidacy, ReceivedDecideRequest,
+                 ReceivedDecideAnswer, Confirmation, ListKeys, KeyList, Acknowledgements, ReadReport,
+                 FollowerCall, FollowerUpdate, ReceivedRepetition>;
 
 }  // namespace geolru::gossip

@@ -34,8 +34,9 @@ void withhold(Fetched& message, IsWithheld is_kept_back) {
 /// A claim cannot carry a stub. Without its record, an offer makes the peer fetch the key, and then load it.
 void withhold(Claim& message, IsWithheld) { message.records.clear(); }
 
-/// Only peers that understand all attributes are sent an atomic call.
+/// Only peers that understand all attributes are sent an atomic call or a repetition.
 void withhold(DecideRequest&, IsWithheld) {}
+void withhold(Repetition&, IsWithheld) {}
 void withhold(DecideAnswer&, IsWithheld) {}
 
 /// The values of a hand-over cannot be stubs either, and each has a mark.

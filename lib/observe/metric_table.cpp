@@ -121,6 +121,7 @@ constexpr std::pair<std::string_view, std::string_view> counter_helps[] = {
     {"atomic_calls_unanswered", "Atomic calls of this node that no decider answered."},
     {"confirmations_skipped", "Confirmations of writes that left out a neighbour."},
     {"scans_unanswered", "Times that a scan of the cluster went on without a member."},
+    {"follower_writes_lost", "Writes that a follower dropped from its full list of writes to repeat."},
     {"tls_handshakes", "Peers that were authenticated."},
     {"tls_wrong_secret", "Peers refused for their secret."},
     {"tls_wrong_certificate", "Peers refused for their certificate."},

@@ -5,7 +5,8 @@ LINKS = "gossip/follow/follower_links.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
     ("followers: a write has a deadline", CALLS, "member_time(now) + left)", "member_time(now) + 60 * left)"),
-    ("followers: a lost write is listed", CALLS, "if (call.is_listed()) list(call, {});", ""),
+    ("followers: a lost write is listed", CALLS,
+     "if (call.is_listed()) list_unanswered(now, call);\n      if", "if"),
     ("followers: a goodbye shows that a call has not run", CALLS,
      "= !is_goodbye &&", "= (is_goodbye || 1) &&"),
     ("followers: an increment is atomic in the region", "gossip/follow/serving.cpp",

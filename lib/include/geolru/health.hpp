@@ -16,12 +16,15 @@ struct Problem {
   ///   - `clock`: this node's clock, or that of a linked node, is wrong.
   ///   - `region_behind`: the writes of another region have been missing for 10 s or more.
   ///   - `member_unreachable`: a member of any region has not been heard of for 10 s, and may still run.
-  ///   - `catching_up`: the node is linked, and still lacks writes that its peers have.
+  ///   - `catching_up`: the node is linked, and still lacks writes that its peers have. On a follower, it
+  ///     is still repeating its writes to a new member.
   ///   - `snapshot_unconfirmed`: the values restored from a snapshot are not served yet.
   ///   - `neighbour_slow`: a neighbour has delayed confirmed writes by 50 ms or more, five times within 30 s.
   ///   - `no_member`: this follower has no link to a member, and so caches nothing.
   ///   - `follower_slow`: a follower of this member is late to acknowledge an invalidation, so confirmed
   ///     writes do not wait for that follower.
+  ///   - `writes_lost`: this follower has dropped writes that its region may lack, because it had too many to
+  ///     repeat. It is reported until the follower has had a member again for five minutes.
   std::string code = {};
   std::string text = {};  ///< What happened and what to do. Text from other nodes is quoted and escaped.
 };

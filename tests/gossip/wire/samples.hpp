@@ -271,7 +271,10 @@ inline std::vector<Message> all() {
                      .outcome = Outcome::granted,
                      .has_row = true,
                      .write = {hlc(2), origin(1)},
-                     .record = crdt::Incoming{{}, true, "k", "v"}},
+                     .record = crdt::Incoming{{}, true, "k", "v"},
+                     .wall = WallMs{Ms{987}}},
+      Repetition{},
+      Repetition{CallId{7}, hlc(9), plain_records(2).records},
       Fetch{},
       Fetch{{{crdt::KeyHash{1}, {hlc(1), origin(1)}}, {crdt::KeyHash{2}, {hlc(2), origin(2)}}}},
       Fetched{},
@@ -349,6 +352,8 @@ inline Message resend(const Received& received) {
                           .records = resend(message.records)};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedHandover>) {
           return Handover{message.kind, message.band, message.marks, resend(message.records), message.held};
+        } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedRepetition>) {
+          return Repetition{message.id, message.deadline, resend(message.records)};
         } else if constexpr (std::is_same_v<std::decay_t<decltype(message)>, ReceivedDecideRequest>) {
           return DecideRequest{
               message.id,       message.operation,   message.confirms, resend(message.records),
@@ -562,12 +567,16 @@ class Text {
   void add(const FollowerUpdate& m) {
     line("followerUpdate", m.now.raw, m.released.raw, m.epoch, m.drops_all, m.wants_reads);
     line(static_cast<std::uint64_t>(m.id), static_cast<int>(m.outcome), m.write.hlc.raw, n(m.write.origin));
-    line(m.is_confirming, m.was_alone, m.is_taken, m.has_row);
+    line(m.is_confirming, m.was_alone, m.is_taken, m.has_row, m.wall.time_since_epoch().count());
     for (const auto& [origin, stamp] : m.watermarks) line(n(origin), stamp.raw);
     for (const crdt::Meta& s : m.notices)
       line(static_cast<std::uint64_t>(s.hash), s.stamp.hlc.raw, n(s.stamp.origin), s.as_of.raw, s.ttl_ms,
            s.deleted);
     if (m.record) line(m.record->has_value, m.record->key, '|', m.record->value, '|', m.record->attributes);
+  }
+  void add(const Repetition& m) {
+    line("repetition", static_cast<std::uint64_t>(m.id), m.deadline.raw);
+    add(m.records);
   }
   void add(const ReadReport& m) {
     line("readReport");

@@ -1,0 +1,118 @@
+// gossip/follow/following_writes.cpp – the part of Following that lists writes, and repeats them on a new
+// link. The aim is that a delayed write does what the same write of a cut-off member would have done.
+#include <algorithm>
+
+#include "gossip/follow/following.hpp"
+
+namespace geolru::gossip {
+namespace {
+
+/// The id of every part. It differs from the ids of all calls.
+constexpr CallId part_id{std::uint64_t{1} << 61};
+/// A part's size doubles after an answer within `part_time`, and halves after one that took twice as long or
+/// never came. So parts meet their deadline on a slow link, and on a busy member.
+constexpr Ms part_time{250};
+
+}  // namespace
+
+/// Lists a write that the member has executed.
+void Following::list_answered(Now now, const Call& call, const FollowerUpdate& answer) {
+  const crdt::Operation operation = call.operation.view();
+  if (call.errand.kind == Errand::Kind::decide) {
+    if (!call.is_listed() || !answer.record) {
+      if (operation.action > crdt::Operation::Action::expire) listed_.drop_value(call.errand.hashes.front());
+      return;
+    }
+    crdt::Incoming record = *answer.record;
+    record.meta.stamp = answer.write;
+    return listed_.add_answered(now, record);
+  }
+  const crdt::EntryPlan plan{operation.entry, Ms::zero(), operation.ttl, store_.options().max_ttl};
+  for (const crdt::Meta& written : answer.notices)
+    listed_.add_answered(
+        now, {written, !written.deleted, operation.key, operation.value, 0, false, plan.attributes()});
+}
+
+/// Lists a write that no member has answered, with the member's wall time at the call.
+void Following::list_unanswered(Now now, const Call& call) {
+  const crdt::Operation operation = call.operation.view();
+  const crdt::EntryPlan plan{operation.entry, Ms::zero(), operation.ttl, store_.options().max_ttl};
+  const bool erases = call.errand.kind == Errand::Kind::erase && !call.has_shed_value;
+  // The value of an `update` is not kept, because it was computed from a value that may be outdated.
+  crdt::Incoming record{.has_value = call.errand.kind == Errand::Kind::set,
+                        .key = operation.key,
+                        .value = operation.value,
+                        .attributes = plan.attributes()};
+  const Ms ttl = record.has_value ? plan.ttl() : store_.options().max_ttl;
+  for (const crdt::KeyHash hash : call.errand.hashes) {
+    record.meta = {
+        hash, {}, copies_.time_of_write(call.began), static_cast<std::uint32_t>(ttl.count()), erases};
+    listed_.add_unanswered(now, record, call.deadline);
+  }
+}
+
+/// Called when a member has attached this node, with the wall offset by which the listed times were computed.
+void Following::check_listed_times(Now now, Ms listed_offset) {
+  // The member read its clock between the request to attach and now. The new estimate assumes the latter.
+  const Ms ahead = listed_offset - copies_.wall_offset(), uncertainty = now.steady - attaching_since_;
+  if (stats_.links_opened == 0) {
+    if (ahead < Ms::zero() || ahead > uncertainty) listed_.shift_times(-ahead);
+  } else if (ahead > uncertainty + store_.options().max_drift) {
+    listed_.drop_values();
+  }
+}
+
+/// Called on a new link, and after the answer to each part but the last. Sends the next part of the list.
+/// The calls that were waiting go out right behind the last part.
+void Following::repeat_next_part(Now now) {
+  review_calls(now);
+  if (std::vector<crdt::Outgoing> rows = listed_.take_part(part_bytes_); !rows.empty())
+    send_part(now, std::move(rows));
+  if (listed_.has_unsent()) return;
+  state_ = State::attached;
+  for (auto& [number, call] : calls_) {
+    if (call.phase == Call::Phase::unsent) send(now, call);
+  }
+  part_if_due(now);
+}
+
+void Following::send_part(Now now, std::vector<crdt::Outgoing> rows) {
+  const Hlc deadline = Hlc::at(copies_.member_time(now) + timing::member_wait);
+  // A member of protocol 8 can give a write only a new stamp, which is safe only for an erase.
+  const bool keeps_times = member_->hello->version >= protocol_version_of_repetitions;
+  const bool gets_new_stamps = !keeps_times || std::ranges::any_of(rows, [&](const crdt::Outgoing& row) {
+    return row.meta.deleted && row.meta.stamp.origin == store_.self();
+  });
+  part_ = {now.steady, gets_new_stamps ? deadline : Hlc{}};
+  told_at_ = now.steady;
+  timers_.schedule_by(Timer::following, now.steady + timing::member_wait);
+  if (keeps_times) {
+    outbox_.send(member_->link, Repetition{part_id, deadline, std::move(rows)});
+    return;
+  }
+  FollowerCall erases{.id = part_id, .errand = {.kind = Errand::Kind::erase}, .time = deadline};
+  for (const crdt::Outgoing& row : rows) erases.errand.hashes.push_back(row.meta.hash);
+  outbox_.send(member_->link, std::move(erases));
+}
+
+bool Following::answers_part(const FollowerUpdate& update) const { return part_ && update.id == part_id; }
+
+void Following::on_part_answered(Now now, const FollowerUpdate& answer) {
+  const Ms took = now.steady - std::exchange(part_, std::nullopt)->sent_at;
+  if (took <= part_time) part_bytes_ = std::min(2 * part_bytes_, part_bytes_max);
+  if (took > 2 * part_time) part_bytes_ = std::max(part_bytes_ / 2, part_bytes_min);
+  listed_.on_part_answered(answer.notices, answer.write.hlc);
+  if (state_ == State::repeating) repeat_next_part(now);
+}
+
+/// Called when the link has ended. Unless the member said goodbye, it may still execute the unanswered part.
+void Following::interrupt_repetition(Now now, bool is_goodbye) {
+  listed_.on_link_lost(now);
+  const std::optional<Part> part = std::exchange(part_, std::nullopt);
+  part_bytes_ = part && !is_goodbye ? part_bytes_min : std::min(part_bytes_, part_bytes_first);
+  if (!part || is_goodbye || part->deadline.is_zero()) return;
+  copies_.raise_floor(part->deadline);
+  patient_until_ = std::max(patient_until_, part->sent_at + timing::member_wait + sending_margin);
+}
+
+}  // namespace geolru::gossip

@@ -1,0 +1,77 @@
+#include "gossip/follow/repeated_writes.hpp"
+
+#include <algorithm>
+
+namespace geolru::gossip {
+
+/// Returns true unless the write is in this node's own stream, or every peer is known to have it.
+bool RepeatedWrites::may_be_lacked(const Stamp& write) const {
+  return write.origin != store_.self() && links_.any_established([&](const Link& link) {
+    return link.peer().origin != write.origin && link.progress.watermarks().find(write.origin) < write.hlc;
+  });
+}
+
+bool RepeatedWrites::merge_answered(Now now, const crdt::Incoming& record) {
+  const crdt::Meta& meta = record.meta;
+  const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
+  if (replica_.covers(meta.stamp) || (held && crdt::compare({.meta = held->meta}, record) >= 0)) {
+    // A full member may have kept only the stub, while the key's surviving owner never got the write.
+    const bool is_revived =
+        held && !held->block && held->meta.stamp == meta.stamp &&
+        store_.revive(record, replica_.rules_for_follower(), now.wall) == crdt::Applied::stored;
+    if (held && !is_revived && may_be_lacked(held->meta.stamp)) store_.forward(meta.hash);
+    return true;
+  }
+  const auto admitted = store_.clock().admit(meta.stamp.hlc, now.wall);
+  if (!admitted) return false;
+  crdt::Applied applied = crdt::Applied::outdated;
+  while (applied == crdt::Applied::outdated) {
+    const crdt::ApplyRules rules = replica_.rules_for_follower();
+    // Below a GC horizon, a tombstone would hide a later value that this node has forgotten. A stub lets
+    // readers fetch that value.
+    crdt::Incoming merged = record;
+    if (meta.as_of <= rules.unsafe_up_to && meta.hash != crdt::clear_hash && !crdt::is_tag_erase(meta))
+      merged = {.meta = {meta.hash, meta.stamp, meta.as_of, meta.ttl_ms}};
+    applied = replica_.apply(now, merged, *admitted, rules);
+  }
+  return applied != crdt::Applied::refused;
+}
+
+bool RepeatedWrites::write_unanswered(Now now, crdt::Incoming set, std::vector<crdt::Meta>& stored) {
+  crdt::Meta& meta = set.meta;
+  const Ms max_ttl = store_.options().max_ttl;
+  if (!store_.clock().admit(meta.as_of, now.wall)) return false;
+  if (meta.as_of.ms() + max_ttl <= store_.clock().now(now.wall)) return true;
+  const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
+  if (held && held->meta.as_of >= meta.as_of) {
+    if (may_be_lacked(held->meta.stamp)) store_.forward(meta.hash);
+    return true;
+  }
+  // The stamp need not be taken under the shard's lock, because watermarks are ticked by this same engine.
+  meta.stamp = {store_.clock().tick(now.wall), store_.self()};
+  const crdt::AdmittedHlc admitted = store_.clock().admit(meta.stamp.hlc, meta.stamp.hlc.ms()).value();
+  crdt::Applied applied = crdt::Applied::outdated;
+  while (applied == crdt::Applied::outdated) {
+    crdt::ApplyRules rules = replica_.rules_for_follower();
+    rules.provenance = crdt::Provenance::written;
+    if (!may_store(now, set, held, rules.unsafe_up_to)) {
+      // The stub removes older values. It lasts for `max_ttl`, so that readers go on asking for a later one.
+      set = {.meta = {meta.hash, meta.stamp, meta.as_of, static_cast<std::uint32_t>(max_ttl.count())}};
+      rules.unsafe_up_to = meta.stamp.hlc;
+    }
+    applied = replica_.apply(now, set, admitted, rules);
+  }
+  if (applied == crdt::Applied::stored) stored.push_back(meta);
+  return applied != crdt::Applied::refused;
+}
+
+/// Returns whether a set has its value, and no write that this node has forgotten can have replaced it.
+bool RepeatedWrites::may_store(Now now, const crdt::Incoming& set, const std::optional<crdt::Outgoing>& held,
+                               Hlc forgotten_up_to) {
+  if (!set.has_value || set.meta.as_of > forgotten_up_to) return set.has_value;
+  // An older value that is still served proves that the key had no later write, and its tags no later erase.
+  return held && store_.serves(*held, now.wall) &&
+         std::ranges::includes(held->block->attributes().tags(), crdt::Attributes{set.attributes}.tags());
+}
+
+}  // namespace geolru::gossip

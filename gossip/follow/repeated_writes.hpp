@@ -1,0 +1,33 @@
+// gossip/follow/repeated_writes.hpp – merges into a member's store the sets and erases that a follower repeats
+// on a new link. Not thread-safe: the engine serialises all calls.
+//
+// A repeated write keeps its original time, so it loses to every later write. Whatever the outcome, the
+// member then streams the record that it holds for the key, even if another node made that record. The
+// record's writer may have crashed, and the follower forgets the write once the neighbours have acknowledged
+// the member's stream.
+#pragma once
+
+#include "gossip/replication/replica.hpp"
+
+namespace geolru::gossip {
+
+class RepeatedWrites : Component {
+ public:
+  RepeatedWrites(Context& context, Replica& replica) : Component{context}, replica_{replica} {}
+
+  /// Merges the very same record that a member once made of the write. Returns false, and changes nothing,
+  /// if the record cannot be merged, as when its stamp is too far ahead of this node's clock.
+  [[nodiscard]] bool merge_answered(Now now, const crdt::Incoming& record);
+  /// Writes a set that no member has answered as this node's own record, backdated to `set.meta.as_of`. Adds
+  /// that record to `stored` if the store took the value. Returns false like merge_answered().
+  [[nodiscard]] bool write_unanswered(Now now, crdt::Incoming set, std::vector<crdt::Meta>& stored);
+
+ private:
+  [[nodiscard]] bool may_store(Now now, const crdt::Incoming& set, const std::optional<crdt::Outgoing>& held,
+                               Hlc forgotten_up_to);
+  [[nodiscard]] bool may_be_lacked(const Stamp& write) const;
+
+  Replica& replica_;
+};
+
+}  // namespace geolru::gossip

@@ -1,0 +1,155 @@
+#include "gossip/follow/write_list.hpp"
+
+#include <algorithm>
+
+namespace geolru::gossip {
+namespace {
+
+/// The memory of a row without its value, with the nodes of both tables and the allocator's overhead.
+constexpr std::size_t listed_row_bytes = 152;
+/// The memory of a listed value beside its key, its bytes and its attributes.
+constexpr std::size_t listed_value_overhead = 64;
+/// The size of a record in a part, beside its key, its value and its attributes.
+constexpr std::size_t repeated_record_bytes = 16;
+/// How long health reports lost writes after the follower has reached a member again.
+constexpr Ms loss_shown_for{300'000};
+
+std::size_t content_bytes(const crdt::BlockRef& value) {
+  return value ? value->content().size() + value->attributes().bytes().size() : 0;
+}
+
+}  // namespace
+
+WriteList::Row* WriteList::find(crdt::KeyHash hash) {
+  const auto found = by_hash_.find(hash);
+  return found == by_hash_.end() ? nullptr : &found->second->second;
+}
+
+void WriteList::add_answered(Now now, const crdt::Incoming& record) {
+  add(now, record, record.meta.stamp.hlc, {});
+}
+
+void WriteList::add_unanswered(Now now, crdt::Incoming record, Hlc deadline) {
+  crdt::Meta& meta = record.meta;
+  if (const Row* const before = find(meta.hash); before != nullptr && !is_answered(*before)) {
+    // An erase must still get its new stamp, which also removes the values that were loaded meanwhile.
+    if (before->meta.deleted) record = {.meta = before->meta};
+    meta.as_of = std::max(meta.as_of, crdt::load_time_after(std::max(before->meta.as_of, before->deadline)));
+  }
+  meta.stamp = {meta.as_of, store_.self()};
+  add(now, record, {}, deadline);
+}
+
+void WriteList::add(Now now, const crdt::Incoming& record, Hlc release_at, Hlc deadline) {
+  const std::size_t bytes =
+      record.key.size() + record.value.size() + record.attributes.size() + listed_value_overhead;
+  Row row{record.meta, {}, release_at, deadline};
+  if (record.has_value && record.value.size() <= limits::whole_value_bytes_max &&
+      bytes <= store_.options().capacity_bytes)
+    row.value = crdt::BlockRef{crdt::Block::make(record.key, record.value, false, record.attributes)};
+  if (const auto before = by_hash_.find(record.meta.hash); before != by_hash_.end()) remove(before->second);
+  const auto added = rows_.emplace_hint(rows_.end(), ++last_row_, std::move(row));
+  if (added->second.value) value_bytes_ += bytes;
+  by_hash_.emplace(record.meta.hash, added);
+  make_room(now);
+}
+
+void WriteList::remove(Rows::iterator row) {
+  drop_value(row->second);
+  by_hash_.erase(row->second.meta.hash);
+  rows_.erase(row);
+}
+
+void WriteList::drop_value(Row& row) {
+  if (row.value) value_bytes_ -= content_bytes(std::exchange(row.value, {})) + listed_value_overhead;
+}
+
+void WriteList::drop_value(crdt::KeyHash hash) {
+  if (Row* const row = find(hash)) drop_value(*row);
+}
+
+void WriteList::drop_values() {
+  for (auto& [number, row] : rows_) drop_value(row);
+}
+
+void WriteList::shift_times(Ms by) {
+  for (auto& [number, row] : rows_)
+    row.meta.stamp.hlc = row.meta.as_of = Hlc::at(row.meta.as_of.ms() + by, row.meta.as_of.counter());
+}
+
+/// Drops the oldest values beyond the follower's capacity, and one row if the rows exceed the reserve.
+void WriteList::make_room(Now now) {
+  while (value_bytes_ > store_.options().capacity_bytes) {
+    const auto oldest = rows_.lower_bound(first_value_);
+    drop_value(oldest->second);
+    first_value_ = oldest->first + 1;
+  }
+  if (rows_.size() <= std::max<std::size_t>(store_.options().reserve_bytes / listed_row_bytes, 1)) return;
+  // A write that the present member has is lost only if that member fails, so its row goes first.
+  if (const Hlc release_at = rows_.begin()->second.release_at; !release_at.is_zero()) {
+    ++unguarded_;
+    unguarded_up_to_ = release_at;
+    return remove(rows_.begin());
+  }
+  // A lost set leaves a value that was once right, but a lost erase may leave a revoked one.
+  const auto set = std::find_if(rows_.lower_bound(first_set_), rows_.end(),
+                                [](const auto& each) { return !each.second.meta.deleted; });
+  first_set_ = (set == rows_.end() ? last_row_ : set->first) + 1;
+  remove(set == rows_.end() ? rows_.begin() : set);
+  note_lost(now, 1);
+}
+
+void WriteList::note_lost(Now now, std::uint64_t writes) {
+  stats_.follower_writes_lost += writes;
+  if (std::exchange(loss_shown_until_, SteadyMs::max()) == SteadyMs::max()) return;
+  outbox_.log(now, Severity::warning, Topic::writes_lost, std::string_view{},
+              "this follower has more writes to repeat than it can list, and drops the oldest. Other nodes "
+              "may go on serving the old values of those keys; repeat the invalidations");
+}
+
+std::vector<crdt::Outgoing> WriteList::take_part(std::size_t bytes) {
+  std::vector<crdt::Outgoing> part;
+  for (auto each = rows_.upper_bound(sent_); each != rows_.end(); ++each) {
+    const std::size_t size = repeated_record_bytes + content_bytes(each->second.value);
+    if (part.size() == limits::records_per_frame_max || (size > bytes && !part.empty())) break;
+    bytes -= std::min(size, bytes);
+    part.push_back({each->second.meta, each->second.value});
+    sent_ = each->first;
+  }
+  return part;
+}
+
+void WriteList::on_part_answered(std::span<const crdt::Meta> records, Hlc stamp) {
+  for (const crdt::Meta& record : records) {
+    const auto found = by_hash_.find(record.hash);
+    if (found == by_hash_.end() || found->second->first > sent_) continue;  // A later write has the row.
+    found->second->second.meta = record;
+    if (record.deleted) drop_value(found->second->second);
+  }
+  const auto end = rows_.upper_bound(sent_);
+  for (auto each = rows_.upper_bound(std::exchange(repeated_, sent_)); each != end; ++each)
+    each->second.release_at = stamp;
+}
+
+void WriteList::release(Now now, Hlc stamp) {
+  const auto is_released = [&](Hlc release_at) { return !release_at.is_zero() && release_at <= stamp; };
+  while (!rows_.empty() && is_released(rows_.begin()->second.release_at)) remove(rows_.begin());
+  if (is_released(unguarded_up_to_)) unguarded_ = 0;
+  loss_shown_until_ = std::min(loss_shown_until_, now.steady + loss_shown_for);
+}
+
+void WriteList::on_link_lost(Now now) {
+  for (auto& [number, row] : rows_) row.release_at = {};
+  repeated_ = sent_ = 0;
+  if (unguarded_ != 0) note_lost(now, std::exchange(unguarded_, 0));
+}
+
+void WriteList::add_to(Health& health, Now now) const {
+  if (now.steady >= loss_shown_until_) return;
+  const Words text{"this follower has dropped ", stats_.follower_writes_lost,
+                   " writes that its region may lack, because its list was full; other nodes may serve the "
+                   "old values of those keys, so repeat the invalidations"};
+  health.problems.push_back({.code = "writes_lost", .text = text.text()});
+}
+
+}  // namespace geolru::gossip
