@@ -56,6 +56,8 @@ class Engine {
   void wake(Now now);
   /// Reports a jump of the system clock. If the wall time has jumped too, `now` already includes the jump.
   void clock_stepped(Now now, const ClockStep& step);
+  /// Called after the application has cleared the store, so that the engine logs the clear.
+  void cleared(Now now);
   /// Returns how many new changes the engine found in the store when it last looked for writes to send.
   [[nodiscard]] std::uint64_t changes_found() const;
 

@@ -2,6 +2,7 @@
 // Each component knows only the components declared before it. Not thread-safe.
 #pragma once
 
+#include "gossip/cluster/clear_log.hpp"
 #include "gossip/decide/deciding.hpp"
 #include "gossip/engine.hpp"
 #include "gossip/fetch/key_lister.hpp"
@@ -24,6 +25,7 @@ struct Engine::State : Context {
   void on_gossip_round(Now now);
 
   ClusterState cluster;
+  ClearLog clear_log{*this, cluster.membership};
   Replication replication;
   Leases leases;
   Fetcher fetcher;

@@ -8,6 +8,7 @@ engine_sources = files(
   'core/wall_time.cpp',
   'link/origins.cpp',
   'link/outbox.cpp',
+  'cluster/clear_log.cpp',
   'cluster/clock_watch.cpp',
   'cluster/dialer.cpp',
   'cluster/dns_cache.cpp',

@@ -167,6 +167,7 @@ WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
 WriteToken Cache::clear() {
   if (impl().peers.follows()) return impl().erase_at_member({crdt::clear_hash});
   const crdt::Written written = impl().store.clear(impl().clock.now());
+  impl().loop.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.cleared(now); });
   return impl().confirmed(impl().wrote(written));
 }
 

@@ -20,6 +20,18 @@ void log(LogLevel level, std::string_view text) {
                static_cast<int>(text.size()), text.data());
 }
 
+void LimitedLog::add(std::string_view text) {
+  if (++lines_ <= lines_max_) log(level_, text);
+}
+
+void LimitedLog::on_tick(std::chrono::milliseconds now) {
+  if (now - began_ < window_) return;
+  if (lines_ > lines_max_)
+    log(level_, std::to_string(lines_ - lines_max_) + " more " + std::string{subject_});
+  began_ = now;
+  lines_ = 0;
+}
+
 std::string in_quotes(std::string_view text) {
   constexpr std::size_t shown_max = 200;
   constexpr std::string_view digits = "0123456789abcdef";

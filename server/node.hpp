@@ -18,6 +18,7 @@
 #include "server/keys/keyspace.hpp"
 #include "server/keys/scans.hpp"
 #include "server/keys/tracking.hpp"
+#include "server/log.hpp"
 #include "server/mailbox.hpp"
 #include "server/resp/parser.hpp"
 #include "server/script/interpreter.hpp"
@@ -89,6 +90,7 @@ struct Node {
   const bool* starting_call = nullptr;  ///< Lets Waits recognise a callback that runs within its call.
   std::size_t fetched_value_bytes = std::size_t{32} << 10;  ///< The largest value of recent fetches.
   Metrics metrics;
+  LimitedLog flush_log{LogLevel::info, 10, std::chrono::minutes{1}, "calls of FLUSHDB or FLUSHALL"};
   Workspace workspace;
   std::mt19937_64 random{std::random_device{}()};  ///< For RANDOMKEY and HRANDFIELD.
   std::optional<Interpreter> interpreter;          ///< Starts with the first script.

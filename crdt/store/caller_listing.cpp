@@ -75,6 +75,17 @@ Listing StoreCore::list(std::uint64_t position, std::size_t count, std::string_v
 }
 
 Explanation CallerStore::explain(std::string_view key, WallMs wall) {
+  Explanation explanation = explain_slot(key, wall);
+  if (explanation.state != Explanation::State::cleared) return explanation;
+  const LockedKey clear{*this, lookup_key(clear_hash)};
+  if (!clear.known) return explanation;
+  explanation.cleared_by = clear.meta().stamp;
+  explanation.provenance = clear.known.stub->provenance;
+  explanation.arrived_after = clear.known.stub->arrived_after.get();
+  return explanation;
+}
+
+Explanation CallerStore::explain_slot(std::string_view key, WallMs wall) {
   const WallMs now = clock_.now(wall);
   const LockedKey locked{*this, lookup_key(hash(key), key)};
   const Known& known = locked.known;

@@ -25,6 +25,8 @@ struct Explanation {
   Absence absence = Absence::never_came;
   Meta meta;       ///< The write that won here, unless the state is `unknown`.
   Ms stale_for{};  ///< The part of the write's TTL that follows its logical expiry.
+  /// If the state is `cleared`, the stamp of the clear. The members below then describe the clear too.
+  Stamp cleared_by = {};
   Provenance provenance = Provenance::written;
   /// Approximate delay from the write until it, or its value, arrived, by this node's clock.
   Ms arrived_after{};

@@ -143,7 +143,9 @@ void StoreCore::spread_clear(Version version, bool is_local) {
     const Hold shard{*this, i};
     is_new = shard->clear(version) || is_new;
   }
-  if (is_new) report({.kind = Change::Kind::cleared, .is_local = is_local});
+  if (!is_new) return;
+  clears_.fetch_add(1, std::memory_order_release);
+  report({.kind = Change::Kind::cleared, .is_local = is_local});
 }
 
 void StoreCore::report(const Change& change) const {

@@ -52,6 +52,7 @@ enum class Topic : std::uint8_t {
   new_incarnation,
   resync,
   values_dropped,  // A resync dropped values.
+  cleared,
   audit,
   key_list,  // A peer did not list its keys.
   ingress,

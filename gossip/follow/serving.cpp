@@ -109,9 +109,12 @@ void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
 }
 
 /// Erases a key, a tag or everything, and returns the tombstone.
-crdt::Meta Serving::erase_for(Now now, const Follower&, crdt::KeyHash hash) {
+crdt::Meta Serving::erase_for(Now now, const Follower& follower, crdt::KeyHash hash) {
   if (hash != crdt::clear_hash) return record_of(hash, caller_store_.erase({}, hash, now.wall), true);
-  return record_of(hash, caller_store_.clear(now.wall), true);
+  clear_log_.log_news(now);  // An earlier clear is not this follower's.
+  const crdt::Written written = caller_store_.clear(now.wall);
+  clear_log_.log_news(now, &follower.name);
+  return record_of(hash, written, true);
 }
 
 void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetition& part) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "crdt/store/store.hpp"
+#include "gossip/cluster/clear_log.hpp"
 #include "gossip/decide/deciding.hpp"
 #include "gossip/fetch/read_reports.hpp"
 #include "gossip/follow/follower_links.hpp"
@@ -19,7 +20,8 @@ class Serving : Component {
   using Follower = FollowerLinks::Follower;
 
   Serving(Context& context, crdt::CallerStore& store, Replica& replica, FollowerLinks& followers,
-          Leases& leases, Fetcher& fetcher, Deciding& deciding, ReadReports& read_reports)
+          Leases& leases, Fetcher& fetcher, Deciding& deciding, ReadReports& read_reports,
+          ClearLog& clear_log)
       : Component{context},
         caller_store_{store},
         repeated_{context, replica},
@@ -27,7 +29,8 @@ class Serving : Component {
         leases_{leases},
         fetcher_{fetcher},
         deciding_{deciding},
-        read_reports_{read_reports} {}
+        read_reports_{read_reports},
+        clear_log_{clear_log} {}
 
   void on_call(Now now, Follower& follower, const FollowerCall& call);
   void on_repetition(Now now, Follower& follower, const ReceivedRepetition& part);
@@ -103,6 +106,7 @@ class Serving : Component {
   Fetcher& fetcher_;
   Deciding& deciding_;
   ReadReports& read_reports_;
+  ClearLog& clear_log_;
   std::map<std::uint64_t, Running> running_;
   std::size_t running_bytes_ = 0;
   /// The calls whose answers wait for room in the link's send window. Each entry keeps its value alive,

@@ -70,13 +70,15 @@ Why Cache::Impl::why(std::string_view key) {
   const crdt::Explanation explanation = store.explain(key, clock.now());
   Why why{.state = to_state(explanation)};
   const crdt::Version version = explanation.meta.version();
+  const crdt::Stamp winner =
+      explanation.cleared_by.hlc.is_zero() ? explanation.meta.stamp : explanation.cleared_by;
   if (why.state != Why::State::never_seen) {
     why.came = static_cast<Why::Came>(explanation.provenance);
-    why.origin = to_hexadecimal(version.origin);
-    why.written = to_time(explanation.meta.stamp.hlc.ms());
+    why.origin = to_hexadecimal(winner.origin);
+    why.written = to_time(winner.hlc.ms());
     why.expires = to_time(explanation.meta.expires() - explanation.stale_for);
     why.came_after = explanation.arrived_after;
-    if (version.origin == store.self()) {
+    if (winner.origin == store.self()) {
       why.writer = name;
       why.region = region;
     }
@@ -87,7 +89,7 @@ Why Cache::Impl::why(std::string_view key) {
     if (refusal && refusal->version > version) why.refused_from = refusal->from;
     if (why.origin.empty() || !why.writer.empty()) return;
     for (const gossip::MemberView& member : engine.members(now)) {
-      if (member.origin != version.origin) continue;
+      if (member.origin != winner.origin) continue;
       why.writer = member.name;
       why.region = member.region;
     }
@@ -117,7 +119,8 @@ std::string to_string(const Why& why) {
     const auto age = std::max(
         std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now() - why.written),
         std::chrono::milliseconds{0});
-    text += ": written by " + (why.writer.empty() ? "the life " + why.origin : why.writer);
+    text += why.state == Why::State::cleared ? ": the clear was written by " : ": written by ";
+    text += why.writer.empty() ? "the life " + why.origin : why.writer;
     if (!why.region.empty()) text += " (" + why.region + ")";
     text += " " + std::to_string(age.count()) + " ms ago, " + ways[static_cast<std::size_t>(why.came)];
     if (why.came > Why::Came::loaded) text += " after " + std::to_string(why.came_after.count()) + " ms";

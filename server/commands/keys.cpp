@@ -4,6 +4,7 @@
 
 #include "server/commands/table.hpp"
 #include "server/keys/databases.hpp"
+#include "server/session/session.hpp"
 
 namespace geolru::server {
 namespace {
@@ -165,7 +166,7 @@ void memory_usage(Call& call) {
   value ? call.reply.integer(call.keys[0].size() + value->size() + entry_overhead_bytes) : call.reply.null();
 }
 
-void flush(Call& call, unsigned database) {
+void flush(Call& call, std::string_view name, unsigned database) {
   const Arguments words = call.arguments;
   if (words.size() > 2 || (words.size() == 2 && !is_word(words[1], "sync") && !is_word(words[1], "async")))
     throw CommandError{syntax_error};
@@ -173,6 +174,12 @@ void flush(Call& call, unsigned database) {
     throw CommandError{
         "ERR FLUSHDB and FLUSHALL are disabled (allow_flush), because they reach every region"};
   call.node.keyspace.flush(call.client, database);
+  const Client& client = call.client;
+  call.node.flush_log.add(std::string{name} + " by client " + std::to_string(client.id) + " (" +
+                          call.session.transport().info().peer +
+                          (client.name.empty() ? "" : ", " + in_quotes(client.name)) + ") empties " +
+                          (database == 0 ? "all databases" : "database " + std::to_string(database)) +
+                          " in every region");
   call.reply.ok();
 }
 
@@ -200,8 +207,8 @@ std::span<const Command> key_commands() {
       {"memory", -2},
       {"memory|help", 2, list_subcommands},
       {"memory|usage", -3, memory_usage, Command::reads, {2, 2, 1}, Need::look},
-      {"flushdb", -1, [](Call& call) { flush(call, call.client.database); }, Command::writes},
-      {"flushall", -1, [](Call& call) { flush(call, 0); }, Command::writes},
+      {"flushdb", -1, [](Call& call) { flush(call, "FLUSHDB", call.client.database); }, Command::writes},
+      {"flushall", -1, [](Call& call) { flush(call, "FLUSHALL", 0); }, Command::writes},
   });
   return commands;
 }

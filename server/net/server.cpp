@@ -16,7 +16,6 @@ constexpr std::size_t read_buffer_bytes = std::size_t{64} << 10;
 constexpr std::uint64_t tick_ms = 250;
 constexpr std::uint64_t loading_tick_ms = 5;
 constexpr Ms stop_timeout{2'000};
-constexpr std::size_t warnings_per_second_max = 10;
 
 /// Connections beyond `max_clients` that may wait for their client to read an error and close.
 constexpr std::size_t closing_connections_max = 64;
@@ -190,16 +189,8 @@ void Server::on_tick() {
   replies_ = {};
   node_.workspace = {};
 
-  if (node_.now - warnings_since_ < std::chrono::seconds{1}) return;
-  if (warnings_ > warnings_per_second_max)
-    log(LogLevel::warning,
-        std::to_string(warnings_ - warnings_per_second_max) + " more warnings about clients");
-  warnings_since_ = node_.now;
-  warnings_ = 0;
-}
-
-void Server::warn(const std::string& text) {
-  if (++warnings_ <= warnings_per_second_max) log(LogLevel::warning, text);
+  warnings_.on_tick(node_.now);
+  node_.flush_log.on_tick(node_.now);
 }
 
 void Server::on_signal(int number) {

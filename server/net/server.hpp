@@ -74,7 +74,7 @@ class Server {
   }
 
   /// Logs a warning about a client, unless there have been many within the last second.
-  void warn(const std::string& text);
+  void warn(const std::string& text) { warnings_.add(text); }
 
  private:
   struct Listener {
@@ -113,8 +113,7 @@ class Server {
   Buffer plaintext_;
   Buffer replies_;
 
-  Ms warnings_since_{};
-  std::size_t warnings_ = 0;
+  LimitedLog warnings_{LogLevel::warning, 10, std::chrono::seconds{1}, "warnings about clients"};
 };
 
 /// Lowers `max_clients` if the limit of open files cannot be raised to fit it.

@@ -1,5 +1,6 @@
 """The commands whose replies cannot be compared with those of Redis, on one server."""
 import random
+import re
 import socket
 import time
 
@@ -133,6 +134,16 @@ def test_tags_survive_expire_and_incr(client, database):
 def test_a_command_that_is_missing_by_design_says_why(client, words, reason):
     reply = client(*words)
     assert isinstance(reply, Error) and reason in reply
+
+
+def test_flushes_are_logged_with_their_client_but_do_not_flood_the_log(world):
+    server = world.start()
+    client = server.connect()
+    client.pipeline([["CLIENT", "SETNAME", 'night"ly'], ["SELECT", 3], ["FLUSHDB"], *[["FLUSHALL"]] * 50])
+    who = rf'by client {client("CLIENT", "ID")} \(127\.0\.0\.1:\d+, "night\\"ly"\) empties'
+    assert re.search(f"FLUSHDB {who} database 3 ", server.log())
+    assert len(re.findall(f"FLUSHALL {who} all databases", server.log())) == 9
+    eventually(lambda: "the cache was cleared" in server.log())
 
 
 def test_switches_refuse_flushes_and_conditional_writes(world):

@@ -17,7 +17,7 @@ struct Why {
     never_seen,  ///< No write of the key is known, or the last is forgotten.
     expired,     ///< Its time to live is over. It may still be held for `stale_if_error`.
     erased,      ///< `erase` won.
-    cleared,     ///< It is older than a `clear`.
+    cleared,     ///< It is older than a `clear`. All members below but `expires` describe that clear.
     /// Evicted for lack of memory. A read fetches it again. A local cache of more than about a thousand
     /// entries may forget evictions at once.
     evicted,
