@@ -71,6 +71,7 @@ engine_sources = files(
   'follow/following_calls.cpp',
   'follow/following_writes.cpp',
   'follow/member_search.cpp',
+  'follow/postponed_answers.cpp',
   'follow/repeated_writes.cpp',
   'follow/serving.cpp',
   'follow/serving_loads.cpp',

@@ -133,6 +133,8 @@ void FollowerLinks::transmit(Now now, Follower& follower, const Message& message
         "it reads too slowly");
 }
 
+bool FollowerLinks::has_room_for_large_value() const { return unsent_ < 3 * follower_unsent_max; }
+
 Hlc FollowerLinks::released(Now now) const {
   Hlc least = replication_.replica.is_quarantined() ? Hlc{} : store_.clock().last();
   for (const auto& [origin, link] : links_.established()) {

@@ -73,6 +73,8 @@ class FollowerLinks : Component {
   void settle(Now now);
 
   [[nodiscard]] bool empty() const { return followers_.empty(); }
+  /// Returns true if another large value leaves the unsent bytes of all links well below their limit.
+  [[nodiscard]] bool has_room_for_large_value() const;
   [[nodiscard]] std::size_t attached() const;
   void add_to(Health& health, Now now) const;
 

@@ -46,6 +46,7 @@ void Serving::on_call(Now now, Follower& follower, const FollowerCall& call) {
       .is_write = errand.kind == decide || (errand.kind == wait && errand.wait.goal == Wait::Goal::confirmed),
       .is_listed = call.terms.is_alone,
       .keeps_entry = call.operation.action != crdt::Operation::Action::increment,
+      .changes_value = call.operation.action > crdt::Operation::Action::expire,
       .bytes = call.operation.key.size() + call.operation.value.size()};
   if (!has_room(follower, running) || running_.contains(number))
     return followers_.send(now, follower, {.id = call.id, .outcome = Outcome::unreachable});
@@ -74,6 +75,12 @@ void Serving::begin(Follower& follower, std::uint64_t number, const Running& cal
   ++follower.calls;
   if (call.is_write) ++follower.writes;
   if (call.is_confirmation) ++follower.confirmations;
+}
+
+/// Returns the follower of a running call, or null if the call has ended or the link has closed.
+Serving::Follower* Serving::asker_of(std::uint64_t number) {
+  const auto call = running_.find(number);
+  return call == running_.end() ? nullptr : followers_.find(call->second.asker.link);
 }
 
 /// Removes a running call, and returns its follower and the call. The follower is null if the call had
@@ -179,35 +186,35 @@ void Serving::answer(Now now, std::uint64_t number, Outcome outcome) {
 /// Answers a call with the key's record from the store. `found` is a value that the caller got from a fetch
 /// or a loader. It is sent instead if the store has no value, or if it is an unstored result of a loader.
 void Serving::answer_with_value(Now now, std::uint64_t number, Outcome outcome, const crdt::Outgoing& found) {
-  const auto running = running_.find(number);
-  const Follower* const reader =
-      running == running_.end() ? nullptr : followers_.find(running->second.asker.link);
-  const std::size_t bytes = found.block ? found.block->value().size() : 0;
-  if (reader != nullptr && reader->unsent >= limits::link_window_bytes && outcome == Outcome::kept &&
-      running_bytes_ + bytes <= served_bytes_max / 2) {
-    running_bytes_ += bytes;
-    running->second.bytes += bytes;
-    return postponed_[reader->link].push_back({number, found});
-  }
-  const auto [follower, call] = end(number);
-  if (follower == nullptr) return;
-  std::optional<crdt::Outgoing> record = followers_.watch(now, *follower, call.hash);
+  Follower* const follower = asker_of(number);
+  if (follower == nullptr) return static_cast<void>(end(number));
+  const std::optional<crdt::Outgoing> record = followers_.watch(now, *follower, running_.at(number).hash);
   const bool stands_in = found.block && (!record || !record->block || found.meta.stamp.hlc.is_zero());
+  const crdt::Block* const value = stands_in ? found.block.get() : record ? record->block.get() : nullptr;
+  if (outcome == Outcome::kept && postponed_.postpone(now, *follower, value, {number, found})) return;
+  const Running call = end(number).second;
   const bool has_row =
       !stands_in || (record && record->meta.stamp == found.meta.stamp && store_.serves(found, now.wall));
   followers_.send(now, *follower, {.id = call.asker.id, .outcome = outcome, .has_row = has_row},
                   stands_in ? found : record);
 }
 
-void Serving::resume(Now now, Follower& follower) {
-  const auto queue = postponed_.find(follower.link);
-  for (; queue != postponed_.end() && !queue->second.empty() && follower.unsent < limits::link_window_bytes;
-       queue->second.pop_front())
-    answer_with_value(now, queue->second.front().first, Outcome::kept, queue->second.front().second);
+void Serving::resume(Now now) {
+  while (const std::optional<PostponedAnswers::Answer> next = postponed_.take_next(now))
+    next->decision ? take(now, *next->decision)
+                   : answer_with_value(now, next->call, Outcome::kept, next->found);
 }
 
 void Serving::take(Now now, const Decision& decision) {
-  const auto [follower, call] = end(static_cast<std::uint64_t>(decision.id));
+  const auto number = static_cast<std::uint64_t>(decision.id);
+  // The answer to a change of the value never waits, because a follower lists its writes in the order of the
+  // answers. Many followers that touch one large value get their copies in turn.
+  if (const Follower* const asker =
+          decision.entry && crdt::is_large(*decision.entry) ? asker_of(number) : nullptr;
+      asker != nullptr && !(decision.outcome == Outcome::written && running_.at(number).changes_value) &&
+      postponed_.postpone(now, *asker, decision.entry.get(), {.call = number, .decision = decision}))
+    return;
+  const auto [follower, call] = end(number);
   if (follower == nullptr) return;
   FollowerUpdate update{.id = call.asker.id,
                         .outcome = decision.outcome,
@@ -242,6 +249,7 @@ void Serving::take(Now now, const FetchEnded& ended) {
 
 void Serving::settle(Now now) {
   if (timers_.is_due(Timer::grants, now.steady)) review_flights(now);
+  resume(now);
   do {
     for (const Output& output : outbox_.take_for_followers()) {
       if (const auto* decision = std::get_if<Decision>(&output)) take(now, *decision);
@@ -259,7 +267,7 @@ void Serving::settle(Now now) {
 }
 
 void Serving::forget(Now now, LinkId link) {
-  postponed_.erase(link);
+  postponed_.forget(link);
   for (auto each = running_.begin(); each != running_.end();) {
     if (const auto call = each++; call->second.asker.link == link) static_cast<void>(end(call->first));
   }

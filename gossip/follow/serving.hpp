@@ -11,6 +11,7 @@
 #include "gossip/decide/deciding.hpp"
 #include "gossip/fetch/read_reports.hpp"
 #include "gossip/follow/follower_links.hpp"
+#include "gossip/follow/postponed_answers.hpp"
 #include "gossip/follow/repeated_writes.hpp"
 
 namespace geolru::gossip {
@@ -34,8 +35,8 @@ class Serving : Component {
 
   void on_call(Now now, Follower& follower, const FollowerCall& call);
   void on_repetition(Now now, Follower& follower, const ReceivedRepetition& part);
-  /// Called when the follower's link has room again. Sends the answers that were postponed.
-  void resume(Now now, Follower& follower);
+  /// Called when a follower's link has room again. Sends the postponed answers that need not wait any longer.
+  void resume(Now now);
   /// Called after every input. Answers the calls that have ended.
   void settle(Now now);
 
@@ -46,6 +47,7 @@ class Serving : Component {
     crdt::KeyHash hash{};
     bool is_write = false;  // If set, this node answers the call before it says goodbye to the follower.
     bool is_listed = false, keeps_entry = false, is_confirmation = false;
+    bool changes_value = false;
     std::size_t bytes = 0;
   };
   struct Claimant {
@@ -77,6 +79,7 @@ class Serving : Component {
   [[nodiscard]] static std::uint64_t number_of(LinkId link, std::uint64_t id);
   [[nodiscard]] bool has_room(const Follower& follower, const Running& call) const;
   void begin(Follower& follower, std::uint64_t number, const Running& call);
+  [[nodiscard]] Follower* asker_of(std::uint64_t number);
   [[nodiscard]] std::pair<Follower*, Running> end(std::uint64_t number);
   void write(Now now, Follower& follower, const FollowerCall& call);
   [[nodiscard]] crdt::Meta erase_for(Now now, const Follower& follower, crdt::KeyHash hash);
@@ -109,9 +112,7 @@ class Serving : Component {
   ClearLog& clear_log_;
   std::map<std::uint64_t, Running> running_;
   std::size_t running_bytes_ = 0;
-  /// The calls whose answers wait for room in the link's send window. Each entry keeps its value alive,
-  /// because the store may evict the value meanwhile.
-  std::map<LinkId, std::deque<std::pair<std::uint64_t, crdt::Outgoing>>> postponed_;
+  PostponedAnswers postponed_{followers_};
   Flights flights_;
   std::map<std::uint64_t, Grant> grants_;
   std::uint64_t last_claim_ = 0;

@@ -80,8 +80,7 @@ void Serving::grant_first(Now now, Flights::iterator flight) {
 }
 
 void Serving::grant(Now now, std::string_view key, const Claimant& claimant) {
-  const auto call = running_.find(claimant.call);
-  Follower* const follower = call == running_.end() ? nullptr : followers_.find(call->second.asker.link);
+  Follower* const follower = asker_of(claimant.call);
   if (follower == nullptr) return;
   if (grants_
           .emplace(claimant.call,

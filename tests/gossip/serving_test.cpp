@@ -85,6 +85,45 @@ TEST_CASE("serving: a follower that reads nothing is sent few values, and its wa
   CHECK(std::get<FollowerUpdate>(decoded(fleet.odd.heard.back())).outcome == Outcome::unreachable);
 }
 
+TEST_CASE("serving: large values take turns, which a frozen follower does not keep", "[follow]") {
+  Wires wires;
+  Setup serving = Served::serving();
+  serving.store.capacity_bytes = std::size_t{64} << 20;
+  Wires::Node& member = wires.add(serving);
+  wires.run(1s);
+  wires.set(member, "large", std::string(limits::value_bytes_max, 'v'), hour);
+  wires.set(member, "small", "v");
+  std::vector<Wires::Stranger*> readers;
+  for (std::uint64_t i = 0; i < 6; ++i) {
+    Hello hello = hello_of(wires, member, Origin{70 + i});
+    hello.follows = true;
+    wires.say(*readers.emplace_back(&wires.stranger(member)), hello);
+    wires.say(*readers.back(), FollowerCall{.errand = {.kind = Errand::Kind::attach}});
+  }
+  wires.run(10ms);
+  const auto answered = [&](std::uint64_t id) {
+    return std::ranges::count_if(readers, [&](const Wires::Stranger* reader) {
+      return heard(*reader, [&](const Received& message) {
+        const auto* update = std::get_if<FollowerUpdate>(&message);
+        return update != nullptr && update->id == CallId{id} && update->record && update->record->has_value;
+      });
+    });
+  };
+  FollowerCall read{.id = CallId{1}, .errand = {Errand::Kind::look, {member.store->hash("large")}}};
+  if (GENERATE(false, true))
+    read = {CallId{1}, {.key = "large"}, {.is_alone = true}, {}, Hlc::at(wires.wall(member) + 1s)};
+  readers[0]->reads = readers[1]->reads = false;
+  for (Wires::Stranger* reader : readers) wires.say(*reader, read);
+  wires.say(*readers.back(),
+            FollowerCall{.id = CallId{2}, .errand = {Errand::Kind::look, {member.store->hash("small")}}});
+  wires.run(50ms);
+  CHECK(answered(1) == 2);
+  CHECK(answered(2) == 1);
+  wires.run(300ms);
+  CHECK(answered(1) == 6);
+  CHECK(member.engine->followers() == 6);
+}
+
 TEST_CASE("serving: no write of a burst returns before the neighbour has it", "[follow]") {
   Served fleet;
   Wires& wires = fleet.wires;
