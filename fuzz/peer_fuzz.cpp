@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::size_t messages_max = 300;
 constexpr std::size_t capacity_bytes = 256 << 10;
+constexpr Origin follower_origin{80};
 
 class Siege {
  public:
@@ -53,7 +54,7 @@ class Siege {
       hello.member_stamp = input_.flag() ? hlc() : Hlc{};
       hello.lifetime = Ms{number()};
       hello.origins_hash = number();
-      hello.follows = is_follower_ = hello.origin == Origin{80};
+      hello.follows = is_follower_ = hello.origin == follower_origin;
       wires_.say(*liar_, hello);
       if (is_follower_) wires_.say(*liar_, FollowerCall{.errand = {.kind = Errand::Kind::attach}});
     }
@@ -296,8 +297,20 @@ class Siege {
     }
   }
 
+  /// A write with the follower's own origin is one that no member has answered.
+  Repetition repetition() {
+    Repetition part{CallId{input_.next() & 3U}, hlc(), records()};
+    for (crdt::Outgoing& record : part.records) {
+      if (input_.flag()) record.meta.stamp.origin = follower_origin;
+      if (record.meta.deleted && input_.next() == 0xff) record.meta.hash = crdt::clear_hash;
+    }
+    return part;
+  }
+
   Message follower_message() {
-    const auto kind = static_cast<Errand::Kind>(input_.next() % 15);
+    const std::uint8_t choice = input_.next();
+    if (choice >= 210) return repetition();
+    const auto kind = static_cast<Errand::Kind>(choice % 15);
     if (kind > Errand::Kind::leave)
       return FollowerUpdate{.now = hlc(), .watermarks = stamps(), .epoch = number()};
     const DecideRequest request = std::get<DecideRequest>(Message{decide_request()});
