@@ -118,6 +118,7 @@ wire_tests = files(
 gossip_tests = files(
   'gossip/acknowledgement_test.cpp',
   'gossip/ended_origins_test.cpp',
+  'gossip/repetition_test.cpp',
   'gossip/serving_test.cpp',
   'gossip/address_test.cpp',
   'gossip/attributes_test.cpp',

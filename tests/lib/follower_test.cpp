@@ -262,17 +262,19 @@ TEST_CASE("follower: a new one learns which namespaces were erased", "[lib][net]
   for (int i = 0; i < 60; ++i) CHECK(late.predates_erase("k", "geolru.ns:" + std::to_string(i)) == (i < 50));
 }
 
-TEST_CASE("follower: without a member it caches nothing, and its writes become erases", "[lib][net]") {
+TEST_CASE("follower: without a member it caches nothing, and its writes arrive later", "[lib][net]") {
   Followed fleet;
   Cache keeper{{.listen = "127.0.0.1:0", .seeds = {fleet.address}}};
   REQUIRE(keeper.wait_ready(60s));
-  fleet.one.set_many({{"k", "old"}, {"l", "kept"}});
+  fleet.one.set_many({{"k", "old"}, {"l", "kept"}, {"updated", "old"}, {"lock", "held"}});
   REQUIRE(fleet.one.get("l"));
   fleet.member.reset();
   REQUIRE(eventually([&] { return !fleet.one.health().ready; }));
   CHECK(fleet.one.health().problems.back().code == "no_member");
   CHECK_FALSE(fleet.one.get("l"));
   const WriteToken token = fleet.one.set("k", "new");
+  fleet.one.update("updated", [](auto) { return std::string{"from nothing"}; });
+  CHECK(fleet.one.add("lock", "mine", {.alone_if_unreachable = true}));
   CHECK(fleet.one.increment("n", 1).outcome == Decided::Outcome::unreachable);
   CHECK(text_of_read(fleet.one.get_or_load("m", [](std::string_view) { return std::string{"row"}; })) ==
         "row");
@@ -281,9 +283,24 @@ TEST_CASE("follower: without a member it caches nothing, and its writes become e
   fleet.options.seeds = {"127.0.0.1:" + std::to_string(Inspector::loop(keeper).port())};
   fleet.member.emplace(fleet.of_member(fleet.address));
   REQUIRE(fleet.one.drain(60s));
-  CHECK_FALSE(keeper.get("k"));
+  CHECK(text_of_read(keeper.get("k")) == "new");
+  CHECK_FALSE(keeper.get("updated"));
+  CHECK(text_of_read(keeper.get("lock")) == "held");
   CHECK(text_of_read(fleet.one.fetch("l")) == "kept");
   CHECK_FALSE(fleet.one.confirm(token));
+}
+
+TEST_CASE("follower: why names the writer of a clear, not that of the cleared value", "[lib][net]") {
+  Followed fleet;
+  Cache writer{{.name = "writer", .seeds = {fleet.address}}};
+  REQUIRE(writer.wait_ready(60s));
+  REQUIRE(fleet.member->wait_applied(writer.set("k", "v"), 60s));
+  REQUIRE(fleet.two.get("k"));
+  REQUIRE(writer.wait_applied(fleet.one.clear(), 60s));
+  for (const Cache* node : {&writer, &*fleet.member, &fleet.two}) {
+    CHECK(node->why("k").state == Why::State::cleared);
+    CHECK(to_string(node->why("k")).starts_with("cleared: the clear was written by member (default)"));
+  }
 }
 
 TEST_CASE("follower: its health names why a node refuses it", "[lib][net]") {

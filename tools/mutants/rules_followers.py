@@ -1,6 +1,9 @@
 """Mutants of followers. Each entry is the rule, the file, the text to replace, and its replacement."""
 
 CALLS = "gossip/follow/following_calls.cpp"
+LIST = "gossip/follow/write_list.cpp"
+WRITES = "gossip/follow/following_writes.cpp"
+REPEATED = "gossip/follow/repeated_writes.cpp"
 LINKS = "gossip/follow/follower_links.cpp"
 
 MUTANTS: list[tuple[str, str, str, str]] = [
@@ -19,4 +22,21 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "drop(row, {.hash = row->first.first})", "drop(row, {.hash = KeyHash{1}})"),
     ("followers: a confirmation waits for the notices", LINKS,
      "barrier_.settle(first_awaited,", "barrier_.settle(first_awaited * 0,"),
+    ("repetition: an unanswered erase stays an erase", LIST,
+     "if (before->meta.deleted) record = {.meta = before->meta};", ""),
+    ("repetition: a row is answered once", LIST, "found->second->second.meta = record;", ""),
+    ("repetition: a full list drops sets first", LIST,
+     "remove(set == rows_.end() ? rows_.begin() : set);", "remove(rows_.begin());"),
+    ("repetition: the first member corrects the times", WRITES, "listed_.shift_times(-ahead);", "{}"),
+    ("repetition: an atomic call drops the listed value", WRITES,
+     "listed_.drop_value(call.errand.hashes.front());", "{}"),
+    ("repetition: other calls go behind the last part", WRITES, "if (listed_.has_unsent()) return;", ""),
+    ("repetition: the member streams what it holds", REPEATED,
+     "if (held && !is_revived && may_be", "if (held && is_revived && may_be"),
+    ("repetition: no value is stored below a GC horizon", REPEATED,
+     "set.meta.as_of > forgotten_up_to)", "set.meta.as_of > std::min(forgotten_up_to, Hlc{}))"),
+    ("repetition: a new stamp has a deadline", "gossip/follow/serving.cpp",
+     "tick(now.wall) > part.deadline)", "tick(now.wall) < Hlc{})"),
+    ("followers: large values take turns", "gossip/follow/postponed_answers.cpp",
+     "return unsent < turns_bytes_max &&", "return unsent < 99 * turns_bytes_max &&"),
 ]

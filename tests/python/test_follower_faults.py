@@ -1,0 +1,54 @@
+"""What the crash or freeze of a member costs the writes of its followers, on real processes."""
+import contextlib
+import itertools
+import sys
+import threading
+
+import pytest
+
+import geolru
+from rig import PATIENCE, Process, eventually, reserved_port
+from support import in_thread
+
+
+@pytest.fixture
+def region(tmp_path):
+    """Yields three members with two copies, by their address."""
+    with contextlib.ExitStack() as stack:
+        addresses = [f"127.0.0.1:{stack.enter_context(reserved_port())}" for _ in range(3)]
+        shared = {"GEOLRU_SEEDS": ",".join(addresses), "GEOLRU_COPIES": "2"}
+        yield {address: stack.enter_context(Process(
+            [sys.executable, "-m", "geolru"], shared | {"GEOLRU_LISTEN": address, "GEOLRU_NAME": address},
+            tmp_path / address)) for address in addresses}
+
+
+@pytest.mark.parametrize("fault", ["crash", "freeze"])
+def test_the_failure_of_a_member_loses_none_of_its_followers_sets(region, fault):
+    written, is_over = [], threading.Event()
+
+    def write():
+        for number in itertools.takewhile(lambda _: not is_over.wait(0.001), itertools.count()):
+            writer.set(f"session:{number}", b"user")
+            written.append(f"session:{number}")
+
+    def write_more():
+        enough = len(written) + 200
+        eventually(lambda: len(written) >= enough, "further writes")
+
+    with geolru.Cache(follow=True, seeds=list(region), codec="raw") as writer, contextlib.ExitStack() as stack:
+        eventually(lambda: writer.wait(writer.set("probe", b""), neighbours=2, timeout=1), "the region")
+        failing = writer.health().member
+        writing = in_thread(write)
+        stack.callback(is_over.set)
+        write_more()
+        region[failing].kill() if fault == "crash" else stack.enter_context(region[failing].frozen())
+        eventually(lambda: writer.health().member not in ("", failing), "another member")
+        write_more()
+        is_over.set()
+        writing.result(PATIENCE)
+        assert writer.drain(PATIENCE)
+        for survivor in region.keys() - {failing}:
+            with geolru.Cache(follow=True, listen=survivor, codec="raw") as reader:
+                assert reader.wait_ready(PATIENCE)
+                assert reader.get_many(written).keys() == set(written)
+        assert writer.stats().follower_writes_lost == 0
