@@ -214,8 +214,12 @@ Restored restore_all(crdt::EngineStore& store, std::string_view cluster, Ms max_
   Selection selection{in, store};
   in.require(!in.has_more(), "the header is too long");
   restored.values_saved = selection.values();
-  // If the stubs do not all fit, those that the watermarks cover must be forgotten first.
-  if (store.options().replicated) store.keep_uncovered(std::make_shared<Stamps>(restored.state.watermarks));
+  if (store.options().replicated) {
+    // If the stubs do not all fit, those that the watermarks cover must be forgotten first. No peer is known
+    // to have acknowledged any, so they may use the reserve, as they did before the close.
+    store.keep_uncovered(std::make_shared<Stamps>(restored.state.watermarks));
+    store.keep_unacknowledged(std::make_shared<Stamps>());
+  }
   while (in.next_block()) restore_block(in, store, selection, closed, now);
   if (!gc_horizons.empty()) store.adopt_gc_horizons(gc_horizons);
   return restored;

@@ -266,3 +266,17 @@ TEST_CASE("snapshot: it is written in small pieces, whatever its size", "[snapsh
   CHECK(restore_from(snapshot_of(before), after).values_saved == 2'001);
   CHECK((served_by(after, key) == value));
 }
+
+TEST_CASE("snapshot: the stubs that were in the reserve return to it", "[snapshot]") {
+  crdt::StoreOptions options = snapshot_store();
+  options.stub_slots = 64;
+  options.reserve_bytes = 1 << 20;
+  options.replicated = true;
+  crdt::Store store{options, saver};
+  store.keep_unacknowledged(std::make_shared<Stamps>());
+  for (int i = 0; i < 2'000; ++i) store.erase(std::to_string(i), saved_at - 1min + Ms{20 * i});
+  REQUIRE(store.gc_horizons().empty());
+  crdt::Store restored{options, Origin{8}};
+  restore_from(snapshot_of(store), restored);
+  CHECK(restored.gc_horizons().empty());
+}
