@@ -196,6 +196,7 @@ TEST_CASE("repetition: a member's crash loses no answered write, and repeats the
     return node.store->peek(node.store->hash("kept")).value();
   };
   const crdt::Outgoing original = entry_at(fleet.first), repeated = entry_at(fleet.third);
+  REQUIRE(repeated.block);
   CHECK(repeated.meta.stamp == original.meta.stamp);
   CHECK(repeated.meta.expires() == original.meta.expires());
   CHECK(repeated.block->attributes().bytes() == original.block->attributes().bytes());
