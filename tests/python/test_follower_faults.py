@@ -35,7 +35,8 @@ def test_the_failure_of_a_member_loses_none_of_its_followers_sets(region, fault)
         enough = len(written) + 200
         eventually(lambda: len(written) >= enough, "further writes")
 
-    with geolru.Cache(follow=True, seeds=list(region), codec="raw") as writer, contextlib.ExitStack() as stack:
+    writer = geolru.Cache(follow=True, seeds=list(region), codec="raw")
+    with writer, contextlib.ExitStack() as stack:
         eventually(lambda: writer.wait(writer.set("probe", b""), neighbours=2, timeout=1), "the region")
         failing = writer.health().member
         writing = in_thread(write)
