@@ -109,8 +109,10 @@ void FollowerLinks::send(Now now, Follower& follower, FollowerUpdate update,
   if (!update.has_row && update.epoch == 0) send_notices(now);
   update.now = store_.clock().tick(now.wall);
   update.wall = now.wall;
-  update.released = follower.released =
-      follower.written > follower.released ? released(now) : follower.released;
+  const bool awaits_release = follower.written > follower.released;
+  update.released = awaits_release ? released(now) : follower.released;
+  update.is_cut_off = awaits_release && is_cut_off(now);
+  if (!update.is_cut_off) follower.released = update.released;
   if (record) update.record = {.meta = record->meta};
   if (const crdt::Block* const block = record ? record->block.get() : nullptr)
     update.record = {.meta = record->meta,
@@ -142,6 +144,16 @@ Hlc FollowerLinks::released(Now now) const {
       least = std::min(least, link->progress.watermarks().find(store_.self()));
   }
   return least;
+}
+
+/// Returns true if the region has other members that have not left, and this node reaches none of them.
+bool FollowerLinks::is_cut_off(Now now) const {
+  for (const auto& [origin, link] : links_.established()) {
+    if (is_live_neighbour(now, *link) && !link->roles.is_joining()) return false;
+  }
+  return std::ranges::any_of(cluster_.membership.all(), [&](const auto& each) {
+    return each.first != store_.self() && !each.second.left && each.second.region == options_.region;
+  });
 }
 
 void FollowerLinks::send_notices(Now now) {

@@ -82,6 +82,7 @@ class FollowerLinks : Component {
   [[nodiscard]] bool serves(Now now) const;
   [[nodiscard]] bool is_skipped(Now now, const Follower& follower) const;
   [[nodiscard]] Hlc released(Now now) const;
+  [[nodiscard]] bool is_cut_off(Now now) const;
   void transmit(Now now, Follower& follower, const Message& message);
   void send_notices(Now now);
   void list_members(Now now);

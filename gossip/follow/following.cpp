@@ -82,7 +82,8 @@ void Following::on_update(Now now, const FollowerUpdate& update) {
   if (update.epoch != 0) tell(now, {.kind = Errand::Kind::noticed, .number = update.epoch});
   if (is_answer) on_answer(now, call->second, update);
   if (answers_part(update)) on_part_answered(now, update);
-  listed_.release(now, update.released);
+  // A member that is cut off may yet crash with the writes, so they stay listed for as long as this node runs.
+  listed_.release(now, update.released, update.is_cut_off && !leave_by_);
   if (update.wants_reads) report_hits(now);
 }
 
@@ -176,7 +177,7 @@ void Following::leave(Now now, Ms timeout) {
 }
 
 bool Following::is_drained() const {
-  return listed_.size() == 0 &&
+  return listed_.is_released() &&
          std::ranges::none_of(calls_, [](const auto& each) { return each.second.is_listed(); });
 }
 

@@ -131,15 +131,17 @@ void WriteList::on_part_answered(std::span<const crdt::Meta> records, Hlc stamp)
     each->second.release_at = stamp;
 }
 
-void WriteList::release(Now now, Hlc stamp) {
-  const auto is_released = [&](Hlc release_at) { return !release_at.is_zero() && release_at <= stamp; };
+void WriteList::release(Now now, Hlc stamp, bool keeps_rows) {
+  released_ = stamp;
+  loss_shown_until_ = std::min(loss_shown_until_, now.steady + loss_shown_for);
+  if (keeps_rows) return;
   while (!rows_.empty() && is_released(rows_.begin()->second.release_at)) remove(rows_.begin());
   if (is_released(unguarded_up_to_)) unguarded_ = 0;
-  loss_shown_until_ = std::min(loss_shown_until_, now.steady + loss_shown_for);
 }
 
 void WriteList::on_link_lost(Now now) {
   for (auto& [number, row] : rows_) row.release_at = {};
+  released_ = {};
   repeated_ = sent_ = 0;
   if (unguarded_ != 0) note_lost(now, std::exchange(unguarded_, 0));
 }

@@ -40,8 +40,13 @@ class WriteList : Component {
   /// Called when the member has executed the last part taken. `records` are those that it made of the rows,
   /// and its neighbours have the whole part once they have its writes up to `stamp`.
   void on_part_answered(std::span<const crdt::Meta> records, Hlc stamp);
-  /// Removes the rows that the present member's neighbours have, given that they have its writes up to `stamp`.
-  void release(Now now, Hlc stamp);
+  /// Called when the present member's live neighbours have its writes up to `stamp`. Removes the rows of those
+  /// writes, unless `keeps_rows` is set.
+  void release(Now now, Hlc stamp, bool keeps_rows);
+  /// Returns true if release() has covered all rows.
+  [[nodiscard]] bool is_released() const {
+    return rows_.empty() || is_released(rows_.rbegin()->second.release_at);
+  }
   /// Makes all rows unsent again.
   void on_link_lost(Now now);
 
@@ -58,6 +63,9 @@ class WriteList : Component {
   using Rows = std::map<std::uint64_t, Row>;
 
   [[nodiscard]] bool is_answered(const Row& row) const { return row.meta.stamp.origin != store_.self(); }
+  [[nodiscard]] bool is_released(Hlc release_at) const {
+    return !release_at.is_zero() && release_at <= released_;
+  }
   [[nodiscard]] Row* find(crdt::KeyHash hash);
   void add(Now now, const crdt::Incoming& record, Hlc release_at, Hlc deadline);
   void remove(Rows::iterator row);
@@ -74,6 +82,7 @@ class WriteList : Component {
   // No row before `first_set_` is a set, and none before `first_value_` has a value.
   std::uint64_t first_set_ = 0, first_value_ = 0;
   std::size_t value_bytes_ = 0;
+  Hlc released_;  // The present member's last stamp for release().
   // The number of rows that were dropped although only the present member was known to have them, and the
   // highest `release_at` among them. These writes count as lost if the link ends before their release.
   std::uint64_t unguarded_ = 0;

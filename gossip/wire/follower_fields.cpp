@@ -105,6 +105,7 @@ void fill_fields(const FollowerUpdate& from, schema::FollowerUpdate::Builder to)
   to.setNow(from.now.raw);
   to.setWallMs(static_cast<std::uint64_t>(std::max(from.wall.time_since_epoch(), Ms{0}).count()));
   to.setReleased(from.released.raw);
+  to.setIsCutOff(from.is_cut_off);
   if (const auto packed = pack(from.watermarks); !packed.empty())
     to.setWatermarks(kj::arrayPtr(packed.data(), packed.size()).asBytes());
   auto notices = to.initNotices(static_cast<unsigned>(from.notices.size()));
@@ -145,7 +146,8 @@ FollowerUpdate read_fields(schema::FollowerUpdate::Reader from, const DecodeRule
                     .is_taken = from.getIsTaken(),
                     .has_row = from.getHasRow(),
                     .write = {Hlc{from.getWrite()}, Origin{from.getWriter()}},
-                    .wall = WallMs{Ms{static_cast<Ms::rep>(from.getWallMs())}}};
+                    .wall = WallMs{Ms{static_cast<Ms::rep>(from.getWallMs())}},
+                    .is_cut_off = from.getIsCutOff()};
   decoding::require(crdt::ends_call(to.outcome), "an outcome that ends no call");
   const auto notices = from.getNotices();
   decoding::require(notices.size() <= 2 * limits::notices_max, "too many notices");

@@ -89,6 +89,8 @@ struct FollowerUpdate {
 
   /// The member's wall time when it sent the update. Zero before protocol 9.
   crdt::WallMs wall = {};
+  /// True if the member reaches none of its neighbours, so that only it has the writes up to `released`.
+  bool is_cut_off = false;
 };
 
 /// One part of the writes that a follower repeats on a new link, since protocol 9. The member answers with a

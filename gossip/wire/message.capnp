@@ -523,6 +523,7 @@ struct FollowerUpdate {
   value @18 :Data;
   attributes @19 :Data;
   wallMs @20 :UInt64;  # Since protocol 9. Below 2^48.
+  isCutOff @21 :Bool;  # Since protocol 9.
 }
 
 struct Repetition {

@@ -160,6 +160,35 @@ TEST_CASE("repetition: the first member's clock corrects the times from before t
   CHECK(wires.get(member, "later") == "newer");
 }
 
+TEST_CASE("repetition: writes stay listed while their member reaches no neighbour", "[follow]") {
+  Repeating fleet;
+  Wires& wires = fleet.wires;
+  wires.set(fleet.second, "erased", "old");
+  wires.run(1s);
+  wires.cut(fleet.first, fleet.second);
+  wires.cut(fleet.first, fleet.third);
+  fleet.set("early", "mine");
+  wires.run(10s);
+  fleet.set("late", "mine");
+  fleet.erase("erased");
+  wires.run(1s);
+  CHECK(fleet.follower.engine->is_drained());
+
+  SECTION("so its crash loses none") {
+    fleet.crash();
+    REQUIRE(wires.run_until([&] { return fleet.health().ready && fleet.health().member != "n1"; }));
+    fleet.await_release();
+    CHECK(fleet.value_of("early") == "mine");
+    CHECK(fleet.value_of("late") == "mine");
+    CHECK(fleet.value_of("erased") == "-");
+  }
+  SECTION("but a follower that closes reports no loss") {
+    wires.act(fleet.follower, [](Engine& engine, Now at) { engine.leave(at, 5s); });
+    wires.run(6s);
+    CHECK(fleet.follower.engine->stats().writes_unsent_at_close == 0);
+  }
+}
+
 TEST_CASE("repetition: a member's crash loses no answered write, and repeats the very same record",
           "[follow]") {
   Repeating fleet;

@@ -272,7 +272,8 @@ inline std::vector<Message> all() {
                      .has_row = true,
                      .write = {hlc(2), origin(1)},
                      .record = crdt::Incoming{{}, true, "k", "v"},
-                     .wall = WallMs{Ms{987}}},
+                     .wall = WallMs{Ms{987}},
+                     .is_cut_off = true},
       Repetition{},
       Repetition{CallId{7}, hlc(9), plain_records(2).records},
       Fetch{},
@@ -567,7 +568,8 @@ class Text {
   void add(const FollowerUpdate& m) {
     line("followerUpdate", m.now.raw, m.released.raw, m.epoch, m.drops_all, m.wants_reads);
     line(static_cast<std::uint64_t>(m.id), static_cast<int>(m.outcome), m.write.hlc.raw, n(m.write.origin));
-    line(m.is_confirming, m.was_alone, m.is_taken, m.has_row, m.wall.time_since_epoch().count());
+    line(m.is_confirming, m.was_alone, m.is_taken, m.has_row, m.wall.time_since_epoch().count(),
+         m.is_cut_off);
     for (const auto& [origin, stamp] : m.watermarks) line(n(origin), stamp.raw);
     for (const crdt::Meta& s : m.notices)
       line(static_cast<std::uint64_t>(s.hash), s.stamp.hlc.raw, n(s.stamp.origin), s.as_of.raw, s.ttl_ms,
