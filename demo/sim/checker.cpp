@@ -283,6 +283,7 @@ void Checker::check_key(NodeId node, NodeView& view, KeyHash hash) {
   const WallMs wall = world_.wall(node);
   Version& newest = view.newest[static_cast<std::uint64_t>(hash)];
   const auto key = history_.find(hash);
+  if (!key && decided_.contains(hash)) return;
   if (!key || !history_.find(hash, version)) {
     fail("a version that was never written", node, "as of " + when(held->meta.as_of));
   }

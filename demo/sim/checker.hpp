@@ -2,6 +2,7 @@
 // A violation is thrown as a Violation, which says what to type to see it again. Serialised.
 #pragma once
 
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <unordered_map>
@@ -63,6 +64,9 @@ class Checker final : public Watcher {
   /// This node is made to lack this slot: audits may find that, with each other node one that either of the
   /// two began. Until then it may take an older version from a link that has yet to deliver one.
   void expect_repair(NodeId node, const crdt::Meta& lost);
+
+  /// Exempts a key that only atomic calls write. The history has no such writes, so their callers check them.
+  void leave_to_deciders(KeyHash hash) { decided_.insert(hash); }
 
   /// Throws a Violation with the seed, the time and the replay command.
   [[noreturn]] void fail(const std::string& rule, NodeId node, const std::string& what) const;
@@ -129,6 +133,7 @@ class Checker final : public Watcher {
   CheckerOptions options_;
   History history_;
   std::vector<NodeView> views_;
+  std::set<KeyHash> decided_;
   std::optional<std::pair<NodeId, KeyId>> unheard_;  // of what was found last
   std::uint64_t checks_ = 0;
   Us clock_fault_{-1h};  // when some node's wall time was last off by more than half of the drift
