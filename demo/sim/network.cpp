@@ -36,6 +36,19 @@ bool reports_timeout(const Frame& last) {
   return goodbye && goodbye->reason == gossip::Goodbye::timed_out;
 }
 
+/// Returns how far a message may exceed a full window, because a caller waits for it.
+std::size_t allowance_of(const Frame& frame) {
+  using namespace gossip;
+  if (decode_as<Fetch>(frame)) return crdt::limits::link_request_bytes;
+  const Decoded decoded =
+      decode(std::span{*frame}.subspan(crdt::limits::frame_header_bytes), {crdt::Ms::max(), 0});
+  const auto* received = std::get_if<Received>(&decoded);
+  const bool is_of_call = std::get_if<ReceivedDecideRequest>(received) != nullptr ||
+                          std::get_if<ReceivedDecideAnswer>(received) != nullptr ||
+                          std::get_if<Confirmation>(received) != nullptr;
+  return is_of_call ? crdt::limits::link_request_bytes / 2 : 0;
+}
+
 }  // namespace
 
 Network::Network(EventQueue& events, Hosts& hosts, NetworkOptions options, std::uint64_t seed)
@@ -127,7 +140,7 @@ void Network::send(NodeId from, LinkId link, const Frame& frame) {
   constexpr std::size_t window = crdt::limits::link_window_bytes;
   if (pipe.unsent < window) {
     pipe.overfill = 0;
-  } else if (pipe.unsent >= window + crdt::limits::link_request_bytes || !decode_as<gossip::Fetch>(frame)) {
+  } else if (pipe.unsent >= window + allowance_of(frame)) {
     pipe.overfill += frame->size();
   }
   pipe.unsent += frame->size();

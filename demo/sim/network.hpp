@@ -88,7 +88,8 @@ class Network {
   [[nodiscard]] std::map<std::pair<NodeId, NodeId>, Traffic> traffic() const;
   [[nodiscard]] std::uint64_t frames_delivered() const { return frames_delivered_; }
   /// `unsent_max` is the most unsent bytes that any connection has held. `overfill_max` is the most bytes
-  /// that any connection was given while its window was full, apart from the allowance for fetch requests.
+  /// that any connection was given while its window was full, apart from the allowances for fetch requests and
+  /// atomic calls.
   [[nodiscard]] std::size_t unsent_max() const { return unsent_max_; }
   [[nodiscard]] std::size_t overfill_max() const { return overfill_max_; }
   /// Number of times that a node timed a peer out although a long frame from that peer was still arriving.
