@@ -127,6 +127,11 @@ void Transcript::delivering(NodeId to, NodeId from, const gossip::Received* rece
     const std::string key{request->operation.key};
     keys_[static_cast<std::uint64_t>(world_.hash(key))] = key;
   }
+  if (const auto* part = std::get_if<gossip::ReceivedRepetition>(received)) {
+    for (const crdt::Incoming& record : part->records) {
+      if (record.has_value) keys_[static_cast<std::uint64_t>(record.meta.hash)] = record.key;
+    }
+  }
   line() << world_.name(from) << " -> " << world_.name(to) << ": "
          << (received ? describe(*received) : std::string{"garbage"}) << "\n";
 }
@@ -278,6 +283,8 @@ std::string Transcript::describe(const gossip::Received& received) const {
            kinds.at(static_cast<std::size_t>(m->errand.kind)) + ' ' + std::string{m->operation.key} + ' ' +
            std::string{m->operation.value.substr(0, 20)};
   }
+  if (const auto* m = std::get_if<gossip::ReceivedRepetition>(&received))
+    return "repeats" + describe(m->records);
   if (const auto* m = std::get_if<gossip::FollowerUpdate>(&received)) {
     return "update with " + std::to_string(m->notices.size()) + " notices, answers " +
            std::to_string(static_cast<std::uint32_t>(m->id)) +
