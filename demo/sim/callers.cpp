@@ -31,6 +31,7 @@ void Callers::call(NodeId node, const gossip::CallRequest& request, Then then) {
   gossip::CallRequest numbered = request;
   if (numbered.id == gossip::CallId{}) numbered.id = next_id();
   calls_[numbered.id] = std::move(then);
+  open_[static_cast<std::uint64_t>(numbered.id)] = node;
   std::optional<gossip::Decision> decision;
   world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { decision = engine.decide(now, numbered); });
   if (decision) decided(node, *decision);
@@ -39,6 +40,7 @@ void Callers::call(NodeId node, const gossip::CallRequest& request, Then then) {
 void Callers::confirm(NodeId node, const Stamp& write, std::function<void(bool)> then) {
   const gossip::CallId id{++last_id_};
   confirmations_[id] = std::move(then);
+  open_[last_id_] = node;
   std::optional<bool> result;
   world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { result = engine.wait(now, id, {write}); });
   if (result) decided(node, gossip::Confirmed{id, *result});
@@ -50,6 +52,7 @@ void Callers::fetch(NodeId node, const std::string& key, gossip::Reach reach,
   const gossip::FetchRequest request{
       .hash = world_.hash(key), .id = gossip::FetchId{++last_id_}, .reach = reach};
   fetches_[request.id] = std::move(then);
+  open_[last_id_] = node;
   world_.act(node, [&](gossip::Engine& engine, gossip::Now now) { engine.fetch(now, {&request, 1}); });
 }
 
@@ -60,14 +63,28 @@ void Callers::touch(NodeId node, const std::string& key, Ms ttl) {
   world_.act(node, [](gossip::Engine& engine, gossip::Now now) { engine.wake(now); });
 }
 
+void Callers::abandon(NodeId node) {
+  std::erase_if(open_, [&](const auto& each) {
+    if (each.second != node) return false;
+    calls_.erase(gossip::CallId{each.first});
+    confirmations_.erase(gossip::CallId{each.first});
+    fetches_.erase(gossip::FetchId{each.first});
+    return true;
+  });
+}
+
 void Callers::decided(NodeId node, const gossip::Output& output) {
   if (const auto* decision = std::get_if<gossip::Decision>(&output)) {
     auto call = calls_.extract(decision->id);
     if (call.empty()) fail("Once", node, "a call ended twice");
+    open_.erase(static_cast<std::uint64_t>(decision->id));
     world_.events().after(Us{0}, [then = std::move(call.mapped()), result = *decision] { then(result); });
   } else if (const auto* confirmed = std::get_if<gossip::Confirmed>(&output)) {
+    open_.erase(static_cast<std::uint64_t>(confirmed->id));
     confirmations_.extract(confirmed->id).mapped()(confirmed->is_everywhere);
   } else if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
+    if (ended->id == gossip::FetchId{}) return;  // World::fetch() has begun it.
+    open_.erase(static_cast<std::uint64_t>(ended->id));
     const bool is_served =
         world_.spec(node).follows || world_.store(node).serves(ended->record, world_.wall(node));
     fetches_.extract(ended->id).mapped()(is_served ? ended->record.block : crdt::BlockRef{});

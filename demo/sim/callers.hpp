@@ -37,6 +37,8 @@ class Callers final : public Watcher {
   [[nodiscard]] bool has_open_calls() const {
     return !calls_.empty() || !confirmations_.empty() || !fetches_.empty();
   }
+  /// Forgets the open calls of a node, whose users end with it.
+  void abandon(NodeId node);
   /// Calls `then` at the moment of the result, so it must not change the world.
   void confirm(NodeId node, const Stamp& write, std::function<void(bool is_everywhere)> then);
   /// Reads a key like Cache::fetch. `then` gets null for a miss, and must not change the world.
@@ -49,6 +51,7 @@ class Callers final : public Watcher {
 
  private:
   void decided(NodeId node, const gossip::Output& output) override;
+  [[nodiscard]] bool sees_followers() const override { return true; }
 
   World& world_;
   const std::uint64_t seed_;
@@ -57,6 +60,7 @@ class Callers final : public Watcher {
   std::map<gossip::CallId, Then> calls_;
   std::map<gossip::CallId, std::function<void(bool)>> confirmations_;
   std::map<gossip::FetchId, std::function<void(const crdt::BlockRef&)>> fetches_;
+  std::map<std::uint64_t, NodeId> open_;  // The node of each call, confirmation and fetch above.
 };
 
 }  // namespace geolru::sim

@@ -70,6 +70,7 @@ bool is_prompt(const Faults& f) {
 Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   Random seeds{faults.seed};
   world_ = std::make_unique<World>(world_options(faults));
+  follower_writes_ = std::make_unique<FollowerWrites>(*world_);
   CheckerOptions options;
   options.seed = faults.seed;
   checker_ = std::make_unique<Checker>(*world_, options);
@@ -85,18 +86,27 @@ Cluster::Cluster(const Faults& faults, std::ostream* out) : faults_{faults} {
   nemesis_ = std::make_unique<Nemesis>(*world_, faults, seeds.next());
   users_ = std::make_unique<MixedLoad>(*world_, faults, seeds.next());
   entry_users_ = std::make_unique<EntryLoad>(*world_, *entries_, faults, seeds.next());
+  callers_ = std::make_unique<Callers>(*world_, faults.seed, "the swarm");
+  bystanders_ = std::make_unique<Bystanders>(*world_, *checker_, *callers_, *follower_writes_, faults);
+  repetitions_ = std::make_unique<RepetitionChecker>(*world_, *checker_, *follower_writes_, faults);
+  follower_users_ =
+      std::make_unique<FollowerUsers>(*world_, *checker_, *callers_, *follower_writes_, *bystanders_, faults);
   world_->lose_records(faults.records_lost);
-  for (unsigned i = 0; i < faults.nodes; ++i) world_->add(node_spec(faults, i));
-  for (NodeId node = 0; node < world_->size(); ++node) world_->start(node);
+  for (NodeSpec& spec : node_specs(faults)) world_->add(std::move(spec));
+  for (NodeId node = 0; node < world_->size_with_followers(); ++node) world_->start(node);
 }
 
 void Cluster::run_for(Us time) {
   nemesis_->run();
   users_->run();
   entry_users_->run();
+  bystanders_->run();
+  follower_users_->run();
   world_->events().run_until(world_->now() + time);
   users_->stop();
   entry_users_->stop();
+  bystanders_->stop();
+  follower_users_->stop();
 }
 
 void Cluster::heal() {

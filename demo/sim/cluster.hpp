@@ -10,12 +10,14 @@
 #include "demo/sim/checker.hpp"
 #include "demo/sim/entry_load.hpp"
 #include "demo/sim/faults.hpp"
+#include "demo/sim/follower_users.hpp"
 #include "demo/sim/lease_checker.hpp"
 #include "demo/sim/load_checker.hpp"
 #include "demo/sim/mirror_checker.hpp"
 #include "demo/sim/mute_checker.hpp"
 #include "demo/sim/nemesis.hpp"
 #include "demo/sim/outlier_checker.hpp"
+#include "demo/sim/repetition_checker.hpp"
 #include "demo/sim/restore_checker.hpp"
 #include "demo/sim/transcript.hpp"
 #include "demo/sim/wall_checker.hpp"
@@ -27,6 +29,10 @@ namespace geolru::sim {
 /// Return the options of the world that `faults` describe, and of its node number `i`.
 [[nodiscard]] WorldOptions world_options(const Faults& f);
 [[nodiscard]] NodeSpec node_spec(const Faults& f, unsigned i);
+/// Returns the options of node number `i`, which follows `member` by preference.
+[[nodiscard]] NodeSpec follower_of(const NodeSpec& member, unsigned i);
+/// Returns the options of all members, and then those of the followers.
+[[nodiscard]] std::vector<NodeSpec> node_specs(const Faults& f);
 
 class Cluster {
  public:
@@ -46,6 +52,10 @@ class Cluster {
   /// Violation if it still sends values after many times as long, because it should only pass a dead origin's
   /// orphan writes to each peer once.
   void falls_quiet_for(Us time);
+
+  /// Call after heal(). Waits until the followers have repeated their writes and the members agree, checks
+  /// what all nodes hold then, and stops the followers. Throws a Violation if that takes longer than `time`.
+  void settles_followers_within(Us time);
 
   /// Call after agreement. Removes `slots` slots from stores, one after another, without telling the engines.
   /// Throws a Violation if the audits do not find and repair each loss.
@@ -77,6 +87,10 @@ class Cluster {
   [[nodiscard]] const Nemesis& nemesis() const { return *nemesis_; }
   [[nodiscard]] const MixedLoad& users() const { return *users_; }
   [[nodiscard]] const EntryLoad& entry_users() const { return *entry_users_; }
+  [[nodiscard]] FollowerUsers& follower_users() { return *follower_users_; }
+  [[nodiscard]] const FollowerWrites& follower_writes() const { return *follower_writes_; }
+  [[nodiscard]] const RepetitionChecker& repetitions() const { return *repetitions_; }
+  [[nodiscard]] Bystanders& bystanders() { return *bystanders_; }
   [[nodiscard]] std::uint64_t transcript_hash() const { return transcript_->hash(); }
   [[nodiscard]] const Faults& faults() const { return faults_; }
 
@@ -97,6 +111,7 @@ class Cluster {
 
   Faults faults_;
   std::unique_ptr<World> world_;
+  std::unique_ptr<FollowerWrites> follower_writes_;
   std::unique_ptr<Checker> checker_;
   std::unique_ptr<LoadChecker> loads_;
   std::unique_ptr<MuteChecker> mutes_;
@@ -110,6 +125,10 @@ class Cluster {
   std::unique_ptr<Nemesis> nemesis_;
   std::unique_ptr<MixedLoad> users_;
   std::unique_ptr<EntryLoad> entry_users_;
+  std::unique_ptr<Callers> callers_;
+  std::unique_ptr<Bystanders> bystanders_;
+  std::unique_ptr<RepetitionChecker> repetitions_;
+  std::unique_ptr<FollowerUsers> follower_users_;
   Us healed_at_{0}, agreed_after_{0};
   std::string disagreement_;
 };

@@ -142,6 +142,18 @@ void keep_snapshots(Faults& f, Random& r) {
 /// Keys beside the users': of floods, of links that are short, and of the writes between clocks far apart.
 constexpr unsigned further_keys = 300;
 
+/// Gives every seed bystanders, and two seeds in five followers. The draws have a source of their own, so
+/// `followers=0,bystanders=0` is the run of the members alone.
+void add_followers(Faults& f) {
+  Random r{f.seed ^ 0xf0110e25};
+  f.bystanders = 8;
+  if (!r.chance(400)) return;
+  f.followers = r.pick({1u, 2u, 3u, 4u});
+  f.protocol_8 = r.pick({0u, 0u, 0u, 0u, 0u, 0u, 1u});
+  f.isolations = r.pick({2u, 6u, 12u});
+  f.strandings = r.pick({0u, 3u, 10u});
+}
+
 }  // namespace
 
 Faults Faults::swarm(std::uint64_t seed) {
@@ -185,7 +197,17 @@ Faults Faults::swarm(std::uint64_t seed) {
   using enum gossip::Reach;
   f.reach = std::array{automatic, everywhere, automatic, region, automatic}.at(seed % 5);
   if (seed % 8 == 1 || seed % 8 == 3) keep_snapshots(f, r);
+  add_followers(f);
   return f;
+}
+
+bool Faults::has_room(const crdt::StoreOptions& store) const {
+  constexpr std::size_t overhead = 128;
+  const std::size_t value = large_values != 0 ? large_value_bytes : value_bytes_max;
+  const std::size_t entries = keys + further_keys + (followers != 0 ? further_keys : 0);
+  const std::size_t bytes =
+      keys * value + shared_keys * shared_value_bytes() + 3 * link_bytes + entries * overhead;
+  return entries <= store.capacity_entries && bytes <= store.capacity_bytes / 2;
 }
 
 namespace {
@@ -209,6 +231,10 @@ constexpr Knob knob(const char* name, std::int64_t least = 0) {
 }
 
 constexpr std::array all_knobs{
+    knob<&Faults::followers>("followers"),
+    knob<&Faults::bystanders>("bystanders"),
+    knob<&Faults::isolations>("isolations"),
+    knob<&Faults::strandings>("strandings"),
     knob<&Faults::link_cuts>("link_cuts"),
     knob<&Faults::one_way_cuts>("one_way_cuts"),
     knob<&Faults::region_cuts>("region_cuts"),
@@ -242,6 +268,7 @@ constexpr std::array all_knobs{
     knob<&Faults::gets>("gets"),
     knob<&Faults::tags>("tags"),
     knob<&Faults::protocol_5>("protocol_5"),
+    knob<&Faults::protocol_8>("protocol_8"),
     knob<&Faults::value_bytes_max>("value_bytes", 16),
     knob<&Faults::large_values>("large_values"),
     knob<&Faults::jitter_per_mille>("jitter_per_mille"),
@@ -333,6 +360,10 @@ std::string Faults::describe() const {
   add("clears", clears);
   add("tags", tags);
   add("nodes of protocol 5", protocol_5);
+  add("followers", followers);
+  add("members of protocol 8", protocol_8);
+  add("isolations/min", isolations);
+  add("strandings/min", strandings);
   add("nodes that only dial", dial_only);
   add("by name", by_name);
   add("identities", identities);

@@ -2,6 +2,7 @@
 // goes wrong how often. Values.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -51,6 +52,10 @@ struct Faults {
   /// Number of different tags. If it is not 0, further users write and load entries with attributes.
   unsigned tags = 0;
   unsigned protocol_5 = 0;  ///< So many of the first nodes speak protocol 5, and use no attributes.
+  unsigned followers = 0;   ///< Followers beside the `nodes`, each with users of its own.
+  unsigned protocol_8 = 0;  ///< So many of the members that serve followers speak protocol 8.
+  /// Number of keys that members set and confirm, and that no follower writes. 0 turns all bystanders off.
+  unsigned bystanders = 0;
 
   // The network.
   Us delay_near{250};
@@ -66,12 +71,14 @@ struct Faults {
   unsigned crashes = 0, leaves = 0, pauses = 0, slow_readers = 0, clock_changes = 0;
   /// The clocks of one node, of several or of all step for a moment or a minute, and back.
   unsigned blips = 0;
-  unsigned freezes = 0;    ///< A machine and its clocks stand still. The system clock is corrected later.
-  unsigned drains = 0;     ///< A node drains, serves for a while, and then leaves and restarts.
-  unsigned detours = 0;    ///< One direction is slow for a while: what goes by other nodes overtakes it.
-  unsigned floods = 0;     ///< A node writes many keys at once, which press values and stubs out.
-  unsigned snapshots = 0;  ///< This many of the first nodes save a snapshot when they leave.
-  unsigned shutdowns = 0;  ///< All nodes leave at about the same time, and then restart.
+  unsigned freezes = 0;     ///< A machine and its clocks stand still. The system clock is corrected later.
+  unsigned drains = 0;      ///< A node drains, serves for a while, and then leaves and restarts.
+  unsigned detours = 0;     ///< One direction is slow for a while: what goes by other nodes overtakes it.
+  unsigned floods = 0;      ///< A node writes many keys at once, which press values and stubs out.
+  unsigned snapshots = 0;   ///< This many of the first nodes save a snapshot when they leave.
+  unsigned shutdowns = 0;   ///< All nodes leave at about the same time, and then restart.
+  unsigned isolations = 0;  ///< A follower is cut off from all members, sometimes for long.
+  unsigned strandings = 0;  ///< A member is cut off from the other members, and soon from the followers too.
   Ms cut_max{8'000};
   Ms down_max{5'000};
   Ms pause_max{3'000};
@@ -92,6 +99,7 @@ struct Faults {
   /// network does that; it tests that the checker notices.
   unsigned records_lost = 0;
 
+  static constexpr unsigned shared_keys = 8;  ///< Both members and followers write these keys.
   static constexpr std::size_t large_value_bytes = 300'000;
   static constexpr std::size_t small_capacity_bytes = 256 * 1024;
 
@@ -99,6 +107,16 @@ struct Faults {
   [[nodiscard]] static Faults none(std::uint64_t seed = 0);
   /// A random cluster, with a random subset of the faults turned on.
   [[nodiscard]] static Faults swarm(std::uint64_t seed);
+
+  /// Returns the limit of the values that followers give the shared keys.
+  [[nodiscard]] std::size_t shared_value_bytes() const {
+    return followers == 0 ? 0 : std::min<std::size_t>(value_bytes_max, 20'000);
+  }
+  /// Returns whether a member's store can hold all keys of the run at once.
+  [[nodiscard]] bool has_room(const crdt::StoreOptions& store) const;
+  [[nodiscard]] static std::string bystander_key(std::uint64_t number) {
+    return "quiet" + std::to_string(number);
+  }
 
   /// One line that says what is on.
   [[nodiscard]] std::string describe() const;

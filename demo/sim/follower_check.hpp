@@ -1,5 +1,5 @@
-// demo/sim/follower_check.hpp – runs followers in a random cluster, first through faults and then through a deploy of
-// the members. follower_users.hpp lists the promises that are checked.
+// demo/sim/follower_check.hpp – runs followers through a deploy of the members without faults, in which
+// follower_users.hpp checks the promises that faults suspend.
 #pragma once
 
 #include <cstdint>

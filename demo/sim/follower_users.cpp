@@ -4,97 +4,135 @@ namespace geolru::sim {
 namespace {
 
 using Kind = gossip::Errand::Kind;
-constexpr Ms copy_ttl{500'000};
-constexpr unsigned followed_keys = 6;
+/// Only the first few of the shared keys have a tag and are erased, because an erase excuses a loss.
+constexpr unsigned shared_keys = Faults::shared_keys, erased_keys = 2, loaded_keys = 4;
+
+std::string shared_key(std::uint64_t number) { return "shared" + std::to_string(number); }
 
 }  // namespace
 
-void FollowerUsers::act(NodeId node) {
-  const std::string number = std::to_string(random_.below(followed_keys));
-  const auto choice = random_.below(100);
-  // No follower lists a member's own write, so the next member may lack it.
-  const NodeId member = random_.below(3);
-  const std::string of_member = 'm' + std::to_string(member);
-  if (choice < 8 && callers_.may_call(member)) world_.set(member, of_member, copy_ttl);
-  if (choice < 18) return read(node, of_member);
-  if (choice < 40) return read(node, 'k' + number);
-  if (choice < 52) return write(node, 'k' + number, random_.chance(700), random_.chance(300));
-  if (choice < 72) return load(node, 'r' + number);
-  if (choice < 78) return commit(node, 'r' + number);
-  if (choice < 88) return increment(node);
-  // New keys fill the stores, so that all nodes forget stubs.
-  const std::string key = 'n' + std::to_string(writes_.size());
-  if (is_calm_) kept_.push_back(key);
-  write(node, key, true);
+FollowerUsers::FollowerUsers(World& world, Checker& checker, Callers& callers, FollowerWrites& writes,
+                             Bystanders& bystanders, const Faults& faults)
+    : world_{world},
+      checker_{checker},
+      callers_{callers},
+      writes_{writes},
+      bystanders_{bystanders},
+      faults_{faults},
+      random_{faults.seed ^ 0xf0110} {
+  world_.watch(*this);
 }
 
-void FollowerUsers::write(NodeId node, const std::string& key, bool is_set, bool is_by_tag) {
-  const std::size_t index = writes_.size();
-  const std::string value = std::to_string(index);
-  const crdt::Tag tag = world_.store(node).tag(key);
-  writes_.push_back({key, node, world_.now(), Us::max(), is_set});
-  gossip::CallRequest request = erasing(is_by_tag ? crdt::tag_hash(tag) : world_.hash(key));
-  if (is_set)
-    request = {.operation = {.key = key, .value = value, .ttl = copy_ttl}, .errand = {.kind = Kind::set}};
-  request.operation.entry.tags.add(tag);
+// -- Calls -------------------------------------------------------------------------------------------
+
+void FollowerUsers::run() {
+  if (world_.size_with_followers() > world_.size()) next(++round_);
+}
+
+void FollowerUsers::next(std::uint64_t round) {
+  if (round != round_) return;
+  // Two calls in three follow the last one closely, so that calls overlap.
+  const Us pause = random_.pick({0us, 300us, Us{is_calm_ ? 15ms : 100ms}});
+  world_.events().after(pause, [this, round] { next(round); });
+  const NodeId node = world_.size() + random_.below(world_.size_with_followers() - world_.size());
+  if (may_call(node)) act(node);
+}
+
+void FollowerUsers::act(NodeId node) {
+  ++calls_;
+  const auto number = static_cast<unsigned>(random_.below(shared_keys));
+  const std::string key = shared_key(number), row = "row" + std::to_string(number % loaded_keys);
+  const auto choice = random_.below(100);
+  // No follower lists a member's own write, so the next member may lack it.
+  if (choice < 10) set_on_member(number);
+  if (choice < 44) return fetch(node, key);
+  if (choice < 48) return fetch(node, Faults::bystander_key(number));
+  if (choice < 62 && number < erased_keys && random_.chance(400))
+    return erase(node, key, random_.chance(300));
+  if (choice < 62) return set(node, key, number < erased_keys);
+  if (choice < 84) return load(node, row);
+  if (choice < 90) return commit(node, row);
+  if (choice < (is_calm_ ? 95 : 93)) return increment(node);
+  if (choice < 99 || faults_.clears == 0 || !random_.chance(100)) return set_new(node);
+  write(node, {}, {.hash = crdt::clear_hash, .deleted = true}, {});
+}
+
+void FollowerUsers::set_on_member(unsigned number) {
+  const NodeId member = random_.below(world_.size());
+  if (!callers_.may_call(member)) return;
+  const std::string key = shared_key(number);
+  if (number >= erased_keys)
+    return bystanders_.confirm(member, key, world_.set(member, key, faults_.max_ttl));
+  crdt::EntryOptions entry;
+  entry.tags.add(world_.store(member).tag(key));
+  world_.set_entry(member, key, faults_.max_ttl, 0, entry);
+  bystanders_.confirm(member, key, checker_.history().by_id(world_.writes())->stamp);
+}
+
+void FollowerUsers::set(NodeId node, const std::string& key, bool is_tagged) {
+  const std::uint64_t id = world_.next_write_id();
+  std::string value = std::to_string(id);
+  // Longer values make a repetition take several parts.
+  if (key.starts_with("shared"))
+    value.resize(std::max<std::size_t>(value.size(), random_.below(faults_.shared_value_bytes())), '.');
+  gossip::CallRequest request{.operation = {.key = key, .value = value, .ttl = faults_.max_ttl}};
+  if (is_tagged) request.operation.entry.tags.add(world_.store(node).tag(key));
+  const crdt::EntryPlan plan{request.operation.entry, Ms::zero(), faults_.max_ttl, faults_.max_ttl};
+  write(node, key, {.hash = world_.hash(key), .id = id, .attributes = std::string{plan.attributes()}},
+        request, [=, this](const gossip::Decision& decision) {
+          if (may_call(node) && random_.chance(700)) bystanders_.confirm(node, key, decision.stamp);
+        });
+}
+
+/// New keys fill the stores and the followers' lists.
+void FollowerUsers::set_new(NodeId node) {
+  const std::string key = "new" + std::to_string(new_keys_++);
+  if (is_calm_) kept_.push_back(key);
+  set(node, key, false);
+}
+
+void FollowerUsers::erase(NodeId node, const std::string& key, bool is_by_tag) {
+  const KeyHash hash = is_by_tag ? crdt::tag_hash(world_.store(node).tag(key)) : world_.hash(key);
+  write(node, key, {.hash = hash, .deleted = true}, {});
+}
+
+const FollowerWrites::Call& FollowerUsers::write(NodeId node, const std::string& key, Write write,
+                                                 gossip::CallRequest request, const Callers::Then& then) {
+  write.key = crdt::is_tag_hash(write.hash) ? "tag " + key : key;
+  write.ttl = faults_.max_ttl;
+  if (write.deleted) write.id = world_.next_write_id();
+  request.id = callers_.next_id();
+  request.errand = write.deleted ? gossip::Errand{Kind::erase, {write.hash}} : gossip::Errand{Kind::set};
   request.terms.confirms = random_.chance(500);
-  const Origin follower = world_.store(node).self();
+  const Call& made = writes_.begin(node, request.id, std::move(write));
+  call(node, request, [=, this, &made, confirms = request.terms.confirms](const gossip::Decision& decision) {
+    if (is_calm_ && !made.answer) checker_.fail("Kept", node, "no member has written " + key);
+    Hlc& known = processes_[node].known[key];
+    if (made.answer) known = std::max(known, decision.stamp.hlc);
+    if (is_calm_ && confirms) check_confirmed(node, key, decision.stamp, 0);
+    if (!key.empty()) fetch(node, key);
+    if (then) then(decision);
+  });
+  return made;
+}
+
+void FollowerUsers::call(NodeId node, const gossip::CallRequest& request, const Callers::Then& then) {
   callers_.call(node, request,
-                [=, this, confirms = request.terms.confirms](const gossip::Decision& decision) {
-                  writes_[index].returned = world_.now();
-                  if (is_calm_ && decision.stamp.origin == follower)
-                    callers_.fail("Kept", node, "no member has written " + key);
-                  if (decision.stamp.origin != follower)
-                    known_[{node, key}] = std::max(known_[{node, key}], decision.stamp.hlc);
-                  if (is_calm_ && confirms) check_confirmed(node, key, decision.stamp, 0);
-                  read(node, key);
+                [=, this, incarnation = world_.incarnations(node)](const gossip::Decision& decision) {
+                  if (world_.up(node) && world_.incarnations(node) == incarnation) then(decision);
                 });
 }
 
-void FollowerUsers::read(NodeId node, const std::string& key) {
-  if (world_.paused(node)) return;
+void FollowerUsers::fetch(NodeId node, const std::string& key) {
+  if (!may_call(node)) return;
   callers_.fetch(node, key, gossip::Reach::region,
-                 [=, this, began = world_.now(), floor = known_[{node, key}]](const crdt::BlockRef& entry) {
-                   check_served(node, key, entry, began, floor);
-                 });
-}
-
-void FollowerUsers::check_served(NodeId node, const std::string& key, const crdt::BlockRef& entry, Us began,
-                                 Hlc floor) {
-  if (!entry) return;
-  const std::string what = key + " has the value " + std::string{entry->value()};
-  if (entry->as_of() < floor) callers_.fail("Returns", node, what + ", although a later version was known");
-  known_[{node, key}] = std::max(known_[{node, key}], entry->as_of());
-  if (key.starts_with('m')) return;
-  const auto index = static_cast<std::size_t>(number_in(entry));
-  const Made& served = writes_.at(index);
-  for (const Made& later : std::span{writes_}.subspan(index + 1)) {
-    // At the end, `began` is the maximum, and every write counts.
-    if (later.key != key || later.returned > began || (later.node != node && began != Us::max())) continue;
-    if (later.node == served.node || later.began - skew_ > served.returned)
-      callers_.fail(
-          "Order", node,
-          what + ", which the write " + std::to_string(&later - writes_.data()) + " should have replaced");
-  }
-}
-
-void FollowerUsers::check_confirmed(NodeId writer, const std::string& key, const Stamp& write,
-                                    std::int64_t row) {
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    if (!world_.spec(node).follows || world_.region(node) != world_.region(writer)) continue;
-    if (const crdt::BlockRef entry = held(node, key); entry && entry->as_of() < write.hlc)
-      callers_.fail("Confirmed", node, "it holds an older value of " + key);
-    known_[{node, key}] = std::max(known_[{node, key}], write.hlc);
-  }
-  for (const auto& [id, flight] : flights_) {
-    if (flight.key == key && flight.row < row && world_.region(flight.node) == world_.region(writer) &&
-        world_.store(flight.node).is_current(flight.load.begun()))
-      callers_.fail("Confirmed", flight.node, "callers could join an older load of " + key);
-  }
+                 [=, this, began = world_.now(), floor = processes_[node].known[key]](
+                     const crdt::BlockRef& entry) { check_served(node, key, entry, began, floor); });
 }
 
 void FollowerUsers::load(NodeId node, const std::string& key) {
   if (world_.store(node).get(key, world_.wall(node))) return;
+  writes_.expect_loads(key);
   const gossip::CallId id = callers_.next_id();
   flights_.emplace(id, Flight{node, key, world_.store(node).begin_load(key, world_.wall(node)), INT64_MAX});
   const gossip::CallRequest claim{
@@ -102,15 +140,17 @@ void FollowerUsers::load(NodeId node, const std::string& key) {
       .operation = {.key = key},
       .terms = {.timeout = Ms{random_.pick({0, 5'000})}},
       .errand = {.kind = random_.pick({Kind::load, Kind::load, Kind::load_alone})}};
-  callers_.call(node, claim, [=, this](const gossip::Decision& answer) {
+  call(node, claim, [=, this](const gossip::Decision& answer) {
     if (answer.outcome != crdt::Outcome::granted) return static_cast<void>(flights_.erase(id));
-    const std::string value = std::to_string(flights_.at(id).row = rows_[key]);
+    const std::string value = std::to_string(flights_.at(id).row = rows_[key].version);
     world_.events().after(Us{random_.pick({100, 5'000, 200'000})}, [=, this] {
-      flights_.erase(id);
-      if (world_.paused(node)) return;
+      if (flights_.erase(id) == 0 || !may_call(node)) return;
       const gossip::CallRequest result{
           .id = callers_.next_id(),
-          .operation = {.key = key, .action = crdt::Operation::Action::set, .value = value, .ttl = copy_ttl},
+          .operation = {.key = key,
+                        .action = crdt::Operation::Action::set,
+                        .value = value,
+                        .ttl = faults_.max_ttl},
           .errand = {.kind = Kind::loaded,
                      .number = static_cast<std::uint64_t>(id),
                      .detail = static_cast<std::uint8_t>(gossip::LoadResult::Kind::value)}};
@@ -122,13 +162,14 @@ void FollowerUsers::load(NodeId node, const std::string& key) {
 }
 
 void FollowerUsers::commit(NodeId node, const std::string& key) {
-  callers_.call(node, erasing(world_.hash(key)),
-                [=, this, row = ++rows_[key]](const gossip::Decision& decision) {
-                  if (!is_calm_) return;
-                  callers_.confirm(node, decision.stamp, [=, this](bool is_everywhere) {
-                    if (is_everywhere) check_confirmed(node, key, decision.stamp, row);
-                  });
-                });
+  const std::int64_t row = ++rows_[key].version;
+  rows_[key].erase = &write(node, key, {.hash = world_.hash(key), .deleted = true}, {},
+                            [=, this](const gossip::Decision& decision) {
+                              if (!is_calm_) return;
+                              callers_.confirm(node, decision.stamp, [=, this](bool is_everywhere) {
+                                if (is_everywhere) check_confirmed(node, key, decision.stamp, row);
+                              });
+                            });
 }
 
 void FollowerUsers::increment(NodeId node) {
@@ -136,42 +177,132 @@ void FollowerUsers::increment(NodeId node) {
   const std::string key =
       is_calm_ ? "exact" + std::to_string(world_.region(node)) : "once" + std::to_string(increments_.size());
   ++increments_[key];
+  checker_.leave_to_deciders(world_.hash(key));
   const crdt::Operation plus_one{.key = key,
                                  .action = crdt::Operation::Action::increment,
                                  .amount = 1,
-                                 .ttl = copy_ttl,
+                                 .ttl = faults_.max_ttl * 5 / 6,
                                  .keeps_expiry = true};
-  callers_.call(node, plus_one, {.confirms = random_.chance(500)},
-                [=, this](const gossip::Decision& decision) {
-                  const std::int64_t sum = number_in(decision.entry);
-                  if (is_calm_ && !is_answer(decision))
-                    callers_.fail("Kept", node, "an increment was not answered");
-                  if (sum > increments_[key] || (is_calm_ && !sums_[key].insert(sum).second))
-                    callers_.fail("Atomic", node, key + " has reached " + std::to_string(sum));
-                });
+  call(node, {.operation = plus_one, .terms = {.confirms = random_.chance(500)}},
+       [=, this](const gossip::Decision& decision) {
+         const std::int64_t sum = number_in(decision.entry);
+         if (is_calm_ && !is_answer(decision)) checker_.fail("Kept", node, "an increment was not answered");
+         if (sum > increments_[key] || (is_calm_ && !sums_[key].insert(sum).second))
+           checker_.fail("Atomic", node, key + " has reached " + std::to_string(sum));
+       });
 }
 
-void FollowerUsers::check_end(bool may_evict) {
-  if (callers_.has_open_calls()) callers_.fail("Kept", 0, "a call has not ended");
-  for (NodeId node = 0; node < world_.size(); ++node) {
-    for (const auto& [key, row] : rows_) {
-      if (const crdt::BlockRef entry = held(node, key); entry && number_in(entry) != row)
-        callers_.fail("Arrives", node, "it holds an outdated row of " + key);
-    }
-    for (unsigned i = 0; i < followed_keys; ++i) {
-      const std::string key = 'k' + std::to_string(i);
-      const crdt::BlockRef entry = held(node, key);
-      check_served(node, key, entry, Us::max(), {});
-      for (NodeId member = 0; entry && !world_.spec(member).follows; ++member) {
-        const auto newest = world_.store(member).peek(world_.hash(key));
-        if (newest && newest->meta.as_of > entry->as_of())
-          callers_.fail("Arrives", node, "it holds an overtaken value of " + key);
-      }
+void FollowerUsers::crashing(NodeId node) {
+  callers_.abandon(node);
+  std::erase_if(flights_, [&](const auto& each) { return each.second.node == node; });
+  processes_[node] = {.forgot_at = world_.now()};
+}
+
+// -- Checks ------------------------------------------------------------------------------------------
+
+/// A follower forgets its stamps if they are far ahead of its new member's clock.
+void FollowerUsers::delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame&) {
+  const auto* call = std::get_if<gossip::FollowerCall>(received);
+  if (call != nullptr && call->errand.kind == Kind::attach) processes_[from].floor = call->time;
+  const auto* update = std::get_if<gossip::FollowerUpdate>(received);
+  if (update != nullptr && std::exchange(processes_[to].floor, {}) > update->now &&
+      writes_.were_clocks_wrong())
+    processes_[to] = {.forgot_at = world_.now()};
+}
+
+void FollowerUsers::check_served(NodeId node, const std::string& key, const crdt::BlockRef& entry, Us began,
+                                 Hlc floor) {
+  if (!entry) return;
+  Process& process = processes_[node];
+  if (entry->as_of() < floor && began > process.forgot_at)
+    checker_.fail("Returns", node,
+                  key + " has the value " + std::string{entry->value().substr(0, 20)} +
+                      ", although a later version was known");
+  process.known[key] = std::max(process.known[key], entry->as_of());
+  if (key.starts_with("shared")) check_order(node, key, *entry, began);
+}
+
+/// At the end, `began` is the maximum, and the writes of all followers count.
+void FollowerUsers::check_order(NodeId node, const std::string& key, const crdt::Block& entry,
+                                Us began) const {
+  const std::uint64_t id = World::write_id(std::string{entry.value()});
+  const std::vector<Call*>& calls = writes_.calls_of(world_.hash(key));
+  const auto found = std::ranges::find(calls, id, [](const Call* call) { return call->write.id; });
+  const Call* served = found == calls.end() ? nullptr : *found;
+  const Us returned = served != nullptr ? served->returned : checker_.history().by_id(id)->made_at;
+  const auto should_win = [&](const Call& later) {
+    if (later.write.id <= id || later.returned > began) return false;
+    if (began == Us::max() ? !has_survived(later) : later.node != node) return false;
+    const auto process = processes_.find(later.node);
+    const Us forgot_at = process == processes_.end() ? Us{0} : process->second.forgot_at;
+    if (began != Us::max() && later.write.made_at <= forgot_at) return false;
+    if (began != Us::max() && later.is_unanswered() && writes_.may_be_dropped(later)) return false;
+    if (served != nullptr && served->node == later.node && served->write.made_at > forgot_at) return true;
+    // An unanswered set is dated by the follower's estimate of its member's clock, which errs on the low side.
+    const bool is_backdated = !later.answer && !later.write.deleted;
+    if (is_backdated && !later.lag) return false;
+    const Us slack = writes_.clock_spread() + 3ms + (is_backdated ? std::chrono::abs(*later.lag) : 0ms);
+    return later.write.made_at - slack > returned;
+  };
+  for (const KeyHash hash : {world_.hash(key), crdt::tag_hash(world_.store(node).tag(key))}) {
+    for (const Call* later : writes_.calls_of(hash)) {
+      if (should_win(*later))
+        checker_.fail("Order", node,
+                      key + " has the value " + std::to_string(id) + ", which the write " +
+                          std::to_string(later->write.id) + " should have replaced");
     }
   }
+}
+
+/// Returns whether a member has made a record of the call that was not lost in a crash.
+bool FollowerUsers::has_survived(const Call& call) const {
+  const auto key = checker_.history().find(call.write.hash);
+  const auto is_of_call = [&](const Write& write) {
+    return write.hash == call.write.hash && std::ranges::count(call.records, write.version()) != 0;
+  };
+  return key && checker_.history().newest(*key, is_of_call) != nullptr;
+}
+
+void FollowerUsers::check_confirmed(NodeId writer, const std::string& key, const Stamp& write,
+                                    std::int64_t row) {
+  for (NodeId node = world_.size(); node < world_.size_with_followers(); ++node) {
+    if (world_.region(node) != world_.region(writer)) continue;
+    if (const crdt::BlockRef entry = held(node, key); entry && entry->as_of() < write.hlc)
+      checker_.fail("Confirmed", node, "it holds an older value of " + key);
+    processes_[node].known[key] = std::max(processes_[node].known[key], write.hlc);
+  }
+  for (const auto& [id, flight] : flights_) {
+    if (flight.key == key && flight.row < row && world_.region(flight.node) == world_.region(writer) &&
+        world_.store(flight.node).is_current(flight.load.begun()))
+      checker_.fail("Confirmed", flight.node, "callers could join an older load of " + key);
+  }
+}
+
+void FollowerUsers::check_holdings(NodeId node) {
+  for (const auto& [key, row] : rows_) {
+    const crdt::BlockRef entry = held(node, key);
+    if (entry && number_in(entry) != row.version && has_survived(*row.erase) && !writes_.were_clocks_wrong())
+      checker_.fail("Arrives", node, "it holds an outdated row of " + key);
+  }
+  for (unsigned i = 0; i < shared_keys; ++i) {
+    const std::string key = shared_key(i);
+    const crdt::BlockRef entry = held(node, key);
+    check_served(node, key, entry, Us::max(), {});
+    for (NodeId member = 0; entry && member < world_.size(); ++member) {
+      const auto newest = world_.store(member).peek(world_.hash(key));
+      if (newest && newest->meta.as_of > entry->as_of())
+        checker_.fail("Arrives", node, "it holds an overtaken value of " + key);
+    }
+  }
+}
+
+void FollowerUsers::check_end() {
+  if (callers_.has_open_calls()) checker_.fail("Kept", 0, "a call has not ended");
+  for (NodeId node = 0; node < world_.size_with_followers(); ++node) check_holdings(node);
   for (const std::string& key : kept_) {
     const auto record = world_.store(0).peek(world_.hash(key));
-    if (record ? record->meta.deleted : !may_evict) callers_.fail("Kept", 0, key + " was set, and is gone");
+    if (record ? record->meta.deleted : faults_.has_room(world_.spec(0).store))
+      checker_.fail("Kept", 0, key + " was set, and is gone");
   }
 }
 

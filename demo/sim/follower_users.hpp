@@ -1,39 +1,47 @@
 // demo/sim/follower_users.hpp – simulated users of followers, who check what they are told. Not thread-safe.
 //
-//   Returns    No follower serves an older version than one that it has served or written.
-//   Arrives    Once all is delivered, no follower holds an overtaken value, and no node an outdated row.
-//   Confirmed  After a confirmed write, no follower of the region serves an older value, or shares an older load.
-//   Order      A write beats its follower's earlier writes at once, and in the end all writes that returned earlier.
-//   Kept       If links end only by goodbyes, every call is answered, and no write becomes an erase.
+//   Returns    No follower serves an older version than one that it has served or written, unless a wrong
+//              clock has made it forget that version.
+//   Arrives    Once all is delivered, no follower holds an overtaken value, and no node a row whose erase has
+//              survived.
+//   Confirmed  While links end only by goodbyes: after a confirmed write, no follower of the region serves an
+//              older value, or shares an older load.
+//   Order      A write beats its follower's earlier writes at once. If it survives, it beats in the end all
+//              writes that returned earlier, by more than the clocks have differed.
+//   Kept       Every call ends. If links end only by goodbyes, every call is answered, and no set is lost.
 //   Atomic     An increment takes effect at most once, and exactly once while links end only by goodbyes.
+//
+// The members' users write the same keys. Each set that is confirmed makes its key a bystander.
 #pragma once
 
 #include <set>
 
-#include "demo/sim/callers.hpp"
+#include "demo/sim/bystanders.hpp"
 #include "demo/sim/random.hpp"
 
 namespace geolru::sim {
 
-class FollowerUsers {
+class FollowerUsers final : public Watcher {
  public:
-  /// The members' clocks differ by at most `skew`.
-  FollowerUsers(World& world, Callers& callers, std::uint64_t seed, Us skew)
-      : world_{world}, callers_{callers}, random_{seed}, skew_{skew} {}
+  FollowerUsers(World& world, Checker& checker, Callers& callers, FollowerWrites& writes,
+                Bystanders& bystanders, const Faults& faults);
 
-  /// Begins one random call on a follower.
-  void act(NodeId node);
+  void run();
+  void stop() { ++round_; }
   /// From now on, links end only by goodbyes, and no node stalls.
   void calm_down() { is_calm_ = true; }
-  /// `may_evict` excuses the values that are missing.
-  void check_end(bool may_evict);
+  /// Call once the followers have repeated their writes, and the members agree.
+  void check_end();
+
+  [[nodiscard]] std::uint64_t calls() const { return calls_; }
 
  private:
-  struct Made {
-    std::string key;
-    NodeId node = 0;
-    Us began{}, returned = Us::max();
-    bool is_set = false;
+  using Call = FollowerWrites::Call;
+  /// What the users of one follower's process know.
+  struct Process {
+    std::map<std::string, Hlc> known;
+    Hlc floor;       // The time that the follower has asked its new member to pass, until it attaches.
+    Us forgot_at{};  // The last time at which the follower started, or forgot its stamps.
   };
   struct Flight {
     NodeId node = 0;
@@ -41,30 +49,54 @@ class FollowerUsers {
     crdt::Load load;  // The library lets callers join while this load is current.
     std::int64_t row = 0;
   };
+  /// A row of the database. Its version is also the loaded value.
+  struct Row {
+    std::int64_t version = 0;
+    const Call* erase = nullptr;
+  };
 
-  void write(NodeId node, const std::string& key, bool is_set, bool is_by_tag = false);
-  void read(NodeId node, const std::string& key);
+  [[nodiscard]] bool sees_followers() const override { return true; }
+  void delivering(NodeId to, NodeId from, const gossip::Received* received, const Frame& frame) override;
+  void crashing(NodeId node) override;
+
+  void next(std::uint64_t round);
+  void act(NodeId node);
+  void set_on_member(unsigned number);
+  void set(NodeId node, const std::string& key, bool is_tagged);
+  void set_new(NodeId node);
+  void erase(NodeId node, const std::string& key, bool is_by_tag);
+  const Call& write(NodeId node, const std::string& key, Write write, gossip::CallRequest request,
+                    const Callers::Then& then = {});
+  void fetch(NodeId node, const std::string& key);
   void load(NodeId node, const std::string& key);
   void commit(NodeId node, const std::string& key);
   void increment(NodeId node);
+  /// Makes a call, and runs `then` unless the follower has stopped by then.
+  void call(NodeId node, const gossip::CallRequest& request, const Callers::Then& then);
+
   void check_served(NodeId node, const std::string& key, const crdt::BlockRef& entry, Us began, Hlc floor);
+  void check_order(NodeId node, const std::string& key, const crdt::Block& entry, Us began) const;
   void check_confirmed(NodeId writer, const std::string& key, const Stamp& write, std::int64_t row);
-  [[nodiscard]] crdt::BlockRef held(NodeId node, const std::string& key) {
-    return world_.store(node).get_unused(key, world_.wall(node));
+  void check_holdings(NodeId node);
+  [[nodiscard]] bool has_survived(const Call& call) const;
+  [[nodiscard]] bool may_call(NodeId node) const {
+    return world_.up(node) && !world_.paused(node) && !world_.leaving(node);
   }
-  [[nodiscard]] gossip::CallRequest erasing(KeyHash hash) const {
-    return {.errand = {gossip::Errand::Kind::erase, {hash}}};
+  [[nodiscard]] crdt::BlockRef held(NodeId node, const std::string& key) {
+    return world_.up(node) ? world_.store(node).get_unused(key, world_.wall(node)) : crdt::BlockRef{};
   }
 
   World& world_;
+  Checker& checker_;
   Callers& callers_;
+  FollowerWrites& writes_;
+  Bystanders& bystanders_;
+  const Faults faults_;
   Random random_;
-  const Us skew_;
   bool is_calm_ = false;
-  std::vector<Made> writes_;  // A value is the index of its write.
-  std::map<std::pair<NodeId, std::string>, Hlc> known_;
-  std::map<std::string, std::int64_t>
-      rows_;  // The database has these versions, which are also the loaded values.
+  std::uint64_t round_ = 0, calls_ = 0, new_keys_ = 0;
+  std::map<NodeId, Process> processes_;
+  std::map<std::string, Row> rows_;
   std::map<gossip::CallId, Flight> flights_;
   std::map<std::string, std::int64_t> increments_;
   std::map<std::string, std::set<std::int64_t>> sums_;

@@ -7,16 +7,29 @@ Nemesis::Nemesis(World& world, const Faults& faults, std::uint64_t seed)
     : world_{world}, faults_{faults}, random_{seed} {}
 
 const char* Nemesis::name(std::size_t kind) {
-  static constexpr std::array<const char*, kinds> names{
-      "link cuts", "one-way cuts", "region cuts",  "resets",        "crashes",
-      "leaves",    "pauses",       "slow readers", "clock changes", "blips",
-      "freezes",   "detours",      "floods",       "drains",        "shutdowns"};
+  static constexpr std::array<const char*, kinds> names{"link cuts",
+                                                        "one-way cuts",
+                                                        "region cuts",
+                                                        "resets",
+                                                        "crashes",
+                                                        "leaves",
+                                                        "pauses",
+                                                        "slow readers",
+                                                        "clock changes",
+                                                        "blips",
+                                                        "freezes",
+                                                        "detours",
+                                                        "floods",
+                                                        "drains",
+                                                        "shutdowns",
+                                                        "isolations of followers",
+                                                        "strandings of members"};
   return names[kind];
 }
 
 void Nemesis::run() {
   ++round_;
-  for (NodeId node = 0; node < world_.size(); ++node) {
+  for (NodeId node = 0; node < nodes(); ++node) {
     const auto skew = Us{faults_.skew_max}.count();
     // One draw a statement: compilers differ in the order of arguments, and a seed is the same run with all.
     const auto drift = static_cast<int>(random_.between(-faults_.drift_ppm_max, faults_.drift_ppm_max));
@@ -38,11 +51,17 @@ void Nemesis::run() {
   next(flood, f.floods);
   next(drain, f.drains);
   next(shutdown, f.shutdowns);
+  if (nodes() == world_.size()) return;
+  next(isolation, f.isolations);
+  next(stranding, f.strandings);
 }
 
 void Nemesis::next(Kind kind, unsigned per_minute) {
   if (per_minute == 0) return;
-  const std::uint64_t mean = 60'000'000 / per_minute;
+  std::uint64_t mean = 60'000'000 / per_minute;
+  // Followers take their share of the faults that strike single nodes, without sparing the members.
+  const bool is_shared = kind != region_cut && kind != blip && kind != flood && kind < shutdown;
+  if (is_shared) mean = mean * world_.size() / nodes();
   later(Us{static_cast<std::int64_t>(1 + random_.below(2 * mean))}, [this, kind, per_minute] {
     strike(kind);
     next(kind, per_minute);
@@ -77,9 +96,13 @@ void Nemesis::strike(Kind kind) {
     case detour:
       return delay_one_way();
     case flood:
-      return write_many(any_node());
+      return write_many(any_member());
     case drain:
       return drain_and_stop(any_node());
+    case isolation:
+      return isolate_follower();
+    case stranding:
+      return strand_member();
     case pause: {
       const NodeId node = any_node();
       world_.happened(world_.name(node) + " pauses");
@@ -98,7 +121,7 @@ void Nemesis::strike(Kind kind) {
 
 void Nemesis::cut(bool both_ways) {
   const NodeId a = any_node();
-  const NodeId b = (a + 1 + random_.below(world_.size() - 1)) % world_.size();
+  const NodeId b = (a + 1 + random_.below(nodes() - 1)) % nodes();
   world_.happened("cut " + world_.name(a) + (both_ways ? " - " : " -> ") + world_.name(b));
   world_.network().cut(a, b);
   if (both_ways) world_.network().cut(b, a);
@@ -122,6 +145,37 @@ void Nemesis::cut_region() {
     for (std::size_t other = 0; other < count; ++other) {
       if (other != cut_off) world_.heal_regions(cut_off, other);
     }
+  });
+}
+
+void Nemesis::cut_for(Us time, NodeId from, NodeId to) {
+  world_.network().cut(from, to);
+  later(time, [this, from, to] { world_.network().heal(from, to); });
+}
+
+void Nemesis::isolate_follower() {
+  const NodeId follower = world_.size() + random_.below(nodes() - world_.size());
+  const Us lasts = up_to(random_.pick({Ms{1'500}, Ms{4'000}, Ms{4'000}, Ms{30'000}}));
+  const bool hears = random_.chance(250), is_heard = !hears && random_.chance(333);
+  world_.happened(world_.name(follower) + " is cut off for " + std::to_string(lasts.count() / 1000) + " ms");
+  for (NodeId member = 0; member < world_.size(); ++member) {
+    if (!hears) cut_for(lasts, member, follower);
+    if (!is_heard) cut_for(lasts, follower, member);
+  }
+}
+
+/// The member's last writes reach no other member, and its followers soon move to those.
+void Nemesis::strand_member() {
+  const NodeId member = any_member();
+  const Us lasts = up_to(Ms{6'000});
+  const bool crashes = faults_.crashes != 0 && random_.chance(500);
+  world_.happened(world_.name(member) + " is not heard for " + std::to_string(lasts.count() / 1000) + " ms");
+  for (NodeId other = 0; other < world_.size(); ++other) {
+    if (other != member) cut_for(lasts, member, other);
+  }
+  later(lasts / 4, [this, member, lasts, crashes] {
+    for (NodeId follower = world_.size(); follower < nodes(); ++follower) cut_for(lasts, member, follower);
+    if (crashes) stop(member, false);
   });
 }
 
@@ -170,7 +224,7 @@ void Nemesis::step_and_back() {
   const NodeId first = any_node();
   world_.happened("clocks step by " + std::to_string(by.count() / 1000) + " ms for " +
                   std::to_string(lasts.count() / 1000) + " ms");
-  for (NodeId node = 0; node < world_.size(); ++node) {
+  for (NodeId node = 0; node < nodes(); ++node) {
     if (node != first && !random_.chance(share)) continue;
     const Us before = world_.clock_error(node);
     world_.set_clock(node, before + by, 0);
@@ -189,7 +243,7 @@ void Nemesis::freeze_one(NodeId node) {
 
 void Nemesis::delay_one_way() {
   const NodeId from = any_node();
-  const NodeId to = (from + 1 + random_.below(world_.size() - 1)) % world_.size();
+  const NodeId to = (from + 1 + random_.below(nodes() - 1)) % nodes();
   const Us lag = up_to(Ms{2'000});
   world_.happened(world_.name(from) + " -> " + world_.name(to) + " takes a detour");
   world_.network().set_lag(from, to, lag);
@@ -219,14 +273,14 @@ void Nemesis::heal() {
   world_.happened("all is well from here");
   world_.network().heal_all();
   world_.resume_all();
-  for (NodeId node = 0; node < world_.size(); ++node) {
+  for (NodeId node = 0; node < nodes(); ++node) {
     world_.network().set_read_rate(node, 0);
     const auto skew = Us{faults_.max_drift}.count() / 10;
     world_.set_clock(node, Us{random_.between(-skew, skew)}, 0);
     if (world_.up(node) && world_.leaving(node)) world_.crash(node);
     if (!world_.up(node)) world_.start(node);
   }
-  if (faults_.link_bytes != 0) shorten_links(any_node());
+  if (faults_.link_bytes != 0) shorten_links(any_member());
 }
 
 }  // namespace geolru::sim

@@ -33,6 +33,8 @@ class Nemesis {
     flood,
     drain,
     shutdown,
+    isolation,
+    stranding,
     kinds
   };
   [[nodiscard]] static const char* name(std::size_t kind);
@@ -52,7 +54,12 @@ class Nemesis {
   void delay_one_way();
   void write_many(NodeId node);
   void shorten_links(NodeId node);
-  [[nodiscard]] NodeId any_node() { return random_.below(world_.size()); }
+  void isolate_follower();
+  void strand_member();
+  void cut_for(Us time, NodeId from, NodeId to);
+  [[nodiscard]] NodeId any_member() { return random_.below(world_.size()); }
+  [[nodiscard]] NodeId any_node() { return random_.below(nodes()); }
+  [[nodiscard]] std::size_t nodes() const { return world_.size_with_followers(); }
   [[nodiscard]] Us up_to(Ms max) {
     return Us{1 + static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(Us{max}.count())))};
   }

@@ -89,6 +89,16 @@ Tally tally_of(Cluster& cluster) {
               {"writes lost with their node", cluster.checker().history().lost()}};
   for (std::size_t i = 0; i < Nemesis::kinds; ++i)
     tally.emplace_back(Nemesis::name(i), cluster.nemesis().counts()[i]);
+  tally.emplace_back("followers", cluster.world().size_with_followers() - cluster.world().size());
+  tally.emplace_back("calls on followers", cluster.follower_users().calls());
+  tally.emplace_back("records made by repetitions", cluster.follower_writes().repetitions());
+  tally.emplace_back("listed writes found on the next member", cluster.repetitions().found());
+  tally.emplace_back("listed values found on the next member", cluster.repetitions().values_found());
+  tally.emplace_back("writes lost from followers' lists", e.follower_writes_lost);
+  tally.emplace_back("bystanders", cluster.bystanders().watched());
+  tally.emplace_back("bystanders with a holder", cluster.bystanders().held());
+  for (std::size_t i = 0; i < Bystanders::fates; ++i)
+    tally.emplace_back(Bystanders::name(i), cluster.bystanders().counts()[i]);
   tally.emplace_back("rejected frames", e.rejected_frames);
   tally.emplace_back("refused handshakes", e.refused_handshakes);
   return tally;
@@ -264,7 +274,9 @@ Outcome run(const Faults& faults, const SeedOptions& options) {
   try {
     cluster.run_for(faults.active_for);
     cluster.heal();
+    cluster.settles_followers_within(agreement_timeout(faults));
     keeps_flapping = !settle(cluster, options.quiet_for);
+    cluster.bystanders().check_end();
     if (!keeps_flapping) cluster.writes_in_real_time();
     if (!keeps_flapping && faults.drains != 0) check_drain(cluster, agreement_timeout(faults));
     cluster.resyncs_beside_erasures();

@@ -27,6 +27,7 @@ class Transcript final : public Watcher {
   void started(NodeId node) override;
   void said(NodeId node, gossip::Severity severity, const std::string& text) override;
   void happened(const std::string& what) override;
+  [[nodiscard]] bool sees_followers() const override { return true; }
 
   /// Returns a hash of all writes, reads, deliveries and outputs so far, and of the counters of all engines
   /// and stores.

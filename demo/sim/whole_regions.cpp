@@ -9,7 +9,7 @@ namespace geolru::sim {
 namespace {
 
 bool are_regions_whole(World& world) {
-  for (NodeId node = 0; node < world.size(); ++node) {
+  for (NodeId node = 0; node < world.size_with_followers(); ++node) {
     if (!world.up(node) || world.leaving(node)) return false;
     const Health health = world.engine(node).health(world.now_at(node));
     if (!health.warm || !health.caught_up || !world.engine(node).withheld_up_to().is_zero()) return false;
@@ -20,8 +20,8 @@ bool are_regions_whole(World& world) {
       const auto leads_there = [&](const gossip::Engine::LinkView& link) {
         return link.origin == world.store(other).self() && (link.live_in || !world.spec(other).dialable);
       };
-      if (other != node && !world.spec(node).follows && !world.spec(other).follows &&
-          world.region(other) == world.region(node) && std::ranges::none_of(links, leads_there))
+      if (other != node && world.region(other) == world.region(node) &&
+          std::ranges::none_of(links, leads_there))
         return false;
     }
   }

@@ -52,10 +52,16 @@ NodeId World::add(NodeSpec spec) {
     if (options_.regions[i] == spec.region) node->region = i;
   }
   spec.store.hash_seed = hash_seed_;
+  if (!spec.follows) ++members_;
   node->spec = std::move(spec);
   network_.add_node(node->region);
   nodes_.push_back(std::move(node));
   return nodes_.size() - 1;
+}
+
+void World::watch(Watcher& watcher) {
+  watchers_.push_back(&watcher);
+  if (watcher.sees_followers()) follower_watchers_.push_back(&watcher);
 }
 
 WallMs World::wall_at(Us error) const { return epoch + std::chrono::floor<Ms>(now() + error); }
@@ -117,7 +123,7 @@ void World::start(NodeId id) {
   node.leaving = false;
   restore_snapshot(id, options);
   node.engine = std::make_unique<gossip::Engine>(options, *node.store, now_at(id));
-  for (Watcher* w : watchers_) w->started(id);
+  for (Watcher* w : watchers_of(id)) w->started(id);
   events_.after(options_.sweep_every,
                 [this, id, incarnation = node.incarnation] { keep_up(id, incarnation); });
   drain(id);
@@ -134,7 +140,7 @@ void World::retire(Node& node) {
 }
 
 void World::crash(NodeId id, bool peers_learn) {
-  for (Watcher* w : watchers_) w->crashing(id);
+  for (Watcher* w : watchers_of(id)) w->crashing(id);
   retire(*nodes_[id]);
   network_.host_gone(id, peers_learn);
 }
@@ -178,7 +184,7 @@ void World::resume_all() {
 
 void World::set_clock(NodeId id, Us skew, int drift_ppm) {
   if (up(id)) {
-    for (Watcher* w : watchers_) w->clock_changing(id);
+    for (Watcher* w : watchers_of(id)) w->clock_changing(id);
   }
   nodes_[id]->clock = {skew, drift_ppm, now()};
 }
@@ -193,12 +199,12 @@ void World::set_wall(NodeId id, Us skew, int drift_ppm) {
   set_clock(id, skew, drift_ppm);
   if (!up(id)) return;
   begin_wall(id);
-  for (Watcher* w : watchers_) w->wall_set(id);
+  for (Watcher* w : watchers_of(id)) w->wall_set(id);
 }
 
 void World::cut_regions(std::size_t a, std::size_t b, bool both_ways) {
-  for (NodeId x = 0; x < size(); ++x) {
-    for (NodeId y = 0; y < size(); ++y) {
+  for (NodeId x = 0; x < nodes_.size(); ++x) {
+    for (NodeId y = 0; y < nodes_.size(); ++y) {
       if (region(x) != a || region(y) != b) continue;
       network_.cut(x, y);
       if (both_ways) network_.cut(y, x);
@@ -207,8 +213,8 @@ void World::cut_regions(std::size_t a, std::size_t b, bool both_ways) {
 }
 
 void World::heal_regions(std::size_t a, std::size_t b) {
-  for (NodeId x = 0; x < size(); ++x) {
-    for (NodeId y = 0; y < size(); ++y) {
+  for (NodeId x = 0; x < nodes_.size(); ++x) {
+    for (NodeId y = 0; y < nodes_.size(); ++y) {
       if (region(x) != a || region(y) != b) continue;
       network_.heal(x, y);
       network_.heal(y, x);
@@ -234,13 +240,17 @@ std::uint64_t World::write_id(const std::string& value) {
   return id;
 }
 
+void World::report_write(const Write& write) {
+  for (Watcher* w : watchers_) w->wrote(write.made_by, write);
+}
+
 void World::note_write(NodeId id, Write write, const crdt::Written& written) {
   write.stamp = written.stamp;
   if (write.as_of.is_zero()) write.as_of = written.stamp.hlc;
   write.made_at = now();
   write.made_by = id;
-  for (Watcher* w : watchers_) w->wrote(id, write);
-  for (Watcher* w : watchers_) w->stepped(id);
+  report_write(write);
+  for (Watcher* w : watchers_of(id)) w->stepped(id);
   if (written.wake) schedule_wake(id, now());
 }
 
@@ -266,7 +276,7 @@ void World::clear(NodeId id) {
 LoadId World::begin_load(NodeId id, const std::string& key) {
   const LoadId load{++last_load_};
   nodes_[id]->loads.emplace(load, UnderWay{store(id).begin_load(key, wall(id)), key, now()});
-  for (Watcher* w : watchers_) w->stepped(id);
+  for (Watcher* w : watchers_of(id)) w->stepped(id);
   return load;
 }
 
@@ -278,7 +288,7 @@ bool World::finish_load(NodeId id, LoadId ended, Ms ttl, std::size_t bytes, cons
   const std::uint64_t write = ++last_write_;
   const auto written = store(id).finish_load(std::move(load), key, value(write, bytes, text), ttl, wall(id));
   if (!written) {
-    for (Watcher* w : watchers_) w->stepped(id);
+    for (Watcher* w : watchers_of(id)) w->stepped(id);
     return false;
   }
   note_write(id,
@@ -310,8 +320,8 @@ std::optional<std::string> World::look_up_fetched(NodeId id, const std::string& 
 std::optional<std::string> World::show(NodeId id, const std::string& key, const crdt::BlockRef& block) {
   std::optional<std::string> value;
   if (block) value = block->value();
-  for (Watcher* w : watchers_) w->read(id, key, value);
-  for (Watcher* w : watchers_) w->stepped(id);
+  for (Watcher* w : watchers_of(id)) w->read(id, key, value);
+  for (Watcher* w : watchers_of(id)) w->stepped(id);
   return value;
 }
 
@@ -333,7 +343,7 @@ bool World::claim(NodeId id, const std::string& key, std::function<void(const go
   const KeyHash wanted = hash(key);
   const gossip::ClaimId claim{++last_claim_};
   nodes_[id]->claims.emplace(claim, std::move(then));
-  for (Watcher* w : watchers_) w->claims(id, wanted, claim);
+  for (Watcher* w : watchers_of(id)) w->claims(id, wanted, claim);
   nodes_[id]->engine->claim(now_at(id), wanted, claim);
   drain(id);
   return true;
@@ -341,7 +351,7 @@ bool World::claim(NodeId id, const std::string& key, std::function<void(const go
 
 void World::end_claim(NodeId id, const std::string& key, gossip::ClaimId claim,
                       const gossip::LoadResult& result) {
-  for (Watcher* w : watchers_) w->ends_claim(id, hash(key), claim, result);
+  for (Watcher* w : watchers_of(id)) w->ends_claim(id, hash(key), claim, result);
   nodes_[id]->engine->end_claim(now_at(id), hash(key), claim, result);
   drain(id);
 }

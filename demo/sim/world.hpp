@@ -40,6 +40,7 @@ struct NodeSpec {
   bool saves_snapshots = false;  ///< The node saves a snapshot when it leaves, and starts from it.
   bool serves_followers = false, follows = false;
   std::string preferred_member = {};
+  bool is_protocol_8 = false;  ///< Its links use protocol 8.
 };
 
 /// Store options that hold so many entries and so many stubs, whatever they weigh.
@@ -93,6 +94,8 @@ class Watcher {
   virtual void sending(NodeId /*from*/, NodeId /*to*/, const Frame&) {}
   /// Returns whether the watcher needs every message decoded, rather than only those that carry records.
   [[nodiscard]] virtual bool reads_all() const { return false; }
+  /// Returns whether the watcher also sees the followers and their links, rather than only the members.
+  [[nodiscard]] virtual bool sees_followers() const { return false; }
   /// Before the engine gets it; null: the codec rejects it, or no watcher cares.
   virtual void delivering(NodeId /*to*/, NodeId /*from*/, const gossip::Received*, const Frame&) {}
   /// Some bytes of a message that is not whole yet.
@@ -133,9 +136,9 @@ class World : private Hosts {
   explicit World(WorldOptions options);
   ~World() override;
 
-  /// Adds a node, down as yet.
+  /// Adds a node, down as yet. Followers must be added after all members.
   NodeId add(NodeSpec spec);
-  void watch(Watcher& watcher) { watchers_.push_back(&watcher); }
+  void watch(Watcher& watcher);
 
   // -- Time ------------------------------------------------------------------------------------------
   [[nodiscard]] Us now() const { return events_.now(); }
@@ -148,6 +151,10 @@ class World : private Hosts {
   /// Of the system's clock.
   [[nodiscard]] Us clock_error(NodeId node) const;
   [[nodiscard]] gossip::Now now_at(NodeId node) const;
+  /// Returns how long the node's steady clock has stood still since the node started.
+  [[nodiscard]] Us frozen_for(NodeId node) const {
+    return nodes_[node]->frozen + nodes_[node]->frozen_last(now());
+  }
 
   // -- Faults ----------------------------------------------------------------------------------------
   /// Starts a node with a new origin. Its store is empty, unless it has a snapshot.
@@ -221,11 +228,18 @@ class World : private Hosts {
   [[nodiscard]] gossip::LoadResult last_loaded(std::size_t bytes = 0) const {
     return gossip::LoadResult::of(value(last_write_, bytes, {}));
   }
+  /// Returns the id for a write that a follower is about to pass to its member.
+  [[nodiscard]] std::uint64_t next_write_id() { return ++last_write_; }
+  /// Tells the watchers of a write that a member's engine has made for a follower.
+  void report_write(const Write& write);
   /// The write that a value was made by, or 0.
   [[nodiscard]] static std::uint64_t write_id(const std::string& value);
 
   // -- Looking ---------------------------------------------------------------------------------------
-  [[nodiscard]] std::size_t size() const { return nodes_.size(); }
+  /// Returns the number of members. The followers have the ids from size() up to size_with_followers().
+  [[nodiscard]] std::size_t size() const { return members_; }
+  [[nodiscard]] std::size_t size_with_followers() const { return nodes_.size(); }
+  [[nodiscard]] bool follows(NodeId node) const { return node >= members_; }
   [[nodiscard]] bool up(NodeId node) const { return nodes_[node]->engine != nullptr; }
   [[nodiscard]] bool leaving(NodeId node) const { return nodes_[node]->leaving; }
   [[nodiscard]] bool has_snapshot(NodeId node) const { return !nodes_[node]->snapshot.empty(); }
@@ -294,6 +308,10 @@ class World : private Hosts {
   void receive(NodeId node, NodeId from, LinkId link, const Frame& frame) override;
   void sent(NodeId node, LinkId link, std::size_t bytes) override;
 
+  /// Returns the watchers of a node, or of a link between two nodes.
+  [[nodiscard]] const std::vector<Watcher*>& watchers_of(NodeId node, NodeId peer = 0) const {
+    return follows(node) || follows(peer) ? follower_watchers_ : watchers_;
+  }
   [[nodiscard]] WallMs wall_at(Us error) const;
   [[nodiscard]] gossip::SteadyMs steady(NodeId node) const;
   [[nodiscard]] Frame as_heard(NodeId to, NodeId from, const Frame& frame) const;
@@ -319,7 +337,8 @@ class World : private Hosts {
   EventQueue events_;
   Network network_;
   std::vector<std::unique_ptr<Node>> nodes_;
-  std::vector<Watcher*> watchers_;
+  std::size_t members_ = 0;
+  std::vector<Watcher*> watchers_, follower_watchers_;
   std::uint64_t last_write_ = 0;
   std::uint64_t last_load_ = 0;
   std::uint64_t last_claim_ = 0;

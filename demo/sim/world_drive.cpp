@@ -50,7 +50,7 @@ void World::disconnected(NodeId id, LinkId link, const std::string& reason) {
 
 void World::heard(NodeId id, LinkId link) {
   if (const auto from = network_.peer(id, link)) {
-    for (Watcher* w : watchers_) w->heard(id, *from);
+    for (Watcher* w : watchers_of(id, *from)) w->heard(id, *from);
   }
   nodes_[id]->engine->heard(now_at(id), link);
 }
@@ -61,12 +61,12 @@ void World::receive(NodeId id, NodeId from, LinkId link, const Frame& sent_frame
   const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
   std::optional<gossip::Decoded> decoded;
   const bool is_read = std::ranges::any_of(watchers_, [](const Watcher* w) { return w->reads_all(); });
-  if (is_read || gossip::carries_registers(payload))
+  if (is_read || follows(id) || follows(from) || gossip::carries_registers(payload))
     decoded = gossip::decode(payload, {node.spec.store.max_ttl, hash_seed_});
   const auto* received = decoded ? std::get_if<gossip::Received>(&*decoded) : nullptr;
   const bool has_records = received && std::holds_alternative<gossip::ReceivedRecords>(*received);
   if (records_lost_ != 0 && has_records && random_.chance(records_lost_)) return;
-  for (Watcher* w : watchers_) w->delivering(id, from, received, frame);
+  for (Watcher* w : watchers_of(id, from)) w->delivering(id, from, received, frame);
   node.engine->receive(now_at(id), link, payload);
   drain(id);
 }
@@ -79,7 +79,7 @@ void World::sent(NodeId id, LinkId link, std::size_t bytes) {
 void World::drain(NodeId id) {
   Node& node = *nodes_[id];
   while (auto output = node.engine->poll()) carry_out(id, *output);
-  for (Watcher* w : watchers_) w->stepped(id);
+  for (Watcher* w : watchers_of(id)) w->stepped(id);
   // A deadline that is past, or has no time before it, is due at once.
   const auto deadline = node.engine->deadline().time_since_epoch();
   constexpr Ms far = std::chrono::hours{24 * 365};
@@ -87,19 +87,19 @@ void World::drain(NodeId id) {
 }
 
 void World::carry_out(NodeId id, gossip::Output& output) {
-  for (Watcher* w : watchers_) w->decided(id, output);
+  for (Watcher* w : watchers_of(id)) w->decided(id, output);
   if (const auto* message = std::get_if<gossip::Send>(&output)) return send(id, *message);
   if (const auto* wish = std::get_if<gossip::Dial>(&output))
     return network_.dial(id, wish->link, wish->address);
   if (const auto* wish = std::get_if<gossip::Disconnect>(&output)) return network_.disconnect(id, wish->link);
   if (const auto* wish = std::get_if<gossip::Resolve>(&output)) return resolve(id, wish->name);
   if (const auto* ended = std::get_if<gossip::FetchEnded>(&output)) {
-    for (Watcher* w : watchers_) w->fetch_ended(id, ended->hash, ended->found);
+    for (Watcher* w : watchers_of(id)) w->fetch_ended(id, ended->hash, ended->found);
     return;
   }
   if (const auto* claimed = std::get_if<gossip::Claimed>(&output)) return answer_claim(id, *claimed);
   if (const auto* log = std::get_if<gossip::Log>(&output)) {
-    for (Watcher* w : watchers_) w->said(id, log->severity, log->text);
+    for (Watcher* w : watchers_of(id)) w->said(id, log->severity, log->text);
   }
 }
 
@@ -110,7 +110,7 @@ void World::act(NodeId id, const std::function<void(gossip::Engine&, gossip::Now
 
 /// Handling an output must not change the world, so the waiting users resume in an event of their own.
 void World::answer_claim(NodeId id, const gossip::Claimed& claimed) {
-  for (Watcher* w : watchers_) w->claimed(id, claimed);
+  for (Watcher* w : watchers_of(id)) w->claimed(id, claimed);
   auto waiting = nodes_[id]->claims.extract(claimed.id);
   if (waiting.empty()) return;
   events_.after(
@@ -121,7 +121,7 @@ void World::answer_claim(NodeId id, const gossip::Claimed& claimed) {
 
 void World::send(NodeId id, const gossip::Send& message) {
   if (const auto to = network_.peer(id, message.link)) {
-    for (Watcher* w : watchers_) w->sending(id, *to, message.frame);
+    for (Watcher* w : watchers_of(id, *to)) w->sending(id, *to, message.frame);
   }
   network_.send(id, message.link, message.frame);
 }
@@ -164,7 +164,7 @@ void World::keep_up(NodeId id, std::uint32_t incarnation) {
     check_clock(id);
     if (node.engine->has_output()) drain(id);
     node.store->sweep(slots_per_sweep, wall(id));
-    for (Watcher* w : watchers_) w->stepped(id);
+    for (Watcher* w : watchers_of(id)) w->stepped(id);
   }
   events_.after(options_.sweep_every, [this, id, incarnation] { keep_up(id, incarnation); });
 }

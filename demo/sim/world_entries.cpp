@@ -1,4 +1,4 @@
-// demo/sim/world_entries.cpp – a World's writes with attributes, and its nodes of protocol 5.
+// demo/sim/world_entries.cpp – a World's writes with attributes, and its nodes of older protocols.
 #include "demo/sim/world.hpp"
 #include "gossip/wire/codec.hpp"
 
@@ -71,16 +71,17 @@ void World::finish_empty_load(NodeId id, LoadId ended) {
              *written);
 }
 
-/// A node of protocol 5 runs today's engine, but both ends of each of its links hear the other's hello with
-/// that version. So both use only the messages and rules of protocol 5 on the link.
+/// A node of an older protocol runs today's engine, but both ends of each of its links hear the other's hello
+/// with that version. So both use only the messages and rules of that protocol on the link.
 Frame World::as_heard(NodeId to, NodeId from, const Frame& frame) const {
-  if (!spec(to).is_protocol_5 && !spec(from).is_protocol_5) return frame;
+  const bool is_protocol_5 = spec(to).is_protocol_5 || spec(from).is_protocol_5;
+  if (!is_protocol_5 && !spec(to).is_protocol_8 && !spec(from).is_protocol_8) return frame;
   const auto payload = std::span{*frame}.subspan(crdt::limits::frame_header_bytes);
   if (gossip::carries_registers(payload)) return frame;
   gossip::Decoded decoded = gossip::decode(payload, {spec(to).store.max_ttl, hash_seed_});
   auto* const hello = std::get_if<gossip::Hello>(std::get_if<gossip::Received>(&decoded));
   if (hello == nullptr) return frame;
-  hello->version = 5;
+  hello->version = is_protocol_5 ? 5 : 8;
   return gossip::encode(*hello);
 }
 

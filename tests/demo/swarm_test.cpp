@@ -28,6 +28,13 @@ Faults swarm_for(std::uint64_t seed, Us time) {
   return faults;
 }
 
+/// Returns a seed's cluster of members alone. The seeds that the tests below name showed their faults in that.
+Faults members_of(std::uint64_t seed) {
+  Faults faults = Faults::swarm(seed);
+  turn(faults, "followers=0,bystanders=0");
+  return faults;
+}
+
 }  // namespace
 
 TEST_CASE("cluster: invariants hold under faults, and replicas agree soon after them", "[sim]") {
@@ -51,7 +58,7 @@ TEST_CASE("swarm: seeds that once showed a fault of the protocol", "[sim]") {
                375077733ull,    // Values that had grown since their offer were handed over in one message.
                1698307283ull,   // Nodes that started behind a balancer stayed in two groups for a minute.
                4205586610ull);  // An ingress caught its neighbours up again and again over a slow link.
-  const Outcome outcome = run(Faults::swarm(seed));
+  const Outcome outcome = run(members_of(seed));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
   REQUIRE(outcome.tally.back() == Tally::value_type{kept_flapping, 0});
@@ -72,14 +79,14 @@ TEST_CASE("checker: healthy runs of the swarm that it once took for faulty", "[s
       70904ull,      // All nodes but one kept a time that their systems' clocks had left.
       100948ull,  // A node was still silent half a second after the other clocks had come to agree with its own.
       1607823321ull);  // A step evicted from a store of which samples are looked at, and left a smaller one.
-  const Outcome outcome = run(Faults::swarm(seed));
+  const Outcome outcome = run(members_of(seed));
   INFO(outcome.problem);
   REQUIRE(outcome.ok);
 }
 
 TEST_CASE("swarm: a cluster agrees though a node is an outlier on and off", "[sim]") {
   // About one run in 400 of this shape ends so. If a change of timing moves it, try other values of `seed`.
-  Faults faults = Faults::swarm(49230);
+  Faults faults = members_of(49230);
   faults.seed = 125;
   const Outcome outcome = run(faults);
   INFO(outcome.problem);

@@ -1,0 +1,74 @@
+// demo/sim/cluster_followers.cpp – the followers of a Cluster: their options, and their part of the heal.
+#include "demo/sim/cluster.hpp"
+
+namespace geolru::sim {
+
+NodeSpec follower_of(const NodeSpec& member, unsigned i) {
+  return {.name = 'f' + std::to_string(i),
+          .region = member.region,
+          .address = "10.1." + std::to_string(i / 200) + '.' + std::to_string(i % 200 + 1) + ":1",
+          .dialable = false,
+          .seeds = member.seeds,
+          .store = member.store,
+          .follows = true,
+          .preferred_member = member.address};
+}
+
+std::vector<NodeSpec> node_specs(const Faults& f) {
+  Random random{f.seed ^ 0x5bec5};
+  std::vector<NodeSpec> specs;
+  std::vector<unsigned> serving;
+  for (unsigned i = 0; i < f.nodes; ++i) {
+    NodeSpec& spec = specs.emplace_back(node_spec(f, i));
+    if (f.followers == 0 || !spec.dialable || spec.is_protocol_5) continue;
+    spec.serves_followers = true;
+    spec.is_protocol_8 = serving.size() < f.protocol_8;
+    spec.store.follower_rows = random.pick({16U, 1'000U});
+    // Only a member with room can show that a bystander's value stays.
+    if (f.bystanders != 0 && random.chance(600))
+      spec.store.capacity_entries = std::max<std::size_t>(spec.store.capacity_entries, 1'000);
+    serving.push_back(i);
+  }
+  for (unsigned i = 0; i < f.followers && !serving.empty(); ++i) {
+    NodeSpec spec = follower_of(specs[serving[i % serving.size()]], f.nodes + i);
+    spec.store.capacity_entries = random.pick({4U, 100U});
+    spec.store.stub_slots = random.pick({2U, 100U});
+    spec.store.reserve_bytes =
+        random.pick({300U, 2'000U, 1U << 20, 1U << 20, 1U << 20});  // It limits the list.
+    if (random.chance(500)) spec.preferred_member.clear();
+    specs.push_back(std::move(spec));
+  }
+  return specs;
+}
+
+void Cluster::settles_followers_within(Us time) {
+  World& world = *world_;
+  if (world.size_with_followers() == world.size()) return;
+  const auto unsettled = [&]() -> std::optional<NodeId> {
+    for (NodeId node = world.size(); node < world.size_with_followers(); ++node) {
+      if (!world.engine(node).is_ready(world.now_at(node)) || !world.engine(node).is_drained()) return node;
+    }
+    return std::nullopt;
+  };
+  const auto is_any_quarantined = [&] {
+    for (NodeId node = 0; node < world.size(); ++node) {
+      if (world.engine(node).clock_is_wrong()) return true;
+    }
+    return false;
+  };
+  // All must stay settled until the followers have noticed dead members, and have received all notices.
+  constexpr Us settled_for = 6s;
+  Us since = world.now();
+  for (const Us deadline = since + time; world.now() - since < settled_for && since < deadline;) {
+    world.events().run_until(world.now() + 500ms);
+    if (unsettled() || is_any_quarantined() || checker_->disagreement()) since = world.now();
+  }
+  if (world.now() - since >= settled_for) {
+    follower_users_->check_end();
+  } else if (const auto node = unsettled(); node && !is_any_quarantined() && !checker_->disagreement()) {
+    checker_->fail("Kept", *node, "it finds no member, or its writes are never released");
+  }
+  for (NodeId node = world.size(); node < world.size_with_followers(); ++node) world.crash(node);
+}
+
+}  // namespace geolru::sim
