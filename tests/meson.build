@@ -238,6 +238,7 @@ lib_bad_alloc_tests = files(
 )
 
 sim_tests = files(
+  'demo/bystanders_test.cpp',
   'demo/cache_load_test.cpp',
   'demo/call_check_test.cpp',
   'demo/checker_test.cpp',

@@ -1,0 +1,107 @@
+// The checks of bystanders and of repetitions are seen to fail, and to excuse only what they should.
+#include "demo/sim/bystanders.hpp"
+
+#include "demo/sim/cluster.hpp"
+#include "tests/support/catch.hpp"
+
+namespace {
+
+namespace sim = geolru::sim;
+using Catch::Matchers::ContainsSubstring;
+using sim::Bystanders;
+using namespace std::chrono_literals;
+
+sim::Faults fleet_with_bystanders() {
+  sim::Faults faults = sim::Faults::none(5);
+  faults.nodes = 2;
+  faults.followers = 2;
+  faults.bystanders = 8;
+  faults.reserve_bytes = std::size_t{1} << 20;
+  return faults;
+}
+
+/// Two members and two followers, with one confirmed set of the key "kept".
+struct Watched {
+  sim::Cluster cluster{fleet_with_bystanders()};
+  sim::World& world = cluster.world();
+
+  Watched() {
+    pass(3s);
+    cluster.bystanders().confirm(0, "kept", world.set(0, "kept", 60s));
+    pass(1s);
+    REQUIRE(cluster.bystanders().held() == 1);
+  }
+  void pass(sim::Us time) { world.events().run_until(world.now() + time); }
+  [[nodiscard]] std::uint64_t count(Bystanders::Fate fate) { return cluster.bystanders().counts().at(fate); }
+};
+
+/// Removes every record that a repetition makes, as if the member had skipped the write.
+struct RepetitionLoser final : sim::Watcher {
+  explicit RepetitionLoser(sim::Cluster& of) : cluster{of} { cluster.world().watch(*this); }
+  void wrote(sim::NodeId node, const sim::Write& write) override {
+    const auto& errand = cluster.follower_writes().errand();
+    if (errand && errand->is_repetition) cluster.world().store(node).lose(write.hash);
+  }
+  sim::Cluster& cluster;
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(Watched, "bystanders: a key is lost if all holders drop it without a reason", "[sim]") {
+  world.store(0).lose(world.hash("kept"));
+  pass(300ms);
+  SECTION("also if the last holder crashes") {
+    CHECK_THROWS_WITH(world.crash(1), ContainsSubstring("Bystander"));
+  }
+  SECTION("or drops it too") {
+    world.store(1).lose(world.hash("kept"));
+    CHECK_THROWS_WITH(pass(300ms), ContainsSubstring("Bystander: no member holds"));
+  }
+}
+
+TEST_CASE_METHOD(Watched, "bystanders: only the crash of the last holder is an excuse", "[sim]") {
+  world.crash(0);
+  CHECK(count(Bystanders::crashed) == 0);
+  world.crash(1);
+  CHECK(count(Bystanders::crashed) == 1);
+}
+
+TEST_CASE_METHOD(Watched, "bystanders: an erase is an excuse only if a user has called it", "[sim]") {
+  SECTION("a member's user has") {
+    world.erase(1, "kept");
+    CHECK(count(Bystanders::erased) == 1);
+  }
+  SECTION("a follower sends it unasked") {
+    namespace gossip = geolru::gossip;
+    const sim::KeyHash hash = GENERATE(true, false) ? world.hash("kept") : geolru::crdt::clear_hash;
+    world.act(world.size(), [&](gossip::Engine& engine, gossip::Now now) {
+      static_cast<void>(
+          engine.decide(now, {.id = gossip::CallId{1'000}, .errand = {gossip::Errand::Kind::erase, {hash}}}));
+    });
+    CHECK_THROWS_WITH(pass(1s), ContainsSubstring("Bystander: a follower's repetition"));
+  }
+}
+
+TEST_CASE("bystanders: the sets of cut-off followers remove later ones only on members of protocol 8",
+          "[sim]") {
+  sim::Faults faults = fleet_with_bystanders();
+  faults.isolations = 20;
+  faults.protocol_8 = GENERATE(0U, 2U);
+  sim::Cluster cluster{faults};
+  cluster.run_for(30s);
+  cluster.heal();
+  cluster.settles_followers_within(60s);
+  cluster.bystanders().check_end();
+  CHECK(cluster.follower_writes().repetitions() > 0);
+  CHECK(cluster.bystanders().counts()[Bystanders::survived] >= faults.bystanders);
+  CHECK((cluster.bystanders().counts()[Bystanders::older_protocol] != 0) == (faults.protocol_8 != 0));
+}
+
+TEST_CASE("repetitions: a listed write that the next member lacks is noticed", "[sim]") {
+  sim::Faults faults = fleet_with_bystanders();
+  faults.nodes = 1;
+  faults.isolations = 20;
+  sim::Cluster cluster{faults};
+  RepetitionLoser loser{cluster};
+  CHECK_THROWS_WITH(cluster.run_for(60s), ContainsSubstring("violated: Repeated"));
+}
