@@ -167,7 +167,10 @@ WriteToken Cache::erase_many(std::span<const std::string_view> keys) {
 WriteToken Cache::clear() {
   if (impl().peers.follows()) return impl().erase_at_member({crdt::clear_hash});
   const crdt::Written written = impl().store.clear(impl().clock.now());
-  impl().loop.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.cleared(now); });
+  try {
+    impl().loop.with_engine([](gossip::Engine& engine, gossip::Now now) { engine.cleared(now); });
+  } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): only the log line is lost.
+  }
   return impl().confirmed(impl().wrote(written));
 }
 
