@@ -5,6 +5,17 @@
 #include "gossip/wire/codec.hpp"
 
 namespace geolru::sim {
+namespace {
+
+bool is_below_a_gc_horizon(World& world, Hlc time) {
+  const auto covers = [&](const auto& row) { return time <= row.second; };
+  for (NodeId node = 0; node < world.size(); ++node) {
+    if (world.up(node) && std::ranges::any_of(world.store(node).gc_horizons(), covers)) return true;
+  }
+  return false;
+}
+
+}  // namespace
 
 void RepetitionChecker::wrote(NodeId node, const Write& write) {
   if (!writes_.errand() || !writes_.errand()->is_repetition) return;
@@ -106,13 +117,17 @@ void RepetitionChecker::check_repeated(NodeId member, const Call& call) {
   if (held->meta.deleted || std::ranges::count(call.records, held->meta.version()) == 0) return;
   // A member cannot tell the record of an unanswered execution from a later write, so it keeps that stub.
   if (!call.answer && held->meta.as_of == held->meta.stamp.hlc) return;
-  using State = crdt::Explanation::State;
-  const State state = store.explain(call.write.key, world_.wall(member)).state;
   if (held->block) {
     ++values_found_;
-  } else if (state == State::absent && faults_.has_room(store.options()) && !writes_.were_clocks_wrong()) {
-    checker_.fail("Repeated", member, "it lacks the value of the " + what);
+    return;
   }
+  const crdt::Explanation why = store.explain(call.write.key, world_.wall(member));
+  // During a resync, a member already heeds the GC horizons of its peer.
+  const bool is_doubted =
+      why.absence == crdt::Absence::doubtful && is_below_a_gc_horizon(world_, held->meta.as_of);
+  if (why.state == crdt::Explanation::State::absent && !is_doubted && faults_.has_room(store.options()) &&
+      !writes_.were_clocks_wrong())
+    checker_.fail("Repeated", member, "it lacks the value of the " + what);
 }
 
 }  // namespace geolru::sim
