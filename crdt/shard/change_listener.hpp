@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "crdt/memory/block.hpp"
 #include "crdt/stamp.hpp"
@@ -16,11 +17,27 @@ struct Change {
   enum class Kind : std::uint8_t { set, erased, expired, evicted, cleared, many };
 
   Kind kind = Kind::set;
-  bool is_local = false;  ///< This node made the write, or removed the entry on its own.
+  bool is_local = false;  ///< This node made the write for itself, or removed the entry on its own.
   KeyHash hash{};
   /// Unset for `cleared` and `many`, and for a peer's record without a value whose key was not held here.
   std::optional<std::string_view> key = std::nullopt;
   const Block* value = nullptr;  ///< The new entry of a `set`, if this node stored one.
+};
+
+/// While such an object lives, the writes of its thread are not reported as local. This node then stamps them
+/// on behalf of another node, so no call of the local application knows of them.
+class OnBehalf {
+ public:
+  explicit OnBehalf(bool is_for_other = true) : was_for_other_{std::exchange(is_for_other_, is_for_other)} {}
+  ~OnBehalf() { is_for_other_ = was_for_other_; }
+  OnBehalf(const OnBehalf&) = delete;
+  OnBehalf& operator=(const OnBehalf&) = delete;
+
+  [[nodiscard]] static bool of_other() { return is_for_other_; }
+
+ private:
+  static inline thread_local bool is_for_other_ = false;
+  bool was_for_other_;
 };
 
 /// The store calls a listener after readers can see the change, and under the lock of the key's shard. So the

@@ -386,7 +386,7 @@ void Shard::publish_cleared_at() {
     if (replaced == nullptr || hides(*replaced)) return;
     return listener->on_change({.hash = key.hash, .key = replaced->key()});
   }
-  Change change{.is_local = is_own_write(write.provenance), .hash = key.hash};
+  Change change{.is_local = is_own_write(write.provenance) && !OnBehalf::of_other(), .hash = key.hash};
   if (const Block* const named = stored != nullptr ? stored : replaced) {
     change.key = named->key();
   } else if (hash_key(key.key, options_.hash_seed) == key.hash) {

@@ -73,7 +73,7 @@ Written CallerStore::clear(WallMs wall) {
   const Lock clearing{clear_mutex_};
   const Raised under_way{is_clearing_};
   const Written written = write(lookup_key(clear_hash), {}, true, options_.max_ttl, wall);
-  spread_clear({written.stamp.hlc, written.stamp.origin}, true);
+  spread_clear({written.stamp.hlc, written.stamp.origin}, !OnBehalf::of_other());
   return written;
 }
 

@@ -98,6 +98,7 @@ std::pair<Serving::Follower*, Serving::Running> Serving::end(std::uint64_t numbe
 
 void Serving::write(Now now, Follower& follower, const FollowerCall& call) {
   const crdt::Operation& operation = call.operation;
+  const crdt::OnBehalf on_behalf;
   FollowerUpdate update{.id = call.id, .outcome = Outcome::written};
   timers_.now(Timer::pump);
   if (call.errand.kind == Errand::Kind::set) {
@@ -126,6 +127,7 @@ crdt::Meta Serving::erase_for(Now now, const Follower& follower, crdt::KeyHash h
 
 void Serving::on_repetition(Now now, Follower& follower, const ReceivedRepetition& part) {
   if (follower.phase != FollowerLinks::Phase::attached) return;
+  const crdt::OnBehalf on_behalf;
   FollowerUpdate update{.id = part.id, .outcome = Outcome::written};
   timers_.now(Timer::pump);
   for (const crdt::Incoming& record : part.records) {

@@ -107,6 +107,7 @@ void Serving::on_loaded(Now now, Follower& follower, const FollowerCall& call) {
   const std::optional<WallMs> source = call.errand.source;
   const bool is_behind = source && caller_store_.is_behind(load.begun(), operation.entry.tags, *source);
   const bool is_tag_erased = caller_store_.is_tag_erased_since(load.begun(), operation.entry.tags);
+  const crdt::OnBehalf on_behalf;
   std::optional<crdt::Loaded> stored;
   if (operation.action == Action::set) {
     stored = caller_store_.finish_load(std::move(load), operation.key, operation.value, operation.ttl,

@@ -39,8 +39,9 @@ struct Event {
   std::optional<Value> value = std::nullopt;
 
   /// True if the event began on this node: by a call of this cache, or by expiry or eviction here. False for
-  /// another node's write, for each entry that `erase_tag` removed, for the values of a snapshot, and for the
-  /// `cleared` of a node that empties itself after a wrong clock.
+  /// another node's write, also if this node executed it as the key's decider or for a follower. Also false
+  /// for an atomic call that another node decided, for each entry that `erase_tag` removed, for the values of
+  /// a snapshot, and for the `cleared` of a node that empties itself after a wrong clock.
   bool local = false;
 
   /// False for `cleared` and `overrun`. Also false for another node's write that carries no value, such as an
