@@ -65,8 +65,11 @@ gossip::CallRequest swap_request(AtomicCalls& calls, std::string_view key,
                                                .value = change.value,
                                                .keeps_expiry = change.keeps_ttl},
                                               options);
-  if (change.kind == EntryChange::Kind::amend)
+  const bool copies_tags = change.kind == EntryChange::Kind::set && change.keeps_tags && entry != nullptr;
+  if (change.kind == EntryChange::Kind::amend || copies_tags)
     AtomicCalls::check_added_tags(entry, request.operation.entry.tags);
+  for (const crdt::Tag tag : copies_tags ? entry->attributes().tags() : crdt::Tags{})
+    request.operation.entry.tags.add(tag);
   // An absent key has no expiry to change, and `declined` must mean a conflict.
   if (!seen && change.kind == EntryChange::Kind::expire) request.operation.action = Action::keep;
   if (change.expires)

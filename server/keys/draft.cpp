@@ -44,14 +44,6 @@ std::optional<Expiry> Draft::expiry() const {
                 .is_persistent = ttl >= rules_.max_ttl};
 }
 
-/// Returns the kind of change to commit. After SET KEEPTTL and then EXPIRE, a tagged key must keep its tags
-/// but get a new expiry. `Change::replaced` keeps the old tags only together with the old expiry, so this
-/// case is committed as `Change::amended`, which edits the existing entry.
-Draft::Change Draft::change() const {
-  const bool keeps_only_tags = !has_new_tags_ && lifetime_.kind != Lifetime::Kind::kept;
-  return change_ == Change::replaced && keeps_only_tags && !seen_->tags.empty() ? Change::amended : change_;
-}
-
 bool Draft::depends_on_seen() const {
   return change_ != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
 }

@@ -98,7 +98,8 @@ class Draft {
 
   // -- For the commit ------------------------------------------------------------------------------------
 
-  [[nodiscard]] Change change() const;
+  [[nodiscard]] Change change() const { return change_; }
+  [[nodiscard]] bool keeps_tags() const { return !has_new_tags_; }
   /// Returns whether the change is valid only if the key still has the entry that the command read
   /// (`seen()`). That is so if the change keeps a part of that entry, or relies on the key being absent.
   [[nodiscard]] bool depends_on_seen() const;

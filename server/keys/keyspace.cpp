@@ -57,7 +57,8 @@ void Keyspace::commit(Client& writer, std::string_view key, const Draft& draft) 
 std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, const Draft& draft) const {
   constexpr std::size_t small_bytes_max = std::size_t{256} << 10;
   EntryChange change{.kind = kind_of(draft.change()),
-                     .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept};
+                     .keeps_ttl = draft.lifetime().kind == Lifetime::Kind::kept,
+                     .keeps_tags = draft.keeps_tags()};
   if (change.kind == EntryChange::Kind::amend || change.kind == EntryChange::Kind::set)
     change.value = *draft.value(draft.type());
   AtomicOptions options = atomic_options_;

@@ -113,6 +113,8 @@ struct EntryChange {
   /// If set, the entry expires at exactly this time instead of after the TTL of `AtomicOptions::set`. A
   /// decider of version 0.3 ignores this time and uses the TTL.
   std::optional<std::chrono::system_clock::time_point> expires = std::nullopt;
+  /// For `set`: the new entry also has the tags of the old one, even without `keeps_ttl`.
+  bool keeps_tags = false;
 };
 
 /// The result of `Cache::swap`.
