@@ -26,17 +26,28 @@ local function as_text(value)
   return math_type(value) == "float" and format("%.14g", value) or value
 end
 
--- `joiner >> b` runs first, and notes b. `a & pending` follows at once.
+local function remainder(left, other)
+  local a, b = tonumber(left), tonumber(other)
+  if not (a and b) then return left % other end
+  if math_type(a) == "integer" and math_type(b) == "integer" and b ~= 0 then return a % b end
+  return a - (a / b) // 1 * b
+end
+
+-- `joiner >> b` or `joiner ^ b` runs first, and notes b. `a & pending` or `a // pending` follows at once.
 local right
-local pending = setmetatable({}, {__metatable = false, __band = function(left)
-  local other = right
-  right = nil
-  return join(left, other)
-end})
-local joiner = setmetatable({}, {__metatable = false, __shr = function(_, value)
+local function with_right(operation)
+  return function(left)
+    local other = right
+    right = nil
+    return operation(left, other)
+  end
+end
+local pending = setmetatable({}, {__metatable = false, __band = with_right(join), __idiv = with_right(remainder)})
+local function note_right(_, value)
   right = value
   return pending
-end})
+end
+local joiner = setmetatable({}, {__metatable = false, __shr = note_right, __pow = note_right})
 
 function string.format(form, ...)
   local values, index = {...}, 0

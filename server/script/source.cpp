@@ -49,6 +49,8 @@ std::string adapt_source(std::string_view source) {
       append_quoted(adapted, token);
     } else if (token == "..") {
       adapted.append("&").append(joiner_name).append(">>");
+    } else if (token == "%") {
+      adapted.append("//").append(joiner_name).append("^");
     } else {
       adapted += token;
     }

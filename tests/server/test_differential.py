@@ -229,6 +229,9 @@ def test_scripts_convert_values_and_report_errors_as_in_redis(shared_server, red
         "redis.status_reply('UP'), redis.error_reply('MY fault'), redis.error_reply('fault')",
         "redis.pcall(), redis.pcall('GET', {}), redis.pcall('GET'), redis.pcall('NOTHING')",
         "(string.gsub('a b', '(%w)', '<%1>')), string.match('k:12', '^(%a+):(%d+)$')",
+        "tostring(2 % 0.1), tostring(-5.5 % 2), 7 % -3, '7' % '4', 2 * 7 % 4 * 3, -2 ^ 2 % 3 ^ 1, 9 % #'ab'",
+        "7 % (5 % 3), 20 % 7 % 4, 'r' .. 7 % 4 .. '%', 1 % 0 ~= 1 % 0, (pcall(function() return {} % 2 end))",
+        "setmetatable({}, {__mod = function(_, other) return other end}) % 5",
         "xpcall(function() error({}) end, function() return 'handled' end)",
     ]
     scripts = [f"return {{{each}}}" for each in results] + [
