@@ -53,6 +53,7 @@ server_sources = files(
   'session/fetches.cpp',
   'session/overlap.cpp',
   'session/pipeline.cpp',
+  'session/replies.cpp',
   'session/session.cpp',
   'session/session_batches.cpp',
 )

@@ -98,6 +98,16 @@ void Connection::wake() {
   if (!std::exchange(is_woken_, true)) server_.wake(id_);
 }
 
+void Connection::wake_soon() {
+  if (!std::exchange(is_lingering_, true)) server_.wake_soon(id_);
+}
+
+void Connection::on_lingered() {
+  is_lingering_ = false;
+  if (session_) session_->end_lingering();
+  wake();
+}
+
 void Connection::on_woken() {
   is_woken_ = false;
   if (unfinished_) return serve_unfinished();
@@ -186,7 +196,7 @@ bool Connection::serve_requests(std::string_view fresh) {
     } else {
       input_.consume(session_->serve(input_.view(), replies));
     }
-    has_more = replies.size() >= Session::output_bytes_per_call;
+    has_more = session_->has_more();
     send(replies.view());
   }
   input_.append(fresh);
@@ -236,6 +246,16 @@ void Connection::finish() {
     takes_requests_ = false;
     restart_deadline();
     serve({});
+  });
+}
+
+void Connection::wind_up() {
+  const bool was_winding_up = std::exchange(is_winding_up_, true);
+  if (!session_ || (was_winding_up && unsent_bytes() != 0)) return close();
+  guarded([&] {
+    session_->stop();
+    serve({});
+    if (session_ && !session_->owes_replies()) end_session();
   });
 }
 

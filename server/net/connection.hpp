@@ -46,11 +46,18 @@ class Connection final : private Transport {
   /// Continues after the session has asked for it.
   void on_woken();
 
+  /// Called a few milliseconds after the session has asked for it.
+  void on_lingered();
+
   /// Called a few times a second, to enforce the timeouts.
   void on_tick();
 
   /// Reads no more requests, and closes once those already read are answered.
   void finish();
+
+  /// Called a few times a second after `finish` has taken too long. Begins no further request, and closes once
+  /// the executed commands are answered, or if the client does not read.
+  void wind_up();
 
   /// Closes at once. The server destroys the connection later, when libuv has released the socket and the
   /// session has finished any running transaction or commit.
@@ -67,6 +74,7 @@ class Connection final : private Transport {
  private:
   [[nodiscard]] Info info() const override;
   void wake() override;
+  void wake_soon() override;
 
   void on_read(ssize_t size, const char* bytes);
   void on_written(int status);
@@ -104,6 +112,8 @@ class Connection final : private Transport {
 
   bool is_reading_ = false;
   bool is_woken_ = false;
+  bool is_lingering_ = false;
+  bool is_winding_up_ = false;
   bool takes_requests_ = true;
   bool has_peer_finished_ = false;
   bool is_shut_down_ = false;

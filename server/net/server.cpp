@@ -15,6 +15,7 @@ namespace {
 constexpr std::size_t read_buffer_bytes = std::size_t{64} << 10;
 constexpr std::uint64_t tick_ms = 250;
 constexpr std::uint64_t loading_tick_ms = 5;
+constexpr std::uint64_t linger_ms = 4;
 constexpr Ms stop_timeout{2'000};
 
 /// Connections beyond `max_clients` that may wait for their client to read an error and close.
@@ -72,6 +73,7 @@ Server::Server(Node& node, Sockets& sockets, Probes& probes, std::optional<TlsCo
     server_of(timer).node_.check_loading();
     if (!server_of(timer).node_.is_loading()) uv_timer_stop(timer);
   };
+  uv_timer_init(&loop_, &linger_timer_);
   uv_timer_init(&loop_, &loading_ticker_);
   uv_timer_start(&loading_ticker_, on_loading_tick, 0, loading_tick_ms);
   constexpr std::array numbers{SIGTERM, SIGINT, SIGHUP};
@@ -169,6 +171,18 @@ bool Server::postpones(ClientId id) {
   return true;
 }
 
+void Server::wake_soon(ClientId id) {
+  const auto on_time = [](uv_timer_t* timer) {
+    Server& self = server_of(timer);
+    for (const ClientId each : std::exchange(self.lingering_, {})) {
+      if (const auto found = self.connections_.find(each); found != self.connections_.end())
+        found->second.on_lingered();
+    }
+  };
+  lingering_.push_back(id);
+  if (lingering_.size() == 1) uv_timer_start(&linger_timer_, on_time, linger_ms, 0);
+}
+
 void Server::serve_woken() {
   // A connection that is served may wake others.
   while (!woken_.empty()) {
@@ -182,8 +196,7 @@ void Server::on_tick() {
   probes_.note_loop_is_alive();
   for (auto& [id, connection] : connections_) connection.on_tick();
   if (is_stopping() && node_.now > *stop_deadline_) {
-    for (auto& [id, connection] : connections_)
-      connection.close();  // A transaction that has begun still runs to its end.
+    for (auto& [id, connection] : connections_) connection.wind_up();
   }
   // One large request or reply must not keep the shared buffers large.
   replies_ = {};

@@ -61,6 +61,8 @@ class Server {
   [[nodiscard]] Buffer& replies() { return replies_; }
 
   void wake(ClientId id) { woken_.push_back(id); }
+  /// Calls `Connection::on_lingered` within a few milliseconds.
+  void wake_soon(ClientId id);
   void on_closed(ClientId id);
 
   /// Drops the clients with the largest buffers while all together exceed `max_total_buffer_bytes`.
@@ -100,11 +102,12 @@ class Server {
   uv_prepare_t before_sleep_{};
   uv_timer_t ticker_{};
   uv_timer_t loading_ticker_{};
+  uv_timer_t linger_timer_{};
   std::array<uv_signal_t, 3> signals_{};
   std::list<Listener> listeners_;
 
   std::unordered_map<ClientId, Connection> connections_;
-  std::vector<ClientId> woken_;
+  std::vector<ClientId> woken_, lingering_;
   std::set<ClientId> postponed_;
   ClientId last_id_ = 0;
   std::optional<Ms> stop_deadline_;

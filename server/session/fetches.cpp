@@ -188,7 +188,10 @@ std::optional<Fetches::Strings> Fetches::read_strings(Keys keys, const Pipeline&
   if (!strings_.empty()) return unread_strings();
   has_asked_ = true;
   waits_.start<Values>([&](auto done) { node_.cache.fetch_many_async(keys, std::move(done)); },
-                       [this](Values values) { strings_ = std::move(values); });
+                       [this](Values values) {
+                         strings_ = std::move(values);
+                         drop_strings(std::exchange(strings_skipped_, 0));
+                       });
   if (!strings_.empty()) return unread_strings();
   look_ahead(rest);
   return std::nullopt;

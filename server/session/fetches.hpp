@@ -76,10 +76,12 @@ class Fetches {
   /// Returns the values of `keys`, or nullopt if the session must wait. Until `drop_strings` has dropped them
   /// all, a call returns the remaining values.
   [[nodiscard]] std::optional<Strings> read_strings(Keys keys, const Pipeline& rest);
+  /// Called while `read_strings` waits. Its first `count` values are no longer needed.
+  void skip_strings(std::size_t count) { strings_skipped_ = count; }
   void drop_strings(std::size_t count = std::numeric_limits<std::size_t>::max());
 
   /// Whether a value may have been read for a reply that is not written yet.
-  [[nodiscard]] bool is_mid_read() const { return has_asked_ || !strings_.empty(); }
+  [[nodiscard]] bool is_mid_read() const { return has_asked_ || strings_skipped_ != 0 || !strings_.empty(); }
 
   /// Called when requests are answered that took `input_bytes` of the client's bytes.
   void on_served(std::size_t input_bytes, bool is_executing_transaction);
@@ -120,7 +122,7 @@ class Fetches {
   bool has_round_ = false;
   std::size_t covered_bytes_ = 0;  // The client's unconsumed bytes that the round has examined.
   Values strings_;
-  std::size_t strings_read_ = 0;
+  std::size_t strings_read_ = 0, strings_skipped_ = 0;
 };
 
 }  // namespace geolru::server

@@ -180,19 +180,21 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
 
 void Overlap::end(Lanes::iterator entry) {
   if (std::exchange(entry->second.is_shared, false)) node_.locks.unshare(entry->first);
+  for (const std::size_t step : entry->second.steps) steps_[step].is_final = true;
   entry->second.drafts.reset();
   --running_;
 }
 
 void Overlap::release() {
+  for (; answered_ < steps_.size() && steps_[answered_].is_final; ++answered_) {
+    if (steps_[answered_].reply.starts_with('-')) node_.metrics.command_errors.add();
+    replies_.append(steps_[answered_].reply);
+  }
   if (--running_ != 0) return;
   lanes_.clear();
-  bytes_ = 0;
+  steps_ = std::vector<Step>{};
+  answered_ = bytes_ = 0;
   has_guessed_ = false;
-  for (const Step& step : std::exchange(steps_, {})) {
-    if (step.reply.starts_with('-')) node_.metrics.command_errors.add();
-    replies_.append(step.reply);
-  }
 }
 
 }  // namespace geolru::server

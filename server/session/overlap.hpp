@@ -37,9 +37,8 @@ class Overlap {
   bool add(const Command& command, std::span<const std::string_view> arguments, std::string_view key);
   /// Returns true if a lane assumed that its key is absent, although another node may hold the key.
   [[nodiscard]] bool has_guessed() const { return has_guessed_; }
-  /// Sends each lane's change to its decider. When all lanes have ended, possibly during this call, appends
-  /// the replies to `replies_` in command order. `is_last` is true if no further request follows the
-  /// commands.
+  /// Sends each lane's change to its decider. As the lanes end, possibly during this call, appends the
+  /// replies to `replies_` in command order. `is_last` is true if no further request follows the commands.
   void start(bool is_last);
   [[nodiscard]] bool is_under_way() const { return running_ != 0; }
 
@@ -49,6 +48,7 @@ class Overlap {
     std::vector<std::string> arguments;
     std::string reply = {};
     std::int64_t added = 0;  // The sum of the lane's increments up to and including this step.
+    bool is_final = false;   // The lane has ended, so the reply cannot change.
   };
   struct Lane {
     std::vector<std::size_t> steps;
@@ -78,6 +78,7 @@ class Overlap {
   Fetches& fetches_;
   Buffer& replies_;
   std::vector<Step> steps_;
+  std::size_t answered_ = 0;  // The number of leading steps whose replies were appended.
   Lanes lanes_;
   std::size_t bytes_ = 0;  // Estimates the memory of the steps and drafts.
   // The number of unfinished lanes, plus the calls in progress that need `lanes_` to stay alive.

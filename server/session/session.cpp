@@ -10,6 +10,9 @@
 namespace geolru::server {
 namespace {
 
+/// `serve` returns once it has written this many bytes or has taken this long, so that they can be sent.
+constexpr std::size_t output_bytes_per_call = std::size_t{64} << 10;
+constexpr Ms time_per_call{4};
 constexpr std::size_t jobs_max = 1024;
 constexpr std::size_t arguments_max = std::size_t{1} << 20;
 constexpr RequestLimits unauthenticated_limits{.bytes = std::size_t{16} << 10, .arguments = 10};
@@ -48,7 +51,8 @@ Session::Session(Node& node, Transport& transport, ClientId id)
       transport_{transport},
       waits_{node, transport, id},
       fetches_{node, waits_},
-      decision_{node, waits_, fetches_, client} {
+      decision_{node, waits_, fetches_, client},
+      replies_{node, transport, client, id} {
   client.id = id;
   client.is_authenticated = node.settings.password.empty();
   client.connected_at = client.active_at = node.now;
@@ -73,10 +77,11 @@ void Session::resume() {
 }
 
 std::size_t Session::serve(std::string_view input, Buffer& out) {
-  if (confirmations_ == 0 && !unconfirmed_replies_.empty()) out = std::exchange(unconfirmed_replies_, {});
+  const auto until = std::chrono::steady_clock::now() + time_per_call;
   input_ = input;
-  while (!has_ended_ && out.size() < output_bytes_per_call) {
+  for (has_more_ = false; !has_ended_ && !has_more_;) {
     if (!late_reply_.empty()) out.append(std::exchange(late_reply_, {}).view());
+    replies_.mark(out);
     const bool is_queued = is_executing_transaction();
     is_mid_array_ = is_queued || (is_mid_array_ && is_waiting());
     // An invalidation must not overtake a value that was read before it, or the client would cache that
@@ -84,40 +89,24 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     if (!invalidations_.empty() && !is_mid_array_ && !fetches_.is_mid_read() && !overlap_.is_under_way())
       out.append(std::exchange(invalidations_, {}).view());
     const bool owned_keys = owns_keys();
-    const std::size_t size = is_waiting() ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
+    const bool may_serve = !is_waiting() && (!is_stopped_ || is_queued || decision_.is_proposed());
+    const std::size_t size = !may_serve ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
     if (size == 0) break;
     is_queued ? executing_.consume(size) : input_.remove_prefix(size);
     if (is_queued && executing_.empty()) client.overrides_caching = false;
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
+    has_more_ = out.size() >= output_bytes_per_call ||
+                ((is_queued || !input_.empty()) && std::chrono::steady_clock::now() >= until);
     if (!owned_keys) continue;
     // Pauses this session briefly, so that the clients that waited for this request's key locks run first.
     is_held_ = true;
     node_.mailbox.post([&node = node_, id = client.id] { node.resume(id); });
   }
-  hold_until_confirmed(out);
+  if (has_more_) replies_.end_lingering();
+  replies_.pass(out, overlap_.is_under_way() || decision_.is_under_way());
   const std::size_t consumed = input.size() - std::exchange(input_, {}).size();
   if (consumed != 0) client.active_at = node_.now;
   return consumed;
-}
-
-/// Replies wait until the neighbours have applied the writes before them, so that the client's next request
-/// sees those writes on any server of the region.
-void Session::hold_until_confirmed(Buffer& out) {
-  // While commands are still writing, holds the replies back, so that all writes can be confirmed together.
-  if (!client.unconfirmed_writes.tokens().empty() && confirmations_ == 0 &&
-      (overlap_.is_under_way() || decision_.is_under_way())) {
-    if (!out.empty()) unconfirmed_replies_ = std::exchange(out, {});
-    return;
-  }
-  for (const WriteToken token : client.unconfirmed_writes.tokens()) {
-    ++confirmations_;
-    waits_.start<bool>([&](auto done) { node_.cache.confirm_async(token, std::move(done)); },
-                       [this](bool) { --confirmations_; });
-  }
-  client.unconfirmed_writes.clear();
-  if (confirmations_ == 0) return;
-  unconfirmed_replies_.append(out.view());
-  out.truncate(0);
 }
 
 std::size_t Session::serve_next(std::string_view input, Buffer& out) {

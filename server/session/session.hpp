@@ -17,6 +17,7 @@
 #include "server/session/decision.hpp"
 #include "server/session/fetches.hpp"
 #include "server/session/overlap.hpp"
+#include "server/session/replies.hpp"
 #include "server/session/transport.hpp"
 #include "server/session/waits.hpp"
 
@@ -35,9 +36,6 @@ struct Transaction {
 /// session pauses, and serves it again when the values are there.
 class Session {
  public:
-  /// `serve` returns once the output has reached this size, so that the caller can send it.
-  static constexpr std::size_t output_bytes_per_call = std::size_t{64} << 10;
-
   Session(Node& node, Transport& transport, ClientId id);
   ~Session();
   Session(const Session&) = delete;
@@ -49,21 +47,33 @@ class Session {
   /// number of bytes consumed. The next call must pass the other bytes again.
   [[nodiscard]] std::size_t serve(std::string_view input, Buffer& out);
 
+  /// The last call of `serve` returned early, so that its replies can be sent. It must be called again.
+  [[nodiscard]] bool has_more() const { return has_more_ && !is_waiting(); }
+  void end_lingering() { replies_.end_lingering(); }
+  /// From now on, `serve` begins no further request. It still finishes and answers those that it has begun.
+  void stop() { is_stopped_ = true; }
+  /// Returns whether a command has been executed, or may have been, and `serve` has yet to pass its reply on.
+  [[nodiscard]] bool owes_replies() const {
+    return is_unfinished() || decision_.is_proposed() || reply_bytes() != 0;
+  }
+
   /// The session waits for other nodes or for a job, and will wake its transport.
-  [[nodiscard]] bool is_waiting() const { return waits_.is_waiting() || has_job_ || is_held_; }
+  [[nodiscard]] bool is_waiting() const {
+    return waits_.is_waiting() || replies_.is_blocking() || has_job_ || is_held_;
+  }
   /// Returns whether the client is in WAIT or in a command that runs on another thread.
   [[nodiscard]] bool is_blocked() const {
     return has_job_ || (is_waiting() && client.last_command == "wait");
   }
   /// The connection should be closed once the output is sent.
-  [[nodiscard]] bool has_ended() const { return has_ended_ && confirmations_ == 0; }
+  [[nodiscard]] bool has_ended() const { return has_ended_ && replies_.size() == 0; }
   /// The violation of the protocol that ended the session, if any.
   [[nodiscard]] const std::string& violation() const { return violation_; }
   /// The size of queued commands and of invalidations that `serve` has not passed on yet.
   [[nodiscard]] std::size_t held_bytes() const;
 
   /// The size of the replies that `serve` has not passed on yet.
-  [[nodiscard]] std::size_t reply_bytes() const { return unconfirmed_replies_.size() + late_reply_.size(); }
+  [[nodiscard]] std::size_t reply_bytes() const { return replies_.size() + late_reply_.size(); }
   /// Returns whether the session has locked keys. It must then be served even if its client reads no replies.
   [[nodiscard]] bool owns_keys() const { return node_.locks.is_owner(client.id); }
   /// Returns whether a transaction or commit is running, which must finish even if the client has left.
@@ -112,6 +122,7 @@ class Session {
   std::size_t serve_reads(std::string_view input, Buffer& out);
   std::size_t serve_writes(std::string_view input, Buffer& out);
 
+  std::size_t serve_leading_hits(Buffer& out);
   std::size_t serve_rewrites(std::string_view input);
 
   // These return false if the request must wait, and be served again.
@@ -121,7 +132,6 @@ class Session {
 
   [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
   [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);
-  void hold_until_confirmed(Buffer& out);
   void reject(const Command* command, const std::string& error, Reply& reply);
   void collect_keys(const Command& command, std::span<const std::string_view> arguments);
   [[nodiscard]] std::string_view stored_key(std::string_view key);
@@ -136,13 +146,14 @@ class Session {
   Waits waits_;
   Fetches fetches_;
   Decision decision_;
+  Replies replies_;
   std::string_view input_;  // During `serve`, the client's bytes that are not consumed yet.
   bool has_job_ = false;
   bool is_mid_array_ = false;  // The reply of EXEC still lacks elements.
   bool is_held_ = false;
   bool has_ended_ = false;
-  unsigned confirmations_ = 0;  // The number of those under way.
-  Buffer unconfirmed_replies_;
+  bool has_more_ = false;
+  bool is_stopped_ = false;
   Buffer late_reply_;  // Of a job, or from `reply_later`.
   Buffer executing_;   // The requests of a transaction that EXEC has started.
   Buffer invalidations_;

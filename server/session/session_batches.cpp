@@ -36,7 +36,7 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
     for (const std::string_view key : space.keys) node_.tracking.on_read(key, client.id);
 
   const std::optional<Fetches::Strings> values = fetches_.read_strings(space.keys, pipeline_behind(end));
-  if (!values) return 0;
+  if (!values) return serve_leading_hits(out);
   const std::size_t output_bytes_max = std::min(batch_output_bytes_max, node_.settings.max_buffer_bytes / 4);
   Reply reply{out, client.protocol};
   std::size_t served = 0;
@@ -56,6 +56,25 @@ std::size_t Session::serve_reads(std::string_view input, Buffer& out) {
   node_.metrics.hits.add(hits);
   node_.metrics.misses.add(served - hits);
   return space.request_ends[served - 1];
+}
+
+/// Called when a batch of reads waits for a fetch. Answers the reads before its first miss meanwhile.
+std::size_t Session::serve_leading_hits(Buffer& out) {
+  const Workspace& space = node_.workspace;
+  Reply reply{out, client.protocol};
+  std::size_t served = 0;
+  for (auto key = space.keys.begin();
+       served + 1 < space.keys.size() && out.size() < batch_output_bytes_max / 16; ++key, ++served) {
+    // The batch has read its hits already, so a key that it reads again could go back to an older value.
+    if (std::find(std::next(key), space.keys.end(), *key) != space.keys.end()) break;
+    const std::optional<FetchedEntry> entry = node_.cache.peek(*key);
+    if (!entry || entry->is_hash) break;
+    reply.bulk(entry->value.view());
+  }
+  fetches_.skip_strings(served);
+  node_.metrics.commands.add(served);
+  node_.metrics.hits.add(served);
+  return served == 0 ? 0 : space.request_ends[served - 1];
 }
 
 /// Starts consecutive single-key read-modify-write commands together, and returns the bytes consumed. Returns

@@ -20,6 +20,8 @@ class Transport {
 
   /// Asks for a call of `Session::serve` before the loop next sleeps.
   virtual void wake() = 0;
+  /// Asks for calls of `Session::end_lingering` and `Session::serve` within a few milliseconds.
+  virtual void wake_soon() = 0;
 
  protected:
   ~Transport() = default;
