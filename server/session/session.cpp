@@ -178,9 +178,21 @@ bool Session::dispatch(const Request& request, Buffer& out) {
   return true;
 }
 
+/// Returns true for a DEL or UNLINK that ends a transaction or the input. Such an erase must not reach another
+/// server before the client's earlier writes, or the lock's next holder would read old data. Other erases do
+/// not wait, so that a bulk pipeline needs no round trip for each.
+bool Session::may_release_lock(const Command& command, const Request& request) const {
+  if (!node_.settings.cache.confirm_writes || (command.name != "del" && command.name != "unlink"))
+    return false;
+  const Pipeline rest = pipeline_behind(request.size);
+  if (is_executing_transaction()) return rest.queued.empty();
+  Request next;
+  return Parser{}.parse(rest.input, rest.limits, next) != Parsed::complete;
+}
+
 bool Session::run(const Command& command, const Request& request, Buffer& out) {
   is_held_ = node_.is_loading() && (command.has(Command::reads) || command.has(Command::writes));
-  if (is_held_) return false;
+  if (is_held_ || (may_release_lock(command, request) && !replies_.confirm_all(out))) return false;
   const std::size_t size_before = out.size();
   try {
     collect_keys(command, request.arguments);

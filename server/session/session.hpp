@@ -130,6 +130,7 @@ class Session {
   bool run(const Command& command, const Request& request, Buffer& out);
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
+  [[nodiscard]] bool may_release_lock(const Command& command, const Request& request) const;
   [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
   [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);
   void reject(const Command* command, const std::string& error, Reply& reply);
