@@ -59,7 +59,8 @@ struct RegionWait {
     const std::optional<WriteToken> unsafe = write_without_spare();
     const std::size_t reached = regions_with(node.cache, writes, node.settings.cache.region);
     const Steady::time_point now = Steady::now();
-    if (now >= deadline || (reached >= regions && !unsafe) || hasty_steps == hasty_steps_max)
+    if (now >= deadline || session.has_input_ended() || (reached >= regions && !unsafe) ||
+        hasty_steps == hasty_steps_max)
       return reply.integer(reached);
     const WaitFor wanted = unsafe ? WaitFor{.neighbours = 1} : WaitFor{.regions = regions};
     const WriteToken write =
@@ -69,7 +70,8 @@ struct RegionWait {
         [&](auto done) { node.cache.wait_async(write, wanted, timeout, std::move(done)); },
         [*this, now, hasty_steps](bool, Reply& late) {
           step(late, Steady::now() - now < step_max / 2 ? hasty_steps + 1 : 0);
-        });
+        },
+        true);
   }
 };
 

@@ -117,14 +117,17 @@ void Connection::on_woken() {
 /// Runs the remaining work of a session whose client is gone. May destroy this connection.
 void Connection::serve_unfinished() {
   try {
-    for (Buffer discarded; unfinished_ && unfinished_->is_unfinished() && !unfinished_->is_waiting();
-         discarded.truncate(0))
-      static_cast<void>(unfinished_->serve({}, discarded));
-    if (unfinished_ && !unfinished_->is_unfinished()) unfinished_.reset();
+    for (Buffer discarded; unfinished_; discarded.truncate(0)) {
+      const bool has_work = unfinished_->is_unfinished() || !input_.empty();
+      if (has_work && unfinished_->is_waiting()) break;
+      if (has_work) input_.consume(unfinished_->serve(input_.view(), discarded));
+      if (!has_work || (!unfinished_->has_more() && !unfinished_->is_waiting())) unfinished_.reset();
+    }
   } catch (const std::exception& problem) {
-    server_.warn("cannot finish the transaction of client " + std::to_string(id_) + ": " + problem.what());
+    server_.warn("cannot finish the commands of client " + std::to_string(id_) + ": " + problem.what());
     unfinished_.reset();
   }
+  if (!unfinished_) input_ = {};
   count_buffers();
   if (is_closed_ && !unfinished_) server_.on_closed(id_);
 }
@@ -134,7 +137,8 @@ void Connection::on_read(ssize_t size, const char* bytes) {
   if (size < 0) {
     has_peer_finished_ = true;
     set_reading(false);
-    if (size != UV_EOF) return close();
+    if (size != UV_EOF) return abandon();
+    if (session_) session_->on_input_ended();
     return session_ ? finish() : shut_down_if_sent();
   }
   server_.node().metrics.bytes_received.add(static_cast<std::size_t>(size));
@@ -147,7 +151,9 @@ void Connection::on_read(ssize_t size, const char* bytes) {
   if (tls_->is_established()) deadline_.reset();
   flush();
   serve(plaintext.view());
-  if (!goes_on) finish();
+  if (goes_on) return;
+  if (session_) session_->on_input_ended();
+  finish();
 }
 
 void Connection::serve(std::string_view fresh) {
@@ -229,11 +235,11 @@ void Connection::flush() {
     Connection& self = connection_of(write->handle->data);
     self.guarded([&] { self.on_written(status); });
   };
-  if (uv_write(&write_, &socket_.stream, &buffer, 1, on_done) != 0) close();
+  if (uv_write(&write_, &socket_.stream, &buffer, 1, on_done) != 0) abandon();
 }
 
 void Connection::on_written(int status) {
-  if (status != 0) return close();
+  if (status != 0) return abandon();
   server_.node().metrics.bytes_sent.add(writing_.size());
   writing_ = {};
   flush();
@@ -289,8 +295,10 @@ void Connection::on_tick() {
   check_authentication();
   if (!deadline_) return;
   const std::size_t queued = uv_stream_get_write_queue_size(&socket_.stream);
-  if (queued != std::exchange(queued_at_last_tick_, queued)) restart_deadline();
-  if (server_.node().now > *deadline_ || (is_shut_down_ && server_.is_stopping())) close();
+  // The deadline is for the client. A session whose replies are all sent is waiting for other nodes instead.
+  const bool is_serving = session_ && !takes_requests_ && unsent_bytes() == 0;
+  if (queued != std::exchange(queued_at_last_tick_, queued) || is_serving) restart_deadline();
+  if (server_.node().now > *deadline_ || (is_shut_down_ && server_.is_stopping())) abandon();
 }
 
 void Connection::check_authentication() {
@@ -323,16 +331,34 @@ void Connection::set_reading(bool wanted) {
     Connection& self = connection_of(stream->data);
     self.guarded([&] { self.on_read(size, buffer->base); });
   };
-  if (uv_read_start(&socket_.stream, lend_buffer, on_bytes) != 0) close();
+  if (uv_read_start(&socket_.stream, lend_buffer, on_bytes) != 0) abandon();
 }
 
 void Connection::close() {
+  if (std::exchange(runs_input_, false) && is_closed_) {
+    input_ = {};
+    wake();
+  }
+  close_socket();
+}
+
+/// Closes the socket of a client that has gone, and then runs the complete requests that were read from it.
+void Connection::abandon() {
+  if (uv_is_closing(&socket_.handle) != 0) return;
+  runs_input_ = true;
+  close_socket();
+}
+
+void Connection::close_socket() {
   if (uv_is_closing(&socket_.handle) != 0) return;
   uv_close(&socket_.handle, [](uv_handle_t* handle) {
     Connection& self = connection_of(handle->data);
     self.is_closed_ = true;
     if (self.session_) self.unfinished_ = std::move(self.session_);
-    for (Buffer* const buffer : {&self.input_, &self.output_, &self.writing_}) *buffer = {};
+    if (self.unfinished_) self.unfinished_->on_client_gone();
+    if (!self.runs_input_) self.input_ = {};
+    self.output_ = {};
+    self.writing_ = {};
     self.serve_unfinished();
   });
 }

@@ -59,16 +59,16 @@ class Connection final : private Transport {
   /// the executed commands are answered, or if the client does not read.
   void wind_up();
 
-  /// Closes at once. The server destroys the connection later, when libuv has released the socket and the
+  /// Closes at once, and drops the waiting requests. The server destroys the connection later, when libuv has released the socket and the
   /// session has finished any running transaction or commit.
   void close();
 
   /// Closes at once, because the client holds too much memory.
   void drop(const std::string& why);
 
-  /// The size of the waiting requests and unread replies, or 0 once the connection closes.
+  /// The size of the waiting requests and unread replies, or 0 once `close` has been called.
   [[nodiscard]] std::size_t droppable_bytes() const {
-    return uv_is_closing(&socket_.handle) == 0 ? counted_bytes_ : 0;
+    return uv_is_closing(&socket_.handle) == 0 || runs_input_ ? counted_bytes_ : 0;
   }
 
  private:
@@ -86,6 +86,8 @@ class Connection final : private Transport {
   void send(std::string_view bytes);
   void flush();
   [[nodiscard]] std::size_t try_write(std::string_view bytes);
+  void abandon();
+  void close_socket();
   void end_session();
   void serve_unfinished();
   void shut_down_if_sent();
@@ -103,7 +105,7 @@ class Connection final : private Transport {
   uv_write_t write_{};
   std::unique_ptr<TlsStream> tls_;
   std::unique_ptr<Session> session_;  // Null while the connection closes.
-  // An ended session that must finish a transaction or commit. Its replies are discarded.
+  // An ended session that must finish a transaction, a commit or `input_`. Its replies are discarded.
   std::unique_ptr<Session> unfinished_;
 
   Buffer input_;    // Requests that are incomplete or wait for their turn.
@@ -118,6 +120,7 @@ class Connection final : private Transport {
   bool has_peer_finished_ = false;
   bool is_shut_down_ = false;
   bool is_closed_ = false;
+  bool runs_input_ = false;  // The client has gone, and `input_` is still to be served.
   bool is_postponed_ = false;
   std::optional<Ms> deadline_;  // Of the TLS handshake, or of the next progress while the connection ends.
   std::optional<Ms> unauthenticated_since_;

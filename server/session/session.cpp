@@ -72,6 +72,19 @@ std::size_t Session::held_bytes() const {
   return (transaction ? transaction->requests.size() : 0) + executing_.size() + invalidations_.size();
 }
 
+void Session::on_input_ended() {
+  has_input_ended_ = true;
+  if (!interrupt_) return;
+  waits_.cancel();
+  std::exchange(interrupt_, nullptr)();
+}
+
+void Session::on_client_gone() {
+  is_client_gone_ = true;
+  on_input_ended();
+  if (const auto job = node_.jobs.find(client.id); job != node_.jobs.end()) job->second.request_stop();
+}
+
 void Session::resume() {
   if (std::exchange(is_held_, false)) transport_.wake();
 }
@@ -300,6 +313,7 @@ std::string_view Session::stored_key(std::string_view key) {
 }
 
 void Session::start_job(Job job) {
+  if (is_client_gone_) return;  // Jobs only read.
   if (node_.jobs.size() >= jobs_max)
     throw CommandError{"ERR " + std::to_string(jobs_max) +
                        " clients are in KEYS, SCAN, DBSIZE or RANDOMKEY; try again"};

@@ -80,6 +80,10 @@ class Session {
   [[nodiscard]] bool is_unfinished() const {
     return (is_executing_transaction() && !has_ended_) || decision_.is_under_way() || overlap_.is_under_way();
   }
+  /// Called when the client has closed its sending side. It may still read its replies.
+  void on_input_ended();
+  /// Called when the connection has broken. The remaining requests run only for their effects.
+  void on_client_gone();
   /// Wakes the session if it is paused. Called when the node has joined its cluster, or a key is unlocked.
   void resume();
 
@@ -91,18 +95,24 @@ class Session {
   [[nodiscard]] const Transport& transport() const { return transport_; }
   [[nodiscard]] bool is_executing_transaction() const { return !executing_.empty(); }
 
-  /// Calls `begin(done)`, which passes `done` to the cache. `write(Result, Reply&)` then writes the reply.
+  /// Calls `begin(done)`, which passes `done` to the cache. `write(Result, Reply&)` then writes the reply. If
+  /// `is_interruptible`, the end of the client's input ends the wait, with a default `Result`.
   template <typename Result, typename Begin, typename Write>
-  void reply_later(Begin begin, Write write) {
-    waits_.start<Result>(begin, [this, write](Result result) {
+  void reply_later(Begin begin, Write write, bool is_interruptible = false) {
+    const auto take = [this, write](Result result) {
+      interrupt_ = nullptr;
       Reply reply{late_reply_, client.protocol};
       try {
         write(std::move(result), reply);
       } catch (const std::exception& problem) {
         reply.error(error_text(problem));
       }
-    });
+    };
+    waits_.start<Result>(begin, take);
+    if (is_interruptible && waits_.is_waiting() && !interrupt_) interrupt_ = [take] { take(Result{}); };
   }
+  /// Returns whether the client has closed its sending side, and so may have gone.
+  [[nodiscard]] bool has_input_ended() const { return has_input_ended_; }
 
   /// Has `job` write the command's reply on a thread of its own. It is asked to stop if the client leaves.
   using Job = std::function<void(const std::stop_token&, Reply&)>;
@@ -155,8 +165,10 @@ class Session {
   bool has_ended_ = false;
   bool has_more_ = false;
   bool is_stopped_ = false;
-  Buffer late_reply_;  // Of a job, or from `reply_later`.
-  Buffer executing_;   // The requests of a transaction that EXEC has started.
+  bool has_input_ended_ = false, is_client_gone_ = false;
+  std::function<void()> interrupt_;  // Ends the wait of `reply_later` early.
+  Buffer late_reply_;                // Of a job, or from `reply_later`.
+  Buffer executing_;                 // The requests of a transaction that EXEC has started.
   Buffer invalidations_;
   Overlap overlap_{node_, *this, waits_, fetches_, late_reply_};
   std::string violation_;

@@ -15,6 +15,11 @@ class Waits {
   Waits(Node& node, Transport& transport, ClientId id) : node_{node}, transport_{transport}, id_{id} {}
 
   [[nodiscard]] bool is_waiting() const { return pending_ != 0; }
+  /// Stops waiting. The results of the pending calls are discarded.
+  void cancel() {
+    pending_ = 0;
+    ++generation_;
+  }
 
   /// Calls `begin(done)`, which must start an asynchronous cache call with `done` as its callback. The result
   /// is passed to `take` on the event loop's thread. If the cache answers at once, `take` runs before `start`
@@ -22,13 +27,14 @@ class Waits {
   template <typename Result, typename Begin, typename Take>
   void start(Begin begin, Take take) {
     bool is_answered = false;
-    auto done = [this, &node = node_, id = id_, take = std::move(take), &is_answered](Result result) {
+    auto done = [this, &node = node_, id = id_, generation = generation_, take = std::move(take),
+                 &is_answered](Result result) {
       if (std::this_thread::get_id() == node.loop_thread && node.starting_call == &is_answered) {
         is_answered = true;
         return take(std::move(result));
       }
-      node.mailbox.post([this, &node, id, take, late = std::move(result)]() mutable {
-        if (node.find_session(id) == nullptr) return;
+      node.mailbox.post([this, &node, id, generation, take, late = std::move(result)]() mutable {
+        if (node.find_session(id) == nullptr || generation != generation_) return;
         --pending_;
         take(std::move(late));
         transport_.wake();  // Wakes this session last, so that the clients which `take` unblocked run first.
@@ -54,7 +60,7 @@ class Waits {
   Node& node_;
   Transport& transport_;
   const ClientId id_;
-  unsigned pending_ = 0;
+  unsigned pending_ = 0, generation_ = 0;
 };
 
 }  // namespace geolru::server
