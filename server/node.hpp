@@ -63,6 +63,7 @@ struct Workspace {
   std::vector<std::string_view> keys;
   std::deque<std::string> prefixed_keys;  ///< Backs `keys` outside database 0.
   std::vector<Entry> entries;
+  std::vector<Lifetime> lifetimes;  ///< One for each of `entries`.
   /// Scratch space for one pipelined read-modify-write command (class Overlap): its arguments and its reply.
   std::vector<std::string_view> arguments;
   Buffer reply;

@@ -190,24 +190,45 @@ void msetnx(Call& call) {
   call.reply.integer(1);
 }
 
+// These limits are far below those at which a write fails. Other requests take the general path.
+constexpr std::size_t plain_bytes_max = std::size_t{1} << 20;
+constexpr std::int64_t plain_time_max = std::int64_t{1} << 40;
+
+std::optional<Lifetime> plain_lifetime(const TimeOption* time, std::string_view argument) {
+  const std::int64_t number = to_integer(argument).value_or(0);
+  if (time == nullptr || time->is_absolute || number <= 0 || number > plain_time_max) return std::nullopt;
+  return Lifetime{Lifetime::Kind::limited, Ms{number * time->unit_ms}};
+}
+
 }  // namespace
 
-std::optional<PlainSet> as_plain_set(const Request& request) {
-  // The limits are far below those at which a write fails. Other requests take the general path.
-  constexpr std::size_t plain_bytes_max = std::size_t{64} << 10;
-  constexpr std::int64_t time_max = std::int64_t{1} << 40;
+std::optional<Lifetime> as_plain_set(const Request& request, std::vector<Entry>& entries) {
   const auto& words = request.arguments;
+  const auto is_plain = [&](std::size_t key, std::size_t value) {
+    return is_plain_key(words[key]) && words[value].size() <= plain_bytes_max;
+  };
+  if (words.size() >= 3 && words.size() % 2 == 1 && is_word(words[0], "mset")) {
+    for (std::size_t i = 1; i < words.size(); i += 2)
+      if (!is_plain(i, i + 1)) return std::nullopt;
+    for (std::size_t i = 1; i < words.size(); i += 2) entries.emplace_back(words[i], words[i + 1]);
+    return Lifetime{};
+  }
   const bool is_setex = words.size() == 4 && is_word(words[0], "setex");
   if (!is_setex && !((words.size() == 3 || words.size() == 5) && is_word(words[0], "set")))
     return std::nullopt;
-  PlainSet plain{.key = words[1], .value = words[is_setex ? 3 : 2]};
-  if (!is_plain_key(plain.key) || plain.value.size() > plain_bytes_max) return std::nullopt;
-  if (words.size() == 3) return plain;
-  const TimeOption* const time = is_setex ? &in_seconds : find_time_option(words[3]);
-  const std::int64_t number = to_integer(words[is_setex ? 2 : 4]).value_or(0);
-  if (time == nullptr || time->is_absolute || number <= 0 || number > time_max) return std::nullopt;
-  plain.lifetime = {Lifetime::Kind::limited, Ms{number * time->unit_ms}};
-  return plain;
+  if (!is_plain(1, is_setex ? 3 : 2)) return std::nullopt;
+  const std::optional<Lifetime> lifetime = words.size() == 3 ? Lifetime{}
+                                           : is_setex        ? plain_lifetime(&in_seconds, words[2])
+                                                      : plain_lifetime(find_time_option(words[3]), words[4]);
+  if (lifetime) entries.emplace_back(words[1], words[is_setex ? 3 : 2]);
+  return lifetime;
+}
+
+std::optional<Lifetime> as_plain_expire(const Request& request) {
+  const auto& words = request.arguments;
+  if (words.size() != 3) return std::nullopt;
+  if (is_word(words[0], "expire")) return plain_lifetime(&in_seconds, words[2]);
+  return is_word(words[0], "pexpire") ? plain_lifetime(&in_milliseconds, words[2]) : std::nullopt;
 }
 
 std::span<const Command> string_commands() {

@@ -158,13 +158,10 @@ void check_printable(std::string_view text, const std::string& what);
   return words.size() == 2 && is_word(words[0], "get") && is_plain_key(words[1]);
 }
 
-struct PlainSet {
-  std::string_view key;
-  std::string_view value;
-  Lifetime lifetime;
-};
-
-/// Recognises SET with no option other than EX or PX, and SETEX.
-[[nodiscard]] std::optional<PlainSet> as_plain_set(const Request& request);
+/// Recognises SET with no option other than EX or PX, SETEX and MSET. Returns the lifetime of the values, and
+/// appends the keys, as the client names them, and the values to `entries`.
+[[nodiscard]] std::optional<Lifetime> as_plain_set(const Request& request, std::vector<Entry>& entries);
+/// Recognises EXPIRE and PEXPIRE with a positive time and no option. Returns the lifetime.
+[[nodiscard]] std::optional<Lifetime> as_plain_expire(const Request& request);
 
 }  // namespace geolru::server

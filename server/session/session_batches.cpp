@@ -2,6 +2,7 @@
 // cache, so that the memory accesses for their keys run in parallel. Also passes consecutive
 // read-modify-write commands, such as INCR, to class Overlap, which commits them concurrently.
 #include <algorithm>
+#include <unordered_map>
 
 #include "server/commands/table.hpp"
 #include "server/session/session.hpp"
@@ -9,10 +10,28 @@
 namespace geolru::server {
 namespace {
 
-constexpr std::size_t batch_writes_max = 64;
+constexpr std::size_t batch_writes_max = 16'384;
 
 /// A batch of reads ends early at this much output. Its remaining values wait for the next call.
 constexpr std::size_t batch_output_bytes_max = std::size_t{1} << 20;
+
+/// Finds the last entry of a key in a growing batch. It builds an index only if that entry is not the newest.
+class LastSets {
+ public:
+  explicit LastSets(const std::vector<Entry>& entries) : entries_{entries} {}
+
+  [[nodiscard]] std::optional<std::size_t> find(std::string_view key) {
+    if (entries_.back().first == key) return entries_.size() - 1;
+    for (; indexed_ < entries_.size(); ++indexed_) index_[entries_[indexed_].first] = indexed_;
+    const auto found = index_.find(key);
+    return found == index_.end() ? std::nullopt : std::optional{found->second};
+  }
+
+ private:
+  const std::vector<Entry>& entries_;
+  std::unordered_map<std::string_view, std::size_t> index_;
+  std::size_t indexed_ = 0;
+};
 
 }  // namespace
 
@@ -105,24 +124,42 @@ std::size_t Session::serve_rewrites(std::string_view input) {
   return end;
 }
 
-/// Returns 0 if the first request is not a plain SET.
+/// Writes consecutive plain SETs and MSETs in their order. An EXPIRE among them that names one of their keys is
+/// folded into that key's last set, which spares it a round trip to the decider. Returns 0 if the first request
+/// is no plain set.
 std::size_t Session::serve_writes(std::string_view input, Buffer& out) {
   Workspace& space = node_.workspace;
-  const std::optional<PlainSet> first = as_plain_set(space.request);
-  if (!first) return 0;
-  space.entries.clear();
-  std::size_t end = 0;
-  for (std::optional<PlainSet> next = first; next && next->lifetime == first->lifetime;) {
-    space.entries.emplace_back(stored_key(next->key), next->value);
-    end += space.request.size;
-    if (space.entries.size() == batch_writes_max || !peek(input.substr(end))) break;
-    next = as_plain_set(space.request);
-  }
-  client.last_command = "set";
-  node_.keyspace.set_many(client, space.entries, first->lifetime);
+  std::vector<Entry>& entries = space.entries;
+  std::vector<Lifetime>& lifetimes = space.lifetimes;
+  entries.clear();
+  lifetimes.clear();
+  LastSets last_sets{entries};
   Reply reply{out, client.protocol};
-  for (std::size_t i = 0; i < space.entries.size(); ++i) reply.ok();
-  node_.metrics.commands.add(space.entries.size());
+  std::size_t end = 0;
+  do {
+    const Request& request = space.request;
+    if (const auto lifetime =
+            entries.size() < batch_writes_max ? as_plain_set(request, entries) : std::nullopt) {
+      lifetimes.resize(entries.size(), *lifetime);
+      client.last_command = is_word(request.arguments[0], "mset") ? "mset" : "set";
+      reply.ok();
+    } else {
+      const std::optional<Lifetime> expiry = entries.empty() ? std::nullopt : as_plain_expire(request);
+      const std::optional<std::size_t> set = expiry ? last_sets.find(request.arguments[1]) : std::nullopt;
+      if (!set) break;
+      lifetimes[*set] = *expiry;
+      client.last_command = "expire";
+      reply.integer(1);
+    }
+    end += request.size;
+    node_.metrics.commands.add();
+  } while (peek(input.substr(end)));
+
+  for (Entry& entry : entries) entry.first = stored_key(entry.first);
+  for (std::size_t first = 0, last = 0; first < entries.size(); first = last) {
+    while (last < entries.size() && lifetimes[last] == lifetimes[first]) ++last;
+    node_.keyspace.set_many(client, std::span{entries}.subspan(first, last - first), lifetimes[first]);
+  }
   return end;
 }
 
