@@ -39,6 +39,7 @@ server_sources = files(
   'keys/draft.cpp',
   'keys/keyspace.cpp',
   'keys/scans.cpp',
+  'keys/seen_keys.cpp',
   'keys/tracking.cpp',
   'log.cpp',
   'main.cpp',

@@ -29,15 +29,24 @@ Draft::Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& t
             : seen_->is_hash ? Type::hash
                              : Type::string} {}
 
+void Draft::pretend(const Expired& state) {
+  is_pretended_ = true;
+  type_ = state.type;
+  value_ = state.value;
+  *total_bytes_ += value_.size();
+  pretended_expiry_ = state.at;
+}
+
 std::optional<std::string_view> Draft::value(Type wanted) const {
   if (!exists()) return std::nullopt;
   if (type_ != wanted) throw CommandError{wrong_type};
-  return change_ == Change::none || change_ == Change::lifetime ? seen_->value.view() : value_;
+  return seen_ && (change_ == Change::none || change_ == Change::lifetime) ? seen_->value.view() : value_;
 }
 
 std::optional<Expiry> Draft::expiry() const {
   if (!exists()) return std::nullopt;
-  if (lifetime_.kind == Lifetime::Kind::kept) return rules_.expiry_of(*seen_);
+  if (lifetime_.kind == Lifetime::Kind::kept)
+    return seen_ ? rules_.expiry_of(*seen_) : Expiry{.at = pretended_expiry_, .left = Ms{1}};
   const Ms ttl = rules_.ttl_of(lifetime_);
   return Expiry{.at = lifetime_.ends_at && ttl == lifetime_.ttl ? *lifetime_.ends_at : unix_time() + ttl,
                 .left = ttl,
@@ -45,7 +54,7 @@ std::optional<Expiry> Draft::expiry() const {
 }
 
 bool Draft::depends_on_seen() const {
-  return change_ != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
+  return change() != Change::none && change_ != Change::erased && (!has_new_tags_ || amends_absent_);
 }
 
 bool Draft::has_unnamed_tags(bool has_database_tag) const {

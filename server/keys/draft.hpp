@@ -64,6 +64,13 @@ enum class Type : std::uint8_t { none, string, hash };
 inline constexpr std::size_t key_bytes_max = std::size_t{32} << 10;
 inline constexpr std::size_t value_bytes_max = std::size_t{8} << 20;
 
+/// The last state of a key that has expired during a transaction. See SeenKeys.
+struct Expired {
+  Type type = Type::none;
+  std::string value;
+  Ms at{};  ///< The expiry, since the Unix epoch.
+};
+
 /// One key. A command reads and edits drafts only, and the Keyspace then commits the net change. So a command
 /// that fails writes nothing, and one whose key has changed meanwhile can run again.
 class Draft {
@@ -78,6 +85,11 @@ class Draft {
 
   /// Each change updates `total_bytes` by the size of the new value, so it must outlive the changes.
   Draft(std::optional<FetchedEntry> seen, ExpiryRules rules, std::size_t& total_bytes);
+  /// Makes the draft of an absent key look as if the key were still there. Such a draft commits no change.
+  void pretend(const Expired& state);
+  [[nodiscard]] bool is_pretended() const { return is_pretended_; }
+  /// Returns whether the commands have neither erased the key nor given it another expiry.
+  [[nodiscard]] bool keeps_expiry() const { return exists() && lifetime_.kind == Lifetime::Kind::kept; }
 
   [[nodiscard]] Type type() const { return type_; }
   [[nodiscard]] bool exists() const { return type_ != Type::none; }
@@ -98,7 +110,7 @@ class Draft {
 
   // -- For the commit ------------------------------------------------------------------------------------
 
-  [[nodiscard]] Change change() const { return change_; }
+  [[nodiscard]] Change change() const { return is_pretended_ ? Change::none : change_; }
   [[nodiscard]] bool keeps_tags() const { return !has_new_tags_; }
   /// Returns whether the change is valid only if the key still has the entry that the command read
   /// (`seen()`). That is so if the change keeps a part of that entry, or relies on the key being absent.
@@ -115,12 +127,14 @@ class Draft {
   std::size_t* total_bytes_;
   Change change_ = Change::none;
   Type type_ = Type::none;
-  std::string value_;  // Unless the change is `none` or `lifetime`.
+  std::string value_;  // Used if there is no `seen_`, or the change is neither `none` nor `lifetime`.
   Lifetime lifetime_{Lifetime::Kind::kept};
   std::vector<std::string> tags_;
   bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
   bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
   std::int64_t added_ = 0;
+  bool is_pretended_ = false;
+  Ms pretended_expiry_{};
 };
 
 using DraftsByKey = std::map<std::string, Draft, std::less<>>;

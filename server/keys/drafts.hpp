@@ -8,19 +8,26 @@
 #include <vector>
 
 #include "server/keys/draft.hpp"
+#include "server/keys/seen_keys.hpp"
 #include "server/session/fetches.hpp"
 
 namespace geolru::server {
 
 class Drafts {
  public:
-  Drafts(Fetches& fetches, ExpiryRules rules) : fetches_{fetches}, rules_{rules} {}
+  /// If `seen` is given, a key that has expired during the transaction looks as if it were still there.
+  Drafts(Fetches& fetches, ExpiryRules rules, const SeenKeys* seen = nullptr)
+      : fetches_{fetches}, rules_{rules}, seen_{seen} {}
 
   /// Returns the draft of a stored key. `is_read` is false if the key's present value cannot matter.
   [[nodiscard]] Draft& at(std::string_view key, bool is_read) {
     if (const auto found = drafts_.find(key); found != drafts_.end()) return found->second;
     if (is_read && !fetches_.knows(key)) unfetched_.emplace_back(key);
-    return insert(key, fetches_.entry(key));
+    Draft& draft = insert(key, fetches_.entry(key));
+    if (const Expired* const expired =
+            seen_ == nullptr || draft.exists() ? nullptr : seen_->find_expired(key))
+      draft.pretend(*expired);
+    return draft;
   }
   /// Adds a draft that starts from the entry `seen`, without looking the key up.
   Draft& insert(std::string_view key, std::optional<FetchedEntry>&& seen) {
@@ -47,6 +54,7 @@ class Drafts {
  private:
   Fetches& fetches_;
   ExpiryRules rules_;
+  const SeenKeys* seen_;
   std::size_t bytes_ = 0;
   DraftsByKey drafts_;
   std::optional<std::string_view> first_written_;

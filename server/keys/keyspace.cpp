@@ -74,14 +74,26 @@ std::pair<EntryChange, AtomicOptions> Keyspace::swap_for(std::string_view key, c
 
 void Keyspace::set_many(Client& writer, std::span<const Entry> entries, Lifetime lifetime) {
   note_token(writer, cache_.set_many(entries, options_for(writer.database, lifetime, {})));
+  for (const auto& [key, value] : writer.seen.is_active() ? entries : std::span<const Entry>{}) {
+    writer.seen.forget(key);
+    if (!writer.seen.remembers(rules_.ttl_of(lifetime))) continue;
+    std::size_t bytes = 0;
+    Draft draft{std::nullopt, rules_, bytes};
+    draft.replace(Type::string, std::string{value}, lifetime);
+    writer.seen.note(key, draft);
+  }
   if (!tracking_.is_active()) return;
   for (const Entry& entry : entries) tracking_.on_write(entry.first, writer);
 }
 
-void Keyspace::erase_tag(Client& writer, std::string_view tag) { note_token(writer, cache_.erase_tag(tag)); }
+void Keyspace::erase_tag(Client& writer, std::string_view tag) {
+  note_token(writer, cache_.erase_tag(tag));
+  writer.seen.forget_all();
+}
 
 void Keyspace::flush(Client& writer, unsigned database) {
   note_token(writer, database == 0 ? cache_.clear() : cache_.erase_tag(database_tag(database)));
+  writer.seen.forget_all();
   tracking_.invalidate_all();
 }
 

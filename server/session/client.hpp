@@ -9,6 +9,7 @@
 #include <geolru/cache.hpp>
 
 #include "server/error.hpp"
+#include "server/keys/seen_keys.hpp"
 #include "server/keys/write_set.hpp"
 #include "server/resp/reply.hpp"
 
@@ -29,6 +30,7 @@ struct Client {
   WriteSet writes;          ///< Those that WAIT waits for.
   bool has_waited = false;  ///< The next write begins a new set, so that a lost write stalls only one WAIT.
   WriteSet unconfirmed_writes;  ///< Replies wait until the neighbours have applied these.
+  SeenKeys seen;                ///< Active during a transaction that names a key twice.
 
   TrackingMode tracking = TrackingMode::off;
   bool skips_own_writes = false;   ///< NOLOOP: the client's own writes do not invalidate its cache.

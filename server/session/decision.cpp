@@ -125,6 +125,7 @@ bool Decision::conclude(Buffer& out) {
     fetches_.correct(proposal.key, std::move(answer.entry));
     return false;
   }
+  for (const auto& [key, draft] : proposal.drafts) client_.seen.note(key, draft);
   out.append(proposal.reply);
   return true;
 }

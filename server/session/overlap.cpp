@@ -148,6 +148,10 @@ void Overlap::on_sum(Lanes::iterator entry, const Decided& answer) {
   const std::int64_t sum = to_integer(answer.value.value().view()).value();
   for (const std::size_t step : lane.steps)
     steps_[step].reply = ':' + std::to_string(sum - (added - steps_[step].added)) + "\r\n";
+  if (session_.client.seen.is_active()) {
+    see(entry, node_.cache.peek(entry->first));
+    session_.client.seen.note(entry->first, *lane.draft);
+  }
   end(entry);
 }
 
@@ -157,6 +161,7 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
   if (answer.outcome == Decided::Outcome::written) {
     if (answer.token != WriteToken{})
       node_.keyspace.note_write(session_.client, answer.token, key, confirms_at_once_);
+    session_.client.seen.note(key, *lane.draft);
     return end(entry);
   }
   count_conflict(lane.conflicts);
@@ -175,6 +180,7 @@ void Overlap::on_swapped(Lanes::iterator entry, Swapped answer) {
   // that the decider made for the retry.
   if (lane.turn != 0)
     node_.cache.swap_async(key, lane.draft->seen(), {.turn = lane.turn}, {}, node_.keyspace.atomic_options());
+  session_.client.seen.note(key, *lane.draft);
   end(entry);
 }
 

@@ -106,7 +106,11 @@ std::size_t Session::serve(std::string_view input, Buffer& out) {
     const std::size_t size = !may_serve ? 0 : serve_next(is_queued ? executing_.view() : input_, out);
     if (size == 0) break;
     is_queued ? executing_.consume(size) : input_.remove_prefix(size);
-    if (is_queued && executing_.empty()) client.overrides_caching = false;
+    client.seen.on_served();
+    if (is_queued && executing_.empty()) {
+      client.overrides_caching = false;
+      client.seen.end();
+    }
     fetches_.on_served(is_queued ? 0 : size, is_executing_transaction());
     has_more_ = out.size() >= output_bytes_per_call ||
                 ((is_queued || !input_.empty()) && std::chrono::steady_clock::now() >= until);
@@ -138,7 +142,7 @@ std::size_t Session::serve_next(std::string_view input, Buffer& out) {
   if (client.database != 0) node_.workspace.prefixed_keys.clear();
   if (client.is_authenticated && !transaction && !client.overrides_caching && !client.is_subscribed &&
       !node_.is_loading() && (!node_.locks.has_owners() || fetches_.is_mid_read())) {
-    if (is_plain_get(request) && fetches_.can_read_strings()) return serve_reads(input, out);
+    if (is_plain_get(request) && can_read_strings()) return serve_reads(input, out);
     if (const std::size_t size = serve_writes(input, out); size != 0) return size;
   }
   if (client.is_authenticated && !transaction && !client.only_listens() && !node_.is_loading()) {
@@ -184,6 +188,10 @@ bool Session::dispatch(const Request& request, Buffer& out) {
   } else if (transaction && !command->has(Command::never_queued)) {
     Reply{transaction->requests, client.protocol}.bulks(arguments);
     ++transaction->count;
+    command->keys.for_each(arguments, [&, &queued = *transaction](std::string_view key) {
+      queued.repeats_key =
+          queued.repeats_key || !queued.key_hashes.insert(std::hash<std::string_view>{}(key)).second;
+    });
     reply.status("QUEUED");
   } else {
     return run(*command, request, out);
@@ -228,15 +236,16 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     if (decision_.is_proposed() && decision_.conclude(out)) return true;
     const auto is_locked = [&](std::string_view key) { return holds_back(key, KeyLocks::Access::plain); };
     if (node_.locks.has_owners() && std::ranges::any_of(keys, is_locked)) return false;
-    Drafts drafts{fetches_, node_.keyspace.rules()};
+    Drafts drafts{fetches_, node_.keyspace.rules(), &client.seen};
     Call call{node_, *this, client, command, request.arguments, keys, drafts, out, {out, client.protocol}};
-    if (command.has(Command::reads_strings) && fetches_.can_read_strings()) {
+    if (command.has(Command::reads_strings) && can_read_strings()) {
       call.strings = fetches_.read_strings(keys, rest);
       if (!call.strings) return false;
     } else if (!fetches_.gather(keys, command.need_of(request.arguments), rest)) {
       return false;
     }
     command.handler(call);
+    if (sets_aside_expired(drafts.all())) continue;
     const std::optional<std::string_view> key = decided_key(call);
     if (holds_back(drafts.all(), key.has_value())) {
       out.truncate(size_before);
@@ -251,7 +260,10 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
     }
     Keyspace::check_keys(drafts.all());
     if (!key) {
-      for (const auto& [each, draft] : drafts.all()) node_.keyspace.commit(client, each, draft);
+      for (const auto& [each, draft] : drafts.all()) {
+        node_.keyspace.commit(client, each, draft);
+        client.seen.note(each, draft);
+      }
       return true;
     }
     decision_.propose({.key = std::string{*key},
@@ -264,6 +276,18 @@ bool Session::run_when_gathered(const Command& command, const Request& request, 
       return false;
     }
   }
+}
+
+/// Returns true if the command has erased an expired key or given it a new expiry. The command must then run
+/// again, and find that key absent.
+bool Session::sets_aside_expired(const DraftsByKey& drafts) {
+  bool has_any = false;
+  for (const auto& [key, draft] : drafts) {
+    if (!draft.is_pretended() || draft.keeps_expiry()) continue;
+    client.seen.set_aside(key);
+    has_any = true;
+  }
+  return has_any;
 }
 
 /// Returns true if the command must wait for other clients' decisions, and then run again.
@@ -342,6 +366,8 @@ void Session::start_job(Job job) {
 
 void Session::execute_transaction() {
   executing_ = std::move(transaction->requests);
+  if (transaction->repeats_key)
+    client.seen.begin(2 * node_.settings.cache.max_drift, node_.settings.max_buffer_bytes);
   transaction.reset();
 }
 

@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 
 #include "server/node.hpp"
 #include "server/resp/buffer.hpp"
@@ -29,6 +30,8 @@ struct Command;
 struct Transaction {
   Buffer requests;
   std::size_t count = 0;
+  std::unordered_set<std::size_t> key_hashes;  ///< Of the keys so far, until one is named again.
+  bool repeats_key = false;
   bool has_failed = false;  ///< A command was rejected, so EXEC will be too.
 };
 
@@ -140,6 +143,11 @@ class Session {
   bool run(const Command& command, const Request& request, Buffer& out);
   bool run_when_gathered(const Command& command, const Request& request, Buffer& out);
 
+  /// The fast form of reads has no expiry, which a transaction that names a key twice must remember.
+  [[nodiscard]] bool can_read_strings() const {
+    return fetches_.can_read_strings() && !client.seen.is_active();
+  }
+  [[nodiscard]] bool sets_aside_expired(const DraftsByKey& drafts);
   [[nodiscard]] bool may_release_lock(const Command& command, const Request& request) const;
   [[nodiscard]] bool holds_back(const DraftsByKey& drafts, bool is_proposal);
   [[nodiscard]] bool holds_back(std::string_view key, KeyLocks::Access access);

@@ -108,6 +108,7 @@ std::size_t Session::serve_rewrites(std::string_view input) {
         !is_plain_key(arguments[1]))
       break;
     const std::string_view key = stored_key(arguments[1]);
+    if (client.seen.is_ending(key)) break;  // Only `run_when_gathered` can pretend that a key is still there.
     constexpr auto access = KeyLocks::Access::proposal;
     if (end == 0 ? holds_back(key, access) : !node_.locks.allows(client.id, key, access)) break;
     if (!overlap_.add(*command, arguments, key)) break;
