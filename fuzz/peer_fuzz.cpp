@@ -248,7 +248,8 @@ class Siege {
                          .wall = wires_.wall(victim_) + Ms{number() & 0xffff},
                          .ping = number(),
                          .pong = number(),
-                         .held_ms = number()};
+                         .held_ms = number(),
+                         .awaits_value = input_.flag() ? hlc() : Hlc{}};
       case 3:
         return Members{.members = members(), .are_news = input_.flag()};
       case 4:

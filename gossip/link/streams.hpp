@@ -24,7 +24,13 @@ class PeerProgress {
   void on_heartbeat(const Heartbeat& heartbeat, Hlc acknowledged) {
     noticed_ = std::max(noticed_, heartbeat.noticed.is_zero() ? acknowledged : heartbeat.noticed);
     skips_follower_ = heartbeat.skips_follower;
+    has_values_up_to_ =
+        std::max(has_values_up_to_, heartbeat.awaits_value.is_zero()
+                                        ? acknowledged
+                                        : std::min(acknowledged, Hlc{heartbeat.awaits_value.raw - 1}));
   }
+  /// Returns the stamp up to which the peer has acknowledged this node's writes, and pulls none of their values.
+  [[nodiscard]] Hlc has_values_up_to() const { return has_values_up_to_; }
   /// Returns the stamp up to which the peer's followers have applied this node's writes. The stamp ignores
   /// any follower that is so slow that the peer has stopped waiting for it.
   [[nodiscard]] Hlc noticed() const { return noticed_; }
@@ -48,7 +54,7 @@ class PeerProgress {
  private:
   StampColumn watermarks_;
   Stamps gc_horizons_, streamed_;
-  Hlc noticed_;
+  Hlc noticed_, has_values_up_to_;
   bool is_quarantined_ = false, skips_follower_ = false;
 };
 

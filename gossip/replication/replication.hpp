@@ -19,11 +19,12 @@ struct Replication {
       : replica{context, cluster.watermarks, cluster.origin_evictor, cluster.clock_watch},
         restoration{context, now, cluster},
         digests{context, replica, cluster.watermarks, cluster.membership, cluster.clock_watch, restoration},
-        sender{context, digests, replica, cluster.watermarks, cluster.clock_watch, cluster.ownership},
+        transfers{context, replica, std::move(on_transfer_over)},
+        sender{context,           digests,  replica, cluster.watermarks, cluster.clock_watch,
+               cluster.ownership, transfers},
         backlog{context, now, cluster.watermarks, cluster.membership, digests, sender},
         catch_up_client{context, digests,    replica, cluster.watermarks, cluster.membership,
                         sender,  restoration},
-        transfers{context, replica, std::move(on_transfer_over)},
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},
         auditor{context, now, replica, cluster.watermarks, catch_up_client, transfers},
         handover_sender{context, replica, cluster.ownership},
@@ -34,10 +35,10 @@ struct Replication {
   Replica replica;
   Restoration restoration;
   Digests digests;
+  Transfers transfers;
   Sender sender;
   Backlog backlog;
   CatchUpClient catch_up_client;
-  Transfers transfers;
   Receiver receiver;
   Auditor auditor;
   HandoverSender handover_sender;

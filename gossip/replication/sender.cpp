@@ -9,15 +9,6 @@
 
 namespace geolru::gossip {
 
-namespace {
-
-bool has_large(std::span<const crdt::Outgoing> records) {
-  return std::ranges::any_of(records,
-                             [](const auto& one) { return one.block && crdt::is_large(*one.block); });
-}
-
-}  // namespace
-
 void Sender::end_stream(Link& link) {
   abandon_scan(link);
   link.streams.become_idle();
@@ -200,7 +191,11 @@ void Sender::send_records(Now now, Link& link, std::vector<crdt::Outgoing>& reco
 void Sender::send_frame(Now now, Link& link, const Frame& frame, std::span<const crdt::Outgoing> records) {
   stats_.records_out += records.size();
   stats_.values_out += values_in(records);
-  if (has_large(records)) link.activity.on_chunks_expected(now.steady);
+  for (const crdt::Outgoing& record : records) {
+    if (!record.block || !crdt::is_large(*record.block)) continue;
+    link.activity.on_chunks_expected(now.steady);
+    if (record.meta.stamp.origin == store_.self()) last_large_ = std::max(last_large_, record.meta.stamp.hlc);
+  }
   outbox_.send(link, frame);
   if (link.roles.role() == Role::ingress && link.speaks_receipts())
     link.receipts.on_records_sent(now.steady, link.activity.bytes_out());

@@ -15,19 +15,21 @@
 #include "gossip/replication/digests.hpp"
 #include "gossip/replication/push_history.hpp"
 #include "gossip/replication/sender_state.hpp"
+#include "gossip/replication/transfers.hpp"
 
 namespace geolru::gossip {
 
 class Sender : Component {
  public:
   Sender(Context& context, Digests& digests, Replica& replica, Watermarks& watermarks,
-         const ClockWatch& clock_watch, Ownership& ownership)
+         const ClockWatch& clock_watch, Ownership& ownership, const Transfers& transfers)
       : Component{context},
         digests_{digests},
         replica_{replica},
         watermarks_{watermarks},
         clock_watch_{clock_watch},
-        ownership_{ownership} {}
+        ownership_{ownership},
+        transfers_{transfers} {}
 
   // -- Changes ---------------------------------------------------------------------------------------
 
@@ -60,6 +62,8 @@ class Sender : Component {
   [[nodiscard]] const HeldBack& held_back(const Link& link) const { return streams_[link].held; }
   /// Sets a timer for the time at which the peer's clock will accept the first held-back record.
   void await_held(Now now, const Link& link);
+  /// Returns the stamp of this node's latest write with a large value that it has sent to any peer, or zero.
+  [[nodiscard]] Hlc last_large() const { return last_large_; }
   void forget(Link& link) { abandon_scan(link); }
   void start_over() { pushes_.clear(); }
 
@@ -137,6 +141,8 @@ class Sender : Component {
   Watermarks& watermarks_;
   const ClockWatch& clock_watch_;
   Ownership& ownership_;
+  const Transfers& transfers_;
+  Hlc last_large_;
   bool is_leaving_ = false;
   Round round_;
   std::vector<Batch> batches_;        // Encoded during the current pump_all(), for reuse by other links.

@@ -111,6 +111,7 @@ void Sender::send_heartbeat(Now now, Link& link, Heartbeat heartbeat) {
   }
   if (!heartbeats_[link].acknowledged.is_zero())
     crdt::raise_stamp(heartbeat.acknowledged, link.peer().origin, heartbeats_[link].acknowledged);
+  heartbeat.awaits_value = transfers_.oldest_awaited(link);
   if (options_.serves_followers && link.is_near())
     barrier_.complete(link, heartbeats_[link].acknowledged, heartbeat);
   if (link.speaks_spares()) {

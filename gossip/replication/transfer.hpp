@@ -82,6 +82,7 @@ struct ChunkQueue {
   std::vector<ChunkRequest> to_answer;  ///< Unanswered requests of the peer, oldest first.
   std::optional<crdt::KeyHash> served;  ///< The key of the last chunk that the peer was sent.
   SteadyMs served_at{};
+  Hlc last_announced;  ///< See Transfers::last_announced().
 };
 
 }  // namespace geolru::gossip

@@ -15,6 +15,8 @@ constexpr std::size_t backlog_bytes_max = 2 * limits::chunk_bytes_max;
 void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, const Awaited& awaited) {
   const crdt::KeyHash hash = record.meta.hash;
   const crdt::Version version = record.meta.version();
+  if (version.origin == link.peer().origin)
+    queues_[link].last_announced = std::max(queues_[link].last_announced, record.meta.stamp.hlc);
   const bool is_awaited = awaited.is_missed ? is_wanted(now, hash, version, awaited.is_pinned)
                                             : store_.awaits(hash, version, now.wall);
   if (!is_awaited || !store_.may_fit(0, record.large_bytes)) return;
@@ -60,6 +62,18 @@ void Transfers::await_value(Now now, Link& link, const crdt::Incoming& record, c
   transfer.announcer = link.id;
   enqueue(queues_[link].waiting, it);
   start(now, link);
+}
+
+Hlc Transfers::oldest_awaited(const Link& writer) const {
+  Hlc oldest;
+  for (const auto& [hash, transfer] : transfers_) {
+    const Stamp& stamp = transfer.successor ? transfer.successor->record.meta.stamp : transfer.meta.stamp;
+    if (stamp.origin != writer.peer().origin || transfer.lacks(writer.id)) continue;
+    if (!oldest.is_zero() && oldest <= stamp.hlc) continue;
+    if (const auto held = store_.peek(hash); held && !held->block && held->meta.stamp == stamp)
+      oldest = stamp.hlc;
+  }
+  return oldest;
 }
 
 Transfers::Turn Transfers::note_miss(crdt::KeyHash hash) {

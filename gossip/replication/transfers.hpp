@@ -47,6 +47,12 @@ class Transfers : Component {
   }
   [[nodiscard]] bool contains(crdt::KeyHash hash) const { return transfers_.contains(hash); }
 
+  /// Returns the stamp of the peer's oldest own write whose value this node still expects, or zero. A value
+  /// that was overwritten, or that the peer no longer has, is not expected.
+  [[nodiscard]] Hlc oldest_awaited(const Link& writer) const;
+  /// Returns the stamp of the peer's latest own write with a large value that it has announced, or zero.
+  [[nodiscard]] Hlc last_announced(const Link& writer) const { return queues_[writer].last_announced; }
+
   /// Returns the key's transfer if its sender has pinned the value. Otherwise returns null.
   [[nodiscard]] const Transfer* pinned(crdt::KeyHash hash) const {
     const auto it = transfers_.find(hash);

@@ -29,8 +29,12 @@ std::optional<bool> Waiters::begin(Now now, Asker asker, const Wait& wait) {
       return false;  // This node never issued the stamp, so waiting would wrongly mark neighbours as late.
     timeout = call_timeout(options_.fetch_timeout);
   }
-  if (const auto result = result_of(now, question, wait.write.hlc, timeout <= Ms::zero()))
+  if (const auto result = result_of(now, question, wait.write.hlc, timeout <= Ms::zero())) {
+    // A caller that polls without waiting would otherwise never cause the report that it needs.
+    if (!*result && question.goal == Goal::acknowledged && may_lack_value(wait.write))
+      ask(question, wait.write.hlc);
     return question.goal == Goal::confirmed ? await_followers(asker, *result) : result;
+  }
   return add(question, wait.write.hlc, {asker.id, now.steady + timeout}) ? std::nullopt
                                                                          : std::optional{false};
 }
@@ -168,6 +172,37 @@ bool Waiters::has_applied(Now now, const Stamp& write) const {
   return write.hlc <= cluster_.watermarks.of(write.origin) && !store_.hides_replicas();
 }
 
+/// Returns the stamp up to which a peer has this node's writes, with the large values that it wants. A peer
+/// acknowledges such a write before it has pulled the value. If another node relays the writes to the peer, only
+/// that relay knows of the missing values, so its progress counts.
+Hlc Waiters::received_by(const Link& link) const {
+  const Hlc acknowledged = link.progress.watermarks().find(store_.self());
+  const Hlc last_large = replication_.sender.last_large();
+  if (last_large.is_zero()) return acknowledged;
+  const auto is_streamed_to = [](const Link& peer) { return peer.roles.role() != Role::none; };
+  std::optional<Hlc> best;
+  for (const auto& [origin, other] : links_.established()) {
+    const bool delivers = is_streamed_to(link)
+                              ? other == &link
+                              : is_streamed_to(*other) && other->peer().region == link.peer().region;
+    if (!delivers) continue;
+    const Hlc up_to = other->progress.has_values_up_to();
+    if (up_to >= last_large || other->peer().version < protocol_version_of_awaited_values)
+      return acknowledged;
+    best = std::max(best.value_or(Hlc{}), up_to);
+  }
+  return std::min(acknowledged, best.value_or(acknowledged));
+}
+
+/// Returns true if a neighbour made the write, and has written large values. Only that neighbour's reports then
+/// tell which peers have received it, since the peers' watermarks ignore missing values.
+bool Waiters::may_lack_value(const Stamp& write) const {
+  const Link* const writer = links_.with(write.origin);
+  return writer != nullptr && writer->is_near() &&
+         writer->peer().version >= protocol_version_of_awaited_values &&
+         !replication_.transfers.last_announced(*writer).is_zero();
+}
+
 Acknowledged Waiters::acknowledged(const Stamp& write) const {
   std::set<std::string_view> regions;
   std::set<Origin> neighbours;  // For a moment, two links may lead to one member.
@@ -175,8 +210,12 @@ Acknowledged Waiters::acknowledged(const Stamp& write) const {
     if (region != options_.region) regions.insert(region);
     if (region == options_.region && links_.with(origin) != nullptr) neighbours.insert(origin);
   };
+  const bool needs_report = may_lack_value(write);
   for (const auto& [origin, link] : links_.established()) {
-    if (link->progress.watermarks().find(write.origin) >= write.hlc) count(origin, link->peer().region);
+    if (needs_report && origin != write.origin) continue;
+    const Hlc up_to =
+        write.origin == store_.self() ? received_by(*link) : link->progress.watermarks().find(write.origin);
+    if (up_to >= write.hlc) count(origin, link->peer().region);
   }
   if (const Link* const writer = links_.with(write.origin)) {
     for (const auto& [origin, up_to] : peers_[*writer].reported) {

@@ -96,7 +96,7 @@ class Waiters : Component {
     SteadyMs ask_at{}, review_at = SteadyMs::max();
   };
   struct PeerState {
-    Hlc acknowledged;  // The peer's watermark for this node's writes, as of the peer's last heartbeat.
+    Hlc acknowledged;  // The result of received_by(), as of the peer's last heartbeat.
     Stamps reported;   // The peer's report of how far each member has acknowledged the peer's writes.
   };
   /// The heartbeats that the queues have asked for during one update.
@@ -108,6 +108,8 @@ class Waiters : Component {
   bool add(const Question& question, Hlc write, const Waiter& waiter);
   [[nodiscard]] std::optional<bool> result_of(Now now, const Question& question, Hlc write, bool is_overdue);
   void review(Now now, const Question& question, Queue& queue);
+  [[nodiscard]] Hlc received_by(const Link& link) const;
+  [[nodiscard]] bool may_lack_value(const Stamp& write) const;
   void end(const Question& question, CallId id, bool result);
 
   void ask(const Question& question, Hlc write);

@@ -105,7 +105,7 @@ void Waiters::on_message(Now now, Link& link, const Acknowledgements& message) {
   // Reports every peer's acknowledgement, because the neighbour may also be waiting for earlier writes.
   Acknowledgements report;
   for (const auto& [origin, peer] : links_.established()) {
-    const Hlc up_to = peer->progress.watermarks().find(store_.self());
+    const Hlc up_to = received_by(*peer);
     if (peer != &link && !up_to.is_zero()) learn_stamp(report.by_peer, origin, up_to);
   }
   if (!report.by_peer.empty()) send(link, report);
@@ -114,7 +114,7 @@ void Waiters::on_message(Now now, Link& link, const Acknowledgements& message) {
 
 void Waiters::on_heartbeat(const Link& link) {
   schedule();
-  const Hlc up_to = link.progress.watermarks().find(store_.self());
+  const Hlc up_to = received_by(link);
   const Hlc earlier = std::exchange(peers_[link].acknowledged, up_to);
   for (auto each = queues_.lower_bound({.goal = Goal::reported}); each != queues_.end() && earlier < up_to;
        ++each) {

@@ -166,7 +166,8 @@ Heartbeat decode_one(schema::Heartbeat::Reader from) {
           .held_ms = from.getHeldMs(),
           .lacks_values = from.getLacksValues(),
           .noticed = Hlc{from.getNoticed()},
-          .skips_follower = from.getSkipsFollower()};
+          .skips_follower = from.getSkipsFollower(),
+          .awaits_value = Hlc{from.getAwaitsValue()}};
 }
 
 Acknowledgements decode_one(schema::Acknowledgements::Reader from) {

@@ -290,6 +290,7 @@ Frame encode_one(const Heartbeat& heartbeat) {
     to.setWallMs(wall_ms(heartbeat.wall));
     to.setNoticed(heartbeat.noticed.raw);
     to.setSkipsFollower(heartbeat.skips_follower);
+    to.setAwaitsValue(heartbeat.awaits_value.raw);
     to.setPing(heartbeat.ping);
     to.setPong(heartbeat.pong);
     to.setHeldMs(heartbeat.held_ms);

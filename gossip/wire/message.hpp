@@ -67,6 +67,8 @@ inline constexpr std::uint32_t protocol_version_of_large_calls = 8;
 inline constexpr std::uint32_t protocol_version_of_followers = 8;
 /// The first protocol version with Repetition and FollowerUpdate::wall.
 inline constexpr std::uint32_t protocol_version_of_repetitions = 9;
+/// The first protocol version with Heartbeat::awaits_value.
+inline constexpr std::uint32_t protocol_version_of_awaited_values = 9;
 static_assert(protocol_version_lowest <= protocol_version);
 
 /// The first message of each side. Identifies the sender, and has the settings that a cluster must share.
@@ -221,6 +223,8 @@ struct Heartbeat {
   Hlc noticed = {};
   /// True if `noticed` leaves out a follower of the sender that is late in acknowledging an invalidation.
   bool skips_follower = false;
+  /// The stamp of the receiver's oldest write whose large value the sender is still pulling, or zero.
+  Hlc awaits_value = {};
 };
 
 /// Tells a peer that it sent a write stamped too far in the future. The rest of that stream is ignored.

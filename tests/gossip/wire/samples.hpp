@@ -247,7 +247,7 @@ inline std::vector<Message> all() {
                     .offset = 299'996},
       DecideAnswer{.outcome = Outcome::more},
       Members{.members = {{.origin = origin(3), .left = true, .never_wrote = true, .serves = true}}},
-      Heartbeat{.noticed = hlc(5), .skips_follower = true},
+      Heartbeat{.noticed = hlc(5), .skips_follower = true, .awaits_value = hlc(4)},
       FollowerCall{},
       FollowerCall{CallId{7},
                    {.key = "k", .value = "v"},
