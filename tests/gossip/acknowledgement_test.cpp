@@ -80,6 +80,49 @@ TEST_CASE("acknowledgements: reports end with the wait, and an invented write ca
   }));
 }
 
+TEST_CASE("acknowledgements: a node with room counts only once it has a large value", "[stream]") {
+  TwoRegions cluster{3, 5ms, roomy()};
+  Wires& wires = cluster.wires;
+  auto &writer = *cluster.eu[0], &waiter = *cluster.eu[GENERATE(0U, 1U)];
+  const auto holders = [&](std::span<Wires::Node* const> nodes) {
+    return static_cast<std::size_t>(std::ranges::count_if(nodes, [&](const Wires::Node* node) {
+      return node != &waiter && node->store->get("large", wires.wall(*node));
+    }));
+  };
+  const Stamp large = wires.set(writer, "large", std::string(4 << 20, 'x'));
+  const Stamp small = wires.set(writer, "small", "value");
+  REQUIRE(!wires.wait(waiter, {large, Wait::Goal::acknowledged, {.regions = 1, .neighbours = 2}, 10s}));
+  REQUIRE(!wires.wait(writer, {small, Wait::Goal::confirmed}));
+  wires.run(3 * wires.latency);
+  CHECK(writer.confirmed.size() == 1);  // The large value delays no confirmation.
+  REQUIRE(holders(cluster.us) == 0);
+  CHECK(wires.run_until(
+      [&] {
+        const Acknowledged counted = waiter.engine->acknowledged(large);
+        REQUIRE(counted.regions <= holders(cluster.us));
+        REQUIRE(counted.neighbours <= holders(cluster.eu));
+        return counted.regions == 1 && counted.neighbours == 2;
+      },
+      500ms));
+}
+
+TEST_CASE("acknowledgements: a large value that was superseded or declined is not awaited", "[stream]") {
+  const bool has_room = GENERATE(true, false);
+  Wires wires;
+  wires.latency = 5ms;
+  Setup small = roomy();
+  if (!has_room) small.store.capacity_bytes = 1 << 20;
+  Wires::Node& writer = wires.add(in_region("eu", roomy()));
+  const Wires::Node& far = wires.add(joining({&writer}, in_region("us", small)));
+  wires.run(5s);
+  const Stamp large = wires.set(writer, "large", std::string(4 << 20, 'x'));
+  wires.run(wires.latency);
+  if (has_room) wires.erase(writer, "large");
+  REQUIRE(!wires.wait(writer, {large, Wait::Goal::acknowledged, {.regions = 1}, 10s}));
+  CHECK(wires.run_until([&] { return writer.engine->acknowledged(large).regions == 1; }, 200ms));
+  CHECK(!far.store->get("large", wires.wall(far)));
+}
+
 TEST_CASE("acknowledgements: a neighbour of an earlier protocol is not asked", "[stream]") {
   Wires wires;
   auto& node = wires.add();

@@ -9,10 +9,10 @@ struct TwoRegions {
   using Node = Wires::Node;
 
   /// Starts `size` nodes in each of the regions "eu" and "us", with `latency` between any two nodes.
-  explicit TwoRegions(std::size_t size, Ms latency = 20ms) {
+  explicit TwoRegions(std::size_t size, Ms latency = 20ms, const Setup& common = {}) {
     wires.latency = latency;
     for (std::size_t i = 0; i < 2 * size; ++i) {
-      const Setup setup = in_region(i < size ? "eu" : "us");
+      const Setup setup = in_region(i < size ? "eu" : "us", common);
       Node& node = wires.add(i == 0 ? setup : joining({eu.front()}, setup));
       (i < size ? eu : us).push_back(&node);
     }

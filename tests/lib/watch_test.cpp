@@ -136,6 +136,28 @@ TEST_CASE_METHOD(Pair, "watch: a large remote value is reported when it is annou
   CHECK(listener.take(2) == Lines{"set large remote", "set large=xxxxxxxx remote"});
 }
 
+TEST_CASE("watch: a write that a node executes for another node is not local", "[watch]") {
+  const bool follows = GENERATE(true, false);
+  Cache member{{.listen = "127.0.0.1:0", .fetch_timeout = 30s, .serve_followers = true}};
+  Cache other{{.listen = follows ? "" : "127.0.0.1:0",
+               .seeds = {member.members().at(0).address},
+               .fetch_timeout = 30s,
+               .follow = follows}};
+  REQUIRE(other.wait_ready(60s));
+  Listener listener{member};
+  for (int i = 0; i < 30; ++i) {
+    const std::string key = std::to_string(i);
+    REQUIRE(other.increment(key, 1));
+    CHECK(listener.take(1) == Lines{"set " + key + "=1 remote"});
+  }
+  other.set("k", "v");
+  CHECK(listener.take(1) == Lines{"set k=v remote"});
+  other.clear();
+  CHECK(listener.take(1) == Lines{"cleared ? remote"});
+  member.set("k", "w");
+  CHECK(listener.take(1) == Lines{"set k=w"});
+}
+
 TEST_CASE("watch: with concurrent writers, the events of a key end in its final value", "[watch]") {
   Cache cache;
   std::map<std::string, std::string> mirror;

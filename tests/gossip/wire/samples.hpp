@@ -461,6 +461,7 @@ class Text {
   }
   void add(const Heartbeat& m) {
     if (!m.noticed.is_zero() || m.skips_follower) line(m.noticed.raw, m.skips_follower);
+    if (!m.awaits_value.is_zero()) line("awaits", m.awaits_value.raw);
     line("close", m.stream, m.complete, m.resync, m.answer, n(m.wall), m.ping, m.pong, m.held_ms);
     line(m.lacks_values);
     for (const Stamps* stamps : {&m.watermarks, &m.gc_horizons, &m.acknowledged}) {
