@@ -89,7 +89,7 @@ def gcc(plan):
 @step("ci")
 def server(plan):
     """geolru-server, with real clients and against Redis"""
-    needs = plan.folder("build").build(*SERVER)
+    needs = plan.folder("build").build(*SERVER, "python")
     needs += plan.install("clients of the server", "tests/server/run build --prepare")
     plan.check("server", "tests/server/run build", Load.WAITS, needs, by_last_line)
 

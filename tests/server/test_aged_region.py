@@ -78,6 +78,22 @@ def test_a_sliding_expiry_undoes_no_logout(cluster, region):
             eventually(lambda: reader("EXISTS", *keys) == 0, "the logouts to hold")
 
 
+def test_keepttl_and_expire_in_one_pipeline_beat_an_earlier_write_of_another_region(cluster):
+    near, far = cluster.regions[0][0].connect(), cluster.regions[1][0].connect()
+    for keys in rounds("kept", 10):
+        near.pipeline([["GEOLRU.SET", key, "first", "EX", 900, "TAGS", "shop"] for key in keys])
+        settle(cluster)
+        with cluster.cut_off(0):
+            far.pipeline([["SET", key, "earlier"] for key in keys])
+            time.sleep(0.01)
+            near.pipeline([words for key in keys
+                           for words in (["SET", key, "later", "KEEPTTL"], ["EXPIRE", key, 600])])
+        settle(cluster)
+        assert near("MGET", *keys) == [b"later"] * len(keys)
+        near("GEOLRU.ERASETAG", "shop")
+        assert near("EXISTS", *keys) == 0
+
+
 def test_no_neighbour_serves_the_old_value_after_a_reply(cluster):
     clients = [server.connect() for server in cluster.regions[0]]
     for turn in range(250 * SCALE):
