@@ -116,7 +116,7 @@ bool rename_key(Call& call, bool may_replace) {
   if (!call.draft().exists()) throw CommandError{"ERR no such key"};
   if (call.keys[0] == call.keys[1] || (!may_replace && call.draft(1).exists())) return false;
   copy_first_key(call, call.draft(1));
-  call.draft().erase();
+  call.draft().erase_renamed();
   return true;
 }
 

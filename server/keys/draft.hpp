@@ -88,8 +88,10 @@ class Draft {
   /// Makes the draft of an absent key look as if the key were still there. Such a draft commits no change.
   void pretend(const Expired& state);
   [[nodiscard]] bool is_pretended() const { return is_pretended_; }
-  /// Returns whether the commands have neither erased the key nor given it another expiry.
-  [[nodiscard]] bool keeps_expiry() const { return exists() && lifetime_.kind == Lifetime::Kind::kept; }
+  /// Returns whether the value still has its expiry, under this key or under a new name.
+  [[nodiscard]] bool keeps_expiry() const {
+    return (exists() || is_renamed_) && lifetime_.kind == Lifetime::Kind::kept;
+  }
 
   [[nodiscard]] Type type() const { return type_; }
   [[nodiscard]] bool exists() const { return type_ != Type::none; }
@@ -107,6 +109,11 @@ class Draft {
   /// The key must exist.
   void set_lifetime(Lifetime lifetime);
   void erase();
+  /// Erases the key after another key has taken over its value and its expiry.
+  void erase_renamed() {
+    erase();
+    is_renamed_ = true;
+  }
 
   // -- For the commit ------------------------------------------------------------------------------------
 
@@ -133,7 +140,7 @@ class Draft {
   bool has_new_tags_ = false;   // `tags_` replaces the tags of `seen_`.
   bool amends_absent_ = false;  // `amend` has created the key, as INCR and HSET do.
   std::int64_t added_ = 0;
-  bool is_pretended_ = false;
+  bool is_pretended_ = false, is_renamed_ = false;
   Ms pretended_expiry_{};
 };
 

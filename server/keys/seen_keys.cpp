@@ -16,7 +16,8 @@ void SeenKeys::on_served() {
 
 void SeenKeys::note(std::string_view key, const Draft& draft) {
   // A command that only found the key absent does not end the memory of it.
-  if (!is_active() || (!draft.exists() && draft.change() == Draft::Change::none)) return;
+  if (!is_active() || (!draft.exists() && !draft.is_pretended() && draft.change() == Draft::Change::none))
+    return;
   forget(key);
   const std::optional<Expiry> expiry = draft.expiry();
   if (!expiry || expiry->is_persistent || !remembers(expiry->left)) return;

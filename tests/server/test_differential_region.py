@@ -92,9 +92,12 @@ def test_a_client_that_leaves_in_a_pipeline_has_the_effects_of_redis(region, con
     (["SET", "k", 1, "PX", 5], [["SET", "k", 2, "KEEPTTL"], ["SETNX", "k", 3], ["MGET", "k", "other"]]),
     (["SET", "k", 1, "PX", 5], [["INCRBYFLOAT", "k", 0.5], ["HSET", "k", "f", 1], ["EXISTS", "k"]]),
     (["SET", "k", 1, "PX", 5], [["INCR", "k"], ["SET", "k", 7], ["INCR", "k"]]),
+    (["SET", "old", 1, "PX", 5], [["RENAME", "old", "k"], ["INCR", "k"], ["GET", "old"]]),
+    (["SET", "old", 1, "PX", 5], [["RENAMENX", "old", "k"], ["INCR", "k"], ["GET", "old"]]),
+    (["SET", "old", 1, "PX", 5], [["COPY", "old", "k"], ["INCR", "k"], ["GET", "old"]]),
     (["EVAL", "redis.call('HSET', KEYS[1], 'f', 1) return redis.call('PEXPIRE', KEYS[1], 5)", 1, "k"],
      [["HINCRBY", "k", "f", 1], ["HSET", "k", "g", 1], ["HGETALL", "k"]]),
-], ids=["limiter", "APPEND", "KEEPTTL", "type", "SET", "hash"])
+], ids=["limiter", "APPEND", "KEEPTTL", "type", "SET", "RENAME", "RENAMENX", "COPY", "hash"])
 def test_a_key_that_expires_in_a_transaction_acts_as_in_redis(region, redis, generator, first, later):  # noqa: F811
     def transact(client):
         client("DEL", "k")
