@@ -88,15 +88,18 @@ void Tracking::apply_queued() {
     changes.swap(queue_);
     queue_bytes_ = 0;
   }
+  bool has_unknown_key = false;
   for (const Change& change : changes) {
     if (change.kind == Event::Kind::cleared || change.kind == Event::Kind::overrun) {
       invalidate_all();
       continue;
     }
     invalidate_reads(change.hash, nobody);
+    if (change.stored_key) broadcast(change.stored_key, nobody);
     // An erase lacks its key only if this node held no value, and the loss of the last value was broadcast.
-    if (change.stored_key || change.kind != Event::Kind::erased) broadcast(change.stored_key, nobody);
+    has_unknown_key = has_unknown_key || (!change.stored_key && change.kind != Event::Kind::erased);
   }
+  if (has_unknown_key) broadcast(std::nullopt, nobody);
 }
 
 void Tracking::invalidate_reads(std::uint64_t hash, ClientId skipped) {
