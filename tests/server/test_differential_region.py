@@ -67,7 +67,7 @@ def test_a_changed_key_that_redis_invalidates_is_invalidated(region, connect_to_
 
 
 @pytest.mark.parametrize("leaves", ["close", "shutdown"])
-def test_a_client_that_leaves_in_a_pipeline_has_the_effects_of_redis(region, connect_to_redis, generator, leaves):
+def test_a_client_that_leaves_has_the_effects_of_redis(region, connect_to_redis, generator, leaves):
     observers = [region[0].connect(), connect_to_redis()]
     for turn in range(30):
         commands = [*short_commands(generator, 25), ["SET", "turn", turn]]
@@ -98,7 +98,7 @@ def test_a_client_that_leaves_in_a_pipeline_has_the_effects_of_redis(region, con
     (["EVAL", "redis.call('HSET', KEYS[1], 'f', 1) return redis.call('PEXPIRE', KEYS[1], 5)", 1, "k"],
      [["HINCRBY", "k", "f", 1], ["HSET", "k", "g", 1], ["HGETALL", "k"]]),
 ], ids=["limiter", "APPEND", "KEEPTTL", "type", "SET", "RENAME", "RENAMENX", "COPY", "hash"])
-def test_a_key_that_expires_in_a_transaction_acts_as_in_redis(region, redis, generator, first, later):  # noqa: F811
+def test_expiry_in_a_transaction_is_that_of_redis(region, redis, generator, first, later):  # noqa: F811
     def transact(client):
         client("DEL", "k")
         replies = client.pipeline([["MULTI"], first, BUSY, *later, ["EXEC"]])[-1]

@@ -114,7 +114,7 @@ def test_an_expire_behind_its_set_needs_no_decider(region, form):
     if form == "transaction":
         assert [client.read() for _ in range(len(commands) + 2)][-1] == ["OK"] + [1] * len(keys)
     else:
-        assert [client.read() for _ in commands] == [1 if words[0] == "EXPIRE" else "OK" for words in commands]
+        assert [client.read() for _ in commands] == [1 if each in expires else "OK" for each in commands]
 
 
 def test_an_expire_is_folded_into_the_last_set_of_its_key_only(region):

@@ -1,4 +1,4 @@
-"""Each way in which a key can change reaches each kind of tracking client, whichever node makes the change."""
+"""Each way in which a key can change reaches each kind of tracking client, whichever node changes it."""
 import itertools
 import sys
 
