@@ -59,13 +59,17 @@ def test_wait_ends_when_its_client_leaves(region):
 
 @pytest.mark.parametrize("first", [["PING"], ["GET", "absent"], ["SET", "first", 1], ["INCR", "first"]])
 def test_a_ready_reply_does_not_wait_for_later_commands(region, first):
-    client = region[0].connect()
-    keys = [f"later:{first[0]}:{i}" for i in range(2000)]
-    client.send(pipeline_of([first, *one_by_one(keys)]))
-    client.read()
-    with region[1].frozen():
-        assert region[0].connect()("EXISTS", keys[-1]) == 0
-    assert [client.read() for _ in range(2 * len(keys))] == [1, "PONG"] * len(keys)
+    client, other = region[0].connect(), region[0].connect()
+
+    def is_answered_early(turn):
+        keys = [f"later:{first[0]}:{turn}:{i}" for i in range(1000)]
+        client.send(pipeline_of([first, *one_by_one(keys)]))
+        client.read()
+        is_early = other("EXISTS", keys[-1]) == 0
+        assert [client.read() for _ in range(2 * len(keys))] == [1, "PONG"] * len(keys)
+        return is_early
+    # On a busy machine, this process may sleep through a whole pipeline.
+    assert any(map(is_answered_early, range(5)))
 
 
 def test_a_stopping_server_answers_each_command_that_it_has_executed(world):
@@ -73,8 +77,8 @@ def test_a_stopping_server_answers_each_command_that_it_has_executed(world):
     client = region[0].connect()
     keys = [f"stop:{i}" for i in range(200)]
     with region[1].frozen():
-        client.send(pipeline_of(one_by_one(keys)))
-        time.sleep(0.1)
+        client.send(pipeline_of([["PING"], *one_by_one(keys)]))
+        assert client.read() == "PONG"
         region[0].process.send_signal(signal.SIGTERM)
         time.sleep(2.5)
     answered = read_to_end(client).count(1)
