@@ -57,16 +57,18 @@ def test_wait_ends_when_its_client_leaves(region):
     eventually(lambda: other("MGET", "left", "lock") == [b"1", None])
 
 
-@pytest.mark.parametrize("first", [["PING"], ["GET", "absent"], ["SET", "first", 1], ["INCR", "first"]])
-def test_a_ready_reply_does_not_wait_for_later_commands(region, first):
+@pytest.mark.parametrize("change", [["INCR"], ["EXPIRE", 900, "NX"], ["GETEX", "EX", 900]])
+def test_a_ready_reply_does_not_wait_for_later_commands(region, change):
     client, other = region[0].connect(), region[0].connect()
 
     def is_answered_early(turn):
-        keys = [f"later:{first[0]}:{turn}:{i}" for i in range(1000)]
-        client.send(pipeline_of([first, *one_by_one(keys)]))
-        client.read()
+        keys = [f"{change[0]}:{turn}:{i}" for i in range(300)]  # So few that the server reads them at once.
+        commands = [words for key in keys for words in (["SET", key, 1], [change[0], key, *change[1:]])]
+        client.send(pipeline_of(commands))
+        replies = [client.read() for _ in range(40)]
         is_early = other("EXISTS", keys[-1]) == 0
-        assert [client.read() for _ in range(2 * len(keys))] == [1, "PONG"] * len(keys)
+        replies += [client.read() for _ in commands[40:]]
+        assert replies == ["OK", replies[1]] * len(keys)
         return is_early
     # On a busy machine, this process may sleep through a whole pipeline.
     assert any(map(is_answered_early, range(5)))
