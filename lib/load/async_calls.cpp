@@ -160,12 +160,12 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   }
 
  private:
-  enum class Phase : std::uint8_t { joining, following, asking, loading };
+  enum class Phase : std::uint8_t { joining, sharing, asking, loading };
 
   Poll poll(bool is_cancelled) override {
     try {
       // A cancelled call takes a result that is there, but begins nothing.
-      const bool may_advance = !is_cancelled || phase_ == Phase::following || phase_ == Phase::loading;
+      const bool may_advance = !is_cancelled || phase_ == Phase::sharing || phase_ == Phase::loading;
       const Poll until = may_advance ? advance() : no_deadline;
       if (until && !is_cancelled) return until;
       if (until) throw std::runtime_error{"geolru: the cache was destroyed before the load ended"};
@@ -181,8 +181,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
   }
 
   Poll advance() {
-    if (phase_ == Phase::following) {
-      if (const Poll until = load_->follows() ? load_->follow() : finished) return until;
+    if (phase_ == Phase::sharing) {
+      if (const Poll until = load_->shares() ? load_->share() : finished) return until;
       if (!load_->must_join()) return finished;
       phase_ = Phase::joining;
       wake();
@@ -191,7 +191,7 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
     if (phase_ == Phase::joining) {
       if (const Poll until = load_->is_refresh() ? in_turn(&KeyLoad::claim_refresh) : finished) return until;
       join();
-      if (phase_ == Phase::following) return advance();
+      if (phase_ == Phase::sharing) return advance();
     }
     if (phase_ == Phase::asking) {
       const bool has_asked = load_->is_refresh() && !turn_ && !calls_.loader_.context().peers.follows();
@@ -204,8 +204,8 @@ class AsyncLoad final : public LoadPromise::Receiver, public std::enable_shared_
 
   void join() {
     if (load_->must_join()) load_->join(Flights::Sharing::any);
-    phase_ = load_->leads() ? Phase::asking : Phase::following;
-    if (!load_->follows()) return;
+    phase_ = load_->leads() ? Phase::asking : Phase::sharing;
+    if (!load_->shares()) return;
     if (load_->deadline() == no_deadline && Leading::is_loader_of(load_->flight())) refuse_own_key();
     require_thread();
   }

@@ -64,15 +64,15 @@ Waiting::~Waiting() {
   for_each_led([](Flight& led) { led.waits_for_ = nullptr; });
 }
 
-Flight::Follower::Follower(Flight& flight, Waker& waker) : flight_{&flight} {
+Flight::Sharer::Sharer(Flight& flight, Waker& waker) : flight_{&flight} {
   const crdt::Lock lock{flight.mutex_};
-  place_ = flight.followers_.insert(flight.followers_.end(), &waker);
+  place_ = flight.sharers_.insert(flight.sharers_.end(), &waker);
 }
 
-Flight::Follower::~Follower() {
+Flight::Sharer::~Sharer() {
   if (flight_ == nullptr) return;
   const crdt::Lock lock{flight_->mutex_};
-  flight_->followers_.erase(place_);
+  flight_->sharers_.erase(place_);
 }
 
 std::optional<Flight::Outcome> Flight::outcome() {
@@ -83,7 +83,7 @@ std::optional<Flight::Outcome> Flight::outcome() {
 void Flight::note_loader() {
   if (has_loader_.exchange(true)) return;
   const crdt::Lock lock{mutex_};
-  for (Waker* follower : followers_) follower->wake();
+  for (Waker* sharer : sharers_) sharer->wake();
 }
 
 void Flights::before_fork() NOT_CHECKED { waits_mutex.lock(); }
@@ -173,7 +173,7 @@ void Flights::end(std::string_view key, Seat& seat, Flight::Outcome outcome) {
   Flight& flight = *seat.flight;
   const crdt::Lock lock{flight.mutex_};
   flight.outcome_ = std::move(outcome);
-  for (Waker* follower : flight.followers_) follower->wake();
+  for (Waker* sharer : flight.sharers_) sharer->wake();
 }
 
 }  // namespace geolru

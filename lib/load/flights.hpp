@@ -1,5 +1,6 @@
 // lib/load/flights.hpp – lets the callers that miss the same key share one load, called a flight. The first caller
-// leads the flight and the others follow it. Thread-safe; no lock is held while a loader runs.
+// leads the flight and the others, its *sharers*, wait for it. Thread-safe; no lock is held while a loader
+// runs.
 //
 // A caller joins a flight only while the store says that no write has overtaken it. So no caller gets a
 // result that was loaded before a write which this node had applied when the call began, however that write
@@ -27,7 +28,7 @@
 
 namespace geolru {
 
-/// The load of one key, as its followers see it.
+/// The load of one key, as its sharers see it.
 class Flight {
  public:
   struct Outcome {
@@ -39,12 +40,12 @@ class Flight {
   };
 
   /// Has a waker woken when the flight ends. The flight must outlive this object.
-  class Follower {
+  class Sharer {
    public:
-    Follower(Flight& flight, Waker& waker);
-    ~Follower();
-    Follower(const Follower&) = delete;
-    Follower& operator=(const Follower&) = delete;
+    Sharer(Flight& flight, Waker& waker);
+    ~Sharer();
+    Sharer(const Sharer&) = delete;
+    Sharer& operator=(const Sharer&) = delete;
 
     /// Called in a forked child, which must not take the flight's lock.
     void abandon() { flight_ = nullptr; }
@@ -81,7 +82,7 @@ class Flight {
   Flight* next_led_ = nullptr;  // The next flight of the same Leading. Only the leader uses it.
 
   crdt::Mutex mutex_;
-  std::list<Waker*> followers_ GUARDED_BY(mutex_);
+  std::list<Waker*> sharers_ GUARDED_BY(mutex_);
   std::optional<Outcome> outcome_ GUARDED_BY(mutex_);
 };
 
@@ -144,7 +145,7 @@ class Flights {
     std::optional<crdt::Load> load = std::nullopt;  ///< The leader's load in the store.
   };
 
-  /// Which flights a caller follows.
+  /// Which flights a caller shares.
   enum class Sharing : std::uint8_t {
     any,
     /// Only those whose loader the calling thread runs, where Waiting then reports the cycle. For a blocking
@@ -162,7 +163,7 @@ class Flights {
   /// Called by a leader that has waited for other nodes, just before its loader runs. Begins its load anew.
   /// Returns false, and fills in the value instead, if the store has one that `miss` accepts.
   [[nodiscard]] bool restart(const Miss& miss, crdt::WallMs now, Seat& seat);
-  /// Ends a flight, and wakes its followers. The leader stores the result first, so that later callers find
+  /// Ends a flight, and wakes its sharers. The leader stores the result first, so that later callers find
   /// it.
   void end(std::string_view key, Seat& seat, Flight::Outcome outcome);
 

@@ -6,12 +6,12 @@
 
 namespace geolru {
 
-Poll KeyLoad::ask_member(bool shares) {
+Poll KeyLoad::ask_member(bool may_share) {
   using Kind = gossip::Errand::Kind;
   using enum crdt::Outcome;
   if (!leads() || is_verification()) return finished;
   if (phase_ == Phase::joined)
-    request_grant(is_forced_ ? Kind::reload : shares ? Kind::load : Kind::load_alone);
+    request_grant(is_forced_ ? Kind::reload : may_share ? Kind::load : Kind::load_alone);
   while (asking_) {
     if (const Poll until = asking_->poll(waker_)) return until;
     const gossip::Decision answer = asking_->result();

@@ -1,4 +1,4 @@
-// A call first leads the flights that it begins, and only then follows those
+// A call first leads the flights that it begins, and only then shares those
 // of other callers. So two calls that want each other's keys never wait for each other.
 #include "lib/load/loader.hpp"
 
@@ -21,11 +21,11 @@ Flights::Sharing blocking_sharing(const SetOptions& options) {
   return may_deadlock ? Flights::Sharing::own_only : Flights::Sharing::any;
 }
 
-/// Blocks until the flight that `load` follows has ended, or until the load's deadline.
+/// Blocks until the flight that `load` shares has ended, or until the load's deadline.
 void wait_for_leader(KeyLoad& load, Sleeper& sleeper) {
   std::optional<Waiting> waiting;
   if (load.deadline() == no_deadline) waiting.emplace(load.flight());
-  sleeper.block_on([&] { return load.follow(); });
+  sleeper.block_on([&] { return load.share(); });
 }
 
 /// Passes each load its part of a loader's result.
@@ -66,7 +66,7 @@ std::optional<Refreshes::Attempt> Loader::try_verify(std::string_view key, doubl
   return refreshes_.begin_verification(*check->entry, check->round);
 }
 
-/// Leads or follows one flight.
+/// Leads or shares one flight.
 void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options, Sleeper& sleeper) const {
   try {
     if (load.is_refresh()) sleeper.block_on([&] { return load.claim_refresh(); });
@@ -85,7 +85,7 @@ void Loader::run(KeyLoad& load, const LoadOne& loader, const SetOptions& options
     load.fail(current_error());
     if (is_thread_ending()) throw;
   }
-  if (load.follows()) wait_for_leader(load, sleeper);
+  if (load.shares()) wait_for_leader(load, sleeper);
   if (load.error()) std::rethrow_exception(load.error());
 }
 
@@ -108,7 +108,7 @@ void Loader::load_many(std::span<const Miss> misses, std::vector<DueHit> due, co
     // The call's own loader does not count against `wait_at_most`.
     if (is_first) std::ranges::for_each(loads, &KeyLoad::restart_deadline);
     for (KeyLoad& load : loads) {
-      if (load.follows()) wait_for_leader(load, sleeper);
+      if (load.shares()) wait_for_leader(load, sleeper);
       if (load.error()) std::rethrow_exception(load.error());
     }
     loads.remove_if([](const KeyLoad& load) { return !load.must_join(); });
