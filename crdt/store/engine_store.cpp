@@ -82,7 +82,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
   const Meta& meta = in.meta;
   const WallMs now = clock_.now(wall);
   if (admitted.get().ms() + options_.retention() <= now) {
-    void_loads(meta);  // By another node's clock, the write may be recent.
+    if (!rules.precedes_loads) void_loads(meta);  // By another node's clock, the write may be recent.
     return Applied::forgettable;
   }
   if (in.has_value && hash(in.key) != meta.hash) return Applied::refused;
@@ -97,7 +97,7 @@ bool EngineStore::is_outdated(const ApplyRules& rules) const {
   Applied applied = Applied::unchanged;
   commit(key, [&](Shard& shard) -> std::optional<Stored> {
     Stored stored{.stamp = meta.stamp};
-    shard.loads.record_came(meta.hash, meta.version());
+    if (!rules.precedes_loads) shard.loads.record_came(meta.hash, meta.version());
     follower_rows_.record_came(meta);
     if (is_outdated(rules)) return refuse(applied, Applied::outdated);
     const Known known = shard.find(key);

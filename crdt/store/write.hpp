@@ -45,9 +45,10 @@ struct ApplyRules {
   /// The part of a resync in which the record confirms an entry of the same version; 0: none.
   Confirming confirms{};
   Provenance provenance = Provenance::streamed;  ///< For `explain`.
-  bool is_from_afar = false;  ///< The write comes from another region, and this node did not request it.
-  bool is_missed = false;     ///< A local reader waits for the value, so it may evict any entry.
-  bool forwards = false;      ///< Like `relay`, but for all links, as if this node had written the key.
+  bool is_from_afar = false;    ///< The write comes from another region, and this node did not request it.
+  bool is_missed = false;       ///< A local reader waits for the value, so it may evict any entry.
+  bool forwards = false;        ///< Like `relay`, but for all links, as if this node had written the key.
+  bool precedes_loads = false;  ///< The key's loader has yet to begin, so the record voids no load.
 
   [[nodiscard]] Streams streams() const {
     return forwards ? Streams::writers : relay ? Streams::relays : Streams::nobody;

@@ -69,7 +69,7 @@ void FollowerCopies::on_members(Now now, const Members& members) {
   for (const Member& member : members.members) cluster_.membership.merge(member, member_time(now));
 }
 
-void FollowerCopies::merge(Now now, const crdt::Incoming& record) {
+void FollowerCopies::merge(Now now, const crdt::Incoming& record, bool precedes_loads) {
   const Stamp& stamp = record.meta.stamp;
   const auto admitted = stamp.hlc.is_zero() || stamp.origin == Origin::none
                             ? std::nullopt
@@ -77,7 +77,8 @@ void FollowerCopies::merge(Now now, const crdt::Incoming& record) {
   if (!admitted) return;
   learn_stamp(seen_, stamp.origin, stamp.hlc);
   raise_floor(stamp.hlc);
-  const crdt::ApplyRules rules{.provenance = crdt::Provenance::fetched, .is_missed = true};
+  const crdt::ApplyRules rules{
+      .provenance = crdt::Provenance::fetched, .is_missed = true, .precedes_loads = precedes_loads};
   const crdt::Applied applied = store_.apply(record, *admitted, rules, member_time(now));
   if (applied == crdt::Applied::refused) store_.drop_copies(crdt::clear_hash);
   if (applied == crdt::Applied::unchanged && record.has_value) store_.revive(record, rules, member_time(now));
@@ -103,7 +104,8 @@ Hlc FollowerCopies::floor_of(crdt::KeyHash hash) {
   return std::max({version_of(hash), version_of(crdt::clear_hash), unsafe()});
 }
 
-bool FollowerCopies::take(Now now, const crdt::Incoming& record, bool has_row) {
+bool FollowerCopies::take(Now now, const FollowerUpdate& answer) {
+  const crdt::Incoming& record = answer.record.value();
   const crdt::Meta& meta = record.meta;
   const std::optional<crdt::Outgoing> held = store_.peek(meta.hash);
   const bool is_superseded = held && crdt::compare({.meta = held->meta}, record) > 0;
@@ -113,7 +115,9 @@ bool FollowerCopies::take(Now now, const crdt::Incoming& record, bool has_row) {
       (is_superseded || meta.as_of <= unsafe() ||
        !store_.serves({meta, crdt::copy_entry(record)}, member_time(now))))
     return false;
-  if (!is_superseded) merge(now, has_row ? record : crdt::Incoming{.meta = meta});
+  // The loader begins after its grant, and a notice reports any later write.
+  const bool precedes_loads = answer.outcome == crdt::Outcome::granted && answer.has_row;
+  if (!is_superseded) merge(now, answer.has_row ? record : crdt::Incoming{.meta = meta}, precedes_loads);
   return true;
 }
 

@@ -40,12 +40,12 @@ class FollowerCopies : Component {
   /// ignores the answer. `asked_at` is when this node sent that call, and bounds the error of clock_offset().
   void on_update(Now now, const FollowerUpdate& update, std::optional<SteadyMs> asked_at);
   void on_members(Now now, const Members& members);
-  /// Merges the record in a member's answer into the store. Stores the value only with `has_row`, which means
-  /// that the member will report the key's next change. Returns false if the value may be outdated.
-  [[nodiscard]] bool take(Now now, const crdt::Incoming& record, bool has_row);
+  /// Merges the record of a member's answer, which must have one, into the store. Stores the value only if the
+  /// member will report the key's next change. Returns false if the value may be outdated.
+  [[nodiscard]] bool take(Now now, const FollowerUpdate& answer);
 
  private:
-  void merge(Now now, const crdt::Incoming& record);
+  void merge(Now now, const crdt::Incoming& record, bool precedes_loads = false);
   [[nodiscard]] Hlc unsafe();
 
   ClusterState& cluster_;

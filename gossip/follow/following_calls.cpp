@@ -182,8 +182,7 @@ void Following::on_answer(Now now, Table::iterator entry, const FollowerUpdate& 
   const crdt::Incoming record = answer.record.value_or(crdt::Incoming{});
   // Discards the answer's value if take() finds that it may be outdated. An atomic call returns the value
   // regardless, because the node that executed the call has already acted on that value.
-  if (answer.record && !copies_.take(now, record, answer.has_row) &&
-      call.errand.kind != Errand::Kind::decide) {
+  if (answer.record && !copies_.take(now, answer) && call.errand.kind != Errand::Kind::decide) {
     if (answer.outcome == Outcome::kept) decision.outcome = Outcome::conflict;
   } else if (record.has_value) {
     const std::optional<crdt::Outgoing> copy = answer.has_row ? store_.peek(record.meta.hash) : std::nullopt;

@@ -210,6 +210,21 @@ TEST_CASE("follower: it shares a load with its member's own callers, but no resu
   CHECK(text_of_read(waiter.get()) == (has_row ? "row" : "later"));
 }
 
+TEST_CASE("follower: its callers share a load after a write that it has never heard of", "[lib][net]") {
+  Followed fleet;
+  const std::string before = GENERATE("erased", "expired", "stale");
+  CAPTURE(before);
+  fleet.member->set("k", "old", {.ttl = 1ms, .stale_if_error = before == "stale" ? 1h : 0h});
+  if (before == "erased") fleet.member->erase("k");
+  REQUIRE(eventually([&] { return !fleet.member->get("k"); }));
+  fleet.one.get_or_load("k", [&](std::string_view) {
+    CHECK(text_of_read(fleet.one.get_or_load("k", [] { return std::string{"again"}; },
+                                             {.wait_at_most = 0ms})) != "again");
+    CHECK(fleet.one.stats().loads_shared == 1);
+    return std::string{"row"};
+  });
+}
+
 TEST_CASE("follower: wait_at_most cuts short the wait for a loader, but not a shared fetch", "[lib][net]") {
   Followed fleet{{.fetch_timeout = 30s}};
   const auto burst = [&](const std::string& key) {
