@@ -139,7 +139,7 @@ MUTANTS: list[tuple[str, str, str, str]] = [
      "it->second.held == held ? std::next(it) : good_.erase(it);",
      "std::next(it);\n  static_cast<void>(held);"),
     ("loads: also one that lost", "crdt/store/engine_store.cpp",
-     "    shard.loads.record_came(meta.hash, meta.version());\n    follower_rows_",
+     "    if (!rules.precedes_loads) shard.loads.record_came(meta.hash, meta.version());\n    follower_rows_",
      "    const Known old = shard.find(key);\n"
      "    if (!old || shard.meta_of(key, old).version() < meta.version())\n"
      "      shard.loads.record_came(meta.hash, meta.version());\n"
