@@ -37,7 +37,7 @@ class Callers final : public Watcher {
   [[nodiscard]] bool has_open_calls() const {
     return !calls_.empty() || !confirmations_.empty() || !fetches_.empty();
   }
-  /// Forgets the open calls of a node, whose users end with it.
+  /// Called when a node stops. Drops its unfinished calls without running their callbacks.
   void abandon(NodeId node);
   /// Calls `then` at the moment of the result, so it must not change the world.
   void confirm(NodeId node, const Stamp& write, std::function<void(bool is_everywhere)> then);

@@ -57,7 +57,7 @@ class FollowerWrites final : public Watcher {
   }
   /// Returns the calls of a key, a tag or the clear, oldest first.
   [[nodiscard]] const std::vector<Call*>& calls_of(KeyHash hash) const;
-  /// During Watcher::wrote(), returns the errand that has made the write. Empty for a member's own write.
+  /// During Watcher::wrote(), returns the follower's request that caused the write, if there was one.
   [[nodiscard]] const std::optional<Errand>& errand() const { return errand_; }
   /// Returns the calls that the record of the present errand may stand for.
   [[nodiscard]] std::vector<const Call*> sources_of(const Write& record) const;

@@ -35,7 +35,7 @@ class Serving : Component {
 
   void on_call(Now now, Follower& follower, const FollowerCall& call);
   void on_repetition(Now now, Follower& follower, const ReceivedRepetition& part);
-  /// Called when a follower's link has room again. Sends the postponed answers that need not wait any longer.
+  /// Sends each postponed answer whose link has room again, and whose turn has come if its value is large.
   void resume(Now now);
   /// Called after every input. Answers the calls that have ended.
   void settle(Now now);
