@@ -64,6 +64,14 @@ bool Dialer::has_failed(const std::string& address) const {
   return it != targets_.end() && it->second.failures != 0;
 }
 
+bool Dialer::has_silent_seed(const std::set<std::string_view>& known) const {
+  return dns_.has_unresolved_seed() || std::ranges::any_of(targets_, [&](const auto& row) {
+           const auto& [address, target] = row;
+           return !target.seed.empty() && target.origin == Origin::none && target.misled == 0 &&
+                  !known.contains(address);
+         });
+}
+
 Origin Dialer::expected_at(const std::string& address) const {
   const auto it = targets_.find(address);
   return it == targets_.end() ? Origin::none : it->second.origin;

@@ -16,11 +16,16 @@ DnsCache::DnsCache(const std::vector<std::string>& seeds) {
   for (const std::string& seed : seeds) seeds_.try_emplace(seed);
 }
 
+bool DnsCache::has_unresolved_seed() const {
+  return std::ranges::any_of(seeds_, [](const auto& seed) { return !seed.second.has_resolved; });
+}
+
 void DnsCache::resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses,
                         Random& random) {
   if (const auto seed = seeds_.find(name); seed != seeds_.end()) {
     Seed& known = seed->second;
     known.failures = addresses.empty() ? known.failures + 1 : 0;
+    known.has_resolved = known.has_resolved || !addresses.empty();
     known.next = now + (addresses.empty() ? lookup_retry.jittered(known.failures, random) : seed_refresh);
   }
   if (in_flight_.erase(name) == 0) return;

@@ -18,6 +18,8 @@ class DnsCache {
   explicit DnsCache(const std::vector<std::string>& seeds);
 
   [[nodiscard]] bool is_seed(const std::string& name) const { return seeds_.contains(name); }
+  /// Returns true if some seed has never resolved to an address.
+  [[nodiscard]] bool has_unresolved_seed() const;
   void resolved(SteadyMs now, const std::string& name, const std::vector<Address>& addresses, Random& random);
   /// Returns the next untried address of a member's name. If none is left, queues a lookup instead.
   [[nodiscard]] std::optional<Address> next_address(const std::string& name);
@@ -33,6 +35,7 @@ class DnsCache {
   struct Seed {
     SteadyMs next{};  // Time of the next lookup.
     unsigned failures = 0;
+    bool has_resolved = false;
   };
   std::map<std::string, Seed> seeds_;
   std::map<std::string, std::deque<Address>> untried_;

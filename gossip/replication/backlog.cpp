@@ -16,23 +16,35 @@ constexpr Ms large_value_hold{2'000};
 
 }  // namespace
 
-Backlog::Backlog(Context& context, Now now, const Watermarks& watermarks, const Membership& membership,
-                 Digests& digests, const Sender& sender)
+Backlog::Backlog(Context& context, Now now, const ClusterState& cluster, Digests& digests,
+                 const Sender& sender)
     : Component{context},
-      watermarks_{watermarks},
-      membership_{membership},
+      watermarks_{cluster.watermarks},
+      membership_{cluster.membership},
+      dialer_{cluster.dialer},
       digests_{digests},
       sender_{sender},
+      started_at_{now.steady},
+      has_linked_{options_.seeds.empty()},
+      knows_cluster_{options_.seeds.empty()},
       streamed_(store_.shard_count()),
-      checkpoint_(store_.shard_count()) {
-  if (!options_.seeds.empty()) unlinked_since_ = now.steady;
-}
-
-bool Backlog::awaits_first_link(Now now, Ms timeout) const {
-  return unlinked_since_ && now.steady - *unlinked_since_ < timeout;
-}
+      checkpoint_(store_.shard_count()) {}
 
 // -- Stubs -------------------------------------------------------------------------------------------
+
+/// A node that starts behind a partition has heard of none of the members on the other side, although they
+/// hold values. Its only sign of them is that their addresses among the seeds do not answer.
+void Backlog::note_strangers(Now now) {
+  has_linked_ = has_linked_ || !links_.established().empty();
+  if (knows_cluster_) return;
+  std::set<std::string_view> addresses;
+  for (const auto& [origin, member] : membership_.all()) addresses.insert(member.address);
+  // A peer's own record arrives with its list of members.
+  const bool has_list = links_.any_established(
+      [&](const Link& link) { return membership_.find(link.peer().origin) != nullptr; });
+  knows_cluster_ = (has_list && !dialer_.has_silent_seed(addresses)) ||
+                   now.steady - started_at_ >= timing::member_lifetime;
+}
 
 void Backlog::note_members() {
   for (auto& [origin, neighbour] : neighbours_) neighbour.is_member = neighbour.is_linked = false;
@@ -103,8 +115,8 @@ void Backlog::forget_ended(Now now) {
 }
 
 /// Returns the stamp up to which all peers without a link have every write, or nullopt if all are linked.
-std::optional<Hlc> Backlog::acknowledged_by_absent(Now now) const {
-  if (awaits_first_link(now, timing::member_lifetime)) return Hlc{};
+std::optional<Hlc> Backlog::acknowledged_by_absent() const {
+  if (!knows_cluster_) return Hlc{};
   std::optional<Hlc> least;
   const auto include = [&](const Awaited& each) {
     const Hlc safe = Hlc::at(each.acknowledged.ms() - acknowledgement_margin);
@@ -156,11 +168,11 @@ Stamps Backlog::acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed) {
 
 void Backlog::update_acknowledged(Now now) {
   using Level = crdt::StubPressure::Level;
-  if (!links_.established().empty()) unlinked_since_.reset();
+  note_strangers(now);
   note_members();
   note_links();
   forget_ended(now);
-  const std::optional<Hlc> by_absent = acknowledged_by_absent(now);
+  const std::optional<Hlc> by_absent = acknowledged_by_absent();
   const crdt::StubPressure pressure = store_.stub_pressure();
   const bool is_due =
       pressure.level == Level::waiting ||
@@ -187,7 +199,8 @@ void Backlog::update_acknowledged(Now now) {
 void Backlog::update_streamed(Now now) {
   // While a peer is not yet receiving live changes, it may need any value that is still unsent. `is_blocked`
   // then stops the "sent" position from advancing, so that the store keeps those values.
-  bool is_blocked = links_.established().empty() && awaits_first_link(now, options_.connect_timeout);
+  bool is_blocked =
+      !has_linked_ && links_.established().empty() && now.steady - started_at_ < options_.connect_timeout;
   bool serves_chunks = false;
   bool has_neighbours = false;
   std::vector<const Link*> live;

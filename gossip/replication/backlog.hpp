@@ -7,7 +7,8 @@
 //     record has expired, it counts only while this node is not linked with most of the region. So a crash
 //     does not tie up the reserve for long, and a returning minority does not empty the majority;
 //   - every other region without a link, until all its members have left or its values have expired;
-//   - the cluster behind the seeds, until the first link, and at most for a membership record's lifetime.
+//   - the nodes behind the seeds, until a peer has sent its members and each seed has answered or is a member,
+//     and at most for a membership record's lifetime.
 #pragma once
 
 #include <map>
@@ -16,14 +17,14 @@
 #include <string>
 #include <vector>
 
+#include "gossip/cluster/cluster_state.hpp"
 #include "gossip/replication/sender.hpp"
 
 namespace geolru::gossip {
 
 class Backlog : Component {
  public:
-  Backlog(Context& context, Now now, const Watermarks& watermarks, const Membership& membership,
-          Digests& digests, const Sender& sender);
+  Backlog(Context& context, Now now, const ClusterState& cluster, Digests& digests, const Sender& sender);
 
   /// Tells the store which writes all peers have, so that it drops those stubs first. Called every round.
   void update_acknowledged(Now now);
@@ -43,19 +44,21 @@ class Backlog : Component {
     bool is_member = false;  // The neighbour, or a node of the region, has a membership record.
   };
 
+  void note_strangers(Now now);
   void note_members();
   void note_links();
   void forget_ended(Now now);
-  [[nodiscard]] bool awaits_first_link(Now now, Ms timeout) const;
-  [[nodiscard]] std::optional<Hlc> acknowledged_by_absent(Now now) const;
+  [[nodiscard]] std::optional<Hlc> acknowledged_by_absent() const;
   [[nodiscard]] Stamps acknowledged_by_all(std::optional<Hlc> by_absent, Hlc needed);
 
   const Watermarks& watermarks_;
   const Membership& membership_;
+  const Dialer& dialer_;
   Digests& digests_;
   const Sender& sender_;
 
-  std::optional<SteadyMs> unlinked_since_;  // Set from the start until the first link, if there are seeds.
+  SteadyMs started_at_;
+  bool has_linked_, knows_cluster_;  // Both are true from the start if there are no seeds.
   std::map<Origin, Awaited> neighbours_;
   std::map<std::string, Awaited> regions_;
   std::shared_ptr<const Stamps> acknowledged_;  // The argument of the last Store::keep_unacknowledged().

@@ -22,7 +22,7 @@ struct Replication {
         transfers{context, replica, std::move(on_transfer_over)},
         sender{context,           digests,  replica, cluster.watermarks, cluster.clock_watch,
                cluster.ownership, transfers},
-        backlog{context, now, cluster.watermarks, cluster.membership, digests, sender},
+        backlog{context, now, cluster, digests, sender},
         catch_up_client{context, digests,    replica, cluster.watermarks, cluster.membership,
                         sender,  restoration},
         receiver{context, cluster, replica, digests, sender, catch_up_client, transfers},

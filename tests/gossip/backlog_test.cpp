@@ -108,6 +108,27 @@ TEST_CASE_METHOD(Cluster, "backlog: erases made before the first link do not emp
   CHECK(healthy.store->stats().stubs == 3'000);
 }
 
+TEST_CASE_METHOD(Cluster, "backlog: nodes that start behind a cut keep stubs for a seed that is silent",
+                 "[backlog]") {
+  Node& healthy = wires.add(in_region("a"));
+  write_values(healthy);
+  Node& first = wires.add(in_region("b"));
+  Node& second = wires.add(joining({&first, &healthy}, small("b")));
+  wires.cut(healthy, first);
+  wires.cut(healthy, second);
+  run(5s);
+  REQUIRE(streams(first, second));
+  erase_many(second);
+  run(1min);
+  CHECK(reserve_of(second) != 0);
+  const bool heals = GENERATE(true, false);
+  if (heals) wires.heal();
+  run(heals ? 30s : 5min);
+  CHECK(values_of(healthy) == 100);
+  CHECK(healthy.store->stats().stubs == (heals ? 3'000 : 0));
+  CHECK(reserve_of(second) == 0);
+}
+
 TEST_CASE_METHOD(Cluster, "backlog: a member that is gone does not tie up the reserve", "[backlog]") {
   Node& tiny = wires.add(small("a"));
   Node& other = wires.add(joining({&tiny}, in_region("a")));
