@@ -34,7 +34,6 @@ const char* Bystanders::name(std::size_t fate) {
       "bystanders excused: a call erased them",
       "bystanders excused: all holders stopped",
       "bystanders excused: a resync after a full reserve",
-      "bystanders excused: a resync after a stranger forgot stubs",
       "bystanders excused: a dropped snapshot",
       "bystanders excused: a follower's delayed erase",
       "bystanders excused: a follower's delayed set as a stub",
@@ -84,6 +83,10 @@ void Bystanders::watch(KeyHash hash, const Stamp& stamp) {
   for (const KeyHash other : hashes_that_end(set)) {
     const auto key = history.find(other);
     if (key && (history.newest(*key, is_later) != nullptr || history.any_lost(*key, is_later))) return;
+  }
+  if (!joined_at_.contains(set.made_by) || set.made_at < joined_at_.at(set.made_by)) {
+    ++before_joining_;
+    return;
   }
   ++watched_;
   Watch& watch = watches_[hash] = {set};
@@ -155,6 +158,8 @@ Bystanders::View Bystanders::view_of(NodeId node) const {
 /// Looks in the very step of each event that may excuse a loss, so that the event excuses no later loss.
 void Bystanders::stepped(NodeId node) {
   if (faults_.bystanders == 0) return;
+  if (!joined_at_.contains(node) && world_.engine(node).members(world_.now_at(node)).size() > 1)
+    joined_at_[node] = world_.now();
   const View &before = views_[node], now = view_of(node);
   if (now.looked_at - before.looked_at >= bystanders_looked_at_every ||
       now.dropped_by_resync != before.dropped_by_resync ||
@@ -162,24 +167,14 @@ void Bystanders::stepped(NodeId node) {
     look(node);
 }
 
-/// Notes why a member may have forgotten stubs that others need.
+/// Notes whether a member has forgotten stubs with a full reserve.
 void Bystanders::note_forgetting(NodeId node) {
   // A store borrows from its reserve in steps, and repays a part whenever it forgets stubs.
   constexpr std::size_t loan_bytes = 256;
   const crdt::StoreStats stats = world_.store(node).stats();
-  Memory& memory = memories_[node];
-  const bool has_forgotten = std::exchange(memory.stubs_dropped, stats.stubs_dropped) != stats.stubs_dropped;
+  const bool has_forgotten = std::exchange(stubs_dropped_[node], stats.stubs_dropped) != stats.stubs_dropped;
   if (has_forgotten && stats.reserve_bytes + loan_bytes >= faults_.reserve_bytes * 3 / 4)
     reserve_full_at_ = world_.now();
-  bool has_strangers = false;
-  for (NodeId other = 0; other < world_.size(); ++other) {
-    if (!world_.up(other) || memory.members.contains(world_.store(other).self())) continue;
-    has_strangers = true;
-    if (has_forgotten) unknown_at_[other] = world_.now();
-  }
-  if (!has_strangers) return;
-  for (const gossip::MemberView& member : world_.engine(node).members(world_.now_at(node)))
-    memory.members.insert(member.origin);
 }
 
 void Bystanders::look(NodeId node) {
@@ -217,7 +212,6 @@ std::optional<Bystanders::Fate> Bystanders::reason_for_loss(NodeId node, const W
     // A GC horizon passes the set only after it, by the clock of the forgotten write.
     const Us since = set.made_at - followers_.clock_spread();
     if (reserve_full_at_ >= since) return resynced;
-    if (unknown_at_.contains(node) && unknown_at_.at(node) >= since) return resynced_unknown;
     // The peers keep no stubs for the time before a member's start, which a fast clock puts in the future.
     if (world_.wall(node) - world_.true_wall() > faults_.max_drift && followers_.were_clocks_wrong())
       return wrong_clock;
@@ -255,7 +249,8 @@ void Bystanders::crashing(NodeId node) {
 
 void Bystanders::started(NodeId node) {
   views_[node] = view_of(node);
-  memories_[node] = {.members = {world_.store(node).self()}};
+  stubs_dropped_[node] = 0;
+  joined_at_.erase(node);
   end_if([&](Watch& watch) {
     if (!watch.holders.contains(node) || note_holder(node, watch)) return false;
     return lose_holder(node, watch, world_.was_restored(node) ? reason_for_loss(node, watch) : snapshot_lost);

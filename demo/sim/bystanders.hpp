@@ -1,7 +1,8 @@
 // demo/sim/bystanders.hpp – checks that faults and repairs destroy no data without need. Not thread-safe.
 //
-// A bystander is a key whose last write is a set that was confirmed. It is watched until it expires, is set
-// again or is lost, and each loss needs an excuse with evidence about that key. There are two ways to lose it:
+// A bystander is a key whose last write is a confirmed set of a member that had joined the cluster. It is
+// watched until it expires, is set again or is lost, and each loss needs an excuse with evidence about that key.
+// There are two ways to lose it:
 //
 //   A newer record   Every newer record of the key, of its tag or of the clear must stand for a call that may
 //                    beat the set. This holds on nodes of any size.
@@ -11,7 +12,6 @@
 
 #include <array>
 #include <map>
-#include <set>
 
 #include "demo/sim/callers.hpp"
 #include "demo/sim/checker.hpp"
@@ -31,9 +31,6 @@ class Bystanders final : public Watcher {
     erased,     ///< A call has erased the key or its tag, or cleared the cache.
     crashed,    ///< The last holder has stopped without a snapshot.
     resynced,   ///< The last holder has dropped it in a resync, and a reserve has been full since the set.
-    /// The last holder has dropped it in a resync, and since the set a member has forgotten stubs while it did
-    /// not know that holder. A member keeps no stubs for nodes that it has never heard of.
-    resynced_unknown,
     snapshot_lost,   ///< The last holder's snapshot was lost, too old or never confirmed.
     delayed_erase,   ///< A follower has repeated an unanswered erase of the key or its tag, or such a clear.
     delayed_stub,    ///< A follower has repeated a concurrent unanswered set, which has become a stub.
@@ -55,6 +52,8 @@ class Bystanders final : public Watcher {
   void check_end();
 
   [[nodiscard]] std::uint64_t watched() const { return watched_; }
+  /// Returns how many confirmed sets made no bystander, because their member had never reached another one.
+  [[nodiscard]] std::uint64_t before_joining() const { return before_joining_; }
   /// Returns how many of the bystanders have had a holder.
   [[nodiscard]] std::uint64_t held() const { return held_; }
   [[nodiscard]] const std::array<std::uint64_t, fates>& counts() const { return counts_; }
@@ -71,11 +70,6 @@ class Bystanders final : public Watcher {
     Us looked_at{};
     std::uint64_t dropped_by_resync = 0, lives_from_nothing = 0;
     Hlc withheld_up_to;
-  };
-  /// What a member had forgotten, and whom it had heard of, when that was last noted.
-  struct Memory {
-    std::uint64_t stubs_dropped = 0;
-    std::set<Origin> members;
   };
 
   void wrote(NodeId node, const Write& write) override;
@@ -109,10 +103,10 @@ class Bystanders final : public Watcher {
   std::uint64_t round_ = 0;
   std::map<KeyHash, Watch> watches_;
   std::map<NodeId, View> views_;
-  std::map<NodeId, Memory> memories_;
-  Us reserve_full_at_ = Us::min();   // The last time at which a member forgot stubs with a full reserve.
-  std::map<NodeId, Us> unknown_at_;  // For each member, the last time at which a stranger forgot stubs.
-  std::uint64_t watched_ = 0, held_ = 0;
+  std::map<NodeId, std::uint64_t> stubs_dropped_;  // As of the last note_forgetting().
+  std::map<NodeId, Us> joined_at_;  // When each member first knew another one, since its start.
+  Us reserve_full_at_ = Us::min();  // The last time at which a member forgot stubs with a full reserve.
+  std::uint64_t watched_ = 0, held_ = 0, before_joining_ = 0;
   std::array<std::uint64_t, fates> counts_{};
 };
 
